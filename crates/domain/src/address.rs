@@ -16,12 +16,12 @@ use crate::service::ForwardKey;
 /// The config key in which an agent lists the addresses for which it answers ARP.
 pub const ANNOUNCED: &str = "user.homelab-ops.addresses";
 
-/// The program in the agent's image that hands over one address, or all. It exits when the open connections have
-/// finished.
+/// The program in the agent's image that moves one or all addresses to other members. It exits when the open
+/// connections have finished.
 pub const HAND_OVER: &str = "/sbin/hand-over";
 
-/// The rank penalty for a member whose forward is still being written; it delays a takeover by 10 s. On Incus 7.0 the
-/// second write can delete the forward for a moment.
+/// Delays a member's takeover by 10 s while its forward is being changed. Each change is written twice, and on Incus
+/// 7.0 the second write can delete the forward for a moment.
 const PENDING_RANK_PENALTY: usize = 20;
 
 /// A member's candidacy for one address.

@@ -31,7 +31,7 @@ pub const RESYNC_INTERVAL: Duration = Duration::from_secs(30);
 /// The time between two passes while the cluster cannot be read or a member does not answer.
 pub const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
-/// A slower read is incomplete: the cluster may have changed its database leader meanwhile.
+/// The agent discards a read that takes longer, because the cluster's database leader may have changed meanwhile.
 pub const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A member counts as failed when complete reads have shown it Offline for this long.
@@ -44,7 +44,7 @@ pub struct FleetView<'a> {
     pub fleet: &'a Fleet,
     /// The observed state of each app that has an entry.
     pub apps: BTreeMap<&'a str, Observation>,
-    /// The instances that carry the keys of an app without an entry.
+    /// The instances whose config keys name an app that has no entry in the fleet project.
     pub strays: Vec<&'a str>,
     /// The members; none where Incus is not clustered.
     pub members: &'a [Member],
@@ -56,7 +56,7 @@ pub struct FleetView<'a> {
 /// The state that an agent keeps between passes. Losing it only delays the agent's actions.
 #[derive(Debug, Default)]
 pub struct Agent {
-    /// The name of its own instance.
+    /// The name of the instance in which the agent runs.
     instance: String,
     timers: Timers,
     /// The members that were not Online in the last complete read.
@@ -88,7 +88,7 @@ pub struct Pass {
     pub own: Workload,
     /// Whether the agent still has to mark its instance as ready.
     pub is_first: bool,
-    /// Whether it acts.
+    /// Whether this agent acts, follows, or claims the role of the acting agent.
     pub role: Role,
     /// The jobs that may run. The agent cancels all other jobs.
     pub orders: BTreeMap<JobKey, Order>,
@@ -202,7 +202,7 @@ impl Agent {
                 limits.closed.insert(name.clone());
             }
         }
-        // A member that comes or goes can remove the cause of a failure.
+        // A member has gone offline or come back. Failed jobs may succeed now, so end their backoff.
         if away != self.away {
             self.schedule = Schedule::default();
         }

@@ -1,7 +1,6 @@
 //! Elects the agent that answers ARP for an app's address. It uses only the LAN, so it works without an Incus database
-//! leader.
-//! Each eligible agent sends regular ARP requests. It takes the address if no machine answers, and yields if another
-//! has it.
+//! leader. Each eligible agent sends regular ARP requests. It takes the address if no machine answers, and gives the
+//! address up if another machine claims it.
 
 mod moves;
 
@@ -33,7 +32,7 @@ const UNCERTAIN_TICKS: usize = 60;
 const CONFLICT_END_TICKS: usize = 4;
 
 /// In a conflict, the member with the higher MAC address yields after 1.5 s. The other member yields after 4 s, because
-/// a rival that hasn't yielded by then is not an agent.
+/// a machine that still claims the address by then is not an agent.
 const YIELD_TICKS: [usize; 2] = [6, 16];
 
 #[derive(Debug)]
@@ -83,7 +82,7 @@ pub struct Election {
     uncertain_until: usize,
     duties: BTreeMap<Ipv4Addr, Candidacy>,
     states: BTreeMap<Ipv4Addr, State>,
-    /// For each address, the other member in its last handover.
+    /// For each address, the other member that took part in the address's last handover.
     partners: BTreeMap<Ipv4Addr, Mac>,
     outbox: Vec<(Message, Ipv4Addr)>,
 }
@@ -96,7 +95,8 @@ impl Election {
         self.states.clear();
     }
 
-    /// Sets the addresses that this member can serve, after a complete read of the cluster. Hands over all others.
+    /// Sets the addresses that this member can serve, after a complete read of the cluster. Hands over any other
+    /// address that the agent holds.
     pub fn set_candidacies(&mut self, duties: BTreeMap<Ipv4Addr, Candidacy>) {
         // After a partition, the agent must not offer an address that another agent has taken meanwhile.
         if self.now >= self.uncertain_until {

@@ -1,6 +1,7 @@
 //! Moves an address to another member while its open connections finish on the old member.
 //!
-//! Clients send all packets for an address to one MAC address. So the old agent announces its own NIC and relays them:
+//! Clients send all packets for an address to one MAC address. So the old agent announces its own NIC and relays
+//! packets:
 //!
 //! ```text
 //! client ──> old agent ──┬─> new member                  connections that have begun since

@@ -1,5 +1,5 @@
-//! Detects that the last agent serving an address has failed. Incus sends no event when a member fails.
-//! Each agent that can serve an address sends an ARP request for it at least every 2 s, so the others notice when these
+//! Detects that the last agent serving an address has failed. Incus sends no event when a member fails. Each agent that
+//! can serve an address sends an ARP request for it at least every 2 s, so the other agents notice when the requests
 //! stop.
 
 use std::collections::BTreeMap;

@@ -23,8 +23,8 @@ pub fn settings(spec: &AppSpec) -> Settings {
 
 /// Returns the settings that all agents must be able to read before `spec` replaces `published`.
 pub fn required(spec: &AppSpec, published: Option<&AppSpec>) -> Settings {
-    // The agent app is what upgrades the agents, so it can't wait for the upgrade. Old agents hand over their role
-    // without reading its spec.
+    // The agent app is what upgrades the agents, so it can't wait for the upgrade. Old agents can hand over their role
+    // without reading the agent app's spec.
     if spec.r#type == AppType::Agent {
         return Settings::new();
     }
@@ -32,7 +32,7 @@ pub fn required(spec: &AppSpec, published: Option<&AppSpec>) -> Settings {
 }
 
 /// Keeps the settings that need a newer agent than the published spec does. An agent that can't read the published spec
-/// already ignores the app, so a refusal would only block its repair.
+/// already ignores the app. Refusing the apply would only keep the user from repairing the app.
 fn added(mut settings: Settings, published: &Settings) -> Settings {
     let highest = published
         .values()
@@ -128,8 +128,8 @@ fn help(agent_app: &AppSpec) -> String {
     let name = &agent_app.name;
     match agent_app.image.agent_version() {
         Some(_) => format!(
-            "Upgrade the agents first: run `tofu apply` in the configuration that declares app {name}. If that is this one, \
-             run `tofu apply` again without `-target`."
+            "Upgrade the agents first: run `tofu apply` in the configuration that declares app {name}. If this \
+             configuration declares it, run `tofu apply` again without `-target`."
         ),
         None => format!(
             "App {name} declares its own `image`. Remove it to get the agent {VERSION} of this provider, or name a newer \

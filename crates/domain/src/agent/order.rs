@@ -84,7 +84,7 @@ impl Agent {
 
     /// Returns an order whose task is withheld until the job is due.
     fn order(&mut self, key: &JobKey, version: Version, task: Option<Task>) -> Order {
-        // A note is never delayed, because only this agent knows who has stopped the workload.
+        // A `Task::Note` is never delayed, because only this agent knows who has stopped the workload.
         let is_due = |task: &Task| {
             matches!(task, Task::Note { .. })
                 || self.schedule.is_due(key, &version, &mut self.timers)
@@ -98,7 +98,7 @@ impl Agent {
         }
     }
 
-    /// The hosts files need a check after the names of the stack have changed, or a workload has started.
+    /// Orders a check of a stack's hosts files when a host name has changed or a workload has started.
     fn hosts_order(&mut self, view: &FleetView<'_>, stack: &str) -> Option<Order> {
         let apps = view
             .fleet
@@ -150,7 +150,7 @@ impl Agent {
         })
     }
 
-    /// Whether the agent understands the app and no apply works on it.
+    /// Whether the agent may change the app: it accepts the app's entry, and no running apply is changing the app.
     fn is_free(&mut self, view: &FleetView<'_>, app: &str, record: &AppRecord) -> bool {
         let is_older_destroy = record.is_destroyed() && !is_newer_than_agent(view.fleet, record);
         if is_older_destroy || record.admission_state(app).check(view.project).is_err() {
@@ -190,7 +190,7 @@ impl Agent {
             let heard = self.stops.of(workload, revision).or_else(|| {
                 let stop = crash_after_boot(spec, workload, seen, revision, now)
                     .filter(|_| recorded.is_none())?;
-                // The event of a person's stop may still arrive.
+                // Wait before assuming a crash: an event may still report that a person stopped the workload.
                 let fact = format!("no event says who stopped {name} after {start}");
                 self.timers
                     .has_lasted(fact, STOP_EVENT_DELAY)
@@ -228,7 +228,7 @@ impl Agent {
         let is_due = retry_at(view.fleet, record)
             .is_some_and(|at| self.timers.has_elapsed(at.since(view.now)));
         let scope = match record.progress() {
-            // Lost workloads come first.
+            // Retry a failed rollout only if no workload is lost or stopped. Otherwise repair first.
             Progress::Failed(_)
                 if is_due && judge(Scope::Repairs).is_none_or(|one| !one.is_degraded) =>
             {
@@ -279,7 +279,7 @@ impl Assessment {
         let (spec, work) = scope.of(record)?;
         let inputs =
             Inputs::new(spec, seen, &work, now).with_policy(Policy::Agent { scope, limits });
-        // The forwards of a running attempt differ from the last good spec, which doesn't degrade the app.
+        // Ignore the forwards: during a rollout they differ from the last good spec, although the app is not degraded.
         let phase = phase::of_workloads(&inputs);
         Some(Self {
             has_work: routes::need_repair(&inputs) || phase::workloads_need_steps(&inputs),
@@ -289,8 +289,8 @@ impl Assessment {
     }
 }
 
-/// Returns when the agent retries a failed rollout. It never retries if an attempt stops the app or replaces the agent,
-/// or in a stack with volumes, where a stateless app may migrate the database.
+/// Returns when the agent retries a failed rollout. It never retries an exclusive app or the agent app. Nor does it
+/// retry an app in a stack with volumes, because even a stateless app may migrate the stack's database.
 pub(super) fn retry_at(fleet: &Fleet, record: &AppRecord) -> Option<Moment> {
     let Progress::Failed(failed_attempt) = record.progress() else {
         return None;
@@ -321,7 +321,8 @@ pub(super) fn is_newer_than_agent(fleet: &Fleet, record: &AppRecord) -> bool {
     entry.is_some_and(|entry| then == Some(&entry.owner))
 }
 
-/// Whether the upgrade of an exclusive workload has failed after the apply: its member was away during the rollout.
+/// Whether an exclusive workload is still outdated because its upgrade failed after the apply had finished. The apply
+/// skips a workload whose member is down, and the agent upgrades that workload later.
 fn has_failed_upgrade(record: &AppRecord, seen: &Observation) -> bool {
     let spec = record
         .spec()

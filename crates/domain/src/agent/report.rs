@@ -126,10 +126,10 @@ pub fn acting<'a>(agents: &Agents<'a>, now: Moment) -> Result<&'a Workload, Find
                 "No agent acts: {} runs, but has not taken over yet",
                 agent.name
             ),
-            format!("It should within 30 seconds. {}", log(agent)),
+            format!("It should take over within 30 seconds. {}", log(agent)),
         ),
         (None, None, Some(primary)) => Finding::new(
-            format!("No agent acts: only the one on {primary} may, and none runs there"),
+            format!("No agent acts: only the one on {primary} may act, and no agent runs there"),
             format!(
                 "Start or restore member {primary} and run `homelabctl agent deploy`, or remove `primary` and run `tofu apply`."
             ),

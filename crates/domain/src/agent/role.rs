@@ -158,7 +158,7 @@ impl<'a> Agents<'a> {
         })
     }
 
-    /// Whether this is a new agent of the latest revision. Assumes so if this (older) agent can't read that revision.
+    /// Whether `agent` is a new agent of the latest revision. Assumes so if this process can't parse that revision.
     fn is_on_trial(&self, agent: &Workload) -> bool {
         self.is_new(agent)
             && self

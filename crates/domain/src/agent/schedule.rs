@@ -1,4 +1,4 @@
-//! When each of the agent's jobs may run again. A job says so itself, with the [`Action`] that it returns.
+//! Tracks when each of the agent's jobs may run again, based on the [`Action`] that the job last returned.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -58,13 +58,13 @@ impl Schedule {
         }
     }
 
-    /// Whether a job may start now. If not, `timers` starts a pass when it may.
+    /// Whether a job may start now. If not, schedules a pass for the time at which the job is due.
     pub(super) fn is_due(&self, key: &JobKey, version: &Version, timers: &mut Timers) -> bool {
         self.get(key, version)
             .is_none_or(|last| timers.uptime_reached(last.not_before))
     }
 
-    /// Returns the delay that suits a failure of the next run. It grows with each run.
+    /// Returns the delay to apply if the job's next run fails. The delay grows with each run.
     pub(super) fn backoff(&self, key: &JobKey, version: &Version) -> Duration {
         let runs = self.get(key, version).map_or(0, |last| last.runs);
         Duration::from_secs(BACKOFF[runs.min(BACKOFF.len() - 1)])

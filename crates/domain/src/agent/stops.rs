@@ -100,8 +100,8 @@ pub(super) enum Restart {
     Never,
 }
 
-/// Decides when to restart a stopped workload. `applying` is the revision that the agent is finishing for an apply. An
-/// apply also starts workloads that a person stopped before it.
+/// Decides when to restart a stopped workload. `applying` is the revision that the agent is finishing for an apply.
+/// Like the apply itself, the agent then also starts workloads that a person stopped before that revision.
 pub(super) fn restart(spec: &AppSpec, stop: Option<&Stop>, applying: Option<u64>) -> Restart {
     let is_exclusive = spec.r#type.strategy() == Strategy::StopReplace;
     let after = |time| {

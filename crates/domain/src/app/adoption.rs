@@ -67,12 +67,12 @@ pub fn pending(entry: Option<&Entry>, owner: Option<&str>, imported: Vec<String>
     }
 }
 
-/// Looks at the instances that `app` is to take over.
+/// Finds the instances in `names`, and checks that `app` can adopt them.
 ///
-/// Those that an adoption which was cut off has stamped already are found like the others.
+/// Also accepts instances on which an interrupted adoption has already written the app's config keys.
 ///
 /// # Errors
-/// Every reason why one of them cannot be taken.
+/// Returns a refusal for each instance that can't be adopted.
 pub fn find_adoptable(
     app: &str,
     names: &[String],
@@ -239,7 +239,7 @@ pub fn decide(
     Ok(adoption)
 }
 
-/// Returns the plan's lines for the adoption, and the observation as it will be afterwards. Fails like [`assign_places`].
+/// Returns the plan's lines for the adoption, and the resulting observation. Fails like [`assign_places`].
 pub fn forecast(
     spec: &AppSpec,
     found: &[AdoptableInstance],

@@ -223,8 +223,8 @@ pub struct Observation {
     /// The workloads that Incus deletes when they stop.
     #[serde(skip)]
     pub ephemeral: BTreeSet<String>,
-    /// Other instances whose names a workload of this app could need, and manual copies of its workloads. The value is
-    /// the app that the instance's keys name.
+    /// Manual copies of the app's workloads, and other instances that have a name which a new workload could need. The
+    /// value is the app that the instance's keys name.
     pub foreign: BTreeMap<String, Option<String>>,
     /// The NICs of the workloads, by instance name.
     #[serde(skip)]
@@ -265,11 +265,11 @@ pub struct Observation {
     /// The `volatile.uuid` of the workloads, by instance name.
     #[serde(skip)]
     pub uuids: BTreeMap<String, String>,
-    /// Renamed workloads, and copies that may stand in for one.
+    /// Workloads that a person has renamed, or may have replaced with a copy.
     #[serde(skip)]
     pub disputes: Vec<Dispute>,
-    /// Workloads that stay in the rollout record after they are gone, because only the recorded uuid distinguishes them
-    /// from a copy.
+    /// Workloads that a person has copied. They stay in the rollout record after their deletion, because only the
+    /// recorded uuid tells the copy from the original.
     #[serde(skip)]
     pub copied: BTreeSet<String>,
     /// The agents that have read the cluster since they started.
@@ -340,7 +340,7 @@ impl Observation {
         found.is_none_or(is_online)
     }
 
-    /// Whether Incus is still creating a listed workload. It refuses to start or delete it until the image is unpacked.
+    /// Whether Incus is still creating a listed workload. Incus can't start or delete it until the image is unpacked.
     pub fn is_creating(&self, workload: &Workload) -> bool {
         !workload.ever_started && self.pending.contains(&workload.name)
     }

@@ -104,10 +104,10 @@ pub struct ClusterInstance {
     pub devices: Devices,
 }
 
-/// Everything that is in the way of `spec`, at the attribute that is easiest to change.
+/// Returns every problem that would stop the rollout of `spec`, each at the attribute that is easiest to change.
 ///
 /// # Assumptions
-/// The observation is of the same moment as the facts.
+/// The caller has read `observation` and `facts` at the same time.
 pub fn check(
     spec: &AppSpec,
     facts: &Facts,

@@ -172,7 +172,8 @@ pub fn render(
     rendered
 }
 
-/// Whether a project with this configuration refuses `volatile.*` keys. Any limit makes Incus check its restrictions.
+/// Whether a project with this configuration refuses `volatile.*` keys. Incus refuses them in a restricted project, and
+/// also in any project that has a limit.
 pub fn forbids_volatile(project: &BTreeMap<String, String>, kind: Kind) -> bool {
     let exception = match kind {
         Kind::Container => "restricted.containers.lowlevel",
@@ -197,7 +198,7 @@ fn declared(spec: &AppSpec, render_context: &RenderContext) -> Rendered {
         .devices
         .extend(mounts(spec).map(|(_, name, device)| (name, device)));
     rendered.devices.extend(disks::tmpfs(spec));
-    // A member that shuts down then waits as long as a rollout does.
+    // Give the workload the same grace period when its member shuts down.
     if let Some(seconds) = workload.stop_grace_seconds
         && !render_context.target.forbids_low_level
     {

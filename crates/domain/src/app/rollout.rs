@@ -110,7 +110,7 @@ pub enum Next {
     /// These workloads can't be replaced, because they may still be running on offline members. No serving workload was
     /// changed.
     OutOfReach(Vec<Workload>),
-    /// No forward can lead to this workload, because it or its member has no IPv4 address.
+    /// No forward can lead to this workload, because the workload or its member has no IPv4 address.
     NoAddress(String),
 }
 
@@ -166,9 +166,9 @@ pub fn to_probe<'a>(inputs: &Inputs<'a>) -> Vec<&'a Workload> {
 /// that could be checked.
 ///
 /// # Caveats
-/// Workloads on members that don't answer are neither replaced nor deleted. Once the member is Offline, they are
-/// replaced by the next generation, and deleted when it returns. A trial's deadline counts from the first observation
-/// after the start. Each revision restarts the deadline, because no checks run between two applies.
+/// Workloads on members that don't answer are neither replaced nor deleted. Once the member is Offline, the next
+/// generation replaces them. They are deleted when the member returns. A trial's deadline counts from the first
+/// observation after the start. Each revision restarts the deadline, because no checks run between two applies.
 pub fn decide(inputs: &Inputs<'_>) -> Decision {
     with_pass(inputs, |pass| pass.decide())
 }
@@ -186,7 +186,7 @@ pub fn rollback(inputs: &Inputs<'_>) -> Option<Decision> {
 
 fn with_pass<T>(inputs: &Inputs<'_>, choose: impl FnOnce(&Pass<'_>) -> T) -> T {
     let slots = slot::all(inputs);
-    // A trial starts when the health checks end, because the reads before them can take longer than its whole deadline.
+    // Start trials at the end of the health checks. The earlier reads can take longer than a trial's whole deadline.
     let work = pass::with_trials(inputs.work, &slots, inputs.checked_at());
     choose(&Pass {
         inputs: Inputs {

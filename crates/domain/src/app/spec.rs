@@ -46,7 +46,7 @@ pub(crate) use volume::{find_outside_pool, wrong_pool_message};
 /// The prefix of all config keys that we set on Incus objects.
 pub const KEY_PREFIX: &str = "user.homelab-ops.";
 
-/// The config keys on workloads and volumes. The keys identify an object, and its name only has to be unused.
+/// The config keys on workloads and volumes. The provider identifies an object by these keys, not by its name.
 pub mod key {
     /// The declared app name.
     pub const APP: &str = "user.homelab-ops.app";
@@ -290,7 +290,7 @@ impl AppSpec {
     /// Whether all places are upgraded at once. That holds for per-node apps whose old generation keeps serving
     /// meanwhile. Other apps upgrade one place at a time, so that a broken image stops at most one workload.
     pub fn rolls_in_parallel(&self) -> bool {
-        // A new agent proves itself on one member first.
+        // The agent app is excluded, because a new agent must pass its trial on one member first.
         self.replicas == Replicas::PerNode
             && self.r#type.strategy() == Strategy::BlueGreen
             && self.r#type != AppType::Agent
@@ -395,7 +395,7 @@ impl AppSpec {
             (key::APP.to_owned(), self.name.clone()),
             (key::VOLUME.to_owned(), volume.to_owned()),
         ]);
-        // A later stack of this name goes to the member that has the volume.
+        // With this key, a stack that is destroyed and created again returns to the member that has the volume.
         keys.extend(
             self.stack
                 .clone()

@@ -59,7 +59,7 @@ pub fn check(config: &Config) -> Vec<Issue> {
 /// gets a DNS server's address only by pinning it. While a pin or the range is unknown, the result has only the
 /// addresses that can't change in the apply.
 ///
-/// Only its own pin moves a machine, because its address is also in certificates and in people's notes.
+/// A machine's address changes only if the user pins that machine, because certificates and people rely on the address.
 ///
 /// # Errors
 /// Returns all issues at once: those of [`check`], pins on an address that another machine keeps, current addresses

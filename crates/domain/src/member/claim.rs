@@ -86,7 +86,7 @@ pub enum RemovalAction {
     Foreign,
 }
 
-/// Decides about the entry of a member that `owner` removes; one that was imported without an entry has none.
+/// Decides what removing a member does to its entry. `owner` is `None` if the member was imported without an entry.
 pub fn removal_action(
     highest: Option<&MemberEntry>,
     owner: Option<&str>,

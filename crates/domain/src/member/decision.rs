@@ -140,12 +140,17 @@ pub enum Refusal {
     RemovedAlive,
     /// Like `RemovedAlive`, but this process has just asked the machine to join.
     #[error(
-        "the join stopped half-way: the machine behaves like a member, but the cluster does not list it. Reset the machine, then apply again. If an earlier member had the same address, the database may still list that one: check with `incus admin cluster list-database` on a member, and remove it with `incus admin cluster remove-raft-node {address}`"
+        "the join stopped half-way: the machine behaves like a member, but the cluster does not list it. Reset the \
+         machine, then apply again. If an earlier member had the same address, the database may still list that \
+         member: check with `incus admin cluster list-database` on a member, and remove it with `incus admin cluster \
+         remove-raft-node {address}`"
     )]
     HalfJoined { address: Address },
     /// The cluster lists a member with this name and address, but the machine there presents another certificate.
     #[error(
-        "the cluster has a member of this name already, and the machine at the declared address is another one, or it was reinstalled. To let it take the place of that member, remove the member first. If you do not know that member, another machine may have used a join token"
+        "the cluster has a member of this name already, and the machine at the declared address is another one, or it \
+         was reinstalled. To let the machine take the place of that member, remove the member first. If you do not \
+         know that member, another machine may have used a join token"
     )]
     IdentityMismatch {
         /// The fingerprint of the machine's certificate.
@@ -153,7 +158,9 @@ pub enum Refusal {
     },
     /// The cluster lists a member with this name at another address, and the declared machine is not in the cluster.
     #[error(
-        "the name is taken: the cluster has a member of this name at {listed}, and the machine at {declared} is another one. Give this machine another name, or remove that member first to let it take its place. If you do not know that member, another machine may have used a join token"
+        "the name is taken: the cluster has a member of this name at {listed}, and the machine at {declared} is \
+         another one. Give this machine another name, or remove that member first so that this machine can replace it. \
+         If you do not know that member, another machine may have used a join token"
     )]
     NameTaken { listed: Address, declared: Address },
     #[error(

@@ -1,5 +1,6 @@
 //! A member's spec as stored in the fleet project, for processes without the OpenTofu configuration. It omits
-//! `server_fingerprint`, which is irrelevant after the join, and `on_destroy`, which counts only as last applied.
+//! `server_fingerprint`, which is irrelevant after the join, and `on_destroy`, which a destroy takes from the last
+//! apply.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -13,7 +13,7 @@ pub struct History {
     pub last_failure: String,
     /// The cluster's error message, if it refused the machine's version in this pass. The next pass retries.
     pub version_error: Option<String>,
-    /// How long the machine has been unlisted and unable to read its database.
+    /// How long the machine has been missing from the member list and unable to read its database.
     pub unlisted_for: Duration,
     /// How long the machine has been reachable without trusting the provider.
     pub distrusted_for: Duration,
@@ -37,7 +37,7 @@ pub const MAX_FAILED_JOINS: u32 = 3;
 pub(super) const SETTLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How long a reachable machine may distrust the provider. A seed adds the provider's certificate seconds after Incus
-/// starts to listen. If that hasn't happened by then, only the user can add it.
+/// starts to listen. After this timeout, only the user can add the certificate.
 pub(super) const TRUST_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// How long the database leader waits for other members to leave first, so that a stuck removal can't block it forever.

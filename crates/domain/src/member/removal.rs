@@ -20,7 +20,7 @@ pub use decision::{Refusal, Removal, Waiting, Warning};
 /// images. Otherwise it unsets the `storage.*_volume` keys, deletes the daemon volumes and per-node workloads, removes
 /// the member's token and metrics certificate, and then the member.
 ///
-/// A member doesn't learn of a forced removal, or of one that crashes the server. While it runs, it can still write to
+/// A member isn't notified if its removal is forced or crashes the server. While the member runs, it can still write to
 /// the cluster's database. [`Warning::Alive`] reports that, or [`Warning::MayBeAlive`] if the member is unreachable.
 pub fn removal(
     spec: &MemberSpec,
@@ -208,8 +208,8 @@ fn leader_should_wait(member: &Member, history: &History) -> bool {
     member.leads && history.others_leave && history.waited_for_others < LEADER_WAIT_TIMEOUT
 }
 
-/// Whether both members of a cluster of two have voted for so long that the database must still count a removed member.
-/// Waiting won't help then, and either member may leave.
+/// Whether the database still counts a removed member as a voter. A cluster of two normally has one voter, so the sign
+/// is that both members stay voters. Waiting won't help then, and either member may leave.
 fn has_stale_voter(cluster: &Cluster, history: &History) -> bool {
     both_vote(cluster) && history.both_voted_for >= SETTLE_TIMEOUT
 }
@@ -231,8 +231,8 @@ fn is_reassigning_votes(cluster: &Cluster) -> bool {
     is_well && (voters >= 3 && votes < 3 || members.len() == 2 && votes != 1)
 }
 
-/// Removes the member, but first its token and metrics certificate. After an interruption, the next apply would not
-/// find those without the member.
+/// Removes the member's token and metrics certificate, and then the member. In the opposite order, an interruption
+/// would leave the token and the certificate behind.
 fn remove(spec: &MemberSpec, cluster: &Cluster, member: &Member, force: bool) -> Removal {
     Removal::Do(
         remove_token_or_certificate(spec, cluster).unwrap_or_else(|| Step::Remove {

@@ -95,8 +95,8 @@ pub fn lacks_network(spec: &AppSpec, facts: &Facts, network: &Network) -> bool {
 
 /// Reports the ports or the address of `spec` that belong to another published app.
 ///
-/// If two apps have published the same port at the same time, the app that has a forward for it keeps it. Otherwise the
-/// app whose name sorts first keeps it.
+/// If two apps have published the same port at the same time, the port goes to the app that already has a forward for
+/// it, or else to the app whose name sorts first.
 pub fn check_other_apps(
     spec: &AppSpec,
     published: &[&AppSpec],
@@ -118,8 +118,7 @@ pub fn check_other_apps(
             .iter()
             .filter(declares)
             .min_by_key(|app| rank(app))?;
-        let why = "A port belongs to one app in the whole cluster, because apps can move between members. To hand it over, \
-                   remove it from that app and apply first.";
+        let why = "A port belongs to one app in the whole cluster, because apps can move between members. To move the port to this app, first remove it from the other app and apply.";
         let holder = format!("app {}", first.name);
         (first.name != spec.name).then(|| match spec.address() {
             Some(address) => address_in_use(address, &holder),

@@ -3,7 +3,7 @@
 
 use core::time::Duration;
 
-/// A workload has finished when its counters hardly move for this long.
+/// A workload has finished when it has had almost no traffic for this long.
 const IDLE_TIME: Duration = Duration::from_secs(2);
 
 /// The bytes that an idle workload may send and receive within [`IDLE_TIME`], for ARP, DHCP and neighbour discovery.

@@ -114,7 +114,7 @@ impl Forward {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Share {
     pub rules: Vec<Rule>,
-    /// Whether the last change still needs its second write. Until then, the kernel may have the old rules.
+    /// Whether the last change must be written again. The kernel may keep the old rules until the second write.
     pub is_pending: bool,
 }
 

@@ -139,7 +139,7 @@ impl<'a> AddressAllocator<'a> {
                 .any(|other| other.network == link.network && other.fixed == Some(address))
         };
         let address = match workload.status {
-            // The workload predates the service, or another instance had a lease for the chosen address.
+            // Pin the leased address: the workload predates the service, or DHCP couldn't give it the chosen address.
             Status::Running if has_service || link.fixed.is_some() => {
                 let lease = *self.service_state.leases.get(&workload.name)?;
                 (has_service || !is_taken(lease)).then_some(lease)?

@@ -22,8 +22,8 @@ pub struct Route {
     pub listen: ForwardKey,
     /// All of the app's rules in this forward after the change.
     pub rules: Vec<Rule>,
-    /// The new workload that takes over from a running one. It must accept connections on each port on which the old
-    /// one did.
+    /// The new workload that takes over from a running one. The new workload must accept connections on every port on
+    /// which the old workload did.
     pub successor: Option<String>,
     /// Whether the listen address is the member's own, so that programs on the member may already use the ports.
     pub is_on_host: bool,
@@ -123,8 +123,8 @@ impl Router<'_> {
             || !workloads.iter().any(is_proven);
         let rank = |one: &Workload| {
             let is_healthy = runs(one) && one.healthy_since.is_some();
-            // Prefer the current target. A replica that an evacuation moved here is stopped again when its member is
-            // restored.
+            // Prefer the current target over a replica that an evacuation moved here. Incus stops that replica again
+            // when it restores the evacuated member.
             let is_current = in_place.contains(&(&one.member, &one.name));
             (
                 is_proven(one),
@@ -137,7 +137,7 @@ impl Router<'_> {
         let mut targets = BTreeMap::new();
         for one in workloads {
             let name = one.name.as_str();
-            // A stopped workload keeps its address, so the forward can wait for it.
+            // A stopped workload keeps its address, so the forward can keep pointing to it.
             let may_serve =
                 is_proven(one) || current.contains(name) || (runs(one) && nothing_else_serves);
             if may_serve && !self.leaving.contains(name) {
@@ -184,7 +184,7 @@ impl Router<'_> {
         // The old and the new listen address can both lead to the workload for a moment, so remove duplicates.
         let mut listed = BTreeSet::new();
         ports.retain(|port| listed.insert((port.listen, port.protocol)));
-        // Ports that change together with the image belong to the new generation.
+        // An outdated workload keeps its old ports, because it may not listen on the new ones.
         if ports.is_empty() || self.inputs.is_up_to_date(workload) {
             ports.clone_from(&service.ports);
         }
@@ -208,7 +208,7 @@ impl Router<'_> {
         let forward = self.service_state.network.forwards.get(&listen);
         let mut before = self.service_state.rules().map(|(_, rule)| rule);
         let before = before.find(|rule| rule.is_check && rule.workload == workload.name);
-        // The time is part of the choice, so the next pass tries another port if the member uses this one.
+        // The port depends on the time, so the next pass tries another port if the member already uses this one.
         let start =
             stable_hash(&format!("{} {}", workload.name, now.0)) as usize % CHECK_PORTS.len();
         let numbers = before.map(|rule| rule.port.listen).into_iter();

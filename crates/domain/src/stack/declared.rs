@@ -171,7 +171,7 @@ fn check_mixed_classes(volumes: &BTreeMap<String, SharedVolume>) -> Option<Issue
         "Local and replicated volumes in one stack",
         format!(
             "Volume {local:?} is on one member, and volume {replicated:?} on all of them. The local one would keep the stack from \
-             moving. Expected one class for all volumes."
+             moving. Give all volumes the same `class`."
         ),
     ))
 }

@@ -6,8 +6,8 @@ use super::observed::{ObservedStack, ObservedVolume};
 use super::{SharedVolume, StackSpec};
 use crate::app::spec::{AppSpec, Mode, Owner};
 
-/// Docker's default. With the default of Incus, an app that runs as another user couldn't list the volume's root
-/// folder.
+/// The mode that Docker gives a volume. With Incus's default mode, an app that runs as another user couldn't list the
+/// volume's root folder.
 const DEFAULT_MODE: Mode = Mode(0o755);
 
 /// The mode bits that Incus can set when it creates a volume. A later step adds the others, such as setgid.

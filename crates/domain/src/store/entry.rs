@@ -21,9 +21,9 @@ pub use admit::{
 };
 pub use resume_info::ResumeInfo;
 
-/// The digest that the last revision has looked up for the image that is declared (docs/decisions/images.md).
+/// Returns the digest that the last revision resolved for the declared image; see docs/decisions/images.md.
 ///
-/// None after a failed rollout of that image: the user may have rebuilt it under the same name.
+/// Returns `None` after a failed rollout of that image, because the user may have rebuilt it under the same name.
 pub fn previous_digest(
     published: Option<&AppSpec>,
     work: &RolloutRecord,

@@ -9,8 +9,8 @@ use crate::value::moment::Moment;
 /// The profile's config key that holds the [`LeadRecord`] as JSON.
 pub const KEY: &str = "user.homelab-ops.lead";
 
-/// The minimum time between two increments. It is a little below the agent's pass interval, so that each regular pass
-/// increments.
+/// The minimum time between two increments of the record's counter. It is a little below the agent's pass interval, so
+/// that each regular pass increments the counter.
 const INCREMENT_INTERVAL: Duration = Duration::from_secs(25);
 
 /// The record of the acting agent.
@@ -24,7 +24,7 @@ pub struct LeadRecord {
     pub counter: u64,
     /// The time of the last write, by the writer's clock.
     pub at: Moment,
-    /// The revision of the agent app whose new agent was given the role but never acted.
+    /// The revision of the agent app whose upgrade has failed: its new agent got the role, but never acted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rejected: Option<u64>,
 }

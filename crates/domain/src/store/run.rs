@@ -1,6 +1,6 @@
-//! A run tells the agents that an apply is still alive.
-//! Each apply keeps one profile `run.<id>` and increments its counter. The agents take over only when the counter
-//! stops. They measure that with their own clock, because the clocks of two machines differ.
+//! A run tells the agents that an apply is still alive. Each apply keeps one profile `run.<id>` and increments its
+//! counter. The agents take over only when the counter stops. Each agent times the pause with its own clock, because
+//! the clocks of two machines differ.
 
 use core::time::Duration;
 

@@ -36,7 +36,7 @@ pub(super) fn report(
             reason: Some(refusal.to_string()),
             ..Finding::new(
                 format!("The state of app {name} is unknown"),
-                "Use the version and the project of the provider that applied it.",
+                "Use the same homelab version and Incus project as the provider that applied the app.",
             )
         });
     }
@@ -153,7 +153,7 @@ impl App<'_> {
         })
     }
 
-    /// Reports workloads that are disputed, stopped, missing or unreachable.
+    /// Reports workloads that are renamed, copied, stopped, missing or unreachable.
     fn workload_problems(&self) -> Vec<Finding> {
         let disputes = self.seen.disputes.iter().map(|dispute| dispute.issue());
         let mut found: Vec<Finding> = disputes
@@ -185,7 +185,7 @@ impl App<'_> {
                         "Workload {} is out of reach, and may still be running",
                         lost.name_and_member()
                     ),
-                    "Only one may run, so the agent starts no other. Bring the member back.",
+                    "Two workloads must not run at once, so the agent starts no replacement. Bring the member back.",
                 )),
                 Slot::Missing | Slot::Failed { serving: None, .. }
                     if self.seen.disputes.is_empty()

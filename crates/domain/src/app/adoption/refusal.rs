@@ -17,7 +17,8 @@ pub enum Refusal {
     },
     /// The instance is already a workload of an app, or a copy of a workload.
     #[error(
-        "instance {name} carries the keys of app {app}, generation {generation:?}: it is a workload of that app, or a copy of one; remove its keys `user.homelab-ops.*` if it is yours"
+        "instance {name} carries the keys of app {app}, generation {generation:?}: it is a workload of that app, or a \
+         copy of one; to adopt a copy, first remove its config keys `user.homelab-ops.*`"
     )]
     HasKeys {
         name: String,

@@ -1,5 +1,5 @@
 //! Describes manual changes that make it unsafe to create a workload: a person has renamed a workload or may have
-//! replaced it with a copy. A new workload could then run next to theirs.
+//! replaced it with a copy. A new workload could then run next to the renamed or copied instance.
 
 use crate::value::issue::{Issue, attribute};
 

@@ -9,7 +9,8 @@ use crate::store::rollout_record::RolloutRecord;
 /// Positions in one list of instances.
 #[derive(Debug, Clone, Default)]
 pub struct Index {
-    /// Each instance appears under the app that its keys name, and under each app that could need its name.
+    /// Each instance appears under the app that its keys name, and under each app whose workloads could get the same
+    /// name as the instance.
     by_app: BTreeMap<String, Vec<usize>>,
     /// The instances on members that don't answer.
     unclear: Vec<usize>,

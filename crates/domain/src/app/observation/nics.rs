@@ -1,7 +1,7 @@
 //! Distinguishes the NICs that Incus gave a workload from interfaces that its guest created.
 //!
-//! Health checks must use only the former. A guest's own bridge, such as docker0, often has the same address as a
-//! bridge on the checking machine, which would then answer its own check.
+//! Health checks must use only the NICs from Incus. A guest's own bridge, such as docker0, often has the same address
+//! as a bridge on the machine that runs the check. That machine would then answer its own check.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;

@@ -76,11 +76,11 @@ impl DryRun {
                 let mut devices = self.devices.iter();
                 devices.all(|(name, declared)| {
                     let mut there = there.get(name).cloned().unwrap_or_default();
-                    // Incus has generated this MAC address.
+                    // Ignore a MAC address that the user didn't declare: Incus has generated it.
                     if !declared.contains_key("hwaddr") {
                         there.remove("hwaddr");
                     }
-                    // The provider adds these to skip the wait for DHCPv6.
+                    // Ignore the settings that the provider adds to skip the wait for DHCPv6.
                     there.retain(|key, value| {
                         declared.contains_key(key)
                             || !matches!(

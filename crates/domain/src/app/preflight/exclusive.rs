@@ -57,7 +57,7 @@ pub(super) fn check(
     };
     let own = wanted(&spec.workload.devices, facts).into_iter();
     let own = own.map(|wanted| (device_path(wanted.device, wanted.setting), wanted));
-    // An address in a profile is always refused.
+    // Check only the ports of profiles. `check_profile_devices` refuses every fixed address in a profile.
     let is_port = |wanted: &ExclusiveNeed<'_>| matches!(wanted.what, Exclusive::Port(_));
     let inherited = wanted(&inherited, facts).into_iter().filter(is_port);
     let inherited = inherited.map(|wanted| (workload_path("profiles"), wanted));
@@ -188,15 +188,15 @@ fn check_profile_devices(spec: &AppSpec, devices: &Devices, issues: &mut Vec<Iss
         let is_lone = matches!(spec.replicas, Replicas::Count(1));
         let advice = match spec.r#type.strategy() {
             Strategy::BlueGreen => {
-                "The old and the new generation can't share it during an upgrade. Expected `type = \"generic-exclusive\"`, which stops \
-                 the old one first, or other profiles."
+                "The old and the new generation can't share it during an upgrade. Set `type = \"generic-exclusive\"`, \
+                 which stops the old generation first, or use other profiles."
             }
             Strategy::StopReplace if fixed_address(device).is_some() && !is_lone => {
-                "Two workloads cannot have one address. Expected `replicas = 1`, or other profiles."
+                "Two workloads cannot have one address. Set `replicas = 1`, or use other profiles."
             }
             Strategy::StopReplace if fixed_address(device).is_some() => {
-                "The provider can't move the address of a profile to the next generation. Expected the device in \
-                 `workload.devices`, or other profiles."
+                "The provider can't move the address of a profile to the next generation. Move the device to \
+                 `workload.devices`, or use other profiles."
             }
             Strategy::StopReplace => continue,
         };
@@ -223,8 +223,8 @@ fn pending_places(spec: &AppSpec, observation: &Observation) -> Vec<Place> {
     places.filter(|place| !runs(place)).collect()
 }
 
-/// Returns the member on which the next generation of a place must start: the one that has its data, or else its
-/// previous workload.
+/// Returns the member on which the next generation of a place must start: the member with the place's data, or else the
+/// member of the previous workload.
 fn required_member<'a>(
     place: &Place,
     spec: &AppSpec,

@@ -11,8 +11,8 @@ use crate::app::spec::declared::parse::at;
 use crate::service::stable_hash;
 use crate::value::issue::Issue;
 
-/// The name of the device that mounts the folder. Incus adds disks in path order, so this one comes before the disk
-/// that must fail.
+/// The name of the device that mounts the folder. Incus adds disks in path order, and so checks the folder before it
+/// reaches the invalid disk that makes every [`Probe`] fail.
 const FOLDER: &str = "folder";
 
 /// An instance create request that always fails. Its error shows whether the member has the folder.
@@ -23,7 +23,7 @@ pub struct Probe {
     pub member: Option<String>,
     /// The limits of the app, which a project may require.
     pub config: BTreeMap<String, String>,
-    /// A root disk, the folder, and the disk that must fail.
+    /// A root disk, the folder, and an invalid disk that makes the request fail.
     pub devices: Devices,
     mount: String,
     source: String,

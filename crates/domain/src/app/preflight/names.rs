@@ -114,7 +114,9 @@ fn invalid_member_name(machine: &str) -> Issue {
 fn taken(name: &str, owner: Option<&str>) -> Issue {
     let owner = match owner {
         Some(app) => {
-            format!("It carries the keys of app {app:?}, as a workload of it or as a copy of one")
+            format!(
+                "It carries the keys of app {app:?}, so it is a workload of that app or a copy of one"
+            )
         }
         None => "It was not made by this provider".to_owned(),
     };

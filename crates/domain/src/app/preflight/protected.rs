@@ -7,8 +7,8 @@ use crate::app::rollout::resize::can_keep_workload;
 use crate::app::spec::{AppSpec, Strategy};
 use crate::value::issue::Issue;
 
-/// Reports the protected workloads that the rollout would delete. Otherwise it would stop them first and only then
-/// fail.
+/// Reports the protected workloads that the rollout would delete. Without this check, the rollout would stop such a
+/// workload and then fail to delete it.
 pub(super) fn check(spec: &AppSpec, observation: &Observation, issues: &mut Vec<Issue>) {
     let declared = spec.hash();
     let goes = |one: &&Workload| {

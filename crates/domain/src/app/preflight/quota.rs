@@ -56,8 +56,8 @@ pub(super) fn check(
             attribute("replicas"),
             format!("The project {:?} has no room for the app", facts.project),
             format!(
-                "Its `{limit}` is {}, {} are taken, and {} more are needed during the rollout{}. Raise the limit, remove something, or \
-                 declare fewer replicas or smaller ones.",
+                "Its `{limit}` is {}, {} are taken, and {} more are needed during the rollout{}. Raise the limit, \
+                 delete other instances, or declare fewer replicas or smaller ones.",
                 format_amount(limit, most),
                 format_amount(limit, there),
                 format_amount(limit, needed),

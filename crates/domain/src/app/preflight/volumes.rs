@@ -59,9 +59,9 @@ pub fn check_foreign_volumes(
             element("volumes", &volume),
             format!("The volume {name} belongs to the project {project:?}"),
             format!(
-                "The provider's project has no volumes of its own (`features.storage.volumes`), so both projects keep them \
-                 together, in the pool {pool}. The data was left alone. Choose another name for the app or for the volume, or a \
-                 project with volumes of its own."
+                "The provider's project has no volumes of its own (`features.storage.volumes`), so it shares the \
+                 volumes in the pool {pool} with that project. The data was left alone. Choose another name for the \
+                 app or for the volume, or a project with volumes of its own."
             ),
         ))
     };

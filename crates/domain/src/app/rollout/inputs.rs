@@ -20,7 +20,7 @@ pub struct Inputs<'a> {
     /// The restrictions on this process.
     pub policy: Policy<'a>,
     pub now: Moment,
-    /// Cached, because each workload is compared with it.
+    /// The hash of `spec`. It is cached, because a decision compares it with the hash of every workload.
     pub(super) spec_hash: String,
 }
 
@@ -81,8 +81,8 @@ impl<'a> Inputs<'a> {
         (workload.status == Status::Lost || is_silent) && self.policy.may_replace(workload)
     }
 
-    /// Whether a workload is stopped, and this process has not started it. Incus may still be starting it for an
-    /// interrupted process.
+    /// Whether a workload is stopped, and this process has not started it. Incus may still be executing the start
+    /// request of an interrupted process.
     pub(super) fn was_found_stopped(&self, workload: &Workload) -> bool {
         workload.status == Status::Stopped && !self.memory.steps.has_started(&workload.name)
     }

@@ -84,8 +84,8 @@ impl<'a> Pass<'a> {
             .find_map(|(place, slot)| act(self, place, slot))
     }
 
-    /// Stops an old exclusive workload that runs next to its candidate, or a hung virtual machine so that it can be
-    /// restarted.
+    /// Stops an old exclusive workload that runs next to its candidate. Also stops a [`Slot::Hung`] workload, which a
+    /// later pass starts again.
     fn stop_conflicting(&self, _place: &Place, slot: &Slot<'a>) -> Option<Decision> {
         match slot {
             Slot::OldStillRunning(workload) | Slot::Hung(workload) => Some(self.stop(workload)),
@@ -139,8 +139,8 @@ impl<'a> Pass<'a> {
             return None;
         }
         let mut decision = self.create(place, None);
-        // The recorded serving workload is deleted or on an Offline member. Forget it, so that it can't displace its
-        // replacement if it returns.
+        // The recorded serving workload is deleted or on an Offline member. Stop recording it as serving, so that it
+        // can't displace the new workload when the member returns.
         if !decision.steps.is_empty() {
             // Don't insert a slot for a new place, or its first workload would skip generation 0.
             if let Some(slot) = decision.work.slots.get_mut(place) {
@@ -183,7 +183,7 @@ impl<'a> Pass<'a> {
                 let healthy_for = now.since(since);
                 health.min_healthy_time.saturating_sub(healthy_for)
             }
-            // This pass writes the stamp, so the whole time remains.
+            // This pass writes the stamp, so all of `min_healthy_time` remains.
             _ if healthy => health.min_healthy_time,
             _ => PROBE_INTERVAL,
         };
@@ -236,8 +236,8 @@ impl<'a> Pass<'a> {
         Some(decision)
     }
 
-    /// Ends the rollout if an exclusive workload is on an offline member. It can't be replaced, and the app already
-    /// lacks that replica, so no other replica is stopped.
+    /// Ends the rollout if an exclusive workload is on an offline member. That workload can't be replaced. The app
+    /// already lacks one replica then, so the rollout must not stop another.
     fn fail_if_unreachable(&self) -> Option<Decision> {
         let lost = self.slots.iter().filter_map(|(_, slot)| match slot {
             Slot::Unreachable(workload) => Some((*workload).clone()),
@@ -393,7 +393,7 @@ impl<'a> Pass<'a> {
     }
 }
 
-/// Adds to the record the start of each new trial, and each candidate that has passed without a predecessor.
+/// Records the start of each new trial. Records a candidate as serving if it has passed and has no predecessor.
 pub(super) fn with_trials<'a>(
     work: &'a RolloutRecord,
     slots: &[(Place, Slot<'_>)],

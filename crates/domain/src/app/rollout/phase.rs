@@ -121,7 +121,7 @@ fn of_slot(slot: &Slot<'_>, spec: &AppSpec, work: &RolloutRecord) -> Phase {
     }
 }
 
-/// Whether the last recorded failure was of the image that is declared now.
+/// Whether the last recorded failure happened with the image that is declared now.
 fn declared_image_failed(spec: &AppSpec, work: &RolloutRecord) -> bool {
     work.failure
         .as_ref()

@@ -97,9 +97,10 @@ pub fn is_eligible(observation: &Observation, member: &str, placement: Option<&P
 pub enum NoMember {
     /// No member meets all requirements.
     #[error(
-        "no member can take a workload: none of {} is online, open for new instances{}{} and of the architecture of the image",
+        "no member can take a workload: none of {} is online and suitable. A suitable member accepts new instances and \
+         supports the image's architecture{}{}",
         members.join(", "),
-        group.as_ref().map(|group| format!(", in the cluster group {group}")).unwrap_or_default(),
+        group.as_ref().map(|group| format!(". It must also be in the cluster group {group}")).unwrap_or_default(),
         occupied_clause(occupied)
     )]
     Unsuitable {
@@ -112,7 +113,9 @@ pub enum NoMember {
     },
     /// The member that the app or its stack is bound to can't take the workload.
     #[error(
-        "the app must run on member {member}, which is offline, evacuated, outside the allowed groups, of another architecture, or has no free port for it"
+        "the app must run on member {member}, which can't take a workload. Check that the member is online, is in an \
+         allowed cluster group and supports the image's architecture. Also check that no other instance there uses the \
+         app's host ports or fixed addresses"
     )]
     Declared { member: String },
     /// The member that has the place's local volumes is not online.
@@ -124,7 +127,8 @@ fn occupied_clause(occupied: &[String]) -> String {
     match occupied {
         [] => String::new(),
         names => format!(
-            ", with the app's host ports and fixed addresses free (other instances use them on {})",
+            ". The workload can only start with the app's host ports and fixed addresses free (other instances use \
+             them on {})",
             names.join(", ")
         ),
     }

@@ -50,8 +50,8 @@ impl Scope {
         };
         let mut work = record.work.clone();
         work.revision = record.revision();
-        // The last rollout has ended, so this is a new attempt. An interrupted rollout keeps its failures, so that it
-        // finishes its rollback.
+        // If the last rollout has ended, this is a new attempt, so clear the failures. An interrupted rollout keeps its
+        // failures, so that it finishes its rollback.
         if matches!(record.progress(), Progress::Done | Progress::Failed(_)) {
             work.slots.values_mut().for_each(|slot| slot.failed = None);
         }
@@ -72,8 +72,8 @@ pub struct Limits {
 }
 
 impl Limits {
-    /// Counts the app's Offline members as failed at once if it has an address and no running replica, because its
-    /// clients are waiting.
+    /// If the app has a `service.address` and no running replica, counts its Offline members as failed without the
+    /// usual delay, because clients are waiting.
     pub(crate) fn fail_over_if_unserved(&mut self, spec: &AppSpec, seen: &Observation) {
         let with = |status| {
             seen.workloads

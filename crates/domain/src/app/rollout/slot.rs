@@ -39,7 +39,8 @@ pub enum Slot<'a> {
         /// Whether the workload has served before. Its health stamp is then cleared.
         served: bool,
     },
-    /// The serving virtual machine hangs. Incus can only start it again after a stop.
+    /// The serving workload must be stopped and started again. Either it is a virtual machine that hangs, or it runs
+    /// without the volumes or addresses that it has released. The start restores those.
     Hung(&'a Workload),
     /// A workload of the current spec is on trial.
     OnTrial {
@@ -52,8 +53,8 @@ pub enum Slot<'a> {
     StaleCandidate(&'a Workload),
     /// The only workload was created from an earlier spec, or has a volume that is too small.
     Outdated(&'a Workload),
-    /// Incus is still creating a workload here for an interrupted process, or is moving an exclusive workload. It will
-    /// start the workload itself.
+    /// Incus is still creating a workload here for an interrupted process, or is moving an exclusive workload. In both
+    /// cases Incus starts the workload.
     Pending,
     /// The old generation of an exclusive app runs next to the candidate, and must stop.
     OldStillRunning(&'a Workload),
@@ -173,8 +174,8 @@ impl<'a> Inputs<'a> {
     }
 
     /// Removes the workloads that are marked for deletion from `live`, and returns those to delete now. A marked
-    /// workload that still serves is deleted only after another has passed its trial, but the classification ignores
-    /// it.
+    /// workload that still serves is removed from `live` too, but is returned only once another workload has passed its
+    /// trial.
     fn take_pending_deletes(&self, live: &mut Vec<&'a Workload>) -> Vec<&'a Workload> {
         // Fast path: hardly any place has a marked workload.
         if !live
@@ -301,8 +302,8 @@ impl<'a> Inputs<'a> {
             .copied()
     }
 
-    /// Whether to start a stopped workload instead of keeping a candidate that was never healthy. The rollout tries this once,
-    /// because the workload may crash again.
+    /// Whether to start a stopped workload instead of keeping a candidate that was never healthy. The rollout tries
+    /// this once, because the workload may crash again.
     fn should_restart(&self, stopped: &Workload, candidate: &Workload) -> bool {
         let tried = self.memory.steps.exited.contains(&stopped.name)
             || self.memory.steps.start_error(&stopped.name).is_some();
@@ -365,7 +366,7 @@ impl<'a> Inputs<'a> {
             return Slot::OldStillRunning(rival);
         }
         match candidate.status {
-            // A person has started it without its volumes or addresses. It gets them back at its next start.
+            // A person has started the workload after it released its volumes or addresses. A restart restores them.
             Status::Running if alone_and_sustained && candidate.released => Slot::Hung(candidate),
             Status::Running | Status::Other if alone_and_sustained => Slot::Converged,
             Status::Failed if alone_and_sustained => Slot::Hung(candidate),
@@ -388,8 +389,8 @@ impl<'a> Inputs<'a> {
     /// Classifies a workload that this process started and later saw stopped.
     ///
     /// A candidate fails at once: nothing would restart it, so waiting for the deadline only wastes time. A `proven`
-    /// workload gets one more start, which clears its stamp. If it is listed as running, it may still be shutting down,
-    /// so it needs a healthy check.
+    /// workload has passed its trial, and gets one more start, which clears its stamp. If Incus lists a proven workload
+    /// as running, it may still be shutting down, so it must pass a health check.
     fn classify_exited(
         &self,
         candidate: &'a Workload,

@@ -67,7 +67,7 @@ pub enum Step {
         name: String,
         spec: String,
         unsized_spec: String,
-        /// The description of the instance. A patch without it would empty it.
+        /// The instance's description. Incus clears the description if a PATCH request omits it.
         description: String,
     },
     /// Delete a storage volume of a destroyed app.
@@ -87,8 +87,8 @@ pub enum Step {
         generation: u64,
         name: String,
     },
-    /// Detach the volumes from a stopped exclusive workload, so that it can't reach the data if Incus executes a start
-    /// late.
+    /// Detach the volumes from a stopped exclusive workload, so that it can't reach the data if Incus still executes a
+    /// delayed start request.
     DetachVolumes {
         place: Place,
         generation: u64,
@@ -113,13 +113,13 @@ pub enum Step {
         since: Moment,
         /// The workload's `started_at`, which ties the stamp to this start.
         start: String,
-        /// The description of the instance. A patch without it would empty it.
+        /// The instance's description. Incus clears the description if a PATCH request omits it.
         description: String,
     },
     /// Remove the health stamp, because a check failed or the workload is about to be restarted.
     ClearHealthy {
         name: String,
-        /// The description of the instance. A patch without it would empty it.
+        /// The instance's description. Incus clears the description if a PATCH request omits it.
         description: String,
     },
     /// Read the last output of a failed workload, before the workload is deleted.
@@ -183,7 +183,7 @@ impl Step {
     }
 }
 
-/// The result of a step, as far as the next observation doesn't show it.
+/// The part of a step's result that the next observation can't show.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum StepOutput {
     None,
@@ -242,8 +242,8 @@ type Device = BTreeMap<String, String>;
 /// Splits a device into the placeholder that stays after a detach, and the settings that reattach its storage volume. A
 /// device without a volume is returned unchanged.
 ///
-/// The placeholder has type `none`. Providers up to 0d270e4 restore settings only on existing devices, and would
-/// otherwise start the workload without its data.
+/// The placeholder has type `none`. Older providers restore settings only on existing devices, and would otherwise
+/// start the workload without its data.
 pub fn without_volume(device: &Device) -> (Device, Device) {
     let has = |key: &str| device.get(key).is_some_and(|value| !value.is_empty());
     let is_disk = device.get("type").is_some_and(|r#type| r#type == "disk");

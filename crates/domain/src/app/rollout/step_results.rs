@@ -11,7 +11,7 @@ use crate::app::spec::place::Place;
 use crate::store::rollout_record::RolloutRecord;
 use crate::value::moment::Moment;
 
-/// The maximum number of kills in a rollout record. The replicas of an app usually have the same fault.
+/// The maximum number of kills in a rollout record. A few suffice, because replicas usually share one fault.
 const MAX_KILLS: usize = 5;
 
 /// The number of attempts before a start counts as failed. Incus briefly refuses a start while it finishes an
@@ -169,7 +169,8 @@ impl StepResults {
         self.failed_passes
     }
 
-    /// Records a failed step, which the next pass retries. The caller counts the pass with [`StepResults::count_failed_pass`].
+    /// Records a failed step, which the next pass retries. The caller counts the pass with
+    /// [`StepResults::count_failed_pass`].
     ///
     /// # Errors
     /// If too many consecutive passes have failed.

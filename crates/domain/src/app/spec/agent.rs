@@ -73,7 +73,7 @@ impl Image {
 }
 
 impl AppSpec {
-    /// Replaces the bundled agent image with that of `published`. The bundled version is not part of the user's
+    /// Replaces the bundled agent image with the image of `published`. The bundled version is not part of the user's
     /// declaration.
     #[must_use]
     pub fn with_agent_of(mut self, published: &AppSpec) -> Self {

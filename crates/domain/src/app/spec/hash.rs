@@ -34,7 +34,7 @@ impl AppSpec {
             mounts,
             stack,
             stack_volumes,
-            // These change without a new generation.
+            // A change of these fields starts no new generation.
             name: _,
             replicas: _,
             service: _,
@@ -109,7 +109,7 @@ struct Optional<'a> {
 }
 
 fn hashed_image(image: &Image) -> Image {
-    // The digest determines the configuration.
+    // The image's `config` is not hashed, because the digest determines it.
     let Image {
         reference,
         server,

@@ -58,8 +58,8 @@ pub fn volume_name(app: &str, place: Option<&str>, volume: &str) -> String {
     }
 }
 
-/// Whether a storage volume of this name belongs to a place. The keys alone don't show that, because `incus storage volume
-/// copy` copies them to a backup. The first replica keeps its volume name when an app grows from one replica.
+/// Whether a storage volume of this name belongs to a place. The config keys alone don't show that, because a copy of
+/// the volume has the same keys. The first replica keeps its volume name when an app grows from one replica.
 pub fn is_volume_name(app: &str, place: &Place, volume: &str, name: &str) -> bool {
     let alone = *place == Place::FIRST && name == volume_name(app, None, volume);
     alone || name == volume_name(app, Some(&place.key()), volume)
@@ -80,7 +80,7 @@ pub fn check_data_not_moved(
     if per_node(declared) != per_node(published) && seen.iter().any(is_declared) {
         let detail = format!(
             "`replicas` changes from {} to {}. Volumes belong to a replica or to a machine, and the new workloads would \
-             begin with empty ones. Declare an app of another name and copy the data, or change it back.",
+             begin with empty ones. Declare an app of another name and copy the data, or change `replicas` back.",
             published.replicas, declared.replicas
         );
         let summary = "This change would leave a volume's data behind";
@@ -93,7 +93,7 @@ pub fn check_data_not_moved(
             if let Some(elsewhere) = find_outside_pool(pool, name, seen) {
                 return Some(("pool", wrong_pool_message(elsewhere, pool)));
             }
-            // After a change of the pool, the app would mistake a copy in that pool for its data.
+            // If `pool` changes and both pools have the volume, the app could mistake a copy for its data.
             let mut others = seen.iter().filter(|one| one.volume == *name);
             let other = others.find(|one| one.pool != *pool && volume.pool != before.pool)?;
             Some(("pool", two_pools_message(other, pool)))
@@ -114,7 +114,8 @@ pub fn check_data_not_moved(
     declared.iter().filter_map(issue).collect()
 }
 
-/// Returns an existing volume whose place has no volume in `pool`. If the place has one there, the others are copies.
+/// Returns an existing volume whose place has no volume in `pool`. If a place has a volume in `pool`, its volumes in
+/// other pools are copies.
 pub(crate) fn find_outside_pool<'a>(
     pool: &str,
     volume: &str,
@@ -137,9 +138,10 @@ pub(crate) fn wrong_pool_message(seen: &ObservedVolume, pool: &str) -> String {
         ..
     } = seen;
     format!(
-        "The volume {there} is in the pool {its_pool}, and is declared to be in {pool}, where it would be empty. Expected \
-         `pool = {its_pool:?}` or another name for a new volume. To move the volume, restore the old pool first and destroy the app without its \
-         volumes; then run `incus storage volume move {its_pool}/{there} {pool}/{there}`, and apply this."
+        "The volume {there} is in the pool {its_pool}, and is declared to be in {pool}, where it would be empty. Set \
+         `pool = {its_pool:?}`, or give the volume another name to start with an empty one. To move the data, declare \
+         the old pool again and destroy the app without its volumes. Then run `incus storage volume move \
+         {its_pool}/{there} {pool}/{there}`, declare the new pool, and apply."
     )
 }
 
@@ -158,8 +160,8 @@ fn two_pools_message(other: &ObservedVolume, pool: &str) -> String {
 
 fn class_change_message(is: VolumeClass, declared: VolumeClass) -> String {
     format!(
-        "The class changes from {:?} to {:?}, but the provider doesn't move data. Declare a volume of another name and copy the \
-         data, or change it back.",
+        "The class changes from {:?} to {:?}, but the provider doesn't move data. Declare a volume of another name and \
+         copy the data, or change `class` back.",
         is.as_str(),
         declared.as_str()
     )

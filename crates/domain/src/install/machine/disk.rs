@@ -76,7 +76,7 @@ fn check_id(disk: &Declared, issues: &mut Vec<Issue>) {
             "id",
             format!(
                 "It is {id:?}. Expected a part of the disk's name in /dev/disk/by-id, such as \"nvme-eui.0025385b\" or a \
-                 serial number. Device names such as /dev/sda change between two starts, so none is accepted."
+                 serial number. Device names such as /dev/sda can change between boots, so they are not accepted."
             ),
         ));
     }
@@ -129,7 +129,7 @@ fn check_sizes(disk: &Declared, issues: &mut Vec<Issue>) {
     {
         issues.push(issue(
             "max_size",
-            "It is less than min_size, so no disk fits. Expected the larger of the two here."
+            "It is less than min_size, so no disk fits. Raise max_size, or lower min_size."
                 .to_owned(),
         ));
     }

@@ -218,8 +218,8 @@ fn format_first_few(addresses: &[Ipv4Addr]) -> String {
     }
 }
 
-/// Assigns addresses to new machines in the order of their names, and returns how many addresses are left. It assigns none
-/// while a pin is unknown, because that pin could be any of them.
+/// Assigns addresses to new machines in the order of their names, and returns how many addresses are left. Assigns none
+/// while a pin is unknown, because that pin could be any free address.
 fn newcomers(
     pool: &Pool,
     addresses: &mut BTreeMap<&str, Option<Ipv4Addr>>,

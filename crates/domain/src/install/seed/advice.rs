@@ -1,4 +1,4 @@
-//! Seeds that IncusOS accepts and that probably don't do what the user wants. The provider shows each as a warning.
+//! Finds seed settings that IncusOS accepts but that are probably unintended. The provider shows each as a warning.
 
 use super::check::has_ip_host;
 use super::declared::{Declared, DeclaredTailscale, DeclaredUpdate};

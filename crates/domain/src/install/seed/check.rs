@@ -63,7 +63,7 @@ fn check_release(given: &Given<String>, issues: &mut Vec<Issue>) -> Option<Relea
             "The release of IncusOS is not valid",
             format!(
                 "The release is {}, which {reason}. Expected {OLDEST_SUPPORTED:?} or a later one, spelled as in the name of \
-                 the image, such as \"202609271243\". Leave it out for a seed that every release since then reads.",
+                 the image, such as \"202609271243\". Without incusos_release, the seed works with every supported release.",
                 secret::quoted(text)
             ),
         ));

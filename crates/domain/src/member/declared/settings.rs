@@ -148,8 +148,8 @@ fn check_storage(declared: &DeclaredStorage, issues: &mut Vec<Issue>) {
                 at(name),
                 format!("The storage of a member has no {name}"),
                 format!(
-                    "storage is set, and its {name} is not. Set it: a machine with IncusOS has the pool \"local\" with \
-                     the driver \"zfs\", and needs no storage at all here."
+                    "storage is set, and its {name} is not. Set {name}. On IncusOS you can remove storage instead: the \
+                     default is the pool \"local\" with the driver \"zfs\"."
                 ),
             ));
         }

@@ -106,8 +106,8 @@ pub fn conflicts(
             issues.push(Issue::new(
                 at(name, "class"),
                 "This change would leave a volume's data behind",
-                "The class has changed, and the provider doesn't move data. Declare a volume of another name and copy the data, or \
-                 change it back.",
+                "The class has changed, and the provider doesn't move data. Declare a volume of another name and copy \
+                 the data, or change `class` back.",
             ));
         } else if let Some(pool) = volume.pool.as_ref().filter(|pool| **pool != seen.pool) {
             issues.push(Issue::new(

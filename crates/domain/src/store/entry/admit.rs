@@ -77,8 +77,8 @@ pub fn admit_change(highest: Option<&Entry>, owner: &str) -> Result<u64, Refusal
 
 /// Refuses workloads of an app that has no entry, except those that an import adopts.
 ///
-/// The entry is published before the first workload is created, and stays until the last one is deleted. So such
-/// workloads belong to another fleet project, or the fleet project was lost.
+/// The entry is published before the first workload is created, and stays until the last one is deleted. So workloads
+/// without an entry belong to another fleet project, unless the fleet project was lost.
 pub fn check_strays(
     highest: Option<&Entry>,
     workloads: &[Workload],

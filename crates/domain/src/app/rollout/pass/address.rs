@@ -19,7 +19,7 @@ impl Pass<'_> {
         let mut staying: Vec<&Workload> = workloads
             .filter(|one| !decision.work.is_pending_delete(one))
             .collect();
-        // The last workload of a place wins: the running one, or else the newest.
+        // A place gets the address of the workload that sorts last: the running one, or else the newest.
         staying.sort_by_key(|one| (one.status == Status::Running, one.generation));
         for workload in staying {
             if let Some(address) = pins.address_of(workload) {
@@ -52,8 +52,8 @@ impl Pass<'_> {
                     .flat_map(|address| self.release_address(&place, &name, address)),
             );
         }
-        // An address from the spec already has a release step in the decision. Keep that one, because it must come
-        // after the pin.
+        // If the spec declares the address, the decision already has a release step. Don't add a second one at the
+        // front, because the release must follow the `PinAddress` step.
         releases.retain(|step| !decision.steps.contains(step));
         decision.steps.splice(0..0, releases);
     }
@@ -83,7 +83,8 @@ impl Pass<'_> {
     }
 }
 
-/// Returns the step that writes a MAC address chosen by Incus into the NIC's settings. Only then can it be released.
+/// Returns the step that writes a MAC address chosen by Incus into the NIC's settings. Only an address in the settings
+/// can be released.
 fn pin(workload: &Workload, link: &Link, address: &FixedAddress) -> Option<Step> {
     (!link.is_hwaddr_fixed).then(|| Step::PinAddress {
         name: workload.name.clone(),

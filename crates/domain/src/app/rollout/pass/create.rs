@@ -1,5 +1,5 @@
 //! Creates the next generation at a place: chooses its name and member, and prepares its volumes. Volumes are created
-//! in an earlier pass, so that the workload goes to the member on which they really are.
+//! in an earlier pass, so that the workload goes to the member on which Incus lists them.
 
 use super::{Conflict, Decision, Next, Pass, slot};
 use crate::app::observation::{ObservedVolume, Workload};
@@ -69,7 +69,7 @@ impl Pass<'_> {
     }
 
     /// If the spec has fixed addresses, returns the steps that release the addresses of the place's stopped workloads.
-    /// Workloads that have already released some are included, because they may hold others.
+    /// This includes workloads that have released addresses before, because they may still hold other addresses.
     fn release_steps(&self, place: &Place) -> Vec<Step> {
         let mut devices = self.spec.workload.devices.values();
         if !devices.any(|device| fixed_address(device).is_some()) {
@@ -206,7 +206,7 @@ impl Pass<'_> {
     }
 
     /// Returns the next generation and its instance name. Fails if a foreign instance of this project has the name, and
-    /// skips names that are taken otherwise.
+    /// skips a generation whose name belongs to another workload of the app or to another project.
     pub(super) fn free_name(&self, place: &Place) -> Result<(u64, String), Conflict> {
         // Reuse the recorded name. A computed name could differ, because it depends on the number of replicas.
         if let Some(stored) = self.unconfirmed_create(place)
@@ -224,8 +224,9 @@ impl Pass<'_> {
                     owner: owner.clone(),
                 });
             }
-            // One of our own workloads can have the name, because its keys and not its name give its place and
-            // generation. Incus also refuses a name that an instance of another project has on the same network.
+            // One of our own workloads can have the name, because a workload's place and generation come from its
+            // config keys, not from its name. Incus also refuses a name that an instance of another project has on the
+            // same network.
             let mut ours = self.observation.workloads.iter();
             if !ours.any(|workload| workload.name == name)
                 && !self.observation.unclear.contains(&name)

@@ -59,7 +59,7 @@ impl<'a> Pass<'a> {
         self.work.serves(workload) && !others.any(is_other)
     }
 
-    /// Records a create that failed without leaving an instance. The next pass then sees the place as given up.
+    /// Records a create that failed without leaving an instance. The next pass then sees `Slot::Failed` there.
     pub(super) fn record_failed_create(&self, place: &Place, slot: &Slot<'a>) -> Option<Decision> {
         if !matches!(slot, Slot::Outdated(_) | Slot::Missing) {
             return None;
@@ -79,8 +79,8 @@ impl<'a> Pass<'a> {
         Some(decision)
     }
 
-    /// Ends a revision that has failed at one replica. Missing replicas are created together, so it first waits for the
-    /// trials of the others.
+    /// Ends a revision that has failed at one replica. Missing replicas are created together, so the rollout first
+    /// waits for the trials of the other replicas.
     pub(super) fn end_failed_revision(&self) -> Option<Decision> {
         let end = self.first_slot(Self::end_failed_place)?;
         let is_undecided = |trial: &Trial| matches!(trial, Trial::Running { .. });

@@ -38,7 +38,7 @@ impl<'a> Pass<'a> {
     }
 
     /// Adds the workload that `steps` will create to `seen`, for the placement of the next one. A new volume counts
-    /// too, because it fixes its workload's member.
+    /// too, because its workload must run on the volume's member.
     fn assume_created(&self, seen: &mut Observation, place: &Place, steps: &[Step]) {
         let chosen = steps.iter().find_map(|step| match step {
             Step::Create {

@@ -22,7 +22,8 @@ impl Pass<'_> {
             let observed = observed.filter(|_| resize::is_too_small(declared, observed))?;
             Some(Step::resize(observed, declared.size?))
         });
-        // Until the workload has the unsized hash, only the old sizes show that nothing else has changed.
+        // Write a missing `unsized_spec` hash before resizing. Without that hash, a later pass would need the old sizes
+        // to tell that only the sizes have changed.
         let first = workload
             .unsized_spec
             .is_empty()

@@ -48,7 +48,8 @@ impl Pass<'_> {
         if routes.is_empty() {
             self.drain(service_state, &mut decision);
         } else {
-            // The promotion is recorded after the switch, so the old generation can still take the traffic back.
+            // Switch the forwards now and promote in a later pass, so that traffic can still return to the old
+            // generation.
             if deletes || decision.next != Next::Again {
                 decision = self.with_steps(Vec::new());
             }

@@ -50,8 +50,8 @@ impl Pass<'_> {
         }
         let is_free = |one: &Workload| {
             let mut workloads = self.observation.workloads.iter();
-            // Don't start it next to a declared workload on the same member, or next to another generation of its own
-            // place.
+            // Don't start a surplus workload while a declared workload runs on the same member, or while another
+            // generation runs at the same place.
             !workloads.any(|other| {
                 let shares_member = other.member == one.member && self.is_declared(other);
                 !slot::is_down(other) && (shares_member || other.place == one.place)

@@ -79,6 +79,6 @@ fn check_single_replica(
     issues.push(Issue::new(
         device_path(name, setting),
         "Several workloads cannot have one address",
-        format!("`replicas` is {replicas}. Expected 1, or a device without `{setting}`."),
+        format!("`replicas` is {replicas}. Set it to 1, or remove `{setting}` from the device."),
     ));
 }

@@ -35,8 +35,8 @@ pub(super) fn read(given: &Given<DeclaredHealth>, issues: &mut Vec<Issue>) -> Op
             vec![Step::Attribute("health"), Step::Attribute("min_healthy_time")],
             "The health deadline is too short",
             format!(
-                "`min_healthy_time` is {}, `healthy_deadline` is {}. The deadline must be the longer one. Raise it, or lower \
-                 `min_healthy_time`.",
+                "`min_healthy_time` is {}, `healthy_deadline` is {}. The deadline must be longer. Raise \
+                 `healthy_deadline`, or lower `min_healthy_time`.",
                 duration::format(min),
                 duration::format(deadline)
             ),

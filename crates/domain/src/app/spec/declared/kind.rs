@@ -141,7 +141,7 @@ pub(super) fn read_live_migration(declared: &Declared, issues: &mut Vec<Issue>) 
         attribute("live_migration"),
         "This app can't use live migration",
         format!(
-            "`live_migration` is true. {seen}. Expected a virtual machine without local volumes; remove `live_migration` otherwise."
+            "`live_migration` is true. {seen}. Use a virtual machine without local volumes, or remove `live_migration`."
         ),
     ));
     None

@@ -48,7 +48,8 @@ pub(super) fn read_node_secrets(
         issues.push(Issue::new(
             attribute("node_secrets_wo"),
             "Only a per-node app can have `node_secrets_wo`",
-            "`replicas` is a number. Expected `replicas = \"per-node\"`, or `secrets_wo` for secrets that all workloads share.",
+            "`replicas` is a number. Set `replicas = \"per-node\"`, or use `secrets_wo` for secrets that all workloads \
+             share.",
         ));
     }
     for (machine, names) in declared.node_secrets.known().into_iter().flatten() {

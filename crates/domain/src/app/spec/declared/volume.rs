@@ -62,7 +62,7 @@ fn check_mixed_classes(volumes: &BTreeMap<String, Volume>) -> Option<Issue> {
         "Local and replicated volumes in one app",
         format!(
             "Volume {local:?} is on one member alone, and volume {replicated:?} on all of them. The local one would keep the app \
-             from moving. Expected one class for all volumes, or two apps."
+             from moving. Give all volumes the same `class`, or split the app in two."
         ),
     ))
 }

@@ -74,7 +74,7 @@ fn refuse_reserved_config(declared: &Declared, config: &Given<GivenMap>, issues:
             "The provider must be able to delete the old generation after an upgrade. Remove the key. `lifecycle { prevent_destroy \
              = true }` protects the app itself from a destroy."
         } else if key == EVACUATE && replicas == Some(PER_NODE) {
-            "A workload that belongs to a machine stays there, stopped, when the machine is evacuated. Remove the key."
+            "The provider sets this key, so that an evacuation stops the workload instead of moving it. Remove the key."
         } else if (key == STATEFUL || key == EVACUATE) && moves {
             "`live_migration` sets it. Remove the key."
         } else {

@@ -56,7 +56,7 @@ pub fn resolve(
         if let Some((before, stored)) = stored
             && before.node_secrets == spec.node_secrets
         {
-            // A new machine needs no new version, because the values of the others stay.
+            // A new machine needs no new version, because the other machines keep their values.
             for (machine, named) in &mut settled.machines {
                 if let Some(stored) = stored.machines.get(machine) {
                     named.clone_from(stored);

@@ -74,7 +74,7 @@ pub(super) fn check(names: &[Given<String>], machine: &machine::Declared, issues
                 "A cluster member must run Incus",
                 format!(
                     "The machine has a role, and {name:?} takes the place of Incus. Expected \"incus\" or \
-                     \"incus-lts-7.0\". Remove {name:?}, or the role."
+                     \"incus-lts-7.0\". Remove {name:?}, or remove the machine's role."
                 ),
             );
         }

@@ -76,7 +76,7 @@ fn check_role(seed: &Declared, issues: &mut Vec<Issue>) {
         (Given::Known(_), false) => issues.push(Issue::new(
             attribute_path(&["joiner_certificate"]),
             "Only a machine that joins can have a joiner certificate",
-            "The machine's role is not \"join\", and only such a machine may trust the joiner's certificate. Remove \
+            "The machine's role is not \"join\", but only a joining machine may trust the joiner's certificate. Remove \
              joiner_certificate, or write each.value.role == \"join\" ? … : null.",
         )),
         _ => {}

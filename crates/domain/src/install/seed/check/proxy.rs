@@ -29,7 +29,7 @@ pub(super) fn check(proxy: &DeclaredProxy, issues: &mut Vec<Issue>) {
         issues.push(missing(
             &["proxy", "username"],
             "user name for its proxy",
-            "the name that belongs to the password, or no password.",
+            "a user name, because proxy.password is set. Set both, or neither.",
         ));
     }
     for (index, host) in proxy.no_proxy.known().into_iter().flatten().enumerate() {

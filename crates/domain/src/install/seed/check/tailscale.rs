@@ -92,8 +92,8 @@ fn check_exit(tailscale: &DeclaredTailscale, refuse: &mut impl FnMut(&'static st
         refuse(
             "exit_node_allow_lan_access",
             "exit_node_allow_lan_access needs an exit node",
-            "exit_node_allow_lan_access is true and exit_node is not set, which Tailscale refuses. Set exit_node, or remove \
-             this."
+            "exit_node_allow_lan_access is true and exit_node is not set, which Tailscale refuses. Set exit_node, or \
+             remove exit_node_allow_lan_access."
                 .to_owned(),
         );
     }

@@ -153,7 +153,8 @@ fn check_order(
             path("end_hour"),
             "A maintenance window ends before it starts",
             "start_day_of_week and end_day_of_week are the same day, and the end is earlier than the start. Set \
-             end_day_of_week to the next day for a window over midnight, or remove both days for one on every night.",
+             end_day_of_week to the next day for a window over midnight, or remove both days for a window that repeats \
+             every night.",
         ));
     } else if (on_one_day || on_every_day) && end == start {
         issues.push(Issue::new(

@@ -60,8 +60,8 @@ fn check_presence(overlay: &DeclaredWireguard, issues: &mut Vec<Issue>) {
             &["wireguard", "hub", "endpoint"],
             "hub endpoint",
             &overlay.endpoint,
-            "host:port of the hub, best with a DNS name, because it can't change after the installation. Leave wireguard out for a \
-             machine without an overlay.",
+            "host:port of the hub, preferably with a DNS name, because the endpoint can't change after the \
+             installation. Leave wireguard out for a machine without an overlay.",
         ),
         (
             &["wireguard", "hub", "public_key"],

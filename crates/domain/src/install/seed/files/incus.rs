@@ -98,7 +98,8 @@ pub(super) fn render(seed: &Declared, keys: Option<&Keys>) -> Option<String> {
     ));
     to_json(&File {
         version: VERSION,
-        // Always written, because the default differs between a missing field and a missing file.
+        // Always set `apply_defaults`, because IncusOS has one default for a missing field and another for a missing
+        // file.
         apply_defaults: !matches!(start, BootRole::Join { .. }),
         preseed: Preseed {
             config: config(&start, has_overlay),

@@ -55,7 +55,8 @@ pub(super) fn render(seed: &Declared) -> Option<String> {
     })
 }
 
-/// Renders only the missing features. IncusOS refuses a seed that declares a working TPM as missing.
+/// Renders only the security features that the machine lacks. IncusOS refuses a seed that declares a working TPM as
+/// missing.
 fn security(declared: &DeclaredSecurity) -> Option<Option<Security>> {
     let missing = |present: Option<&bool>| (present == Some(&false)).then_some(true);
     let missing_tpm = missing(if_known(&declared.tpm)?);

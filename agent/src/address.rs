@@ -1,5 +1,5 @@
-//! Virtual IP addresses of apps. Every agent, acting or not, answers ARP for the addresses that its member serves. It
-//! adds a NIC to its own container for this, and `domain` runs the election.
+//! Virtual IP addresses of apps. Every agent, acting or not, adds a NIC to its own container and answers ARP for the
+//! addresses that its member serves. `domain::address` elects the member for each address.
 
 mod command;
 mod frame;
@@ -25,63 +25,63 @@ pub use command::hand_over;
 pub(crate) use lan::Lan;
 use lan::Responder;
 
-/// How often the agent compares its addresses with its key in Incus. That costs no request.
-const COMPARE: Duration = Duration::from_secs(1);
+/// How often the agent checks whether the announced addresses have changed. Only a change causes a request.
+const SYNC_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The timeout for a change to the agent's own container.
-const PATIENCE: Duration = Duration::from_secs(60);
+const UPDATE_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// How long an agent that is stopped waits for open connections. Incus kills it after 30 s.
-const LAST_DRAIN: Duration = Duration::from_secs(20);
+/// How long the agent waits for open connections when it shuts down. Incus kills the agent after 30 s.
+const SHUTDOWN_DRAIN: Duration = Duration::from_secs(20);
 
 type Error = Box<dyn std::error::Error + Send + Sync>;
 
 /// The state that the last complete pass has read.
 #[derive(Clone)]
-struct Seen {
+struct Observed {
     cluster: Cluster,
     own: Workload,
-    /// The member's own address, while apps have addresses.
+    /// The member's own IP address. `None` if no app has a `service.address`.
     host: Option<Ipv4Addr>,
-    has_card: bool,
+    has_nic: bool,
     /// False during an upgrade, when a second agent runs on the member.
     is_alone: bool,
     /// The addresses that the agent's instance config lists as announced.
-    noted: BTreeSet<Ipv4Addr>,
+    announced: BTreeSet<Ipv4Addr>,
 }
 
 /// The address handling of one agent. Dropping it stops the ARP replies.
 pub(crate) struct Addresses {
     pub(crate) lan: Arc<Lan>,
-    seen: watch::Sender<Option<Seen>>,
+    observed: watch::Sender<Option<Observed>>,
     _tasks: JoinSet<Option<()>>,
 }
 
 impl Addresses {
     pub(crate) fn start() -> Self {
-        let (lan, (seen, news)) = (Arc::<Lan>::default(), watch::channel(None));
+        let (lan, (observed, updates)) = (Arc::<Lan>::default(), watch::channel(None));
         let mut tasks = JoinSet::new();
-        tasks.spawn(keep(Arc::clone(&lan), news));
+        tasks.spawn(sync_loop(Arc::clone(&lan), updates));
         // If the socket can't be bound, the `hand-over` command reports the error.
         let commands = command::serve(Arc::clone(&lan));
         tasks.spawn(async { commands.await.ok() });
         Self {
             lan,
-            seen,
+            observed,
             _tasks: tasks,
         }
     }
 
-    /// Whether an app has an address of its own.
+    /// Whether any app has a `service.address`.
     pub(crate) fn are_used(&self) -> bool {
-        self.seen
+        self.observed
             .borrow()
             .as_ref()
-            .is_some_and(|seen| seen.host.is_some())
+            .is_some_and(|observed| observed.host.is_some())
     }
 
     /// Updates the election with the result of a complete pass.
-    pub(crate) fn see(&self, cluster: &Cluster, view: &FleetView<'_>, pass: &Pass) {
+    pub(crate) fn update(&self, cluster: &Cluster, view: &FleetView<'_>, pass: &Pass) {
         let (own, agents) = (&pass.own, &view.apps[pass.app.as_str()]);
         let apps = view
             .fleet
@@ -96,18 +96,18 @@ impl Addresses {
             state.member.clone_from(&own.member);
             state.election.set_candidacies(duties);
             state
-                .pulse
+                .detector
                 .watch(apps.iter().filter_map(|(_, service)| service.address));
         });
         let here = agents
             .workloads
             .iter()
             .filter(|one| one.member == own.member && one.status == Status::Running);
-        let noted = agents
+        let announced = agents
             .announced
             .iter()
             .filter(|(agent, _)| *agent == own.name);
-        self.seen.send_replace(Some(Seen {
+        self.observed.send_replace(Some(Observed {
             cluster: cluster.clone(),
             own: own.clone(),
             host: apps.iter().find_map(|(app, _)| {
@@ -119,29 +119,29 @@ impl Addresses {
                     .copied()
             }),
             is_alone: here.count() < 2,
-            has_card: agents
+            has_nic: agents
                 .nics
                 .get(&own.name)
                 .is_some_and(|nics| nics.has(nic::NAME, "")),
-            noted: noted.map(|(_, address)| *address).collect(),
+            announced: announced.map(|(_, address)| *address).collect(),
         }));
     }
 
     /// Reports a failed pass to the election.
-    pub(crate) fn doubt(&self) {
+    pub(crate) fn on_read_failure(&self) {
         self.lan.with(|state| state.election.on_read_failure());
     }
 
     /// Hands all addresses over before the agent ends, unless another agent stays on the member.
-    pub(crate) async fn leave(&self) {
+    pub(crate) async fn shut_down(&self) {
         if self
-            .seen
+            .observed
             .borrow()
             .as_ref()
-            .is_some_and(|seen| seen.is_alone)
+            .is_some_and(|observed| observed.is_alone)
         {
             self.lan.with(|state| {
-                state.election.hand_over(|_, _| true, LAST_DRAIN);
+                state.election.hand_over(|_, _| true, SHUTDOWN_DRAIN);
                 state.election.set_candidacies(BTreeMap::new());
             });
             self.lan.handed_over(|_| true).await;
@@ -151,23 +151,23 @@ impl Addresses {
 
 /// Keeps the NIC and the list of announced addresses up to date. Runs in its own task, so a slow request delays neither
 /// a pass nor an ARP reply.
-async fn keep(lan: Arc<Lan>, mut news: watch::Receiver<Option<Seen>>) -> Option<()> {
+async fn sync_loop(lan: Arc<Lan>, mut updates: watch::Receiver<Option<Observed>>) -> Option<()> {
     let (mut responder, mut failures) = (None, 0_u32);
     loop {
-        news.changed().await.ok()?;
-        let mut seen = news.borrow_and_update().clone()?;
-        while !news.has_changed().ok()? {
-            let adjusted = timeout(PATIENCE, adjust(&mut seen, &lan, &mut responder)).await;
-            match adjusted.unwrap_or_else(|elapsed| Err(elapsed.into())) {
-                Ok(()) if seen.host.is_none() => break,
+        updates.changed().await.ok()?;
+        let mut observed = updates.borrow_and_update().clone()?;
+        while !updates.has_changed().ok()? {
+            let synced = timeout(UPDATE_TIMEOUT, sync(&mut observed, &lan, &mut responder)).await;
+            match synced.unwrap_or_else(|elapsed| Err(elapsed.into())) {
+                Ok(()) if observed.host.is_none() => break,
                 Ok(()) => {
                     failures = 0;
-                    sleep(COMPARE).await;
+                    sleep(SYNC_INTERVAL).await;
                 }
                 Err(error) => {
                     failures = failures.saturating_add(1);
                     if failures.is_power_of_two() {
-                        tracing::warn!("setting up the addresses of apps: {error}");
+                        tracing::warn!("could not set up the addresses of apps, retrying: {error}");
                     }
                     sleep(RETRY_INTERVAL).await;
                 }
@@ -176,24 +176,24 @@ async fn keep(lan: Arc<Lan>, mut news: watch::Receiver<Option<Seen>>) -> Option<
     }
 }
 
-async fn adjust(
-    seen: &mut Seen,
+async fn sync(
+    observed: &mut Observed,
     lan: &Arc<Lan>,
     responder: &mut Option<Responder>,
 ) -> Result<(), Error> {
-    let Seen { cluster, own, .. } = &*seen;
-    responder.take_if(|responder| seen.host.is_none() || responder.has_ended());
-    match seen.host {
+    let Observed { cluster, own, .. } = &*observed;
+    responder.take_if(|responder| observed.host.is_none() || responder.has_ended());
+    match observed.host {
         Some(host) if responder.is_none() => {
             let member = nic::attach(cluster, own, host).await?;
             *responder = Some(Responder::start(member, Arc::clone(lan))?);
         }
-        None if seen.has_card => nic::detach(cluster, own).await?,
+        None if observed.has_nic => nic::detach(cluster, own).await?,
         _ => {}
     }
     let mut held = lan.with(|state| state.election.held());
     held.retain(|_| responder.is_some());
-    if held != seen.noted {
+    if held != observed.announced {
         let list = held
             .iter()
             .map(ToString::to_string)
@@ -210,7 +210,7 @@ async fn adjust(
             ))
             .await?;
         tracing::info!("this member answers for the addresses {held:?}");
-        seen.noted = held;
+        observed.announced = held;
     }
     Ok(())
 }

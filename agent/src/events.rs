@@ -1,4 +1,5 @@
-//! One stream of events from the member's socket. It shows all members, and it ends when the member's daemon restarts.
+//! Reads Incus events from the member's socket. The stream carries the events of all members, and is reopened when the
+//! member's daemon restarts.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -50,12 +51,12 @@ pub(crate) struct Events {
 }
 
 impl Events {
-    pub(crate) fn listen(home: Config, lan: Arc<Lan>) -> Self {
-        let (sender, news) = mpsc::channel(BACKLOG);
+    pub(crate) fn listen(config: Config, lan: Arc<Lan>) -> Self {
+        let (sender, receiver) = mpsc::channel(BACKLOG);
         let mut reader = JoinSet::new();
-        reader.spawn(read(home, lan, sender));
+        reader.spawn(read(config, lan, sender));
         Self {
-            receiver: news,
+            receiver,
             _reader: reader,
         }
     }
@@ -65,21 +66,21 @@ impl Events {
     }
 }
 
-async fn read(home: Config, lan: Arc<Lan>, sender: Sender<AgentEvent>) -> Option<()> {
+async fn read(config: Config, lan: Arc<Lan>, sender: Sender<AgentEvent>) -> Option<()> {
     let filter = EventFilter {
         project: None,
         lifecycle: true,
         operations: true,
     };
     loop {
-        // The passes already log connection errors.
-        if let Ok(mut stream) = home.client().events(filter.clone()).await {
+        // Ignore a connection error, because the passes already log such errors.
+        if let Ok(mut stream) = config.client().events(filter.clone()).await {
             sender.send(AgentEvent::Gap).await.ok()?;
             while let Some(event) = stream.next().await {
                 let Ok(event) = event else { continue };
-                prepare_handover(&lan, &event, &home.settings);
-                if let Some(news) = classify(&event, &home.settings) {
-                    sender.send(news).await.ok()?;
+                prepare_handover(&lan, &event, &config.settings);
+                if let Some(agent_event) = classify(&event, &config.settings) {
+                    sender.send(agent_event).await.ok()?;
                 }
             }
         }
@@ -87,7 +88,8 @@ async fn read(home: Config, lan: Arc<Lan>, sender: Sender<AgentEvent>) -> Option
     }
 }
 
-/// Incus announces a stop only some milliseconds before it, so the addresses move without waiting for a pass.
+/// Starts the handover of addresses when Incus begins a stop or an evacuation. The workload stops within milliseconds,
+/// so there is no time to wait for a pass.
 fn prepare_handover(lan: &Lan, event: &Event, settings: &Settings) {
     if let EventPayload::Operation(operation) = &event.payload
         && operation.progress() == Progress::Running

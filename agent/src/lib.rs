@@ -35,11 +35,11 @@ const DEBOUNCE: Duration = Duration::from_millis(200);
 /// The configuration of an agent.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// The name of its own instance.
+    /// The name of the agent's own instance.
     pub instance: String,
-    /// Candidate paths of the member's Incus socket.
+    /// The paths at which the member's Incus socket may be.
     pub sockets: Vec<PathBuf>,
-    /// The projects and pools of the provider that has created it.
+    /// The projects and pools of the provider that has created the agent.
     pub settings: Settings,
 }
 
@@ -63,7 +63,7 @@ enum Error {
 }
 
 struct Controller<'a> {
-    home: Config,
+    config: Config,
     cluster: Cluster,
     agent: Agent,
     jobs: Jobs,
@@ -75,7 +75,7 @@ struct Controller<'a> {
 }
 
 /// Runs an agent until `stop` or until its container needs a restart, and then hands its addresses over.
-pub async fn run(home: Config, stop: impl Future<Output = ()>) {
+pub async fn run(config: Config, stop: impl Future<Output = ()>) {
     let addresses = Addresses::start();
     let jobs = Jobs::default();
     let tunnels = Arc::clone(&jobs.tunnels);
@@ -83,24 +83,24 @@ pub async fn run(home: Config, stop: impl Future<Output = ()>) {
     tokio::select! {
         biased;
         () = stop => {}
-        // Otherwise every health check over the network would fail from now on.
+        // Without a restart of the container, every HTTP and TCP health check would fail from now on.
         () = tunnels.broken() => tracing::warn!("Incus has lost the devices of this container; the agent exits, so that Incus restarts it"),
-        () = passes(home, jobs, &addresses) => {}
+        () = passes(config, jobs, &addresses) => {}
     }
-    addresses.leave().await;
+    addresses.shut_down().await;
 }
 
-async fn passes(home: Config, jobs: Jobs, addresses: &Addresses) {
-    let mut events = Events::listen(home.clone(), Arc::clone(&addresses.lan));
+async fn passes(config: Config, jobs: Jobs, addresses: &Addresses) {
+    let mut events = Events::listen(config.clone(), Arc::clone(&addresses.lan));
     let mut this = Controller {
-        cluster: home.cluster(),
-        agent: Agent::new(&home.instance),
+        cluster: config.cluster(),
+        agent: Agent::new(&config.instance),
         jobs,
         addresses,
         started_at: Instant::now(),
-        prefix: home.instance.clone(),
+        prefix: config.instance.clone(),
         is_acting: false,
-        home,
+        config,
     };
     let mut failures = 0_u32;
     loop {
@@ -114,14 +114,15 @@ async fn passes(home: Config, jobs: Jobs, addresses: &Addresses) {
             Err(error) => {
                 failures = failures.saturating_add(1);
                 if failures.is_power_of_two() {
-                    tracing::warn!("changing nothing (failed passes: {failures}): {error}");
+                    tracing::warn!("the pass has failed ({failures} in a row), retrying: {error}");
                 }
                 this.agent.reset_timers();
-                this.addresses.doubt();
+                this.addresses.on_read_failure();
                 // The server may have another certificate or version by now.
-                this.cluster = this.home.cluster();
+                this.cluster = this.config.cluster();
                 match error {
-                    // The read has already timed out, and clients may be waiting for an address to move.
+                    // Retry almost at once: the timeout has already cost time, and clients may be waiting for an
+                    // address to move.
                     Error::UnreliableRead(UnreliableRead::Slow) if addresses.are_used() => DEBOUNCE,
                     _ => RETRY_INTERVAL.min(Duration::from_secs(failures.into())),
                 }
@@ -134,36 +135,40 @@ async fn passes(home: Config, jobs: Jobs, addresses: &Addresses) {
 impl Controller<'_> {
     /// Runs one pass. Returns the longest time to wait before the next one.
     async fn pass(&mut self) -> Result<Duration, Error> {
-        let (cluster, asked_at) = (&self.cluster, Instant::now());
-        let look = timeout(READ_TIMEOUT, self.read_snapshot())
+        let (cluster, read_start) = (&self.cluster, Instant::now());
+        let snapshot = timeout(READ_TIMEOUT, self.read_snapshot())
             .await
             .map_err(|_| UnreliableRead::Slow)??;
-        let took = asked_at.elapsed();
-        let view = look.view(&cluster.project);
+        let took = read_start.elapsed();
+        let view = snapshot.view(&cluster.project);
         let pass = self.agent.pass(&view, took, self.started_at.elapsed())?;
-        self.addresses.see(cluster, &view, &pass);
+        self.addresses.update(cluster, &view, &pass);
         self.prefix = format!("{}-", pass.app);
         let is_acting = matches!(pass.role, Role::Act(_));
         if core::mem::replace(&mut self.is_acting, is_acting) != is_acting {
             tracing::info!(
                 "this agent {}",
                 if is_acting {
-                    "acts now"
+                    "is now the acting agent"
                 } else {
-                    "acts no more"
+                    "is no longer the acting agent"
                 }
             );
         }
-        self.jobs
-            .update(cluster, look.fleet.lead_revision, &pass.own, pass.orders);
+        self.jobs.update(
+            cluster,
+            snapshot.fleet.lead_revision,
+            &pass.own,
+            pass.orders,
+        );
         if pass.is_first {
             agent::mark_ready(cluster, &pass.own).await?;
         }
         agent::delete_expired(cluster, &pass.expired).await?;
-        let number = look.fleet.lead_revision;
+        let number = snapshot.fleet.lead_revision;
         match &pass.role {
             Role::Follow | Role::Act(None) => {}
-            Role::Act(Some(counted)) => lead::count(cluster, number, counted).await?,
+            Role::Act(Some(heartbeat)) => lead::count(cluster, number, heartbeat).await?,
             Role::Claim(next) => {
                 match lead::claim(cluster, number + 1, next).await {
                     Ok(()) => tracing::info!("{} has the role of the acting agent", next.instance),
@@ -177,19 +182,19 @@ impl Controller<'_> {
         Ok(pass.wait)
     }
 
-    /// Reads the fleet. Only the agent with the role needs the network forwards, unless apps have addresses.
+    /// Reads the fleet. Includes the network forwards only for the acting agent, or if an app has a `service.address`.
     async fn read_snapshot(&self) -> Result<Snapshot, Error> {
-        let look = snapshot::read_basic(&self.cluster).await?;
-        if look
+        let snapshot = snapshot::read_basic(&self.cluster).await?;
+        if snapshot
             .fleet
             .lead
             .as_ref()
-            .is_some_and(|lead| lead.instance == self.home.instance)
-            || look.fleet.with_addresses().next().is_some()
+            .is_some_and(|lead| lead.instance == self.config.instance)
+            || snapshot.fleet.with_addresses().next().is_some()
         {
-            Ok(look.with_forwards(&self.cluster).await?)
+            Ok(snapshot.with_forwards(&self.cluster).await?)
         } else {
-            Ok(look)
+            Ok(snapshot)
         }
     }
 
@@ -199,9 +204,9 @@ impl Controller<'_> {
         loop {
             let needs_pass = tokio::select! {
                 biased;
-                Some(news) = events.next() => {
-                    let may_move_address = self.addresses.are_used() && !matches!(news, AgentEvent::Updated(_));
-                    self.handle(news) || may_move_address
+                Some(event) = events.next() => {
+                    let may_move_address = self.addresses.are_used() && !matches!(event, AgentEvent::Updated(_));
+                    self.handle(event) || may_move_address
                 }
                 Some((key, version, action)) = self.jobs.next() => {
                     self.agent.schedule.finish(key, version, action, self.started_at.elapsed());
@@ -217,8 +222,8 @@ impl Controller<'_> {
     }
 
     /// Handles an event. Returns whether it needs a pass. Standby agents ignore most events about apps.
-    fn handle(&mut self, news: AgentEvent) -> bool {
-        match news {
+    fn handle(&mut self, event: AgentEvent) -> bool {
+        match event {
             AgentEvent::Stopped { instance, by } => {
                 self.agent.stops.record_stop(&instance, by, clock::now());
                 self.is_acting || instance.starts_with(&self.prefix)
@@ -231,13 +236,13 @@ impl Controller<'_> {
                 self.agent.stops.forget(&instance);
                 self.is_acting
             }
-            // A new agent marks itself as ready.
+            // The update may come from a new agent that has marked its instance as ready.
             AgentEvent::Updated(instance) => self.is_acting && instance.starts_with(&self.prefix),
             AgentEvent::Changed => self.is_acting,
             AgentEvent::Role | AgentEvent::Forward => true,
             AgentEvent::Gap => {
                 self.agent.stops.forget_crashes();
-                self.cluster = self.home.cluster();
+                self.cluster = self.config.cluster();
                 true
             }
         }

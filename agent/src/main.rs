@@ -1,4 +1,5 @@
-//! The agent as the init of its container: settings from the environment, the log on the console, and the signals of Incus.
+//! Runs the agent as the init process of its container. Reads the settings from the environment, logs to the console,
+//! and exits on the stop signal of Incus.
 
 use std::io;
 use std::path::Path;
@@ -27,12 +28,12 @@ async fn main() -> io::Result<ExitCode> {
     }
     let Ok(instance) = std::env::var(INSTANCE_VARIABLE) else {
         tracing::error!(
-            "homelab-agent {VERSION} runs in a container. Declare a homelab_app with type = \"agent\" and run `tofu apply`."
+            "homelab-agent {VERSION} can't be started by hand. Declare a homelab_app with type = \"agent\" and run `tofu apply`."
         );
         return Ok(ExitCode::FAILURE);
     };
     tracing::info!("homelab-agent {VERSION} has started in {instance}");
-    let home = Config {
+    let config = Config {
         instance,
         sockets: OWN_SOCKETS.map(Into::into).into(),
         settings: Settings::read(variable),
@@ -46,7 +47,7 @@ async fn main() -> io::Result<ExitCode> {
             _ = terminate.recv() => {}
         }
     };
-    homelab_agent::run(home, stop).await;
+    homelab_agent::run(config, stop).await;
     Ok(ExitCode::SUCCESS)
 }
 
@@ -61,7 +62,7 @@ async fn hand_over(address: Option<String>) -> ExitCode {
     match homelab_agent::hand_over(address).await {
         Ok(kept) if kept.is_empty() => return ExitCode::SUCCESS,
         Ok(kept) => tracing::error!(
-            "No other member has taken {kept:?}. Run `homelabctl status` to see whether one has a replica."
+            "No other member has taken {kept:?}. Run `homelabctl status` to see whether another member runs the app."
         ),
         Err(error) => tracing::error!(
             "The agent does not answer: {error}. Read its log with `incus console --show-log`."

@@ -1,4 +1,5 @@
-//! The command `hand-over`, which the provider or a person runs in the agent's container. It asks the running agent over a socket.
+//! The command `hand-over`, which the provider or a user runs in the agent's container. It sends its request to the
+//! running agent over a Unix socket.
 
 use std::io;
 use std::net::Ipv4Addr;
@@ -13,7 +14,7 @@ use super::Lan;
 /// An abstract socket: only processes in the container reach it, and it needs no disk.
 const SOCKET: &str = "\0homelab-hand-over";
 
-/// In a request, this stands for all addresses.
+/// In a request, this value means all addresses. In a response, it ends the list.
 const ALL: Ipv4Addr = Ipv4Addr::UNSPECIFIED;
 
 /// Asks the agent of this container to hand over one address or all. Returns the addresses that no other member has

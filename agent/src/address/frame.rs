@@ -4,9 +4,9 @@ use std::net::Ipv4Addr;
 
 use domain::address::lan::{AgentMacs, Mac, Message};
 
-const EVERYONE: Mac = [0xff; 6];
+const BROADCAST: Mac = [0xff; 6];
 
-/// The bytes between the Ethernet addresses and the last byte of the operation: ARP, for Ethernet and IPv4.
+/// The fixed bytes of an ARP frame for Ethernet and IPv4, from the EtherType to the high byte of the operation.
 const ARP: &[u8] = &[0x08, 0x06, 0, 1, 0x08, 0, 6, 4, 0];
 const REQUEST: u8 = 1;
 const REPLY: u8 = 2;
@@ -17,23 +17,23 @@ const OFFER: u8 = 1;
 const ACCEPT: u8 = 2;
 const GIVE: u8 = 3;
 
-/// The two addresses of a sender or target.
+/// The MAC address and IP address of a sender or target.
 pub(super) type Party = (Mac, Ipv4Addr);
 
 /// A frame that concerns the election.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Heard {
-    /// ARP, and the address that it asks for.
+pub(super) enum Frame {
+    /// An ARP packet. `requested` is set if the packet asks for the MAC address of another machine.
     Arp {
         sender: Party,
-        asked: Option<Ipv4Addr>,
+        requested: Option<Ipv4Addr>,
     },
     /// A message from another agent.
     Message(AgentMacs, Message, Ipv4Addr),
 }
 
 /// Reads a frame, if it is for this agent.
-pub(super) fn read(frame: &[u8], own: AgentMacs) -> Option<Heard> {
+pub(super) fn read(frame: &[u8], own: AgentMacs) -> Option<Frame> {
     let (to, rest) = frame.split_first_chunk::<6>()?;
     let (nic, rest) = rest.split_first_chunk::<6>()?;
     let (header, rest) = rest.split_at_checked(ARP.len())?;
@@ -43,30 +43,30 @@ pub(super) fn read(frame: &[u8], own: AgentMacs) -> Option<Heard> {
         Some((*mac, Ipv4Addr::from(*rest.first_chunk::<4>()?)))
     };
     let (sender, target) = (party(rest)?, party(rest.get(10..)?)?);
-    let say = match (header, *operation) {
+    let message = match (header, *operation) {
         (ARP, operation) => {
-            let asked = (operation == REQUEST && sender.1 != target.1).then_some(target.1);
-            return Some(Heard::Arp { sender, asked });
+            let requested = (operation == REQUEST && sender.1 != target.1).then_some(target.1);
+            return Some(Frame::Arp { sender, requested });
         }
         (MESSAGE, OFFER) => Message::Offer,
         (MESSAGE, ACCEPT) if *to == own.nic => Message::Accept(*to),
         (MESSAGE, GIVE) if *to == own.nic => Message::Give(*to),
         _ => return None,
     };
-    Some(Heard::Message(
+    Some(Frame::Message(
         AgentMacs {
             nic: *nic,
             member: sender.0,
         },
-        say,
+        message,
         target.1,
     ))
 }
 
 /// Encodes an election message as frames.
-pub(super) fn say(own: AgentMacs, say: Message, address: Ipv4Addr) -> Vec<Vec<u8>> {
-    let request = |sender| write(own, EVERYONE, (ARP, REQUEST), sender, ([0; 6], address));
-    let message = |to, operation| {
+pub(super) fn encode(own: AgentMacs, message: Message, address: Ipv4Addr) -> Vec<Vec<u8>> {
+    let request = |sender| write(own, BROADCAST, (ARP, REQUEST), sender, ([0; 6], address));
+    let to_agent = |to, operation| {
         vec![write(
             own,
             to,
@@ -75,23 +75,23 @@ pub(super) fn say(own: AgentMacs, say: Message, address: Ipv4Addr) -> Vec<Vec<u8
             (to, address),
         )]
     };
-    match say {
-        // A probe without a sender address changes the cache of no machine.
+    match message {
+        // An ARP probe has no sender address, so it changes no machine's ARP cache.
         Message::Ask => vec![request((own.nic, Ipv4Addr::UNSPECIFIED))],
-        // Some machines accept only one of the two forms.
+        // Announce with both a request and a reply, because some machines accept only one of them.
         Message::Announce(mac) => vec![
             request((mac, address)),
-            reply(own, (mac, address), (EVERYONE, address)),
+            reply(own, (mac, address), (BROADCAST, address)),
         ],
-        Message::Offer => message(EVERYONE, OFFER),
-        Message::Accept(nic) => message(nic, ACCEPT),
-        Message::Give(nic) => message(nic, GIVE),
+        Message::Offer => to_agent(BROADCAST, OFFER),
+        Message::Accept(nic) => to_agent(nic, ACCEPT),
+        Message::Give(nic) => to_agent(nic, GIVE),
     }
 }
 
-/// The ARP reply that tells `asker` where an address is.
-pub(super) fn reply(own: AgentMacs, answer: Party, asker: Party) -> Vec<u8> {
-    write(own, asker.0, (ARP, REPLY), answer, asker)
+/// Builds the ARP reply that gives `requester` the MAC address in `answer`.
+pub(super) fn reply(own: AgentMacs, answer: Party, requester: Party) -> Vec<u8> {
+    write(own, requester.0, (ARP, REPLY), answer, requester)
 }
 
 fn write(
@@ -125,14 +125,17 @@ mod tests {
             member: [10 + one; 6],
         });
         let address = Ipv4Addr::new(192, 0, 2, 220);
-        for said in [
+        for message in [
             Message::Offer,
             Message::Accept(to.nic),
             Message::Give(to.nic),
         ] {
-            let frame = say(from, said, address).concat();
-            assert_eq!(read(&frame, to), Some(Heard::Message(from, said, address)));
-            assert_eq!(read(&frame, other).is_some(), said == Message::Offer);
+            let frame = encode(from, message, address).concat();
+            assert_eq!(
+                read(&frame, to),
+                Some(Frame::Message(from, message, address))
+            );
+            assert_eq!(read(&frame, other).is_some(), message == Message::Offer);
             assert!((0..frame.len()).all(|end| read(&frame[..end], to).is_none()));
         }
     }

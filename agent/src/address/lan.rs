@@ -14,7 +14,7 @@ use pnet_datalink::{Channel, Config, DataLinkSender, MacAddr};
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
-use super::frame::{self, Heard};
+use super::frame::{self, Frame};
 use super::nic;
 use super::relay::relay;
 
@@ -25,14 +25,14 @@ const LARGEST_FRAME: usize = 65_535 + 14;
 #[derive(Default)]
 pub(crate) struct Lan {
     state: Mutex<State>,
-    /// An address has become silent, so its member may have failed.
+    /// Notified when an address stops answering ARP, which may mean that its member has failed.
     pub(crate) silence: Notify,
 }
 
 #[derive(Default)]
 pub(super) struct State {
     pub(super) election: Election,
-    pub(super) pulse: SilenceDetector,
+    pub(super) detector: SilenceDetector,
     /// The name of this member.
     pub(super) member: Option<String>,
     own: AgentMacs,
@@ -44,9 +44,9 @@ impl Lan {
     pub(super) fn with<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let result = change(&mut state);
-        for (say, address) in state.election.take_messages() {
-            state.pulse.on_probe(address);
-            let frames = frame::say(state.own, say, address);
+        for (message, address) in state.election.take_messages() {
+            state.detector.on_probe(address);
+            let frames = frame::encode(state.own, message, address);
             state.send(frames);
         }
         result
@@ -76,7 +76,7 @@ impl Lan {
             while is_leaving() {
                 sleep(TICK).await;
             }
-            // Some packets are still on their way to the NIC.
+            // Wait one more tick, to relay the packets that clients have already sent to this NIC.
             sleep(TICK).await;
         }
     }
@@ -88,16 +88,16 @@ impl State {
         (self.own, self.sender) = (own, sender);
     }
 
-    fn hear(&mut self, frame: &[u8]) {
+    fn on_frame(&mut self, frame: &[u8]) {
         match frame::read(frame, self.own) {
-            Some(Heard::Message(from, say, address)) => {
-                self.election.on_message(from, say, address)
+            Some(Frame::Message(from, message, address)) => {
+                self.election.on_message(from, message, address)
             }
-            Some(Heard::Arp { sender, asked }) => {
+            Some(Frame::Arp { sender, requested }) => {
                 self.election.on_claim(sender.1, sender.0);
-                let Some(address) = asked else { return };
+                let Some(address) = requested else { return };
                 if sender.1.is_unspecified() {
-                    self.pulse.on_probe(address);
+                    self.detector.on_probe(address);
                 }
                 let answer = self.election.reply_mac(address);
                 self.send(answer.map(|mac| frame::reply(self.own, (mac, address), sender)));
@@ -141,7 +141,9 @@ impl Responder {
         let (Channel::Ethernet(sender, mut receiver), Some(mac)) =
             (pnet_datalink::channel(&nic, config)?, nic.mac)
         else {
-            return Err(io::Error::other("the network card is no Ethernet card"));
+            return Err(io::Error::other(
+                "the agent's NIC is not an Ethernet interface",
+            ));
         };
         let own = AgentMacs {
             nic: mac.octets(),
@@ -154,23 +156,21 @@ impl Responder {
             let mut ticked = Instant::now();
             while owner.strong_count() > 0 {
                 match receiver.next() {
-                    Ok(frame) => lan.with(|state| state.hear(frame)),
+                    Ok(frame) => lan.with(|state| state.on_frame(frame)),
                     Err(error)
                         if matches!(
                             error.kind(),
                             ErrorKind::TimedOut | ErrorKind::Interrupted | ErrorKind::WouldBlock
                         ) => {}
                     Err(error) => {
-                        tracing::warn!(
-                            "the network card for the addresses of apps has failed: {error}"
-                        );
+                        tracing::warn!("the NIC for the addresses of apps has failed: {error}");
                         break;
                     }
                 }
                 if ticked.elapsed() >= TICK {
                     ticked = Instant::now();
                     lan.with(|state| state.election.tick());
-                    if lan.with(|state| state.pulse.tick()) {
+                    if lan.with(|state| state.detector.tick()) {
                         lan.silence.notify_one();
                     }
                 }

@@ -57,9 +57,9 @@ pub(super) async fn attach(
         return state
             .hwaddr
             .parse()
-            .map_err(|_| format!("{parent} is no Ethernet interface").into());
+            .map_err(|_| format!("{parent} is not an Ethernet interface").into());
     }
-    Err(format!("no interface of this member has its address {host}").into())
+    Err(format!("this member has no interface with the address {host}").into())
 }
 
 pub(super) async fn detach(cluster: &Cluster, own: &Workload) -> Result<(), Error> {
@@ -85,7 +85,7 @@ pub(super) fn up() -> io::Result<NetworkInterface> {
         .find(|one| one.name == NAME);
     let nic =
         nic.ok_or_else(|| io::Error::other(format!("the container has no interface {NAME}")))?;
-    // Otherwise a router would give it an address. A kernel without IPv6 has no such file.
+    // Disable IPv6, or a router would give the NIC an address. A kernel without IPv6 has no such file.
     let _ = fs::write(format!("/proc/sys/net/ipv6/conf/{NAME}/disable_ipv6"), "1");
     // `struct nlmsghdr` and `struct ifinfomsg` of rtnetlink(7).
     let message: [&[u8]; 7] = [

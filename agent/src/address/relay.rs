@@ -1,7 +1,7 @@
 //! Relays client packets, which pass through the agent only during a handover.
 //!
-//! The kernel merges TCP packets that it receives, and leaves checksums to network cards. So the agent splits large packets again
-//! and computes their checksums.
+//! The kernel merges the TCP packets that it receives, and leaves checksums to the NIC. So the agent splits large
+//! packets again and computes their checksums.
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 
@@ -10,8 +10,8 @@ use etherparse::{
     IpHeaders, Ipv4Extensions, NetSlice, PacketBuilder, SlicedPacket, TransportSlice,
 };
 
-/// The bytes of data that fit into one frame with the longest headers, also on a LAN with tunnels.
-const MOST_DATA: usize = 1200;
+/// The TCP payload that fits into one frame, even with the longest headers and on a LAN with tunnels.
+const MAX_PAYLOAD: usize = 1200;
 
 /// Returns the frames that forward an IPv4 packet from `nic` to the MAC address that `route` chooses.
 pub(super) fn relay(
@@ -42,7 +42,7 @@ pub(super) fn relay(
         Some(TransportSlice::Tcp(tcp)) => {
             let data = tcp.payload();
             let part = |offset: usize| {
-                let end = data.len().min(offset + MOST_DATA);
+                let end = data.len().min(offset + MAX_PAYLOAD);
                 let (mut header, mut frame) = (tcp.to_header(), Vec::new());
                 header.sequence_number =
                     header.sequence_number.wrapping_add(offset.try_into().ok()?);
@@ -55,7 +55,7 @@ pub(super) fn relay(
             };
             // A SYN is never split. The client resends the data that didn't fit.
             let length = if tcp.syn() { 1 } else { data.len().max(1) };
-            (0..length).step_by(MOST_DATA).map(part).collect()
+            (0..length).step_by(MAX_PAYLOAD).map(part).collect()
         }
         Some(TransportSlice::Udp(udp)) => {
             let mut frame = Vec::new();
@@ -76,7 +76,7 @@ mod tests {
     use super::*;
 
     const CLIENT: Mac = [1; 6];
-    const CARD: Mac = [2; 6];
+    const NIC: Mac = [2; 6];
     const MEMBER: Mac = [3; 6];
 
     fn start(from: Mac, to: Mac) -> PacketBuilderStep<IpHeaders> {
@@ -96,17 +96,17 @@ mod tests {
     #[test]
     fn a_merged_packet_is_split_and_gets_its_checksums() {
         let data: Vec<u8> = (0..=250).cycle().take(2000).collect();
-        let mut merged = tcp(CLIENT, CARD, u32::MAX, &data, true);
+        let mut merged = tcp(CLIENT, NIC, u32::MAX, &data, true);
         merged[50..52].fill(0);
         let parts = vec![
-            tcp(CARD, MEMBER, u32::MAX, &data[..1200], false),
-            tcp(CARD, MEMBER, 1199, &data[1200..], true),
+            tcp(NIC, MEMBER, u32::MAX, &data[..1200], false),
+            tcp(NIC, MEMBER, 1199, &data[1200..], true),
         ];
-        assert_eq!(relay(&merged, CARD, |_, _| Some(MEMBER)), Some(parts));
+        assert_eq!(relay(&merged, NIC, |_, _| Some(MEMBER)), Some(parts));
     }
 
     #[test]
-    fn a_datagram_is_relayed_only_if_it_was_sent_to_the_card() {
+    fn a_datagram_is_relayed_only_if_it_was_sent_to_the_nic() {
         let udp = |from, to| {
             let mut frame = Vec::new();
             start(from, to)
@@ -115,8 +115,8 @@ mod tests {
                 .expect("a frame");
             frame
         };
-        let relayed = |to| relay(&udp(CLIENT, to), CARD, |_, _| Some(MEMBER));
-        assert_eq!(relayed(CARD), Some(vec![udp(CARD, MEMBER)]));
+        let relayed = |to| relay(&udp(CLIENT, to), NIC, |_, _| Some(MEMBER));
+        assert_eq!(relayed(NIC), Some(vec![udp(NIC, MEMBER)]));
         assert_eq!(relayed([0xff; 6]), None);
     }
 }

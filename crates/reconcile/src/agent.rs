@@ -38,7 +38,7 @@ const ATTEMPT_TIME: Duration = Duration::from_secs(30 * 60);
 pub struct Acting {
     /// The number of the agent's `lead` record. The agent sends no change once a higher number exists.
     pub lead: u64,
-    /// Its own workload.
+    /// The agent's own workload.
     pub own: Workload,
     /// The limits that the agent's latest pass has set for the app.
     pub limits: watch::Receiver<Limits>,
@@ -103,7 +103,8 @@ async fn resume(context: &Context, record: &AppRecord, scope: Scope, backoff: Du
     }
 }
 
-/// Creates and starts the missing agents at a user's request. After a failed upgrade they get the last good image.
+/// Creates and starts the missing agents at a user's request. If the last upgrade of the agents has failed, they get
+/// the last good image.
 pub async fn deploy(cluster: &Cluster, app: &str, record: &AppRecord) -> Result<(), Error> {
     let scope = match (record.progress(), record.last_good()) {
         (Progress::Failed(_), Some(_)) => Scope::Repairs,
@@ -116,7 +117,7 @@ pub async fn deploy(cluster: &Cluster, app: &str, record: &AppRecord) -> Result<
     match Box::pin(resume_within(context, app, record, scope)).await {
         // One of the new agents has already taken over the rollout.
         Err(Error::Store(StoreError::RecordTaken { .. })) => Ok(()),
-        ended => ended,
+        result => result,
     }
 }
 

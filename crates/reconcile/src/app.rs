@@ -50,7 +50,7 @@ pub(crate) use resume::resume_within;
 pub struct ApplyRequest {
     /// The declaration. If its image has a digest, workloads are created from exactly that image.
     pub spec: AppSpec,
-    /// The values of its secrets, as far as the caller has them.
+    /// The secret values that the caller has. Some may be missing.
     pub secrets: Secrets,
     /// The random id of the configuration that owns the app.
     pub owner: String,
@@ -58,7 +58,7 @@ pub struct ApplyRequest {
     pub is_new: bool,
     /// The instances to adopt after an import.
     pub imported: Vec<String>,
-    /// Every attribute as the user spelled it. It is stored when the app is as declared, for a later import.
+    /// Every attribute as the user wrote it. A successful apply stores this for a later import.
     pub declaration: Json,
     /// Whether the apply runs the rollout itself even if an agent could.
     pub waits: bool,
@@ -92,7 +92,7 @@ pub struct ApplyError {
 #[tracing::instrument(name = "app", level = "error", skip_all, fields(name = %wanted.spec.name))]
 pub async fn apply(context: &Context, wanted: ApplyRequest) -> Result<App, ApplyError> {
     let cluster = &context.cluster;
-    // In boxes, because these futures are too large for the stack of a thread.
+    // Boxed, because these futures are too large for a thread's stack.
     let published = Box::pin(publish::publish(context, &wanted)).await;
     let (fleet, mut published) = published.map_err(|error| ApplyError {
         error,
@@ -102,19 +102,19 @@ pub async fn apply(context: &Context, wanted: ApplyRequest) -> Result<App, Apply
     if let (Progress::WithAgent, Some(entry)) = (published.record.progress(), &entry) {
         return Ok(read_after_failure(cluster, app, entry.clone()).await);
     }
-    let driving = async {
+    let rolling_out = async {
         loop {
             match converge(context, &published, Scope::Declared).await {
                 Err(Error::Store(StoreError::RecordTaken { .. })) => {
                     published.record = follow(context, app, published.record.revision()).await?
                 }
-                ended => return finish(cluster, ended?, true).await,
+                result => return finish(cluster, result?, true).await,
             }
         }
     };
-    let ended = run::with_heartbeat(cluster, Box::pin(driving)).await;
-    rollout::write_status(cluster, app, &published.record, ended.as_ref().err(), None).await;
-    match ended {
+    let result = run::with_heartbeat(cluster, Box::pin(rolling_out)).await;
+    rollout::write_status(cluster, app, &published.record, result.as_ref().err(), None).await;
+    match result {
         Ok(applied) => {
             hold::after_success(cluster, &fleet, app).await;
             Ok(applied)
@@ -126,7 +126,7 @@ pub async fn apply(context: &Context, wanted: ApplyRequest) -> Result<App, Apply
     }
 }
 
-/// An app that has a revision, with all that its rollout needs.
+/// A published revision of an app, with everything that its rollout needs.
 struct Published {
     spec: AppSpec,
     secrets: Secrets,
@@ -171,9 +171,9 @@ async fn converge(context: &Context, published: &Published, scope: Scope) -> Res
     })
 }
 
-/// Marks a revision as applied. Only the apply that `owns` it also marks it as created, because only that apply writes
-/// an OpenTofu state.
-async fn finish(cluster: &Cluster, mut app: App, owns: bool) -> Result<App, Error> {
+/// Marks a revision as applied. If `is_apply`, also marks it as created, which means that an OpenTofu state has the
+/// app. A resumed rollout writes no such state.
+async fn finish(cluster: &Cluster, mut app: App, is_apply: bool) -> Result<App, Error> {
     if let Some(entry) = &mut app.record.entry
         && let (Some(spec), Some(resume_info)) = (&entry.spec, &entry.resume_info)
     {
@@ -186,7 +186,7 @@ async fn finish(cluster: &Cluster, mut app: App, owns: bool) -> Result<App, Erro
             revision: entry.revision,
             declaration: resume_info.declaration.clone(),
         };
-        let created = entry.created.or_else(|| owns.then(clock::now));
+        let created = entry.created.or_else(|| is_apply.then(clock::now));
         // The rollout has succeeded, so a transient error here must not fail the apply.
         retry_transient(|| store::finish(cluster, &name, Some(&applied), created)).await?;
         (entry.created, entry.applied) = (created, Some(applied));

@@ -67,7 +67,7 @@ pub struct Cluster {
     pub project: String,
     /// The project that stores the desired state.
     pub fleet_project: String,
-    /// The pool of the settings, or else the default pool as soon as it is known.
+    /// The configured pool, or else the cluster's default pool once that is known.
     storage_pool: Arc<OnceLock<String>>,
     /// The pool for replicated volumes.
     pub shared_pool: Option<String>,
@@ -75,8 +75,8 @@ pub struct Cluster {
     pub(crate) logins: Logins,
     /// The folder with the images of the agent that ship with this program.
     pub(crate) agent_images: Option<PathBuf>,
-    /// The client for member changes, which ignores standalone servers. It may reach other servers than `client`, so it
-    /// has its own shared reads.
+    /// The client for member changes, which ignores standalone servers. It may connect to a different server than
+    /// `client` does, so it has its own caches.
     for_members: (Client, Arc<Shared>),
     /// An app holds one permit while it executes steps.
     pub(crate) permits: Arc<Semaphore>,
@@ -101,11 +101,11 @@ pub(crate) struct Shared {
     pub(crate) facts: SingleFlight<Facts>,
     pub(crate) images: SingleFlight<Vec<Image>>,
     pub(crate) operations: SingleFlight<Vec<Operation>>,
-    /// The clean-up of unused images. Apps that end at the same time share one.
+    /// The clean-up of unused images. Rollouts that end at the same time share one clean-up.
     pub(crate) sweeps: SingleFlight<()>,
     /// Bridges and network forwards.
     pub(crate) services: crate::service::Shared,
-    /// A stack holds this lock from reading the other stacks until it has published its own member.
+    /// Held while a stack chooses and publishes its member, so that the next stack sees the choice.
     pub(crate) placing: Mutex<()>,
     /// One lock per stack for writing its hosts files.
     pub(crate) stacks: crate::stack::hosts::Locks,
@@ -117,14 +117,14 @@ pub(crate) struct Shared {
 type CachedServer = Option<(Option<Fingerprint>, Arc<Server>)>;
 
 impl Cluster {
-    /// The pool for root disks and local volumes: that of the settings, or else the default pool of the cluster.
+    /// The pool for root disks and local volumes: the configured pool, or else the cluster's default pool.
     ///
-    /// `preflight::facts` finds the default pool, so read the facts first. Until it has found one, this is `local`.
+    /// `preflight::facts` finds the default pool, so read the facts first. Before that, this returns `local`.
     pub fn storage_pool(&self) -> &str {
         self.storage_pool.get().map_or(pool::LOCAL, String::as_str)
     }
 
-    /// Takes the default pool, unless a pool is chosen already. The choice holds for the rest of the process.
+    /// Sets the pool to the cluster's default, unless a pool is already set. The pool never changes afterwards.
     pub(crate) fn set_default_pool(&self, pool: &str) {
         self.storage_pool.get_or_init(|| pool.to_owned());
     }
@@ -258,7 +258,7 @@ impl Cluster {
 mod tests {
     use super::*;
 
-    /// Concurrent joins read the same fleet project, but an app may reach another server than they do.
+    /// Concurrent joins share their reads. Apps don't share those, because they may connect to a different server.
     #[test]
     fn all_changes_of_members_share_their_reads() {
         let cluster = Cluster::new(Client::new(Vec::new()), Settings::default());

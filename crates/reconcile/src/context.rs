@@ -1,4 +1,4 @@
-//! The caller of a change: which cluster it changes, who it is, and how long it may take.
+//! The context of a change: the cluster, who makes the change, and the deadline.
 
 pub mod clock;
 pub mod deadline;

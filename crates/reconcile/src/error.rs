@@ -1,6 +1,6 @@
 //! What can go wrong while reconciling, named after the step that failed.
 //!
-//! After: `provider/src/diagnose.rs` prints message and causes, once.
+//! `provider/src/diagnose.rs` turns an error and its causes into a diagnostic.
 
 mod image;
 mod member;
@@ -31,13 +31,13 @@ pub enum Error {
     Store(#[from] StoreError),
     #[error(transparent)]
     Rollout(#[from] RolloutError),
-    /// The server is of a version that is not known.
-    #[error("the server runs Incus {seen:?}")]
+    /// The server runs an unsupported version of Incus.
+    #[error("the server runs Incus {seen:?}, which is not supported")]
     Version { seen: String },
     /// The pool for replicated volumes is not shared by the members.
     #[error("the storage pool {pool} has the driver {driver}, whose volumes stay on one member")]
     NotShared { pool: String, driver: String },
-    /// Something is in the way of a declaration, and nothing was changed.
+    /// The preflight has found problems, and nothing was changed.
     #[error("app {app} cannot be applied: {}", summaries(issues))]
     Preflight { app: String, issues: Vec<Issue> },
     /// The user stopped the apply.
@@ -46,7 +46,7 @@ pub enum Error {
     /// The user stopped the apply, and the provider has put the app on hold.
     #[error("the apply was stopped while app {app} was {phase}")]
     Held { app: String, phase: &'static str },
-    /// The time that the user gave is over.
+    /// The timeout has expired.
     #[error("app {app} was still {phase} after {}", domain::value::duration::format(*limit))]
     TimedOut {
         app: String,
@@ -70,15 +70,15 @@ impl Error {
         Err(Self::Preflight { app, issues })
     }
 
-    /// The message and its causes in one line, to be searched and quoted.
+    /// Returns the message and all its causes in one line.
     pub fn describe(&self) -> String {
-        let mut told = self.to_string();
+        let mut message = self.to_string();
         let mut cause = std::error::Error::source(self);
         while let Some(error) = cause {
-            told = format!("{told}: {error}");
+            message = format!("{message}: {error}");
             cause = error.source();
         }
-        told
+        message
     }
 
     fn cause(&self) -> Option<&incus::Error> {
@@ -91,7 +91,7 @@ impl Error {
         }
     }
 
-    /// Whether the outcome is not known.
+    /// Whether the response was lost, so that the request may or may not have taken effect.
     pub(crate) fn is_interrupted(&self) -> bool {
         self.cause().is_some_and(incus::Error::is_interrupted)
     }
@@ -115,7 +115,7 @@ impl Error {
         )
     }
 
-    /// Whether it may go away by itself: a server that is busy with itself, or an answer that was lost.
+    /// Whether a retry may succeed: after a 5xx status, a lost response or a failed connection.
     pub fn is_transient(&self) -> bool {
         let Some(cause) = self.cause() else {
             return false;

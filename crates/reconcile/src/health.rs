@@ -27,26 +27,27 @@ const LONGEST_QUOTE: usize = 500;
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Asked {
     pub(crate) name: String,
-    /// The time of its last start, by the clock of its member.
+    /// The time of the workload's last start, by the clock of its member.
     started_at: Option<Moment>,
     nics: Nics,
-    /// The working folder of an OCI container, which Incus ignores for commands. Empty for other workloads.
+    /// The working directory of an OCI container. Incus doesn't apply it to an exec, so the check passes it. Empty for
+    /// other workloads.
     working_dir: String,
-    /// How this computer reaches it.
+    /// How the check reaches the workload.
     way: Way,
-    /// Its addresses, once a check has read its state.
+    /// The workload's addresses, once a check has read its state.
     pub(crate) addresses: OnceLock<Vec<String>>,
 }
 
 /// How a health check reaches a workload.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 enum Way {
-    /// At its own address.
+    /// At the workload's own address.
     #[default]
     Direct,
-    /// Through a temporary port on its member; `None` until that exists.
+    /// Through a temporary network forward on the workload's member. `None` until the forward exists.
     Forwarded(Option<SocketAddr>),
-    /// It needs an address for a service or a temporary port, and has none yet.
+    /// The workload has no DHCP lease yet, which its service or the temporary forward needs.
     NoLease,
 }
 
@@ -91,8 +92,8 @@ impl Asked {
     }
 }
 
-/// Checks one running workload, and hides the secrets in its output. `None`: Incus did not answer, which does not count against
-/// the workload.
+/// Checks one running workload, and hides the secrets in its output. `None`: Incus did not answer, which does not count
+/// against the workload.
 pub(crate) async fn probe(
     cluster: &Cluster,
     dialer: Dialer<'_>,
@@ -147,8 +148,8 @@ pub(crate) fn addresses(state: &InstanceState, nics: &Nics) -> Vec<String> {
     found.iter().map(ToString::to_string).collect()
 }
 
-/// Requires a process as well as the status. After the init process exits, Incus reports "Running" until it has cleaned
-/// up, which takes seconds on a busy machine.
+/// Checks that the instance is running and has an init process. After that process exits, Incus reports "Running" until
+/// it has cleaned up, which takes seconds on a busy machine.
 fn alive(state: &InstanceState) -> Probe {
     match (state.status.as_str(), state.pid > 0) {
         ("Running" | "Ready", true) => Probe::Healthy,

@@ -3,11 +3,11 @@
 
 mod config;
 mod keep;
+mod locks;
 mod login;
 mod mark;
 mod shipped;
 mod sweep;
-mod turns;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,13 +24,13 @@ use crate::observe;
 
 pub(crate) use config::Configs;
 pub use config::config;
-pub(crate) use keep::{Pulling, ensure};
+pub(crate) use keep::{PullContext, ensure};
+pub(crate) use locks::{InUse, Pulls};
 pub use login::changed_login;
 pub(crate) use login::check_login;
 pub use shipped::folder as agent_images;
 pub(crate) use shipped::of_members;
 pub(crate) use sweep::{discard, sweep, sweep_after_rollout};
-pub(crate) use turns::{InUse, Pulls};
 
 /// The feature of Incus that OCI images need.
 const OCI_EXTENSION: &str = "instance_oci";
@@ -46,27 +46,28 @@ pub(crate) async fn pin(cluster: &Cluster, mut spec: AppSpec) -> Result<AppSpec,
 /// The current digest of a declared image: its fingerprint, or the digest of its OCI manifest. This downloads no image.
 pub async fn resolve(cluster: &Cluster, spec: &AppSpec) -> Result<String, Error> {
     match &spec.image.server {
-        None => resolve_here(cluster, &spec.image).await,
-        Some(server) => resolve_elsewhere(cluster, spec, server).await,
+        None => resolve_local_or_shipped(cluster, &spec.image).await,
+        Some(server) => resolve_remote(cluster, spec, server).await,
     }
 }
 
-/// The digest to create workloads from: `digest` itself or, if that local image was deleted, the one that its alias has now.
+/// Returns the digest for new workloads. That is `digest`, unless it names a local image that was deleted. The alias is
+/// then resolved again.
 pub async fn renew(cluster: &Cluster, spec: &AppSpec, digest: String) -> Result<String, Error> {
     let image = &spec.image;
     if image.server.is_some() || keep::find(cluster, image, &digest).await?.is_some() {
         return Ok(digest);
     }
-    match resolve_here(cluster, image).await {
-        // An app that needs no new workload needs no image.
+    match resolve_local_or_shipped(cluster, image).await {
+        // Don't fail yet, because the app may need no new workload.
         Err(Error::Image(ImageError::NoImage { .. })) => Ok(digest),
         resolved => resolved,
     }
 }
 
 /// Resolves a local image, or else the agent image that ships with this program.
-async fn resolve_here(cluster: &Cluster, image: &Image) -> Result<String, Error> {
-    match resolve_own(cluster, &image.reference).await {
+async fn resolve_local_or_shipped(cluster: &Cluster, image: &Image) -> Result<String, Error> {
+    match resolve_local(cluster, &image.reference).await {
         Err(missing @ Error::Image(ImageError::NoImage { .. })) => {
             shipped::resolve(cluster, image).await?.ok_or(missing)
         }
@@ -74,7 +75,7 @@ async fn resolve_here(cluster: &Cluster, image: &Image) -> Result<String, Error>
     }
 }
 
-async fn resolve_own(cluster: &Cluster, reference: &ImageReference) -> Result<String, Error> {
+async fn resolve_local(cluster: &Cluster, reference: &ImageReference) -> Result<String, Error> {
     let images = all(cluster).await?;
     let mut images = images.iter();
     let image = match reference {
@@ -109,7 +110,7 @@ fn no_image(cluster: &Cluster, written: &str) -> Error {
     })
 }
 
-async fn resolve_elsewhere(
+async fn resolve_remote(
     cluster: &Cluster,
     spec: &AppSpec,
     server: &ImageServer,

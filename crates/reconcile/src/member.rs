@@ -9,15 +9,15 @@ mod execute;
 mod join;
 mod observe;
 pub mod pass;
+mod queue;
 mod settle;
-mod turns;
 mod wait;
 
 use core::time::Duration;
 
 use domain::member::decision::Refusal;
 use domain::member::document::MemberEntry;
-use domain::member::observation::{Cluster as Seen, Observation};
+use domain::member::observation::{Cluster as ObservedCluster, Observation};
 use domain::member::spec::{MemberSpec, OnDestroy, Role};
 use domain::member::{drift, removal};
 use serde_json::Value as Json;
@@ -29,7 +29,7 @@ use crate::error::{Error, StepError, StoreError};
 pub use attempts::Attempts;
 pub use entry::{Publication, Tombstone};
 pub use observe::{ClusterSnapshot, MembersSnapshot, read_cluster, read_members};
-pub use turns::Changes;
+pub use queue::Changes;
 
 /// The inputs that every member operation needs.
 pub struct Call<'a> {
@@ -58,9 +58,9 @@ pub struct ApplyRequest {
     pub owner: String,
     /// Whether `owner` has never owned the member so far.
     pub is_new: bool,
-    /// Whether the configuration creates the member, rather than changing one of its own.
+    /// Whether this is a create rather than an update.
     pub creates: bool,
-    /// Every attribute as the user spelled it. It is stored when the member is as declared.
+    /// Every attribute as the user wrote it. A successful apply stores this for a later import.
     pub declaration: Json,
 }
 
@@ -80,13 +80,13 @@ pub struct Settled {
 pub enum MemberError {
     #[error(transparent)]
     Failed(#[from] Error),
-    /// A person has to act before the machine can join or be as declared.
+    /// The machine can't join or match its declaration until a user acts.
     #[error("{0}")]
     Refused(Refusal),
     /// The removal was refused, because it would lose something.
     #[error("{0}")]
     Stays(removal::Refusal),
-    /// No endpoint leads to a server that is in a cluster.
+    /// None of the endpoints is a clustered server.
     #[error("{}", removal::Waiting::Cluster)]
     NoCluster,
     /// The time limit of the call is over.
@@ -110,11 +110,11 @@ impl MemberError {
     }
 }
 
-/// Makes a machine a member, or a member as declared, and publishes the declaration in the fleet project.
+/// Joins a machine to the cluster or updates a member, and publishes the declaration in the fleet project.
 ///
 /// # Guarantees
-/// A create succeeds as soon as the cluster lists the member; what is left to do is in `missing`, for the next apply. A new
-/// member that is complete gets the apps that run on every member.
+/// A create succeeds as soon as the cluster lists the member. `missing` names the settings that are left for the next
+/// apply. If none is missing, the per-node apps are rolled out to the new member.
 ///
 /// After an error the next apply continues from the current state.
 pub async fn apply(call: &Call<'_>, wanted: ApplyRequest) -> Result<Settled, MemberError> {
@@ -135,18 +135,18 @@ pub async fn apply(call: &Call<'_>, wanted: ApplyRequest) -> Result<Settled, Mem
         }
         return Ok(settled);
     }
-    let founds = spec.role == Role::Bootstrap;
-    if founds {
+    let is_bootstrap = spec.role == Role::Bootstrap;
+    if is_bootstrap {
         call.changes.bootstrap_began();
     }
     let created = settle::create(call, &spec, &mut publication, declaration).await;
-    if founds && created.is_err() {
+    if is_bootstrap && created.is_err() {
         call.changes.bootstrap_failed();
     }
     let mut settled = created?;
-    // Skip per-node apps on an incomplete member, because they may need what is missing. Later plans of the apps show
-    // the missing workloads.
-    if settled.missing.is_empty() && publication.is_awaited() {
+    // Skip per-node apps on an incomplete member, because they may need the missing settings. Later plans of the apps
+    // show the missing workloads.
+    if settled.missing.is_empty() && publication.has_per_node_apps() {
         let arrivals = &call.changes.arrivals;
         settled.left = arrivals.roll_out(&call.context).await;
     }
@@ -156,11 +156,11 @@ pub async fn apply(call: &Call<'_>, wanted: ApplyRequest) -> Result<Settled, Mem
 /// Continues the latest revision of a member, which another process has published. Returns `None` if it finished a
 /// removal.
 ///
-/// It publishes no declaration and leaves the revision's marks to the next apply. A removal uses the default
-/// `on_destroy`, which deletes and moves nothing, because only the OpenTofu state holds the user's setting.
+/// Publishes no declaration, and leaves it to the next apply to mark the revision as applied. A removal uses the
+/// default `on_destroy`, which deletes and moves nothing, because only the OpenTofu state holds the user's setting.
 ///
 /// # Errors
-/// [`Error::Overtaken`] as soon as a newer revision exists.
+/// `StoreError::Overtaken` as soon as a newer revision exists.
 pub async fn resume(
     call: &Call<'_>,
     name: &str,
@@ -197,8 +197,8 @@ pub async fn remove(
     settle::leave(call, spec, Tombstone::new(spec, owner), applied).await
 }
 
-/// Lists the declared settings that the member lacks in `seen`. Used by Read, which repairs nothing.
-pub fn missing(spec: &MemberSpec, seen: &Seen) -> Vec<String> {
+/// Lists the declared settings that the member lacks in `seen`. A refresh uses this to show drift.
+pub fn missing(spec: &MemberSpec, seen: &ObservedCluster) -> Vec<String> {
     let observation = Observation {
         cluster: Some(seen.clone()),
         candidate: observe::unobserved(),

@@ -50,7 +50,7 @@ pub struct Listing {
 
 /// Lists the instances and the members. Concurrent callers share one read.
 pub async fn list(cluster: &Cluster) -> Result<Arc<Listing>, Error> {
-    let look = async {
+    let fetch = async {
         let ((mut seen, nics, attached), machines) =
             tokio::try_join!(instances(cluster), machines(cluster))?;
         let Machines {
@@ -73,7 +73,7 @@ pub async fn list(cluster: &Cluster) -> Result<Arc<Listing>, Error> {
             standalone,
         })
     };
-    cluster.reads.listing.read(look).await
+    cluster.reads.listing.read(fetch).await
 }
 
 impl Listing {
@@ -138,20 +138,20 @@ pub(crate) async fn has_any(cluster: &Cluster, names: &[String]) -> Result<bool,
     Ok(false)
 }
 
-/// Returns the members that are being evacuated or restored. Such an operation has no project and runs on the member
-/// itself. Healing runs on another member, which still accepts workloads, so it yields an empty name.
+/// Returns the members that are being evacuated or restored, which are the locations of those operations. A healing
+/// operation runs on a healthy member that still accepts workloads, so it adds an empty name instead.
 async fn moving(cluster: &Cluster) -> Result<BTreeSet<String>, Error> {
     let operations = operation::list(&cluster.project);
     let operations = cluster.client.send(operations).await?.into_iter();
     let moves = |one: &Operation| one.progress() == Progress::Running && one.moves_instances();
-    let closed = |one: Operation| {
+    let member_name = |one: Operation| {
         if one.heals_cluster() {
             String::new()
         } else {
             one.location
         }
     };
-    Ok(operations.filter(moves).map(closed).collect())
+    Ok(operations.filter(moves).map(member_name).collect())
 }
 
 /// Lists the storage volumes of an app.
@@ -165,7 +165,7 @@ pub async fn volumes(cluster: &Cluster, app: &str) -> Result<Vec<ObservedVolume>
 pub async fn volumes_of_apps(
     cluster: &Cluster,
 ) -> Result<BTreeMap<String, Vec<ObservedVolume>>, Error> {
-    Ok(sort_volumes(&cluster.project, custom_volumes(cluster).await?).0)
+    Ok(group_volumes(&cluster.project, custom_volumes(cluster).await?).0)
 }
 
 /// The storage volumes of an app, and those of other projects that share their volumes with this one.
@@ -173,7 +173,7 @@ pub(crate) async fn volumes_and_others(
     cluster: &Cluster,
     app: &str,
 ) -> Result<(Vec<ObservedVolume>, Vec<ForeignVolume>), Error> {
-    let (mut found, others) = sort_volumes(&cluster.project, custom_volumes(cluster).await?);
+    let (mut found, others) = group_volumes(&cluster.project, custom_volumes(cluster).await?);
     Ok((found.remove(app).unwrap_or_default(), others))
 }
 
@@ -198,8 +198,8 @@ pub(crate) async fn custom_volumes(
     Ok(all)
 }
 
-/// The volumes of the apps of `project` by app, and those of other projects.
-pub(crate) fn sort_volumes(
+/// Splits volumes into those of `project`, grouped by app, and those of other projects.
+pub(crate) fn group_volumes(
     project: &str,
     volumes: Vec<(String, volume::Volume)>,
 ) -> (BTreeMap<String, Vec<ObservedVolume>>, Vec<ForeignVolume>) {
@@ -207,7 +207,7 @@ pub(crate) fn sort_volumes(
     let mut others = Vec::new();
     for (pool, volume) in volumes {
         let other = other_project(project, &volume);
-        match (seen_volume(&pool, volume), other) {
+        match (app_volume(&pool, volume), other) {
             (Some((_, volume)), Some(project)) => others.push(ForeignVolume {
                 name: volume.name,
                 pool: volume.pool,
@@ -241,17 +241,17 @@ pub(crate) fn other_project(ours: &str, volume: &volume::Volume) -> Option<Strin
         return None;
     }
     // Volumes from older versions lack the project key. If no instance uses such a volume, it counts as ours.
-    let noted = volume.config.get(key::PROJECT).cloned();
-    noted
+    let recorded = volume.config.get(key::PROJECT).cloned();
+    recorded
         .or_else(|| users.into_iter().next())
         .filter(|project| project != ours)
 }
 
 /// Converts a volume and returns it with its app's name. Returns `None` if it belongs to no app.
-pub(crate) fn seen_volume(pool: &str, volume: volume::Volume) -> Option<(String, ObservedVolume)> {
+pub(crate) fn app_volume(pool: &str, volume: volume::Volume) -> Option<(String, ObservedVolume)> {
     let key = |name: &str| volume.config.get(name);
     let (app, of) = (key(key::APP)?.clone(), key(key::VOLUME)?.clone());
-    // A copy has the same keys, so the name decides.
+    // A copy of a volume has the same config keys, so only the name identifies the original.
     let place = observation::place(&volume.config);
     if !is_volume_name(&app, &place, &of, &volume.name) {
         return None;
@@ -307,8 +307,8 @@ async fn machines(cluster: &Cluster) -> Result<Machines, Error> {
 
 /// Returns the member's `scheduler.instance` setting: `all`, `group` or `manual`.
 fn scheduler_mode(member: &cluster::Member) -> &str {
-    let chooser = member.config.get("scheduler.instance").map(String::as_str);
-    chooser.filter(|word| !word.is_empty()).unwrap_or("all")
+    let setting = member.config.get("scheduler.instance").map(String::as_str);
+    setting.filter(|word| !word.is_empty()).unwrap_or("all")
 }
 
 /// Returns the API address and certificate of each machine. Omits a server that listens only on its Unix socket.
@@ -342,7 +342,8 @@ fn member(member: incus::cluster::Member) -> Member {
 mod tests {
     use super::*;
 
-    /// A project without volumes of its own sees those of the project `default`, and so those of every other such project.
+    /// A project without volumes of its own sees those of the project `default`, and so those of every other such
+    /// project.
     #[test]
     fn volumes_of_another_project_are_told_apart() {
         for (ours, of, noted, user, expected) in [

@@ -30,7 +30,7 @@ pub(crate) use tracker::Tracker;
 pub(crate) use write::{forward, pin};
 
 /// The connect timeout, long enough for one lost packet.
-const CONNECT: Duration = Duration::from_millis(1500);
+const CONNECT_TIMEOUT: Duration = Duration::from_millis(1500);
 
 /// A port on which no program listens.
 const UNASSIGNED_PORT: u16 = 4;
@@ -39,7 +39,7 @@ const UNASSIGNED_PORT: u16 = 4;
 #[derive(Default)]
 pub(crate) struct Shared {
     network: SingleFlight<Network>,
-    /// The addresses of members that were found among their interfaces, and when.
+    /// A cache of member addresses that were read from network interfaces, with the time of each read.
     hosts: tokio::sync::Mutex<BTreeMap<Option<String>, (Ipv4Addr, Instant)>>,
     /// One lock for each member, held from the read of a forward to its write.
     writing: tokio::sync::Mutex<BTreeMap<Option<String>, Arc<tokio::sync::Mutex<()>>>>,
@@ -50,7 +50,7 @@ pub(crate) fn concerns(spec: &AppSpec, work: &RolloutRecord) -> bool {
     spec.service.is_some() || work.has_forwards
 }
 
-/// Builds the initial service state of an app.
+/// Builds the initial service state of an app from the network state.
 pub(crate) fn of_app(network: Arc<Network>, project: &str, app: &str) -> ServiceState {
     ServiceState {
         network,
@@ -69,7 +69,7 @@ async fn answering(dialer: Dialer<'_>, listen: &ForwardKey, mut ports: Vec<Port>
     ports.retain(|port| port.protocol == Transport::Tcp);
     let ask = |port: Port| async move {
         let answer = dialer
-            .connect((listen.address, port.listen).into(), CONNECT)
+            .connect((listen.address, port.listen).into(), CONNECT_TIMEOUT)
             .await;
         answer.is_ok().then_some(port)
     };
@@ -93,7 +93,7 @@ async fn in_use(dialer: Dialer<'_>, listen: &ForwardKey, ports: Vec<Port>) -> Ve
 /// Whether a proxy or VPN on the way to an address accepts every connection itself.
 async fn is_intercepted(dialer: Dialer<'_>, address: Ipv4Addr) -> bool {
     dialer
-        .connect((address, UNASSIGNED_PORT).into(), CONNECT)
+        .connect((address, UNASSIGNED_PORT).into(), CONNECT_TIMEOUT)
         .await
         .is_ok()
 }

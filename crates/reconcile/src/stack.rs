@@ -6,7 +6,7 @@
 //! destroy ──> refuse if it has apps, publish a tombstone, delete the volumes if asked to
 //! ```
 //!
-//! Both may be cut off at any request. The next call continues from what is there.
+//! Each call may be interrupted at any request. The next call continues from the current state.
 
 pub(crate) mod app;
 mod destroy;
@@ -45,7 +45,7 @@ pub struct Wanted {
     pub spec: StackSpec,
     /// The random id of the configuration that owns the stack.
     pub owner: String,
-    /// Whether this configuration creates the stack, rather than changing its own.
+    /// Whether this is a create rather than an update.
     pub is_new: bool,
     /// Every attribute as the user spelled it, for a later import.
     pub declaration: Json,
@@ -58,7 +58,7 @@ pub enum StackError {
     #[error("{}", .0.iter().map(|issue| issue.summary.as_str()).collect::<Vec<_>>().join("; "))]
     Refused(Vec<Issue>),
     /// The user stopped the call, or its time limit has passed.
-    #[error("the call has ended before the stack was done")]
+    #[error("the change of the stack was stopped or timed out")]
     Ended,
     /// A request failed, or another apply has continued with the stack.
     #[error(transparent)]
@@ -101,7 +101,7 @@ pub async fn apply(context: &Context, wanted: &Wanted) -> Result<Published, Box<
                 Box::pin(prepare(cluster, wanted)).await,
             )
         };
-        let (turn, prepared) = tokio::select! {
+        let (guard, prepared) = tokio::select! {
             biased;
             () = deadline.expired() => return Err(StackError::Ended),
             prepared = prepared => prepared,
@@ -113,9 +113,9 @@ pub async fn apply(context: &Context, wanted: &Wanted) -> Result<Published, Box<
             spec: spec.clone(),
             revision,
         });
-        drop(turn);
+        drop(guard);
         let name = revision_name(&spec.name, revision);
-        retry_transient(|| make_volumes(context, &spec, &name)).await?;
+        retry_transient(|| sync_volumes(context, &spec, &name)).await?;
         let applied = Applied {
             revision,
             declaration: wanted.declaration.clone(),
@@ -124,9 +124,9 @@ pub async fn apply(context: &Context, wanted: &Wanted) -> Result<Published, Box<
         retry_transient(|| store::finish(cluster, &name, Some(&applied), Some(created))).await?;
         Ok(Published { spec, revision })
     };
-    let ended = deadline.run_step(Box::pin(work)).await;
-    let ended = ended.unwrap_or(Err(StackError::Ended));
-    ended.map_err(|error| Box::new(Failed { error, published }))
+    let result = deadline.run_step(Box::pin(work)).await;
+    let result = result.unwrap_or(Err(StackError::Ended));
+    result.map_err(|error| Box::new(Failed { error, published }))
 }
 
 /// Reads everything that decides whether the next revision can be published and applied.
@@ -137,22 +137,25 @@ async fn prepare(
     let (declared, name) = (&wanted.spec, &wanted.spec.name);
     cluster.server().await?;
     let read = || async {
-        let (look, facts) =
+        let (snapshot, facts) =
             try_join(snapshot::read_basic(cluster), preflight::facts(cluster)).await?;
-        Ok((look.with_volumes(cluster).await?, facts))
+        Ok((snapshot.with_volumes(cluster).await?, facts))
     };
-    let (look, facts) = retry_transient(read).await?;
-    let highest = look.fleet.stacks.get(name);
+    let (snapshot, facts) = retry_transient(read).await?;
+    let highest = snapshot.fleet.stacks.get(name);
     let owner = (!wanted.is_new).then_some(wanted.owner.as_str());
     let revision = admit::next_revision(name, highest, owner, &cluster.project)?;
-    let published = look.fleet.stack(name).and_then(|entry| entry.spec.as_ref());
-    let observed = look.stack(name);
-    let mut members = look.listing.of_app(name, &RolloutRecord::default());
+    let published = snapshot
+        .fleet
+        .stack(name)
+        .and_then(|entry| entry.spec.as_ref());
+    let observed = snapshot.stack(name);
+    let mut members = snapshot.listing.of_app(name, &RolloutRecord::default());
     facts.forbid_members(&mut members);
     let (mut spec, mut issues) = admit::with_pools(declared, published, &facts);
     issues.extend(facts.missing_project());
-    issues.extend(look.shared_volumes.taken(&spec));
-    match admit::choose_member(declared, &observed, &look.fleet, &members) {
+    issues.extend(snapshot.shared_volumes.taken(&spec));
+    match admit::choose_member(declared, &observed, &snapshot.fleet, &members) {
         Ok(member) => spec.member = member,
         Err(issue) => {
             spec.member = None;
@@ -180,21 +183,21 @@ async fn prepare(
 }
 
 /// Creates and updates the shared volumes. It reads them first, so it is safe to retry after a lost response.
-async fn make_volumes(
+async fn sync_volumes(
     context: &Context,
     spec: &StackSpec,
     revision: &RevisionName,
 ) -> Result<(), Error> {
     let cluster = &context.cluster;
-    let mut looks_again = !spec.volumes.is_empty();
-    while looks_again {
+    let mut needs_recheck = !spec.volumes.is_empty();
+    while needs_recheck {
         let steps = step::steps(spec, &observe::volumes(cluster, &spec.name).await?);
         for step in &steps {
             store::still_highest(cluster, revision).await?;
             execute(context, spec, step).await?;
         }
         // Incus may not apply all mode bits at creation, so check new volumes again.
-        looks_again = steps.iter().any(|step| matches!(step, Step::Create { .. }));
+        needs_recheck = steps.iter().any(|step| matches!(step, Step::Create { .. }));
     }
     Ok(())
 }

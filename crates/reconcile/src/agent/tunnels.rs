@@ -14,8 +14,9 @@ use crate::error::Error;
 
 const PREFIX: &str = "homelab-tunnel-";
 
-/// The maximum number of devices, because each is a process on the member. A further device replaces the oldest.
-const MOST: u16 = 64;
+/// The maximum number of proxy devices, because each is a process on the member. At the limit, a new device replaces
+/// the oldest.
+const MAX_DEVICES: u16 = 64;
 
 /// The proxy devices of one agent.
 #[derive(Debug, Default)]
@@ -34,8 +35,8 @@ struct Open {
 }
 
 impl Tunnels {
-    /// Returns an abstract socket that leads to `target`. Incus 6.0 would create a socket with a path on the member
-    /// instead.
+    /// Returns an abstract socket that leads to `target`. A socket with a path wouldn't work, because Incus 6.0 creates
+    /// it on the member instead of in the container.
     pub(crate) async fn to(
         &self,
         cluster: &Cluster,
@@ -48,7 +49,8 @@ impl Tunnels {
         }
         let number = open.next;
         open.sockets.retain(|_, (taken, _)| *taken != number);
-        // A new name each time: if Incus is killed while it adds a device, the proxy process keeps the old one.
+        // Use a new socket name each time. If Incus is killed while it adds a device, the proxy process stays and keeps
+        // its socket name in use.
         let name = format!("{PREFIX}{}", clock::writer());
         open.has_none = false;
         let (listen, connect) = (format!("unix:@{name}"), format!("tcp:{target}"));
@@ -79,13 +81,13 @@ impl Tunnels {
                     self.broken.notify_one();
                 }
             })?;
-        open.next = (open.next + 1) % MOST;
+        open.next = (open.next + 1) % MAX_DEVICES;
         let socket = PathBuf::from(format!("\0{name}"));
         open.sockets.insert(target, (number, socket.clone()));
         Ok(socket)
     }
 
-    /// Waits until Incus can add no further device without a restart of the container.
+    /// Returns once adding a device has failed with an error that only a restart of the container fixes.
     pub async fn broken(&self) {
         self.broken.notified().await;
     }

@@ -1,5 +1,5 @@
-//! Adopts existing instances before the rollout begins, by writing the app's config keys to them. Their names stay
-//! published until the app's create has finished, so the next apply continues an interrupted adoption.
+//! Adopts existing instances before the rollout begins, by writing the app's config keys to them. The spec lists the
+//! instances until the app's create has finished, so the next apply continues an interrupted adoption.
 
 use domain::app::adoption::{self, Adoption, KeyUpdate};
 use domain::app::spec::{AppSpec, key};
@@ -11,8 +11,8 @@ use crate::context::clock;
 use crate::error::{Error, RolloutError, StoreError};
 use crate::observe::{self, Listing};
 
-/// Adopts the instances that the spec names. Records their names first, and then changes only their config keys. It is
-/// safe to repeat after an interruption.
+/// Adopts the instances that the spec names. Writes their names to the rollout record first, and then changes only
+/// their config keys. Safe to repeat after an interruption.
 pub(crate) async fn run(rollout: &mut Rollout<'_>) -> Result<(), Error> {
     let (cluster, spec) = (rollout.cluster(), rollout.spec);
     if spec.adopts.is_empty() {

@@ -1,7 +1,8 @@
 //! Keeps an apply from publishing a setting that an agent can't read. `domain::agent::compatibility` decides.
 //!
-//! OpenTofu doesn't tell a provider which other resources an apply will change. So an app waits while an upgrade of the agents
-//! runs or can still begin, and then gives up: under `-parallelism=1` the upgrade can't begin before this app has ended.
+//! The same apply may upgrade the agents, but OpenTofu doesn't tell a provider which other resources it will change. So
+//! the app waits while an upgrade runs or may still begin. The wait must end, because with `-parallelism=1` the upgrade
+//! can't begin while this app is waiting.
 
 use core::time::Duration;
 
@@ -21,7 +22,8 @@ const GRACE: Duration = Duration::from_secs(20);
 /// The time between two reads.
 const PAUSE: Duration = Duration::from_secs(2);
 
-/// Waits until every online agent can read `spec`. Returns whether it had to wait; `first` is out of date then.
+/// Waits until every online agent can read `spec`. Returns true if it had to wait, which means that the snapshot
+/// `first` is stale.
 ///
 /// # Errors
 /// [`Error::Preflight`] if old agents remain and nothing upgrades them.
@@ -38,20 +40,20 @@ pub(super) async fn wait_for_upgrade(
     }
     let (mut latest, mut idle_since) = (None, Instant::now());
     loop {
-        let look = latest.as_ref().unwrap_or(first);
-        let agents = look.fleet.agent();
+        let snapshot = latest.as_ref().unwrap_or(first);
+        let agents = snapshot.fleet.agent();
         let Some((record, agent_app)) = agents.and_then(|(_, one)| Some((one, one.spec()?))) else {
             return Ok(latest.is_some());
         };
-        let seen = look.app(&agent_app.name);
-        let Some(outdated) = OutdatedAgents::find(&settings, &seen) else {
+        let observation = snapshot.app(&agent_app.name);
+        let Some(outdated) = OutdatedAgents::find(&settings, &observation) else {
             return Ok(latest.is_some());
         };
-        // The acting agent finishes the upgrade of another apply, even if that one is killed.
+        // Another apply is upgrading the agents. The acting agent finishes the upgrade even if that apply is killed.
         let is_upgrading = outdated.are_being_replaced(record)
-            && look.fleet.hold(&agent_app.name, look.at).is_none()
-            && matches!(look.acting(&cluster.project), Some(Ok(_)));
-        // A rollout of this process is the upgrade itself, or OpenTofu may begin the upgrade after it.
+            && snapshot.fleet.hold(&agent_app.name, snapshot.at).is_none()
+            && matches!(snapshot.acting(&cluster.project), Some(Ok(_)));
+        // Also wait while this process runs any rollout, which may be the upgrade or a dependency of the upgrade.
         if is_upgrading || cluster.run.is_busy() {
             idle_since = Instant::now();
         } else if idle_since.elapsed() >= GRACE {

@@ -11,12 +11,12 @@ use crate::observe::snapshot::read;
 use crate::store::{AppRecord, Fleet};
 
 /// The number of attempts when another process overtakes the rollout of an app.
-const TRIES: usize = 3;
+const MAX_ATTEMPTS: usize = 3;
 
 /// Serializes the rollouts to new members, because two concurrent ones would compete for the same records.
 #[derive(Default)]
 pub(crate) struct Arrivals {
-    turn: Mutex<()>,
+    mutex: Mutex<()>,
 }
 
 /// An app that could not be rolled out to a new member.
@@ -33,35 +33,40 @@ impl Arrivals {
     pub(crate) async fn roll_out(&self, context: &Context) -> Result<Vec<SkippedApp>, Error> {
         let context = &context.with_cluster(context.cluster.for_members());
         let cluster = &context.cluster;
-        let _turn = self.turn.lock().await;
-        let mut left = Vec::new();
-        for _ in 0..TRIES {
-            let look = read(cluster).await?;
+        let _guard = self.mutex.lock().await;
+        let mut skipped = Vec::new();
+        for _ in 0..MAX_ATTEMPTS {
+            let snapshot = read(cluster).await?;
             let mut all = Vec::new();
-            let apps = per_node_apps(&look.fleet);
-            for (app, record) in apps.filter(|(app, _)| look.has_work(app)) {
+            let apps = per_node_apps(&snapshot.fleet);
+            for (app, record) in apps.filter(|(app, _)| snapshot.has_work(app)) {
                 all.push(async move {
-                    let end = resume(context, app, record).await;
+                    let result = resume(context, app, record).await;
                     Some(SkippedApp {
                         app: app.to_owned(),
-                        error: end.err()?,
+                        error: result.err()?,
                     })
                 });
             }
             let failed = join_all(all).await.into_iter().flatten();
-            let (overtaken, failed): (Vec<_>, Vec<_>) = failed
-                .partition(|left| matches!(left.error, Error::Store(StoreError::Overtaken { .. })));
-            // The agent was faster, and finishes the app.
-            left.extend(failed.into_iter().filter(|left| !left.error.is_overtaken()));
-            if overtaken.is_empty() || !left.is_empty() {
+            let (overtaken, failed): (Vec<_>, Vec<_>) = failed.partition(|skipped| {
+                matches!(skipped.error, Error::Store(StoreError::Overtaken { .. }))
+            });
+            // Don't report an app that the agent has taken over, because the agent finishes the rollout.
+            skipped.extend(
+                failed
+                    .into_iter()
+                    .filter(|skipped| !skipped.error.is_overtaken()),
+            );
+            if overtaken.is_empty() || !skipped.is_empty() {
                 break;
             }
         }
-        Ok(left)
+        Ok(skipped)
     }
 }
 
-/// Whether a new member needs any app.
+/// Whether the fleet has a per-node app to roll out to a new member.
 pub(crate) fn has_any(fleet: &Fleet) -> bool {
     per_node_apps(fleet).next().is_some()
 }

@@ -1,4 +1,5 @@
-//! Destroys an app. Publishes a tombstone first, so that no other process creates workloads, and then deletes them.
+//! Destroys an app. Publishes a tombstone first, so that no other process creates workloads, and then deletes the app's
+//! workloads.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +28,7 @@ pub struct Destroy {
     pub app: String,
     /// The id of the configuration that requests the destroy.
     pub owner: Option<String>,
-    /// The volumes that were applied last, if they are to be deleted too.
+    /// The volumes to delete, as last applied. `None` keeps all volumes.
     pub volumes: Option<BTreeMap<String, Volume>>,
     /// Whether to keep an app whose create never finished, so that the next create can continue it.
     pub keeps_unfinished: bool,
@@ -42,7 +43,7 @@ pub enum Destroyed {
     Absent,
     /// The app belongs to another configuration, and was left alone.
     Foreign,
-    /// Its create was never finished, and the next one continues it.
+    /// The app's create never finished. The app stays, so that the next create can continue.
     Kept,
 }
 
@@ -80,10 +81,10 @@ pub async fn destroy(context: &Context, destroy: Destroy) -> Result<Destroyed, E
     }
     // Publish even if a tombstone exists: an interrupted destroy may still be running, and the new tombstone stops it.
     let tombstone = tombstone(cluster, &fleet, entry, destroy.volumes.clone());
-    let buried = deadline
+    let published = deadline
         .run_step(store::publish(cluster, app, &tombstone))
         .await;
-    buried.unwrap_or_else(|| Err(deadline.error(app, PHASE)))?;
+    published.unwrap_or_else(|| Err(deadline.error(app, PHASE)))?;
     let removing = async {
         // Another process may have recorded more workloads in between.
         let mut record = retry_transient(|| store::read_fleet(cluster))
@@ -95,7 +96,7 @@ pub async fn destroy(context: &Context, destroy: Destroy) -> Result<Destroyed, E
                 Err(Error::Store(StoreError::RecordTaken { .. })) => {
                     record = follow(context, app, record.revision()).await?
                 }
-                ended => return ended,
+                result => return result,
             }
         }
     };
@@ -103,7 +104,7 @@ pub async fn destroy(context: &Context, destroy: Destroy) -> Result<Destroyed, E
         Ok(removed) => removed,
         Err(error) => return Err(hold::after(cluster, &fleet, error).await),
     };
-    // A later app of this name begins without holds.
+    // Delete the holds, so that they don't apply to a later app with this name.
     let _ = hold::end(cluster, &fleet, |hold| hold.app.as_deref() == Some(app)).await;
     let _ = store::sweep(cluster, &fleet, (Kind::App, app), clock::now()).await;
     Ok(Destroyed::Gone(removed))
@@ -111,7 +112,7 @@ pub async fn destroy(context: &Context, destroy: Destroy) -> Result<Destroyed, E
 
 /// Deletes the app whose tombstone is in `record`.
 pub(super) async fn remove(context: &Context, record: &AppRecord) -> Result<Removed, Error> {
-    // An unreadable tombstone passes admission only if nothing of its app is left.
+    // The spec is unreadable. Admission accepts that only if nothing of the app is left to delete.
     let Some(spec) = record.spec() else {
         return Ok(Removed::default());
     };

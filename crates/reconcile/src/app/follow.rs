@@ -1,4 +1,4 @@
-//! An apply that was paused waits for the agent that has taken over its revision.
+//! Waits for the agent that has taken over the revision of an apply, for example while the apply was suspended.
 
 use core::time::Duration;
 
@@ -21,7 +21,7 @@ const PHASE: &str = "being changed by the agent";
 /// Waits until the agent has finished or abandoned the revision. Returns the record from which the apply continues.
 ///
 /// # Errors
-/// If the rollout has failed, if a newer revision exists, or if the other process is no agent.
+/// If the rollout has failed, if a newer revision exists, or if the other process is not an agent.
 pub(super) async fn follow(
     context: &Context,
     app: &str,
@@ -33,7 +33,7 @@ pub(super) async fn follow(
     tracing::info!(
         "another process has continued with revision {revision}; waiting for its result"
     );
-    let (mut lead, mut counted_at) = (None, Instant::now());
+    let (mut lead, mut heartbeat_at) = (None, Instant::now());
     loop {
         let fleet = retry_transient(|| store::read_fleet(cluster)).await?;
         let mut record = fleet.app(app);
@@ -46,10 +46,10 @@ pub(super) async fn follow(
             }));
         }
         if fleet.lead != lead {
-            (lead, counted_at) = (fleet.lead.clone(), Instant::now());
+            (lead, heartbeat_at) = (fleet.lead.clone(), Instant::now());
         }
         let is_abandoned =
-            counted_at.elapsed() >= HEARTBEAT_TIMEOUT || fleet.hold(app, clock::now()).is_some();
+            heartbeat_at.elapsed() >= HEARTBEAT_TIMEOUT || fleet.hold(app, clock::now()).is_some();
         match record.progress() {
             Progress::WithAgent if !is_abandoned => {
                 deadline.wait_for(app, PHASE, sleep(PAUSE)).await?

@@ -1,6 +1,6 @@
 //! Checks and publishes the next revision of an app.
 //!
-//! All reads come first, and a problem that they find changes nothing. Then there are two writes: the secrets, and the
+//! All reads and checks come first, so a failed check changes nothing. Then there are two writes: the secrets, and the
 //! revision that refers to them.
 
 use std::sync::Arc;
@@ -32,7 +32,7 @@ struct Prepared {
     fleet: Arc<Fleet>,
     before: AppRecord,
     spec: AppSpec,
-    settled: ResolvedSecrets,
+    resolved: ResolvedSecrets,
     revision: u64,
     /// Whether the agent runs the rollout.
     is_for_agent: bool,
@@ -57,14 +57,14 @@ pub(super) async fn publish(
 /// Reads everything that decides whether the revision can be published and applied.
 async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, Error> {
     cluster.server().await?;
-    let (look, facts) = loop {
+    let (snapshot, facts) = loop {
         let read =
             retry_transient(|| try_join(read_basic(cluster), preflight::facts(cluster))).await?;
         if !agents::wait_for_upgrade(cluster, &wanted.spec, &read.0).await? {
             break read;
         }
     };
-    let Snapshot { fleet, listing, .. } = &look;
+    let Snapshot { fleet, listing, .. } = &snapshot;
     let mut spec = wanted.spec.clone();
     let before = fleet.app(&spec.name);
     let revision = if wanted.is_new {
@@ -84,7 +84,7 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
     let mut issues = secret::check_new_names(&spec, &wanted.secrets, predecessor);
     issues.extend(agent::check_only_agent(&spec, published(fleet)));
     refuse(&spec, issues)?;
-    let settled = secret::resolve(&spec, &wanted.secrets, predecessor);
+    let resolved = secret::resolve(&spec, &wanted.secrets, predecessor);
     if let (None, Some(predecessor)) = (&spec.image.digest, predecessor)
         && let Some(digest) = entry::previous_digest(Some(predecessor.spec), &before.work, &spec)
     {
@@ -97,21 +97,21 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
         retry_transient(|| preflight::check(cluster, &spec, &before.work, &facts, listing)).await?;
     issues.extend(file::check_secrets(
         &spec,
-        settled.secrets().unwrap_or(&Secrets::default()),
+        resolved.secrets().unwrap_or(&Secrets::default()),
     ));
     refuse(&spec, issues)?;
-    let is_for_agent = !wanted.waits && can_leave_to_agent(cluster, &look, &spec);
+    let is_for_agent = !wanted.waits && can_leave_to_agent(cluster, &snapshot, &spec);
     Ok(Prepared {
         is_for_agent,
-        fleet: look.fleet,
+        fleet: snapshot.fleet,
         before,
         spec,
-        settled,
+        resolved,
         revision,
     })
 }
 
-/// The configuration of an OCI image: as an earlier revision has recorded it, or from the registry.
+/// Returns the configuration of an OCI image. Reads the registry only if no earlier revision has stored it.
 async fn image_config(
     cluster: &Cluster,
     spec: &AppSpec,
@@ -126,7 +126,8 @@ async fn image_config(
         return Ok(Some(recorded));
     }
     match image::config(cluster, spec, digest).await {
-        // The cluster may have the image already. The app then only lacks the image's stop signal.
+        // Continue, because the cluster may already have the image. This app needs only the stop signal from the
+        // image's configuration, and can run without that.
         Err(error) if !spec.workload.process.needs_image_config() => {
             tracing::warn!("{}", error.describe());
             Ok(None)
@@ -137,11 +138,11 @@ async fn image_config(
 
 /// Whether an agent can run the rollout. Agent apps and imports need the provider, which alone has the agent's image
 /// and adopts instances.
-fn can_leave_to_agent(cluster: &Cluster, look: &Snapshot, spec: &AppSpec) -> bool {
+fn can_leave_to_agent(cluster: &Cluster, snapshot: &Snapshot, spec: &AppSpec) -> bool {
     spec.r#type != AppType::Agent
         && spec.adopts.is_empty()
-        && look.fleet.hold(&spec.name, look.at).is_none()
-        && matches!(look.acting(&cluster.project), Some(Ok(_)))
+        && snapshot.fleet.hold(&spec.name, snapshot.at).is_none()
+        && matches!(snapshot.acting(&cluster.project), Some(Ok(_)))
 }
 
 /// Returns the settings that an agent needs to continue a revision of this process.
@@ -189,11 +190,11 @@ async fn write(
         fleet,
         before,
         mut spec,
-        settled,
+        resolved,
         is_for_agent,
         revision,
     } = prepared;
-    let (number, secrets) = store_secrets(cluster, &before, revision, settled, &spec).await?;
+    let (number, secrets) = store_secrets(cluster, &before, revision, resolved, &spec).await?;
     spec.secrets_revision = number;
     let own = before.entry.as_ref();
     let own = own.filter(|entry| !wanted.is_new && entry.owner == wanted.owner);
@@ -254,14 +255,14 @@ async fn store_secrets(
     cluster: &Cluster,
     before: &AppRecord,
     revision: u64,
-    settled: ResolvedSecrets,
+    resolved: ResolvedSecrets,
     spec: &AppSpec,
 ) -> Result<(Option<u64>, Secrets), Error> {
-    match settled {
+    match resolved {
         ResolvedSecrets::None => Ok((None, Secrets::default())),
         ResolvedSecrets::Stored(number, secrets) => Ok((Some(number), secrets)),
         ResolvedSecrets::New(secrets) => {
-            // An interrupted apply may have stored some under this revision already.
+            // An interrupted apply may already have stored secrets under this revision's number.
             let taken = before.secrets.last_key_value();
             let taken = taken.map_or(0, |(number, _)| *number);
             let number = revision.max(taken + 1);

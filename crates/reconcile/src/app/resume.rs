@@ -18,8 +18,8 @@ use crate::{image, observe};
 /// Rolls out the highest revision of an app. If that is a tombstone, deletes the app.
 ///
 /// # Errors
-/// `StoreError::LostSecrets` and `StoreError::NoSecretsYet` if the fleet project has no secrets for a workload; otherwise as for
-/// [`apply`](super::apply).
+/// `StoreError::LostSecrets` and `StoreError::NoSecretsYet` if the fleet project has no secrets for a workload;
+/// otherwise as for [`apply`](super::apply).
 #[tracing::instrument(name = "app", level = "error", skip_all, fields(name = %app))]
 pub async fn resume(context: &Context, app: &str, record: &AppRecord) -> Result<(), Error> {
     Box::pin(resume_within(context, app, record, Scope::Declared)).await
@@ -34,7 +34,7 @@ pub(crate) async fn resume_within(
 ) -> Result<(), Error> {
     let cluster = &context.cluster;
     // If the app's workloads were in another project, all of them would seem to be missing.
-    admission::check_standing(cluster, record, app)?;
+    admission::check_may_change(cluster, record, app)?;
     let resumed = record
         .resume_info()
         .map(|info| context.with_cluster(cluster.with_resume_info(info)));
@@ -49,7 +49,8 @@ pub(crate) async fn resume_within(
     // No health checks have run since the other process stopped.
     work.restart_trials();
     let secrets = stored_secrets(cluster, spec, record).await?;
-    // The facts say which members and names the project may use. The rollout asks again if this fails.
+    // Cache the facts, which say which members and names the project may use. If this read fails, the rollout repeats
+    // it.
     let (pinned, _) = tokio::join!(
         retry_transient(|| image::pin(cluster, spec.clone())),
         preflight::facts(cluster)
@@ -85,8 +86,8 @@ async fn stored_secrets(
     if spec.node_secrets.is_some() {
         let members = observe::members(cluster).await?;
         let mut machines = members.into_iter().map(|member| member.name);
-        // Only an apply of the app stores the secrets of a new member. A workload created without them would never be
-        // replaced.
+        // Only an apply of the app stores the secrets of a new member. Fail until then, because nothing would replace a
+        // workload that was created without its secrets.
         if let Some(machine) = machines.find(|machine| !secrets.machines.contains_key(machine)) {
             return Err(Error::Store(StoreError::NoSecretsYet { app, machine }));
         }

@@ -34,7 +34,7 @@ use crate::context::fence::{AppLease, Fence};
 use crate::context::retry::{RetryBudget, retry_transient};
 use crate::error::Error;
 use crate::health;
-use crate::image::{self, InUse, Pulling};
+use crate::image::{self, InUse, PullContext};
 use crate::observe;
 use crate::store::{self, AppRecord};
 
@@ -56,9 +56,9 @@ pub(crate) struct Rollout<'a> {
     pub(crate) stack: Option<StackSpec>,
     /// The revision that declares `spec`.
     pub(crate) revision: u64,
-    /// The values of the secrets that it declares.
+    /// The values of the secrets in `spec`.
     pub(crate) secrets: Secrets,
-    /// The record so far.
+    /// The current rollout record.
     pub(crate) work: RolloutRecord,
     /// The number of that record.
     pub(crate) work_revision: u64,
@@ -80,7 +80,7 @@ struct Target {
 pub(crate) struct CreateInputs {
     /// The fingerprint of the image in the cluster.
     pub(crate) fingerprint: String,
-    /// The fingerprints of the agent for members of another architecture, by member.
+    /// The fingerprints of the agent images for members of another architecture, by member.
     pub(crate) member_fingerprints: BTreeMap<String, String>,
     pub(crate) render: RenderContext,
 }
@@ -130,11 +130,11 @@ impl<'a> Rollout<'a> {
     /// After a failure, the previous workloads keep serving. After a cancellation or timeout, the next apply continues
     /// from the current state.
     pub(crate) async fn converge(mut self) -> Result<Converged, Error> {
-        let ended = self.run().await;
-        if let Err(error) = &ended {
+        let result = self.run().await;
+        if let Err(error) = &result {
             self.record_failure(error).await;
         }
-        ended
+        result
     }
 
     async fn run(&mut self) -> Result<Converged, Error> {
@@ -155,9 +155,9 @@ impl<'a> Rollout<'a> {
             architecture: image.architecture.clone(),
             create,
         };
-        let ended = Passes::run(self, Goal::Declared(&target)).await;
+        let result = Passes::run(self, Goal::Declared(&target)).await;
         drop(image);
-        if let Err(Error::Incus(error)) = &ended
+        if let Err(Error::Incus(error)) = &result
             && is_damaged(&error.to_string(), self.found.status.as_ref())
         {
             // The next attempt pulls the image again.
@@ -169,7 +169,7 @@ impl<'a> Rollout<'a> {
                 ))
                 .await;
         }
-        let outcome = ended?;
+        let outcome = result?;
         // If the clean-up fails, the next rollout repeats it.
         let (_, addresses) = tokio::join!(
             self.deadline()
@@ -217,19 +217,19 @@ impl<'a> Rollout<'a> {
     /// Returns the image, and pulls it if the cluster lacks it. A failed pull is an error only if a workload has to be
     /// created.
     async fn image(&self) -> Result<InUse, Error> {
-        let pulling = Pulling {
+        let pull_context = PullContext {
             app: &self.spec.name,
             kind: self.spec.workload.kind,
             deadline: self.deadline(),
         };
-        let error = match image::ensure(self.cluster(), &self.spec.image, &pulling).await {
+        let error = match image::ensure(self.cluster(), &self.spec.image, &pull_context).await {
             Ok(image) => return Ok(image),
             Err(error @ (Error::Stopped { .. } | Error::TimedOut { .. })) => return Err(error),
             Err(error) => error,
         };
         let listing = observe::list(self.cluster()).await?;
-        let seen = listing.of_app(&self.spec.name, &self.work);
-        if rollout::has_every_workload(self.spec, &seen) {
+        let observation = listing.of_app(&self.spec.name, &self.work);
+        if rollout::has_every_workload(self.spec, &observation) {
             Ok(InUse::default())
         } else {
             Err(error)
@@ -245,7 +245,7 @@ impl<'a> Rollout<'a> {
         })
     }
 
-    /// Stores the next rollout record. Call it before executing the steps.
+    /// Stores the next rollout record. Call this before executing the steps.
     pub(crate) async fn record(&mut self, mut work: RolloutRecord) -> Result<(), Error> {
         work.by_agent = self.context.agent().is_some();
         work.failed_attempt
@@ -314,7 +314,7 @@ async fn more_addresses(
 }
 
 /// Returns the app's instances that have a running operation. Incus lists a new instance only once its member has the
-/// image, and rejects requests for it until the image is unpacked.
+/// image. Requests for the instance fail until the image is unpacked.
 async fn busy_instances(
     cluster: &Cluster,
     app: &str,

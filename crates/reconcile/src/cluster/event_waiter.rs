@@ -1,7 +1,7 @@
 //! Waits for an instance event or a timeout. All apps of a process share one event stream.
 //!
-//! Events can get lost, so they only wake the caller, which then lists the instances. The exception is a VM guest that
-//! reboots itself: only an event shows that.
+//! Events can get lost, so they only wake the caller, which then lists the instances. Only restart events are also
+//! recorded, because no list shows that a VM guest has rebooted itself.
 
 use core::time::Duration;
 use std::collections::BTreeSet;
@@ -69,23 +69,20 @@ impl SharedEvents {
             operations: false,
         };
         let events = cluster.client.events(filter).await.ok()?;
-        let (sender, news) = broadcast::channel(BACKLOG);
+        let (sender, receiver) = broadcast::channel(BACKLOG);
         let reader = tokio::spawn(read(events, sender));
-        let stream = Arc::new(Stream {
-            receiver: news,
-            reader,
-        });
+        let stream = Arc::new(Stream { receiver, reader });
         *shared = Arc::downgrade(&stream);
         Some(stream)
     }
 }
 
 /// Passes the events on until the stream ends.
-async fn read(mut events: EventStream, news: broadcast::Sender<InstanceEvent>) {
+async fn read(mut events: EventStream, sender: broadcast::Sender<InstanceEvent>) {
     while let Some(Ok(event)) = events.next().await {
-        if let Some(happened) = instance_event(&event.payload) {
+        if let Some(event) = instance_event(&event.payload) {
             // This fails while no app listens.
-            let _ = news.send(happened);
+            let _ = sender.send(event);
         }
     }
 }
@@ -102,8 +99,8 @@ impl EventWaiter {
     pub(crate) async fn listen(cluster: &Cluster) -> Self {
         let stream = cluster.reads.events.stream(cluster).await;
         let events = stream.map(|stream| {
-            let news = stream.receiver.resubscribe();
-            (stream, news)
+            let receiver = stream.receiver.resubscribe();
+            (stream, receiver)
         });
         Self {
             events,
@@ -113,9 +110,9 @@ impl EventWaiter {
 
     /// Returns the instances for which a restart event has arrived since the last call.
     pub(crate) fn restarted(&mut self) -> BTreeSet<String> {
-        while let Some((_, news)) = &mut self.events {
-            match news.try_recv() {
-                Ok(happened) => self.note(&happened),
+        while let Some((_, receiver)) = &mut self.events {
+            match receiver.try_recv() {
+                Ok(event) => self.record(&event),
                 Err(TryRecvError::Lagged(_)) => {}
                 Err(TryRecvError::Empty) => break,
                 Err(TryRecvError::Closed) => self.events = None,
@@ -124,9 +121,9 @@ impl EventWaiter {
         core::mem::take(&mut self.restarted)
     }
 
-    fn note(&mut self, happened: &InstanceEvent) {
-        if happened.has_restarted {
-            self.restarted.insert(happened.name.clone());
+    fn record(&mut self, event: &InstanceEvent) {
+        if event.has_restarted {
+            self.restarted.insert(event.name.clone());
         }
     }
 
@@ -135,18 +132,18 @@ impl EventWaiter {
         let timer = sleep(time);
         tokio::pin!(timer);
         loop {
-            let Some((_, news)) = &mut self.events else {
+            let Some((_, receiver)) = &mut self.events else {
                 return timer.await;
             };
-            let happened = tokio::select! {
+            let event = tokio::select! {
                 biased;
                 () = &mut timer => return,
-                happened = news.recv() => happened,
+                event = receiver.recv() => event,
             };
-            match happened {
-                Ok(happened) => {
-                    self.note(&happened);
-                    if concerns(&happened.name) {
+            match event {
+                Ok(event) => {
+                    self.record(&event);
+                    if concerns(&event.name) {
                         return;
                     }
                 }
@@ -161,9 +158,9 @@ impl EventWaiter {
     }
 }
 
-/// The instance whose situation an event has changed.
-fn instance_event(happening: &EventPayload) -> Option<InstanceEvent> {
-    let EventPayload::Lifecycle(lifecycle) = happening else {
+/// Converts an event that should wake a rollout. Returns `None` for other events.
+fn instance_event(payload: &EventPayload) -> Option<InstanceEvent> {
+    let EventPayload::Lifecycle(lifecycle) = payload else {
         return None;
     };
     if !WAKE_ACTIONS.contains(&lifecycle.action.as_str()) {
@@ -196,8 +193,8 @@ mod tests {
                 source: source.to_owned(),
                 ..Lifecycle::default()
             };
-            let happened = instance_event(&EventPayload::Lifecycle(lifecycle));
-            waiter.note(&happened.expect("an event that wakes"));
+            let event = instance_event(&EventPayload::Lifecycle(lifecycle));
+            waiter.record(&event.expect("an event that wakes"));
         }
         assert_eq!(waiter.restarted(), BTreeSet::from(["db-g1".to_owned()]));
         assert_eq!(waiter.restarted(), BTreeSet::new());

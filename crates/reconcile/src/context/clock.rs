@@ -9,19 +9,19 @@ use tokio::time::Instant;
 
 thread_local! {
     /// The time that a test has set for this thread, and the instant at which it did so.
-    static TOLD: Cell<Option<(Moment, Instant)>> = const { Cell::new(None) };
+    static MOCK_TIME: Cell<Option<(Moment, Instant)>> = const { Cell::new(None) };
 }
 
 pub fn now() -> Moment {
-    match TOLD.get() {
+    match MOCK_TIME.get() {
         Some((moment, at)) => moment.plus(at.elapsed()),
         None => Moment(Timestamp::now().as_millisecond()),
     }
 }
 
-/// Sets the clock of this thread, for tests. It then follows tokio's clock, which stands still while a task can run.
+/// Sets the clock of this thread, for tests. From then on the time advances with Tokio's clock, which tests can pause.
 pub fn set(now: Moment) {
-    TOLD.set(Some((now, Instant::now())));
+    MOCK_TIME.set(Some((now, Instant::now())));
 }
 
 /// Returns a unique token, built from the process id and the time in nanoseconds.

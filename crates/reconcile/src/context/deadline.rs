@@ -10,8 +10,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::error::Error;
 
-/// How long a running step may continue after the deadline. It exceeds a workload's usual shutdown time, so most steps
-/// finish. Incus operations have no timeout of their own.
+/// How long a running step may continue after the deadline. This exceeds a workload's usual shutdown time, so most
+/// steps finish. A limit is needed because Incus operations have no timeout of their own.
 const STEP_GRACE: Duration = Duration::from_secs(40);
 
 /// A timeout combined with a cancellation token.
@@ -28,12 +28,12 @@ impl Deadline {
     pub fn new(stop: CancellationToken, limit: Duration) -> Self {
         let now = Instant::now();
         // Treat a limit that overflows the clock as unlimited.
-        let give_up_at = now
+        let expires_at = now
             .checked_add(limit)
             .unwrap_or_else(|| now + Duration::from_secs(u64::from(u32::MAX)));
         Self {
             stop,
-            expires_at: give_up_at,
+            expires_at,
             limit,
         }
     }
@@ -102,14 +102,10 @@ impl Deadline {
         self.run_with_grace(STEP_GRACE, step).await
     }
 
-    async fn run_with_grace<T>(
-        &self,
-        patience: Duration,
-        step: impl Future<Output = T>,
-    ) -> Option<T> {
+    async fn run_with_grace<T>(&self, grace: Duration, step: impl Future<Output = T>) -> Option<T> {
         let too_late = async {
             self.expired().await;
-            tokio::time::sleep(patience).await;
+            tokio::time::sleep(grace).await;
         };
         tokio::select! {
             biased;

@@ -1,9 +1,9 @@
 //! The steps of apps, members and stacks send their changes through the fence. Image pulls, preflight probes and
 //! status notes do not.
 //!
-//! A process can be suspended at any moment and resume minutes later, when another one has taken over. So the fence
-//! lists the names in the fleet project before each request. It sends nothing if the app has a newer revision or
-//! record, or if the caller is an agent that has lost its role.
+//! A process can be suspended at any moment and resume minutes later, when another process has taken over. So the fence
+//! lists the profile names in the fleet project before each request. It sends nothing if the app has a newer revision
+//! or record, or if the caller is an agent that has lost its role.
 
 use core::time::Duration;
 
@@ -18,7 +18,8 @@ use crate::context::{Context, clock};
 use crate::error::{Error, StoreError};
 use crate::store;
 
-/// How long a check stays valid, counted from when it was sent. The guarded request must leave within this time.
+/// How long a check stays valid, counted from the start of its list request. The guarded request must be sent within
+/// this time.
 const MAX_CHECK_AGE: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Copy)]
@@ -69,7 +70,7 @@ impl<'a> Fence<'a> {
     ///
     /// # Errors
     /// `StoreError::Overtaken` or `StoreError::RecordTaken` if another process has continued with the app, and
-    /// `StoreError::Unchecked` if the cluster does not say whether one has. Nothing was sent then.
+    /// `StoreError::Unchecked` if the check itself fails. In these cases the request was not sent.
     pub(crate) async fn send<T>(&self, request: Request<T>) -> Result<T, Error> {
         loop {
             let checked = self.check().await?;
@@ -82,8 +83,8 @@ impl<'a> Fence<'a> {
         }
     }
 
-    /// Sends a request that writes back what `build` has read. `build` runs after the check, so the read is as recent as it can
-    /// be. Returns false if `build` has nothing to send.
+    /// Sends a read-modify-write request. `build` reads the current value and returns the request, and runs after the
+    /// check so that the value is fresh. Returns false if `build` returns no request.
     ///
     /// # Errors
     /// Those of [`Fence::send`] and of `build`.
@@ -107,14 +108,14 @@ impl<'a> Fence<'a> {
     /// Sends a request that changes something for the app, and follows its operation to the end.
     ///
     /// # Errors
-    /// Those of [`Fence::send`], and that the operation failed.
+    /// Those of [`Fence::send`], or the error of the failed operation.
     pub(crate) async fn finish(&self, request: Request<Operation>) -> Result<Operation, Error> {
         let doing = request.doing().to_owned();
         let operation = self.send(request).await?;
         Ok(self.client.follow(&doing, &operation).await?)
     }
 
-    /// Makes sure that an agent still has its role before it writes to the fleet project. An apply needs none.
+    /// Fails if the caller is an agent that has lost the acting role. Does nothing in an apply.
     pub(crate) async fn check_role(&self) -> Result<(), Error> {
         if self.context.agent().is_some() {
             self.check().await?;
@@ -129,7 +130,7 @@ impl<'a> Fence<'a> {
             return Ok(None);
         }
         loop {
-            let asked = CheckTime::now();
+            let checked_at = CheckTime::now();
             let names = retry_transient(|| store::names(self.cluster())).await;
             let names = names.map_err(|error| match (error, self.lease) {
                 (Error::Incus(cause), Some(lease)) => Error::Store(StoreError::Unchecked {
@@ -138,14 +139,14 @@ impl<'a> Fence<'a> {
                 }),
                 (other, _) => other,
             })?;
-            if asked.age() < MAX_CHECK_AGE {
+            if checked_at.age() < MAX_CHECK_AGE {
                 if let Some(acting) = agent {
                     store::lead::still_held(&names, acting.lead)?;
                 }
                 if let Some(lease) = self.lease {
                     store::still_newest(&names, lease.app, lease.revision, lease.record)?;
                 }
-                return Ok(Some(asked));
+                return Ok(Some(checked_at));
             }
         }
     }

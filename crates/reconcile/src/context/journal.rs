@@ -11,14 +11,14 @@ use crate::error::Error;
 pub(crate) fn log_decision(decision: &Decision) {
     let steps: Vec<String> = decision.steps.iter().map(ToString::to_string).collect();
     let next = match &decision.next {
-        Next::Again => "look again".to_owned(),
+        Next::Again => "run another pass".to_owned(),
         Next::Wait(time) => format!("wait {}", domain::value::duration::format(*time)),
         Next::Converged => "done".to_owned(),
         Next::Failed(_) => "the rollout has failed".to_owned(),
         Next::Conflict(conflict) => format!("the name {} is taken", conflict.name),
         Next::NoAddress(workload) => format!("{workload} has no address"),
         Next::NoMember(cause) => cause.to_string(),
-        Next::OutOfReach(_) => "workloads are out of reach".to_owned(),
+        Next::OutOfReach(_) => "workloads are on unreachable members".to_owned(),
     };
     let steps = steps.join(", ");
     tracing::debug!("decided: [{steps}], then {next}");

@@ -20,8 +20,8 @@ pub(crate) struct RetryBudget {
 impl RetryBudget {
     /// Sleeps briefly after a transient error. Returns the error if it is permanent or the budget is used up.
     pub(crate) async fn backoff(&mut self, error: Error) -> Result<(), Error> {
-        let lasts = self.is_exhausted();
-        if !error.is_transient() || lasts {
+        let is_exhausted = self.is_exhausted();
+        if !error.is_transient() || is_exhausted {
             return Err(error);
         }
         sleep(PROBE_INTERVAL).await;

@@ -9,16 +9,16 @@ pub enum ImageError {
     /// The cluster has no such image.
     #[error("the cluster's project {project} has no image {written:?}")]
     NoImage { written: String, project: String },
-    /// The image of the agent is not beside the program.
+    /// The agent's image file, which ships next to this program, can't be read.
     #[error("reading the image of the agent, {}", path.display())]
     NoAgent {
         path: std::path::PathBuf,
         #[source]
         cause: std::io::Error,
     },
-    /// The cluster had the image when it was declared.
+    /// The image has been deleted since the revision was published.
     #[error(
-        "the image {} that {written:?} stood for when it was declared is gone from the cluster's project {project}",
+        "{written:?} was resolved to the image {}, which is gone from the cluster's project {project}",
         digest.get(..12).unwrap_or(digest)
     )]
     ImageGone {
@@ -26,7 +26,7 @@ pub enum ImageError {
         digest: String,
         project: String,
     },
-    /// What an image's name stands for could not be looked up.
+    /// A lookup at the image server has failed.
     #[error("looking up image {written:?} at {server}")]
     ImageServer {
         written: String,
@@ -34,7 +34,7 @@ pub enum ImageError {
         #[source]
         cause: std::sync::Arc<incus::image_server::Error>,
     },
-    /// This Incus has no OCI images.
+    /// This version of Incus can't run OCI images.
     #[error("the server runs Incus {version}, which cannot run OCI images")]
     NoOci { version: String },
     /// The cluster could not get an image.
@@ -46,25 +46,25 @@ pub enum ImageError {
         #[source]
         cause: Box<incus::Error>,
     },
-    /// Incus would mistake an image that we have not pulled for the declared one.
+    /// A user's image has the same layers as the declared image, so Incus would use the user's image instead.
     #[error(
         "the cluster has another image with the layers of {written:?}: {fingerprint}{}",
-        Named(aliases)
+        Aliases(aliases)
     )]
     SameLayers {
         written: String,
         fingerprint: String,
         aliases: Vec<String>,
     },
-    /// Another pull has just met the rate limit of a server of images.
+    /// A recent pull has hit the rate limit of the image server.
     #[error("{server} refuses pulls because of too many requests")]
     RateLimit { server: String },
 }
 
-/// The names of an image, where it has some.
-struct Named<'a>(&'a [String]);
+/// Formats the aliases of an image as ` (a, b)`, or as nothing if there are none.
+struct Aliases<'a>(&'a [String]);
 
-impl fmt::Display for Named<'_> {
+impl fmt::Display for Aliases<'_> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
             [] => Ok(()),

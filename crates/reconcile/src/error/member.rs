@@ -2,21 +2,21 @@
 
 #[derive(Debug, thiserror::Error)]
 pub enum StepError {
-    /// The address of a machine is none.
-    #[error("looking at the machine at {address}")]
+    /// The machine's address is not a valid endpoint.
+    #[error("connecting to the machine at {address}")]
     Address {
         address: String,
         #[source]
         cause: incus::EndpointError,
     },
-    /// A step towards a member failed.
+    /// A request of a step has failed.
     #[error("could not {doing}")]
     MemberStep {
         doing: String,
         #[source]
         cause: Box<incus::Error>,
     },
-    /// A machine was not asked to join, because what comes before that failed.
+    /// The preparation of a join has failed, so the machine got no join request.
     #[error("could not prepare to {doing}")]
     JoinNotBegun {
         doing: String,
@@ -25,20 +25,20 @@ pub enum StepError {
     },
     /// The cluster that answers is not the one that the machine was to join.
     #[error(
-        "the cluster's certificate is {seen}, and that of the join token {token}; expected {expected} for both"
+        "expected the cluster certificate {expected}, but the cluster has {seen} and the join token names {token}"
     )]
     OtherCertificate {
         seen: String,
         token: String,
         expected: String,
     },
-    /// The bootstrap member of this apply could not be made.
-    #[error("the bootstrap member could not be made, so there is no cluster for {member} to join")]
+    /// This apply has failed to create the bootstrap member.
+    #[error("creating the bootstrap member failed, so there is no cluster for {member} to join")]
     BootstrapFailed { member: String },
-    /// The user had enough, or time was over, before a step.
+    /// The call was cancelled or timed out before a step.
     #[error("stopped before the step: {before}")]
     MemberStopped { member: String, before: String },
-    /// The member is another configuration's.
+    /// Another configuration owns the member.
     #[error(
         "the fleet project has an entry of member {member} that belongs to another configuration"
     )]

@@ -10,10 +10,10 @@ pub enum RolloutError {
     /// A rollout failed. The old workloads keep serving.
     #[error("generation {} of app {app} failed", failure.record.generation)]
     RolloutFailed { app: String, failure: Box<Failure> },
-    /// A name that is needed belongs to something else.
+    /// Another instance has the name that a new workload needs.
     #[error("the instance name {} that app {app} needs is taken", conflict.name)]
     Conflict { app: String, conflict: Conflict },
-    /// Instances that were made by hand cannot be taken over; nothing was changed.
+    /// The imported instances can't be adopted, and nothing was changed.
     #[error("taking over instances for app {app}")]
     Adoption { app: String, refused: Vec<Refused> },
     /// Other processes keep overwriting a network forward.
@@ -21,13 +21,13 @@ pub enum RolloutError {
         "another process keeps overwriting the network forward of {listen}; apply again when it has finished"
     )]
     ForwardOverwritten { listen: String },
-    /// No network forward can lead to a workload.
+    /// A workload has no address to which a network forward could send traffic.
     #[error(
-        "`service` can't lead to {workload}, which has no IPv4 address on a managed bridge; its image must run a DHCP client"
+        "`service` can't forward to {workload}, which has no IPv4 address on a managed bridge; its image must run a DHCP client"
     )]
     NoAddress { workload: String },
-    /// A workload can't get the names of its stack.
-    #[error("the hosts file of {workload} can't take the names of its stack: {reason}")]
+    /// The host names of a stack can't be written to a workload's hosts file.
+    #[error("can't write the stack's host names to the hosts file of {workload}: {reason}")]
     HostsFile {
         workload: String,
         reason: &'static str,
@@ -39,14 +39,14 @@ pub enum RolloutError {
         #[source]
         cause: NoMember,
     },
-    /// The agent has continued the rollout of a paused apply, without success.
+    /// The agent took over the rollout from this apply, and the rollout failed.
     #[error("the agent continued the rollout of app {app}, and it failed: {error}")]
     AgentFailed { app: String, error: String },
-    /// Workloads may be running on members that do not answer, and nothing may run beside them.
+    /// Workloads may be running on members that do not answer, and the app must never run twice.
     #[error("app {app} cannot be changed while workloads may be running on members that do not answer: {}", workloads.join(", "))]
     Irreplaceable { app: String, workloads: Vec<String> },
-    /// A workload could not be made.
-    #[error("a workload could not be made")]
+    /// Incus has failed to create a workload.
+    #[error("a workload could not be created")]
     Unmade(#[source] CreateFailed),
     /// Workloads that are to be deleted are on members that do not answer.
     #[error("workloads of app {app} are on members that do not answer: {}", workloads.join(", "))]

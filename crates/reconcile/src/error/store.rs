@@ -4,20 +4,20 @@ use domain::store::entry::Refusal;
 
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
-    /// Another apply or another executor wrote a newer revision.
+    /// Another process has published a newer revision, or the same revision number first.
     #[error("{}", overtaken(of, *ours, *newest))]
     Overtaken { of: String, ours: u64, newest: u64 },
-    /// Another executor is at the very revision that this one is at.
-    #[error("another executor takes the steps of app {app} at the same time")]
+    /// Another process has written the next rollout record for the same revision.
+    #[error("another process is changing app {app} at the same time")]
     RecordTaken { app: String },
-    /// Incus did not say whether another apply has continued with the app, so this one has stopped.
+    /// The fence could not check whether another process has taken over the app, so the request was not sent.
     #[error("checking whether another apply has taken over app {app}")]
     Unchecked {
         app: String,
         #[source]
         cause: Box<incus::Error>,
     },
-    /// The fleet project does not take the change.
+    /// This process may not publish the next revision.
     #[error("publishing app {app}")]
     Refused {
         app: String,
@@ -42,13 +42,13 @@ pub enum StoreError {
 /// The message differs for a lost race and for a newer revision.
 fn overtaken(of: &str, ours: u64, newest: u64) -> String {
     match newest {
-        // Only a tombstone's last trace goes; then nothing is left to be newer.
-        0 => format!("{of} was removed meanwhile; revision {ours} stops here"),
+        // No revision is left, which happens only after an expired tombstone was deleted.
+        0 => format!("{of} was removed meanwhile; revision {ours} is abandoned"),
         newest if newest == ours => {
             format!("another change of {of} was published first, as revision {ours}")
         }
         newest => format!(
-            "another change of {of} was published meanwhile, as revision {newest}; revision {ours} stops here"
+            "another change of {of} was published meanwhile, as revision {newest}; revision {ours} is abandoned"
         ),
     }
 }

@@ -52,8 +52,8 @@ impl Dialer<'_> {
     }
 }
 
-/// Whether no machine answered, not even with a refusal.
-pub(crate) fn leads_nowhere(error: &TransportError) -> bool {
+/// Whether the connection timed out or had no route. A refused connection doesn't count.
+pub(crate) fn is_unreachable(error: &TransportError) -> bool {
     match error {
         TransportError::ConnectTimeout(_) => true,
         TransportError::Connect(cause) => matches!(

@@ -17,8 +17,9 @@ const TIMED_OUT: i64 = 124;
 /// The exit code of Incus and `timeout` when the program does not exist.
 const NOT_FOUND: i64 = 127;
 
-/// How long a check waits beyond the timeout of its command. A command that ignores the timeout keeps running in the workload.
-const LATE: Duration = Duration::from_secs(15);
+/// How long a check waits beyond the timeout of its command. A command that ignores the timeout keeps running in the
+/// workload.
+const TIMEOUT_MARGIN: Duration = Duration::from_secs(15);
 
 /// Runs the health command and interprets its exit code.
 pub(super) async fn command(
@@ -28,15 +29,15 @@ pub(super) async fn command(
     timeout: Duration,
     secrets: &Secrets,
 ) -> Probe {
-    let ended = match run(cluster, asked, bound(command, timeout), timeout).await {
+    let result = match run(cluster, asked, bound(command, timeout), timeout).await {
         // The workload lacks either the command or `timeout`. Retry without `timeout`, although nothing can then stop a
         // command that hangs.
         Some(Ok(outcome)) if outcome.return_code == NOT_FOUND => {
             run(cluster, asked, command.to_vec(), timeout).await
         }
-        ended => ended,
+        result => result,
     };
-    match ended {
+    match result {
         Some(Ok(outcome)) => answer(&outcome, timeout, secrets),
         Some(Err(error)) => Probe::Unhealthy(error.to_string()),
         None => Probe::Unhealthy(format!(
@@ -58,7 +59,7 @@ async fn run(
         ..Command::default()
     };
     let running = exec_recorded(&cluster.client, &cluster.project, &asked.name, &command);
-    within(timeout + LATE, running).await
+    within(timeout + TIMEOUT_MARGIN, running).await
 }
 
 async fn within<T>(limit: Duration, running: impl Future<Output = T>) -> Option<T> {

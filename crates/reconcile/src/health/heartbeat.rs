@@ -12,7 +12,7 @@ use crate::context::clock;
 
 pub(super) async fn file(cluster: &Cluster, asked: &Asked, path: &str) -> Option<Probe> {
     let name = asked.name.as_str();
-    // A file stays fresh for a while after its writer has ended.
+    // Check the state first, because the file still looks fresh for a while after the workload has stopped.
     if let Err(why) = running(cluster, asked).await? {
         return Some(Probe::Unhealthy(why));
     }

@@ -10,7 +10,7 @@ use incus::error::TransportError;
 
 use super::{Asked, Way, quoted, running};
 use crate::cluster::Cluster;
-use crate::health::dialer::{Dialer, leads_nowhere};
+use crate::health::dialer::{Dialer, is_unreachable};
 
 /// Sends a GET. 2xx and 3xx are healthy. Redirects are not followed, because they may lead to another server.
 pub(super) async fn http(
@@ -29,7 +29,7 @@ pub(super) async fn http(
     let asked = format!("GET http://{address}{path} of {}", asked.name);
     let answer = match dialer.get(address, path, limit).await {
         Ok(answer) => answer,
-        Err(error) => return Some(Probe::Unhealthy(told(&asked, &error))),
+        Err(error) => return Some(Probe::Unhealthy(describe_error(&asked, &error))),
     };
     if answer.status.is_success() || answer.status.is_redirection() {
         return Some(Probe::Healthy);
@@ -61,7 +61,7 @@ pub(super) async fn tcp(
         Ok(()) => Probe::Healthy,
         Err(error) => {
             let asked = format!("connecting to {address} of {}", asked.name);
-            Probe::Unhealthy(told(&asked, &error))
+            Probe::Unhealthy(describe_error(&asked, &error))
         }
     })
 }
@@ -91,17 +91,17 @@ async fn address(
     )
 }
 
-fn told(asked: &str, error: &TransportError) -> String {
-    let mut told = format!("{asked}: {error}");
+fn describe_error(asked: &str, error: &TransportError) -> String {
+    let mut message = format!("{asked}: {error}");
     let mut cause = error.source();
     while let Some(error) = cause {
-        told = format!("{told}: {error}");
+        message = format!("{message}: {error}");
         cause = error.source();
     }
-    if leads_nowhere(error) {
-        told.push_str(
+    if is_unreachable(error) {
+        message.push_str(
             "; the provider checks from this machine, which may have no route to the workload's network",
         );
     }
-    told
+    message
 }

@@ -1,6 +1,7 @@
 //! The configuration of OCI images, read from their registries.
 //!
-//! Docker Hub counts each download of a manifest as a pull, so a process reads each image once, however many apps use it.
+//! Docker Hub counts each download of a manifest as a pull, so a process reads each image once, however many apps use
+//! it.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -42,8 +43,8 @@ impl Answer {
     }
 }
 
-/// The configuration of an app's image with this digest, for the architecture of the cluster. `None`: the image is not from
-/// an OCI registry.
+/// The configuration of an app's image with this digest, for the architecture of the cluster. `None`: the image is not
+/// from an OCI registry.
 pub async fn config(
     cluster: &Cluster,
     spec: &AppSpec,

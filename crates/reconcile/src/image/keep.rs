@@ -10,15 +10,15 @@ use domain::image::{Image, ImageServer, Protocol};
 use incus::Outcome;
 use incus::image::{self, Remote};
 
+use super::locks::InUse;
 use super::mark::{self, Mark};
-use super::turns::InUse;
 use super::{all, check_oci, exact_name, login, no_image, shipped};
 use crate::cluster::Cluster;
 use crate::context::deadline::Deadline;
 use crate::error::{Error, ImageError};
 
-/// The maximum number of pulls. One retry covers a conflicting image with the same layers, another a race with another
-/// process.
+/// The maximum number of pulls. One retry is for a conflicting image with the same layers, and one for a race with
+/// another process.
 const ATTEMPTS: usize = 3;
 
 /// The poll interval while another rollout still uses a conflicting image.
@@ -28,7 +28,7 @@ const PAUSE: Duration = Duration::from_millis(500);
 const PHASE: &str = "pulling its image";
 
 /// The app for which an image is pulled, and the deadline.
-pub(crate) struct Pulling<'a> {
+pub(crate) struct PullContext<'a> {
     pub(crate) app: &'a str,
     pub(crate) kind: Kind,
     pub(crate) deadline: &'a Deadline,
@@ -40,14 +40,14 @@ pub(super) async fn find(
     image: &Image,
     digest: &str,
 ) -> Result<Option<image::Image>, Error> {
-    let is_it = |there: &&image::Image| {
+    let is_match = |existing: &&image::Image| {
         if is_oci(image) {
-            mark::oci_digest(there) == Some(digest)
+            mark::oci_digest(existing) == Some(digest)
         } else {
-            there.fingerprint == digest
+            existing.fingerprint == digest
         }
     };
-    Ok(all(cluster).await?.iter().find(is_it).cloned())
+    Ok(all(cluster).await?.iter().find(is_match).cloned())
 }
 
 fn is_oci(image: &Image) -> bool {
@@ -56,12 +56,12 @@ fn is_oci(image: &Image) -> bool {
 
 /// Pulls the image unless the cluster has it, and marks it as pulled by homelab.
 ///
-/// The result is exactly the image that the digest names. Only images that homelab has pulled or Incus has cached may
-/// be deleted to make room. After an error the next apply retries.
+/// The result is exactly the image that the digest names. A conflicting image with the same layers is deleted, but only
+/// if homelab has pulled it or Incus has cached it. After an error the next apply retries.
 pub(crate) async fn ensure(
     cluster: &Cluster,
     image: &Image,
-    pulling: &Pulling<'_>,
+    pull_context: &PullContext<'_>,
 ) -> Result<InUse, Error> {
     let Some(server) = &image.server else {
         let digest = image.digest.clone().unwrap_or_default();
@@ -81,80 +81,84 @@ pub(crate) async fn ensure(
         });
     };
     loop {
-        if let Some(image) = at_hand(cluster, image).await? {
+        if let Some(image) = lock_existing(cluster, image).await? {
             return Ok(image);
         }
-        let turn = pulling.or_end(cluster.pulls.turn.lock()).await?;
-        if let Some(image) = ensure_alone(cluster, image, server, pulling).await? {
+        let guard = pull_context
+            .until_deadline(cluster.pulls.pull_lock.lock())
+            .await?;
+        if let Some(image) = find_or_pull(cluster, image, server, pull_context).await? {
             return Ok(image);
         }
-        drop(turn);
-        pulling.or_end(tokio::time::sleep(PAUSE)).await?;
+        drop(guard);
+        pull_context
+            .until_deadline(tokio::time::sleep(PAUSE))
+            .await?;
     }
 }
 
-/// The image, if the cluster has it. This waits for no pull of another app.
-async fn at_hand(cluster: &Cluster, image: &Image) -> Result<Option<InUse>, Error> {
+/// Locks and returns the image if the cluster already has it. Doesn't wait for the pulls of other apps.
+async fn lock_existing(cluster: &Cluster, image: &Image) -> Result<Option<InUse>, Error> {
     let digest = image.digest.as_deref().unwrap_or_default();
     let Some(found) = find(cluster, image, digest).await? else {
         return Ok(None);
     };
-    let Some(held) = cluster.pulls.take(&found) else {
+    let Some(in_use) = cluster.pulls.lock_for_use(&found) else {
         return Ok(None);
     };
-    // Another task may have deleted the image before `take` locked it, so check again.
+    // Another task may have deleted the image before it was locked, so check again.
     let again = find(cluster, image, digest).await?;
     if again.as_ref().map(|image| &image.fingerprint) != Some(&found.fingerprint) {
         return Ok(None);
     }
     adopt(cluster, image, &found).await?;
-    Ok(Some(held))
+    Ok(Some(in_use))
 }
 
 /// Finds or pulls the image while the caller holds the pull lock. `None`: another rollout still uses a conflicting
 /// image.
-async fn ensure_alone(
+async fn find_or_pull(
     cluster: &Cluster,
     image: &Image,
     server: &ImageServer,
-    pulling: &Pulling<'_>,
+    pull_context: &PullContext<'_>,
 ) -> Result<Option<InUse>, Error> {
     let digest = image.digest.as_deref().unwrap_or_default();
     let mut failed = None;
     for attempt in 0..=ATTEMPTS {
         if let Some(found) = find(cluster, image, digest).await? {
             adopt(cluster, image, &found).await?;
-            return Ok(cluster.pulls.take(&found));
+            return Ok(cluster.pulls.lock_for_use(&found));
         }
         if attempt == ATTEMPTS {
             break;
         }
-        let there = match pull(cluster, image, server, pulling).await {
-            Ok(there) => there,
+        let existing = match pull(cluster, image, server, pull_context).await {
+            Ok(existing) => existing,
             Err(Error::Image(ImageError::Pull { cause, .. })) if cause.is_conflict() => {
-                let there = in_the_way(cluster, &cause).await?;
+                let existing = find_conflicting(cluster, &cause).await?;
                 failed = Some(pull_error(image, server, *cause));
-                there
+                existing
             }
             Err(error) => return Err(error),
         };
-        let Some(there) = there else { continue };
-        let Some(going) = cluster.pulls.let_go(&there.fingerprint) else {
+        let Some(existing) = existing else { continue };
+        let Some(deletion) = cluster.pulls.lock_for_deletion(&existing.fingerprint) else {
             return Ok(None);
         };
-        make_way(cluster, image, &there, pulling).await?;
-        drop(going);
+        delete_conflicting(cluster, image, &existing, pull_context).await?;
+        drop(deletion);
     }
     Err(failed.unwrap_or_else(|| no_image(cluster, image.reference.as_str())))
 }
 
-impl Pulling<'_> {
+impl PullContext<'_> {
     /// Awaits a future until the deadline.
-    async fn or_end<T>(&self, waiting: impl Future<Output = T>) -> Result<T, Error> {
+    async fn until_deadline<T>(&self, waiting: impl Future<Output = T>) -> Result<T, Error> {
         self.deadline.wait_for(self.app, PHASE, waiting).await
     }
 
-    fn end(&self) -> Error {
+    fn deadline_error(&self) -> Error {
         self.deadline.error(self.app, PHASE)
     }
 }
@@ -164,7 +168,7 @@ async fn pull(
     cluster: &Cluster,
     image: &Image,
     server: &ImageServer,
-    pulling: &Pulling<'_>,
+    pull_context: &PullContext<'_>,
 ) -> Result<Option<image::Image>, Error> {
     if cluster.pulls.is_limited(&server.url) {
         return Err(Error::Image(ImageError::RateLimit {
@@ -182,7 +186,7 @@ async fn pull(
         credentials: credentials.as_ref(),
         protocol: server.protocol.as_str(),
         name: &name,
-        r#type: match pulling.kind {
+        r#type: match pull_context.kind {
             Kind::Container => "container",
             Kind::Vm => "virtual-machine",
         },
@@ -199,11 +203,11 @@ async fn pull(
     // The pull continues after Ctrl-C or a timeout, and the next apply finds its result.
     let operation = match cluster
         .client
-        .finish_until(request, pulling.deadline.expired())
+        .finish_until(request, pull_context.deadline.expired())
         .await
     {
         Ok(Outcome::Finished(operation)) => operation,
-        Ok(Outcome::Running(_)) => return Err(pulling.end()),
+        Ok(Outcome::Running(_)) => return Err(pull_context.deadline_error()),
         Err(mut cause) => {
             if let Some(credentials) = &credentials {
                 credentials.redact(&mut cause);
@@ -218,12 +222,12 @@ async fn pull(
     let Some(fingerprint) = fingerprint.and_then(|value| value.as_str()) else {
         return Ok(None);
     };
-    let there = cluster
+    let existing = cluster
         .client
         .send(image::get(&cluster.project, fingerprint))
         .await?;
-    let is_it = !is_oci(image) || mark::oci_digest(&there) == Some(digest);
-    Ok((!is_it).then_some(there))
+    let is_match = !is_oci(image) || mark::oci_digest(&existing) == Some(digest);
+    Ok((!is_match).then_some(existing))
 }
 
 fn pull_error(image: &Image, server: &ImageServer, cause: incus::Error) -> Error {
@@ -235,23 +239,23 @@ fn pull_error(image: &Image, server: &ImageServer, cause: incus::Error) -> Error
     })
 }
 
-/// Finds the image that made a pull fail. Incus copies the aliases of an image with the same layers to the new image,
-/// and then reports them as taken. `None`: another process pulled the image first.
-async fn in_the_way(
+/// Finds the image with the same layers that made a pull fail. Incus copies that image's aliases to the new image, so
+/// the error ends with one of the aliases. `None`: another process pulled the declared image first.
+async fn find_conflicting(
     cluster: &Cluster,
     cause: &incus::Error,
 ) -> Result<Option<image::Image>, Error> {
-    let told = cause.to_string();
+    let message = cause.to_string();
     let images = all(cluster).await?;
-    let is_met = |image: &&image::Image| {
+    let is_conflicting = |image: &&image::Image| {
         let mut names = image.aliases.iter().map(|alias| alias.name.as_str());
-        mark::is_oci(image) && names.any(|name| told.ends_with(name))
+        mark::is_oci(image) && names.any(|name| message.ends_with(name))
     };
-    Ok(images.iter().find(is_met).cloned())
+    Ok(images.iter().find(is_conflicting).cloned())
 }
 
-/// Marks a pulled OCI image that has no mark yet, for example after an interrupted pull. Such an image has no alias and
-/// is not cached.
+/// Marks a pulled OCI image that has no mark yet, for example after an interrupted pull. Skips an image that has an
+/// alias or that Incus has cached, because homelab's pulls create neither.
 async fn adopt(cluster: &Cluster, image: &Image, found: &image::Image) -> Result<(), Error> {
     let ours = is_oci(image) && !found.cached && found.aliases.is_empty();
     let Some(mark) = Mark::of(image).filter(|_| ours && Mark::on(found).is_none()) else {
@@ -263,28 +267,28 @@ async fn adopt(cluster: &Cluster, image: &Image, found: &image::Image) -> Result
 }
 
 /// Deletes an image with the same layers, which Incus confuses with the wanted image. Running instances don't need it.
-async fn make_way(
+async fn delete_conflicting(
     cluster: &Cluster,
     image: &Image,
-    there: &image::Image,
-    pulling: &Pulling<'_>,
+    existing: &image::Image,
+    pull_context: &PullContext<'_>,
 ) -> Result<(), Error> {
-    if Mark::on(there).is_none() && mark::is_wanted(there) {
-        let aliases = there.aliases.iter().map(|alias| alias.name.clone());
+    if Mark::on(existing).is_none() && mark::belongs_to_user(existing) {
+        let aliases = existing.aliases.iter().map(|alias| alias.name.clone());
         return Err(Error::Image(ImageError::SameLayers {
             written: image.reference.as_str().to_owned(),
-            fingerprint: there.fingerprint.clone(),
+            fingerprint: existing.fingerprint.clone(),
             aliases: aliases.collect(),
         }));
     }
-    let request = image::delete(&cluster.project, &there.fingerprint);
+    let request = image::delete(&cluster.project, &existing.fingerprint);
     match cluster
         .client
-        .finish_until(request, pulling.deadline.expired())
+        .finish_until(request, pull_context.deadline.expired())
         .await
     {
         Ok(Outcome::Finished(_)) => Ok(()),
-        Ok(Outcome::Running(_)) => Err(pulling.end()),
+        Ok(Outcome::Running(_)) => Err(pull_context.deadline_error()),
         Err(error) if error.is_not_found() => Ok(()),
         Err(error) => Err(error.into()),
     }

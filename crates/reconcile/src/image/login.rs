@@ -13,7 +13,8 @@ use crate::cluster::Cluster;
 use crate::error::{Error, ImageError};
 use crate::store::AppRecord;
 
-/// An older Incus cannot log in, and would pass the password to `skopeo` as an argument.
+/// The first Incus version that can log in to a registry. Older ones would pass the password to `skopeo` as an
+/// argument.
 const FIRST_VERSION: (u32, u32) = (6, 15);
 
 /// The credentials for a server of images, if the cluster has a login for it.
@@ -30,14 +31,14 @@ pub(super) fn repository(cluster: &Cluster, server: &ImageServer, name: &str) ->
     Repository::new(&server.url, name).with_credentials(credentials(cluster, server))
 }
 
-/// The registry of the image of `spec`, if `record` holds another login for it than this process has.
+/// Returns the registry of the app's image if this process has a different login for it than `record` has stored.
 pub fn changed_login(cluster: &Cluster, spec: &AppSpec, record: &AppRecord) -> Option<String> {
     let stored = record.resume_info().map(|resume_info| &resume_info.logins);
     cluster.logins.changed_for(spec, stored)
 }
 
-/// Tries a login that `record` does not hold yet. A pinned image needs no lookup, so a wrong password would otherwise show
-/// only when the agent has to pull.
+/// Tests a new or changed login against the registry. A pinned image needs no lookup, so a wrong password would
+/// otherwise show only when the agent has to pull.
 pub(crate) async fn check_login(
     cluster: &Cluster,
     spec: &AppSpec,

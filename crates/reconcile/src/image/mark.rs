@@ -35,7 +35,7 @@ impl Mark {
         serde_json::from_str(image.properties.get(PROPERTY)?).ok()
     }
 
-    /// The digest under which declarations name an image. `None`: we have not pulled it.
+    /// Returns the digest by which specs refer to this image. `None` if homelab has not pulled the image.
     pub(super) fn digest_on(image: &incus::image::Image) -> Option<String> {
         let marked = Self::on(image)?.digest;
         Some(oci_digest(image).map_or(marked, str::to_owned))
@@ -63,7 +63,7 @@ pub(super) fn is_oci(image: &incus::image::Image) -> bool {
 }
 
 /// Whether a user has imported or named an image. Otherwise Incus has only cached it.
-pub(super) fn is_wanted(image: &incus::image::Image) -> bool {
+pub(super) fn belongs_to_user(image: &incus::image::Image) -> bool {
     !image.cached || !image.aliases.is_empty()
 }
 
@@ -81,7 +81,7 @@ mod tests {
         }
     }
 
-    fn kept(properties: &[(&str, &str)]) -> incus::image::Image {
+    fn with_properties(properties: &[(&str, &str)]) -> incus::image::Image {
         let property = |(key, value): &(&str, &str)| ((*key).to_owned(), (*value).to_owned());
         incus::image::Image {
             properties: properties.iter().map(property).collect(),
@@ -105,9 +105,9 @@ mod tests {
         };
         assert_eq!(Mark::of(&own), None);
         for foreign in [
-            kept(&[]),
-            kept(&[(PROPERTY, "")]),
-            kept(&[(PROPERTY, "{}")]),
+            with_properties(&[]),
+            with_properties(&[(PROPERTY, "")]),
+            with_properties(&[(PROPERTY, "{}")]),
         ] {
             assert_eq!(Mark::on(&foreign), None);
         }
@@ -120,8 +120,8 @@ mod tests {
             ("app:stable", None),
             ("", None),
         ] {
-            assert_eq!(oci_digest(&kept(&[("id", id)])), expected);
+            assert_eq!(oci_digest(&with_properties(&[("id", id)])), expected);
         }
-        assert_eq!(oci_digest(&kept(&[])), None);
+        assert_eq!(oci_digest(&with_properties(&[])), None);
     }
 }

@@ -27,7 +27,7 @@ pub(super) async fn resolve(cluster: &Cluster, image: &Image) -> Result<Option<S
     Ok(shipped.map(|shipped| shipped.fingerprint))
 }
 
-/// The fingerprints of the agent for the members that cannot run the image `declared`, by member.
+/// Returns the fingerprint of an agent image for each member whose architecture differs from that of `declared`.
 pub(crate) async fn of_members(
     cluster: &Cluster,
     image: &Image,
@@ -51,8 +51,8 @@ pub(crate) async fn of_members(
     Ok(fingerprints)
 }
 
-/// The fingerprint of the agent for an architecture, by default that of most members. Uploads the file if the cluster has no
-/// build of this version. Returns nothing if the image is not the agent that ships with this program.
+/// Returns the fingerprint of the agent image for the architecture `of`, or else for that of most members. Uploads the
+/// image if the cluster lacks it. `None` if `image` is not the agent that ships with this program.
 pub(super) async fn ensure(
     cluster: &Cluster,
     image: &Image,
@@ -65,8 +65,8 @@ pub(super) async fn ensure(
     let alias = &of
         .as_ref()
         .map_or_else(|| version.to_owned(), |of| format!("{version}/{of}"));
-    let is_it = |one: &&image::Image| one.aliases.iter().any(|one| one.name == *alias);
-    if let Some(found) = all(cluster).await?.iter().find(is_it) {
+    let has_alias = |one: &&image::Image| one.aliases.iter().any(|one| one.name == *alias);
+    if let Some(found) = all(cluster).await?.iter().find(has_alias) {
         return Ok(Some(found.fingerprint.clone()));
     }
     let Some(shipped) = read(cluster, image, of).await? else {

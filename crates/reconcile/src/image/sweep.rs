@@ -35,7 +35,7 @@ pub(crate) async fn sweep_after_rollout(cluster: &Cluster) -> Result<(), Error> 
     sweep(cluster).await
 }
 
-/// Deletes an image that Incus can't unpack, if we have pulled it and can pull it again.
+/// Deletes an image that Incus can't unpack, but only if homelab has pulled it and can pull it again.
 pub(crate) async fn discard(
     cluster: &Cluster,
     declared: &Image,
@@ -50,8 +50,8 @@ pub(crate) async fn discard(
 }
 
 async fn run(cluster: &Cluster) -> Result<(), Error> {
-    // Another app is pulling. It will sweep when its rollout ends.
-    let Ok(_turn) = cluster.pulls.turn.try_lock() else {
+    // If another app is pulling, skip the sweep. That app sweeps when its rollout ends.
+    let Ok(_guard) = cluster.pulls.pull_lock.try_lock() else {
         return Ok(());
     };
     // List images before apps. An app is published before its image is pulled, so the later read includes the app of
@@ -66,16 +66,16 @@ async fn run(cluster: &Cluster) -> Result<(), Error> {
         let entry = record.and_then(|record| record.entry.as_ref());
         entry.is_some_and(|entry| entry.deleted.is_some())
     };
-    // Projects can share their images.
+    // List the instances of all projects, because projects can share their images.
     let instances = cluster.client.send(instance::list_everywhere()).await?;
-    let made_from = instances.iter().map(|instance| {
+    let base_images = instances.iter().map(|instance| {
         let config = instance.config.as_ref()?;
         let base = config.get(BASE_IMAGE).map_or("", String::as_str);
         let is_leaving =
             instance.project == cluster.project && config.get(key::APP).is_some_and(has_tombstone);
         Some(if is_leaving { "" } else { base })
     });
-    let (Some(declared), Some(running)) = (declared(&fleet), made_from.collect()) else {
+    let (Some(declared), Some(running)) = (declared(&fleet), base_images.collect()) else {
         return Ok(());
     };
     for fingerprint in unused(&ours, &declared, &running) {
@@ -86,7 +86,7 @@ async fn run(cluster: &Cluster) -> Result<(), Error> {
 
 /// Deletes an image, unless a rollout of this process uses it.
 async fn delete(cluster: &Cluster, fingerprint: &str) -> Result<(), Error> {
-    let Some(_going) = cluster.pulls.let_go(fingerprint) else {
+    let Some(_deletion) = cluster.pulls.lock_for_deletion(fingerprint) else {
         return Ok(());
     };
     match cluster
@@ -110,8 +110,8 @@ fn pulled(images: &[image::Image]) -> Vec<(String, String)> {
 /// Returns the digests that apps declare. `None` if any declaration is unreadable.
 fn declared(fleet: &Fleet) -> Option<BTreeSet<&str>> {
     let entries = fleet.apps.values().filter_map(|app| app.entry.as_ref());
-    let standing = entries.filter(|entry| entry.deleted.is_none());
-    let digests: Option<Vec<Option<&str>>> = standing
+    let live = entries.filter(|entry| entry.deleted.is_none());
+    let digests: Option<Vec<Option<&str>>> = live
         .map(|entry| Some(entry.spec.as_ref()?.image.digest.as_deref()))
         .collect();
     // After a failed rollout the agent creates lost workloads from the last good declaration.

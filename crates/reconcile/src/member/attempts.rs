@@ -1,13 +1,13 @@
 //! Remembers, in memory, the results of earlier steps for one member.
 //!
 //! Incus reveals some facts only in an error, such as that the daemon still uses a volume or that a member has the only
-//! copy of an image. It also keeps no trace of a forced removal.
+//! copy of an image. Incus also keeps no trace of a forced removal.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use domain::member::history::History;
-use domain::member::observation::{Candidate, Cluster as Seen, Observation};
+use domain::member::observation::{Candidate, Cluster as ObservedCluster, Observation};
 use domain::member::removal::{Waiting, both_vote};
 use domain::member::spec::MemberSpec;
 use domain::member::step::Step;
@@ -26,7 +26,7 @@ pub struct Attempts {
     outside_since: Option<Instant>,
     distrusted_since: Option<Instant>,
     both_vote_since: Option<Instant>,
-    gives_way_since: Option<Instant>,
+    waiting_since: Option<Instant>,
     /// The value of `asked_to_join` before the current step, restored if the step fails.
     asked_before: bool,
     steps: u32,
@@ -44,10 +44,10 @@ impl Attempts {
         self.history.version_error = None;
     }
 
-    /// Updates three timers: how long the machine has distrusted us, how long it has been unlisted and without a
-    /// database, and how long both members of a two-member cluster have been voters.
-    pub(super) fn saw(&mut self, spec: &MemberSpec, observation: &Observation) {
-        let is_listed = |seen: &Seen| seen.member(&spec.name).is_some();
+    /// Updates three timers. They measure how long the machine has rejected our certificate, how long it has been
+    /// outside the cluster without a database, and how long both members of a two-member cluster have been voters.
+    pub(super) fn update_timers(&mut self, spec: &MemberSpec, observation: &Observation) {
+        let is_listed = |seen: &ObservedCluster| seen.member(&spec.name).is_some();
         let is_outside = matches!(observation.candidate, Candidate::NoDatabase { .. })
             && !observation.cluster.as_ref().is_some_and(is_listed);
         let both_vote = observation.cluster.as_ref().is_some_and(both_vote);
@@ -61,19 +61,19 @@ impl Attempts {
     }
 
     /// Records whether other members are being removed too, and how long this removal has waited for them.
-    pub(super) fn beside(&mut self, others: bool) {
-        let gave_way = self.gives_way_since.map(|since| since.elapsed());
+    pub(super) fn record_other_removals(&mut self, others: bool) {
+        let waited = self.waiting_since.map(|since| since.elapsed());
         self.history.others_leave = others;
-        self.history.waited_for_others = gave_way.unwrap_or_default();
+        self.history.waited_for_others = waited.unwrap_or_default();
     }
 
     /// Runs the timer while the removal waits for other removals, and resets it otherwise.
     pub(super) fn waits_for(&mut self, waiting: &Waiting) {
-        since(&mut self.gives_way_since, *waiting == Waiting::Others);
+        since(&mut self.waiting_since, *waiting == Waiting::Others);
     }
 
     /// Adds the facts learned from errors to the observed member.
-    pub(super) fn complete(&self, seen: &mut Seen, name: &str) {
+    pub(super) fn annotate(&self, seen: &mut ObservedCluster, name: &str) {
         if let Some(member) = seen.members.iter_mut().find(|member| member.name == name) {
             member.busy_volumes = self.busy_volumes.clone();
             member.sole_images = self.sole_images.clone();
@@ -81,7 +81,7 @@ impl Attempts {
     }
 
     /// Records a step before it runs, because its response may be lost.
-    pub(super) fn note(&mut self, step: &Step) {
+    pub(super) fn record_step(&mut self, step: &Step) {
         self.asked_before = self.history.asked_to_join;
         self.steps += counted(step);
         match step {
@@ -91,18 +91,18 @@ impl Attempts {
         }
     }
 
-    /// Records a failed step for the next decision. Returns any error that it can't use, and the caller decides whether
-    /// to retry.
-    pub(super) fn learn(&mut self, step: &Step, error: Error) -> Result<(), Error> {
-        let said = error.describe();
+    /// Records a failed step for the next decision. Returns the error if decisions can't use it; the caller then
+    /// decides whether to retry.
+    pub(super) fn record_failure(&mut self, step: &Step, error: Error) -> Result<(), Error> {
+        let message = error.describe();
         match step {
             Step::Join(join) if matches!(error, Error::Member(StepError::MemberStep { .. })) => {
-                self.join_failed(&join.server_fingerprint, &error, said);
+                self.join_failed(&join.server_fingerprint, &error, message);
             }
-            Step::DeleteVolume { volume, .. } if said.contains("in use") => {
+            Step::DeleteVolume { volume, .. } if message.contains("in use") => {
                 self.busy_volumes.insert(volume.clone());
             }
-            Step::Remove { .. } if self.sole(&said) => {}
+            Step::Remove { .. } if self.record_sole_images(&message) => {}
             _ => {
                 // A join request that never reached the machine doesn't count as an attempt.
                 self.history.asked_to_join = self.asked_before;
@@ -114,32 +114,33 @@ impl Attempts {
     }
 
     /// Records the images that a refused removal names as existing only on this member. Returns whether there were any.
-    fn sole(&mut self, said: &str) -> bool {
-        let images = parse_removal_blockers(said).filter(|still| still.what.contains("image"));
-        let names = images.map(|still| still.names).unwrap_or_default();
+    fn record_sole_images(&mut self, message: &str) -> bool {
+        let images =
+            parse_removal_blockers(message).filter(|blockers| blockers.what.contains("image"));
+        let names = images.map(|blockers| blockers.names).unwrap_or_default();
         self.sole_images.extend(names.iter().cloned());
         !names.is_empty()
     }
 
     /// Counts a failed join. A version mismatch doesn't count, because the pass waits for an update.
-    fn join_failed(&mut self, machine: &str, error: &Error, said: String) {
-        if join::failure(&said) == join::Failure::Version {
-            self.history.version_error = Some(said);
+    fn join_failed(&mut self, machine: &str, error: &Error, message: String) {
+        if join::failure(&message) == join::Failure::Version {
+            self.history.version_error = Some(message);
             return;
         }
         // If the response was lost, the join may still be running.
         if !error.is_interrupted() {
             self.history.failed_joins += 1;
             self.history.last_failed_fingerprint = Some(machine.to_owned());
-            self.history.last_failure = said;
+            self.history.last_failure = message;
         }
     }
 }
 
 /// Returns how long a condition has held across observations, or `None` if it doesn't hold now.
-fn since(began: &mut Option<Instant>, is_so: bool) -> Option<Duration> {
+fn since(began: &mut Option<Instant>, holds: bool) -> Option<Duration> {
     let now = Instant::now();
-    *began = is_so.then(|| began.unwrap_or(now));
+    *began = holds.then(|| began.unwrap_or(now));
     began.map(|began| now.duration_since(began))
 }
 
@@ -189,8 +190,8 @@ mod tests {
     fn a_join_counts_as_a_try_once_the_machine_was_asked() {
         let mut attempts = Attempts::default();
         let mut take = |error: Error| {
-            attempts.note(&join());
-            let is_error = attempts.learn(&join(), error).is_err();
+            attempts.record_step(&join());
+            let is_error = attempts.record_failure(&join(), error).is_err();
             let History {
                 failed_joins,
                 asked_to_join,
@@ -210,12 +211,12 @@ mod tests {
         let mut attempts = Attempts::default();
         let name = || "b".to_owned();
         let evacuate = Step::Evacuate { name: name() };
-        attempts.note(&evacuate);
+        attempts.record_step(&evacuate);
         assert_eq!(attempts.steps(), 1);
-        attempts.note(&evacuate);
-        assert!(attempts.learn(&evacuate, failed()).is_err());
+        attempts.record_step(&evacuate);
+        assert!(attempts.record_failure(&evacuate, failed()).is_err());
         let operation = "token".to_owned();
-        attempts.note(&Step::RevokeToken { operation });
+        attempts.record_step(&Step::RevokeToken { operation });
         assert_eq!(attempts.steps(), 1);
     }
 }

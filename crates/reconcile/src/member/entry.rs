@@ -1,5 +1,5 @@
-//! Writes a member's revisions and tombstone to the fleet project, as `domain::member::claim` decides. The fleet
-//! project needs a cluster, so a join begins without an entry.
+//! Writes a member's revisions and tombstone to the fleet project, as `domain::member::claim` decides. The first
+//! revision is published only once the cluster lists the member.
 
 use std::sync::Arc;
 
@@ -23,12 +23,12 @@ pub struct Publication {
     document: MemberDocument,
     owner: String,
     is_new: bool,
-    /// The last attempt found that publishing must wait until the cluster lists the member.
+    /// Whether publishing has to wait until the cluster lists the member.
     waits_for_list: bool,
     entry: Option<MemberEntry>,
     /// Whether this continues another process's revision. It then publishes nothing, and stops at a newer revision.
     continues: bool,
-    awaited: bool,
+    has_per_node_apps: bool,
 }
 
 impl Publication {
@@ -42,7 +42,7 @@ impl Publication {
             waits_for_list: false,
             entry: None,
             continues: false,
-            awaited: false,
+            has_per_node_apps: false,
         }
     }
 
@@ -56,14 +56,14 @@ impl Publication {
     }
 
     /// Whether the fleet had per-node apps at the last read.
-    pub(super) fn is_awaited(&self) -> bool {
-        self.awaited
+    pub(super) fn has_per_node_apps(&self) -> bool {
+        self.has_per_node_apps
     }
 
     /// Publishes the declaration once, as soon as the cluster lists the member. Before that, it checks ownership once.
     ///
     /// # Errors
-    /// [`Error::OtherOwner`] if another configuration owns the member. [`Error::Overtaken`] if another apply was
+    /// `StepError::OtherOwner` if another configuration owns the member. `StoreError::Overtaken` if another apply was
     /// faster.
     pub(super) async fn publish_if_listed(
         &mut self,
@@ -83,7 +83,7 @@ impl Publication {
         }
         let cluster = &cluster.for_members();
         let fleet = store::read_fleet(cluster).await?;
-        self.awaited = arrival::has_any(&fleet);
+        self.has_per_node_apps = arrival::has_any(&fleet);
         let highest = fleet.members.get(&self.member);
         let claimant = Claimant {
             owner: &self.owner,
@@ -105,10 +105,10 @@ impl Publication {
         Ok(())
     }
 
-    /// Marks the revision as created, and also as converged if `declaration` is given.
+    /// Marks the revision as created, and also as applied if `declaration` is given.
     ///
     /// # Errors
-    /// [`Error::Overtaken`] if a newer revision was published meanwhile.
+    /// `StoreError::Overtaken` if a newer revision was published meanwhile.
     pub(super) async fn finish(
         &self,
         cluster: &Cluster,
@@ -117,7 +117,7 @@ impl Publication {
         let Some(entry) = &self.entry else {
             return Ok(());
         };
-        // This revision is already marked as converged.
+        // This revision is already marked as applied.
         let applied = entry.applied.as_ref().map(|applied| applied.revision);
         if applied == Some(entry.revision) {
             return Ok(());

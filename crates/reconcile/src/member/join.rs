@@ -23,11 +23,11 @@ pub(super) async fn bootstrap(
     name: &str,
 ) -> Result<(), Error> {
     let (cluster, fence) = (&context.cluster, Fence::new(context));
-    let made = fence
+    let result = fence
         .with_client(machine)
         .finish(request::bootstrap(name))
         .await;
-    settled(made.map(drop), || format!("create a cluster on {name}"))?;
+    ignore_interrupted(result.map(drop), || format!("create a cluster on {name}"))?;
     pin(cluster, &observe::machine(cluster, &spec.address, None)?).await;
     Ok(())
 }
@@ -35,7 +35,8 @@ pub(super) async fn bootstrap(
 /// Pins the new cluster certificate, which replaces the machine's own.
 async fn pin(cluster: &Cluster, machine: &Client) {
     let Ok(server) = machine.send(server::get()).await else {
-        // The server restarts its listener. The client then trusts the first clustered server that answers.
+        // The server may be restarting its listener. Without a pin, the client trusts the first clustered server that
+        // answers.
         return;
     };
     if let (true, Some(fingerprint)) = (server.environment.server_clustered, machine.cluster()) {
@@ -48,7 +49,7 @@ async fn pin(cluster: &Cluster, machine: &Client) {
 /// Verifies the machine's certificate again, creates a join token, and joins the machine. The token is never stored.
 ///
 /// # Errors
-/// [`Error::MemberStep`] if the machine received the request. Any other error occurred earlier and doesn't count as a
+/// `StepError::MemberStep` if the machine received the request. Any other error occurred earlier and doesn't count as a
 /// join attempt.
 pub(super) async fn join(context: &Context, step: &Join) -> Result<(), Error> {
     let (cluster, fence) = (&context.cluster, Fence::new(context));
@@ -61,7 +62,7 @@ pub(super) async fn join(context: &Context, step: &Join) -> Result<(), Error> {
     };
     let pinned = Fingerprint::parse(&step.server_fingerprint).ok();
     let machine = observe::machine(cluster, &step.address, pinned)?;
-    // Another machine may have this address by now, and no token may exist for that one.
+    // Check the certificate before creating a token, because another machine may have taken this address.
     machine.send(server::get()).await.map_err(not_begun)?;
     let incus = &cluster.client;
     let server = incus.send(server::get()).await.map_err(not_begun)?;
@@ -79,7 +80,7 @@ pub(super) async fn join(context: &Context, step: &Join) -> Result<(), Error> {
     let join = request::Join {
         server_name: step.name.clone(),
         server_address: step.address.to_string(),
-        cluster_address: through(step, &minted),
+        cluster_address: cluster_address(step, &minted),
         cluster_certificate: certificate,
         token: minted,
         member_config: step.member_config.iter().map(setting).collect(),
@@ -91,7 +92,7 @@ pub(super) async fn join(context: &Context, step: &Join) -> Result<(), Error> {
     {
         // Nothing was sent.
         Err(Error::Incus(cause @ incus::Error::Unreachable { .. })) => Err(not_begun(cause)),
-        done => settled(done.map(drop), doing),
+        done => ignore_interrupted(done.map(drop), doing),
     }
 }
 
@@ -109,7 +110,7 @@ fn expect_same(step: &Join, certificate: &str, token: &Token) -> Result<(), Erro
     }))
 }
 
-fn through(step: &Join, token: &Token) -> String {
+fn cluster_address(step: &Join, token: &Token) -> String {
     let wanted = step.through.as_ref().map(ToString::to_string);
     let named = token
         .addresses
@@ -131,7 +132,7 @@ fn setting(setting: &domain::member::step::MemberSetting) -> request::MemberKey 
 }
 
 /// Treats a lost response as success. The next observation shows the real result.
-fn settled(done: Result<(), Error>, doing: impl Fn() -> String) -> Result<(), Error> {
+fn ignore_interrupted(done: Result<(), Error>, doing: impl Fn() -> String) -> Result<(), Error> {
     match done {
         Err(error) if error.is_interrupted() => Ok(()),
         Err(Error::Incus(cause)) => Err(Error::Member(StepError::MemberStep {

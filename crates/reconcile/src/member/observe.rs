@@ -8,8 +8,9 @@ use domain::app::spec::key;
 use domain::member::declared::parse_address;
 use domain::member::document::MemberEntry;
 use domain::member::observation::{
-    Candidate, Cluster as Seen, Member, MemberKey, MemberServer, Observation, PendingToken, Pool,
-    Roles, Server as Machine, Status, System, TrustKind, TrustedCertificate, Version, Volume,
+    Candidate, Cluster as ObservedCluster, Member, MemberKey, MemberServer, Observation,
+    PendingToken, Pool, Roles, Server as Machine, Status, System, TrustKind, TrustedCertificate,
+    Version, Volume,
 };
 use domain::member::spec::{Address, MemberSpec};
 use futures_util::future::{join_all, try_join_all};
@@ -34,8 +35,8 @@ const LIMITS: Limits = Limits {
     event_silence: Duration::from_secs(35),
 };
 
-/// The extension by which a server can keep its logs in a volume.
-const KEEPS_LOGS: &str = "daemon_storage_logs";
+/// The API extension that lets a server store its logs in a volume.
+const LOGS_EXTENSION: &str = "daemon_storage_logs";
 
 /// The names of the IncusOS applications that provide Incus.
 const APPLICATIONS: [&str; 2] = ["incus", "incus-lts-7.0"];
@@ -44,7 +45,7 @@ const APPLICATIONS: [&str; 2] = ["incus", "incus-lts-7.0"];
 #[derive(Debug, Clone, Default)]
 pub struct ClusterSnapshot {
     /// The part that decisions use.
-    pub seen: Seen,
+    pub seen: ObservedCluster,
     /// The members as Incus lists them, by name.
     pub members: BTreeMap<String, cluster::Member>,
     /// The certificate of the cluster.
@@ -70,9 +71,9 @@ pub(super) async fn all(
     let candidate = candidate(cluster, &spec.address).await?;
     let mut view = read_cluster(cluster).await?;
     if let Some(view) = &mut view {
-        hosted(cluster, &mut view.seen).await?;
+        add_instances(cluster, &mut view.seen).await?;
         initializing(&cluster.client, &mut view.seen).await?;
-        attempts.complete(&mut view.seen, &spec.name);
+        attempts.annotate(&mut view.seen, &spec.name);
     }
     let observation = Observation {
         cluster: view.as_ref().map(|view| view.seen.clone()),
@@ -91,7 +92,7 @@ pub(super) async fn primary(cluster: &Cluster) -> Result<Option<String>, Error> 
 
 /// Returns a placeholder for a machine that was not contacted.
 pub(super) fn unobserved() -> Candidate {
-    Candidate::Unreachable("it was not asked".to_owned())
+    Candidate::Unreachable("the machine was not contacted".to_owned())
 }
 
 /// A client for the machine at an address. It accepts the server with this certificate, or any server if none is given.
@@ -126,15 +127,15 @@ async fn candidate(cluster: &Cluster, address: &Address) -> Result<Candidate, Er
                 (None, None) => Candidate::Unreachable(error.to_string()),
             },
         ),
-        Ok(server) => match open(&client, server).await {
+        Ok(server) => match read_machine(&client, server).await {
             Ok(machine) => Ok(Candidate::Trusting(Box::new(machine))),
-            // It answered a moment ago. Its daemon restarts during the join.
+            // The machine answered the first request, but its daemon restarts during a join.
             Err(error) => Ok(Candidate::Unreachable(error.to_string())),
         },
     }
 }
 
-async fn open(client: &Client, server: Server) -> Result<Machine, incus::Error> {
+async fn read_machine(client: &Client, server: Server) -> Result<Machine, incus::Error> {
     let fingerprint = client.cluster().map(|fingerprint| fingerprint.to_string());
     let operations = client.send(operation::list("default")).await?;
     // Only bootstrap and join operations list `cluster` among their resources.
@@ -163,11 +164,11 @@ async fn open(client: &Client, server: Server) -> Result<Machine, incus::Error> 
     if machine.clustered || busy {
         Ok(machine)
     } else {
-        holdings(client, &server, machine).await
+        with_resources(client, &server, machine).await
     }
 }
 
-async fn holdings(
+async fn with_resources(
     client: &Client,
     server: &Server,
     machine: Machine,
@@ -199,8 +200,8 @@ async fn holdings(
 async fn system(client: &Client, server: &Server) -> Result<System, incus::Error> {
     let initialized = match initialized(client).await? {
         None if !is_incusos(server) => return Ok(System::Other),
-        // IncusOS that doesn't list its Incus yet counts as not initialized. The steps for other systems would break
-        // it.
+        // An IncusOS machine that doesn't list the Incus application yet counts as not initialized. Treating it as
+        // another system would run steps that break IncusOS.
         initialized => initialized.unwrap_or_default(),
     };
     Ok(System::IncusOs { initialized })
@@ -224,14 +225,14 @@ fn is_incusos(server: &Server) -> bool {
 /// Reads the cluster. `None` if no cluster seems to exist yet.
 ///
 /// # Errors
-/// If a clustered server fails partway or has lost its database. Also if the cluster is known and an endpoint doesn't
-/// answer, since that may be a member.
+/// If a clustered server fails during the read or has lost its database. An unreachable endpoint is an error only if
+/// the cluster is already known, because the endpoint may then be a member.
 pub async fn read_cluster(cluster: &Cluster) -> Result<Option<ClusterSnapshot>, Error> {
     let client = &cluster.for_members().client;
     let members = match client.send(cluster::members()).await {
         Ok(members) => members,
         Err(error) if error.is_no_cluster() => return Ok(None),
-        // Machines that are not installed yet do not answer, and are no cluster.
+        // No cluster is known yet, so the endpoints may be machines that are still being installed.
         Err(error) if error.may_be_no_cluster() && client.cluster().is_none() => return Ok(None),
         Err(error) => return Err(error.into()),
     };
@@ -268,9 +269,9 @@ pub async fn read_members(cluster: &Cluster) -> Result<Option<MembersSnapshot>, 
     }))
 }
 
-/// Adds the instances of each member. Only changes call this, because the list request blocks on a member that is cut
-/// off.
-async fn hosted(cluster: &Cluster, seen: &mut Seen) -> Result<(), Error> {
+/// Adds the instances of each member. A refresh skips this, because the list request hangs while a member is
+/// unreachable.
+async fn add_instances(cluster: &Cluster, seen: &mut ObservedCluster) -> Result<(), Error> {
     let instances = cluster.client.send(instance::list_everywhere()).await?;
     for member in &mut seen.members {
         let here = instances.iter().filter(|one| one.location == member.name);
@@ -282,14 +283,14 @@ async fn hosted(cluster: &Cluster, seen: &mut Seen) -> Result<(), Error> {
     Ok(())
 }
 
-/// Whether an instance is a workload of an app that runs once on each machine, and this is its machine.
+/// Whether an instance is the workload of a per-node app for `member`.
 fn belongs_to(instance: &Instance, project: &str, member: &str) -> bool {
     let key = |name: &str| instance.config.as_ref()?.get(name).map(String::as_str);
     instance.project == project && key(key::APP).is_some() && key(key::NODE) == Some(member)
 }
 
 /// Records whether a sole IncusOS member is still applying its seed. Other members joined after their seed was applied.
-async fn initializing(client: &Client, seen: &mut Seen) -> Result<(), Error> {
+async fn initializing(client: &Client, seen: &mut ObservedCluster) -> Result<(), Error> {
     if let [
         Member {
             server: Some(server),
@@ -318,7 +319,7 @@ async fn servers(client: &Client, members: &[cluster::Member]) -> BTreeMap<Strin
 }
 
 /// Reads the cluster-wide pools, networks, groups, volumes, certificates and tokens.
-async fn shared(client: &Client) -> Result<Seen, incus::Error> {
+async fn shared(client: &Client) -> Result<ObservedCluster, incus::Error> {
     let (pools, networks, groups, trusted, tokens, own) = tokio::try_join!(
         client.send(storage::pools()),
         client.send(network::list("default")),
@@ -338,7 +339,7 @@ async fn shared(client: &Client) -> Result<Seen, incus::Error> {
         )
     });
     let volumes = try_join_all(volumes).await?;
-    Ok(Seen {
+    Ok(ObservedCluster {
         groups: groups.into_iter().map(|group| group.name).collect(),
         pools: pools.into_iter().map(pool_of).collect(),
         networks: managed(networks).collect(),
@@ -351,7 +352,7 @@ async fn shared(client: &Client) -> Result<Seen, incus::Error> {
         trusted: trusted.into_iter().filter_map(trusted_of).collect(),
         tokens: tokens.into_iter().map(token_of).collect(),
         member_keys: own.member_config.into_iter().map(key_of).collect(),
-        ..Seen::default()
+        ..ObservedCluster::default()
     })
 }
 
@@ -372,7 +373,10 @@ fn member(listed: &cluster::Member, server: Option<&Server>) -> Member {
             version: version(server),
             incusos: is_incusos(server),
             initializing: false,
-            supports_logs_volume: server.api_extensions.iter().any(|one| one == KEEPS_LOGS),
+            supports_logs_volume: server
+                .api_extensions
+                .iter()
+                .any(|one| one == LOGS_EXTENSION),
             config: server.config.clone(),
         }),
         ..Member::default()

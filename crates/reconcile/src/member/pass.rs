@@ -1,17 +1,17 @@
-//! Runs one pass for a member: executes steps until it is done or has to wait. The caller waits, reports the reason,
-//! and starts the next pass. Cancellation stops a pass between two steps.
+//! Runs one pass for a member: executes steps until the member is done or has to wait. The caller waits, reports the
+//! reason, and starts the next pass. Cancellation stops a pass between two steps.
 
 use core::time::Duration;
 
 use domain::member::decide::decide;
 use domain::member::decision::{Decision, Refusal, Waiting};
-use domain::member::observation::{Candidate, Cluster as Seen, Observation};
+use domain::member::observation::{Candidate, Cluster as ObservedCluster, Observation};
 use domain::member::order::{Change, Kind};
 use domain::member::removal::{self, Removal, removal};
 use domain::member::spec::{MemberSpec, OnDestroy, Role};
 use domain::member::step::Step;
 
-use super::turns::ChangePermit;
+use super::queue::ChangePermit;
 use super::{Attempts, Changes, ClusterSnapshot, Publication, Tombstone, execute, observe};
 use crate::context::Context;
 use crate::context::deadline::Deadline;
@@ -52,18 +52,18 @@ pub enum RemovalOutcome {
     Waiting(removal::Waiting),
     /// The removal was refused.
     Refused(removal::Refusal),
-    /// It belongs to another configuration, and nothing was touched.
+    /// Another configuration owns the member, and nothing was changed.
     Foreign,
 }
 
-/// Executes steps towards the declaration until it is done or has to wait.
+/// Executes steps until the member matches its declaration or has to wait.
 ///
 /// The first observation needs no permit, so an unreachable machine delays no other member. Steps run under the permit,
 /// so one process changes one member at a time, the bootstrap first. The declaration is published as soon as the
 /// cluster lists the member.
 ///
 /// # Errors
-/// A failed step, which the next pass retries. [`Error::MemberStopped`] between two steps. [`Error::OtherOwner`],
+/// A failed step, which the next pass retries. `StepError::MemberStopped` between two steps. `StepError::OtherOwner`,
 /// before any step, if another configuration owns the member.
 pub async fn pass(
     context: &Context,
@@ -77,36 +77,36 @@ pub async fn pass(
         cluster, deadline, ..
     } = context;
     attempts.begin();
-    let looked = observe::all(cluster, spec, attempts).await?;
-    attempts.saw(spec, &looked.0);
-    let decision = decided(context, spec, publication, attempts, &looked).await?;
+    let observed = observe::all(cluster, spec, attempts).await?;
+    attempts.update_timers(spec, &observed.0);
+    let decision = decide_and_publish(context, spec, publication, attempts, &observed).await?;
     if !matches!(decision, Decision::Do(_)) {
-        return passed(spec, decision, looked.1, changes);
+        return to_outcome(spec, decision, observed.1, changes);
     }
     let kind = match spec.role {
         Role::Bootstrap => Kind::Bootstrap,
         Role::Join => Kind::Join,
     };
-    let turn = acquire_permit(changes, kind, spec, deadline).await?;
+    let permit = acquire_permit(changes, kind, spec, deadline).await?;
     // The observation is still valid unless another change held the permit first.
-    let mut looked = Some(looked).filter(|_| !turn.has_waited());
+    let mut observed = Some(observed).filter(|_| !permit.has_waited());
     loop {
-        let looked = match looked.take() {
-            Some(looked) => looked,
+        let observed = match observed.take() {
+            Some(observed) => observed,
             None => observe::all(cluster, spec, attempts).await?,
         };
-        match decided(context, spec, publication, attempts, &looked).await? {
+        match decide_and_publish(context, spec, publication, attempts, &observed).await? {
             Decision::Do(step) => {
-                perform(context, spec, &looked.0.candidate, &step, attempts).await?;
+                perform(context, spec, &observed.0.candidate, &step, attempts).await?;
             }
-            decision => return passed(spec, decision, looked.1, changes),
+            decision => return to_outcome(spec, decision, observed.1, changes),
         }
     }
 }
 
-/// Decides, and publishes the declaration. It publishes nothing after a refusal, if no step can follow, or while the first
-/// machine is still applying its seed.
-async fn decided(
+/// Decides the next step, and publishes the declaration. Publishes nothing after a refusal, if the deadline has expired
+/// with work left, or while the first machine is still applying its seed.
+async fn decide_and_publish(
     context: &Context,
     spec: &MemberSpec,
     publication: &mut Publication,
@@ -123,7 +123,7 @@ async fn decided(
         Decision::Done { .. } => true,
         Decision::Do(_) | Decision::Wait(_) => !deadline.is_expired(),
     };
-    if publishes && !seen.is_some_and(Seen::is_initializing) {
+    if publishes && !seen.is_some_and(ObservedCluster::is_initializing) {
         publication
             .publish_if_listed(cluster, view.as_ref())
             .await?;
@@ -131,7 +131,7 @@ async fn decided(
     Ok(decision)
 }
 
-fn passed(
+fn to_outcome(
     spec: &MemberSpec,
     decision: Decision,
     seen: Option<ClusterSnapshot>,
@@ -154,13 +154,14 @@ fn passed(
     }
 }
 
-/// Executes removal steps until it is done or has to wait. `applied` is the last applied `on_destroy`.
+/// Executes removal steps until the member is gone or has to wait. `applied` is the last applied `on_destroy`.
 ///
-/// Without `force` it deletes nothing of other owners. It writes the tombstone before the first step, and checks before
-/// each step that no apply has added the member again. A removal that is refused or stopped at once writes nothing.
+/// Without `force`, deletes nothing that belongs to other owners. Writes the tombstone before the first step, and
+/// checks before each step that no apply has added the member again. A removal that is refused or cancelled before its
+/// first step writes nothing.
 ///
 /// # Errors
-/// A failed step, which the next pass retries. [`Error::MemberStopped`] or [`Error::Overtaken`] between two steps.
+/// A failed step, which the next pass retries. `StepError::MemberStopped` or `StoreError::Overtaken` between two steps.
 pub async fn remove(
     context: &Context,
     spec: &MemberSpec,
@@ -173,14 +174,14 @@ pub async fn remove(
     let Context {
         cluster, deadline, ..
     } = context;
-    let _turn = acquire_permit(changes, Kind::Remove, spec, deadline).await?;
+    let _permit = acquire_permit(changes, Kind::Remove, spec, deadline).await?;
     loop {
         let (mut observation, _) = observe::all(cluster, spec, attempts).await?;
         if let Some(seen) = &mut observation.cluster {
             seen.primary = observe::primary(cluster).await?;
         }
-        attempts.saw(spec, &observation);
-        attempts.beside(changes.others_leave());
+        attempts.update_timers(spec, &observation);
+        attempts.record_other_removals(changes.others_leave());
         // Without a cluster there is no fleet project to read, and the decision is to wait.
         if observation.cluster.is_some() && tombstone.is_foreign(cluster).await? {
             return Ok(RemovalOutcome::Foreign);
@@ -225,14 +226,14 @@ async fn perform(
     attempts: &mut Attempts,
 ) -> Result<(), Error> {
     let deadline = &context.deadline;
-    attempts.note(step);
+    attempts.record_step(step);
     tracing::info!("{step}");
     match deadline
         .run_step(execute::execute(context, spec, candidate, step))
         .await
     {
         Some(Ok(())) => Ok(()),
-        Some(Err(error)) => attempts.learn(step, error),
+        Some(Err(error)) => attempts.record_failure(step, error),
         // The call ended before the step began, or while Incus was still running it.
         None => Err(stopped(spec, step)),
     }
@@ -253,6 +254,6 @@ async fn acquire_permit<'a>(
     deadline: &Deadline,
 ) -> Result<ChangePermit<'a>, Error> {
     let name = spec.name.clone();
-    let turn = changes.acquire(Change { kind, name }, deadline).await;
-    turn.ok_or_else(|| stopped(spec, &"wait for the changes of other members"))
+    let permit = changes.acquire(Change { kind, name }, deadline).await;
+    permit.ok_or_else(|| stopped(spec, &"wait for the changes of other members"))
 }

@@ -19,9 +19,9 @@ pub(super) async fn settle(
     let mut attempts = Attempts::default();
     loop {
         let (context, changes) = (&call.context, call.changes);
-        let passed = pass::pass(context, spec, publication, changes, &mut attempts).await;
+        let outcome = pass::pass(context, spec, publication, changes, &mut attempts).await;
         wait.note_progress(attempts.steps());
-        match passed {
+        match outcome {
             Ok(PassOutcome::Settled { missing, view }) => {
                 return Ok(Settled {
                     missing,
@@ -50,7 +50,7 @@ pub(super) async fn create(
 ) -> Result<Settled, MemberError> {
     let mut settled = match settle(call, spec, publication).await {
         Ok(settled) => settled,
-        Err(error) => listed(call, spec, publication, error).await?,
+        Err(error) => succeed_if_listed(call, spec, publication, error).await?,
     };
     let declaration = settled.missing.is_empty().then_some(declaration);
     if let Err(error) = publication.finish(&call.context.cluster, declaration).await {
@@ -64,13 +64,13 @@ pub(super) async fn create(
 }
 
 /// Turns a failed create into a partial success if the cluster lists the member by now.
-async fn listed(
+async fn succeed_if_listed(
     call: &Call<'_>,
     spec: &MemberSpec,
     publication: &mut Publication,
     error: MemberError,
 ) -> Result<Settled, MemberError> {
-    // The member of this name may be another machine.
+    // After a refusal or an ownership error, the listed member with this name may be another machine.
     if matches!(error, MemberError::Refused(_)) || error.is_foreign() {
         return Err(error);
     }
@@ -80,7 +80,7 @@ async fn listed(
     if view.seen.member(&spec.name).is_none() {
         return Err(error);
     }
-    // The last step may have completed the join. If publishing fails now, the next change publishes.
+    // The last step may have completed the join. If publishing fails now, the next apply publishes the declaration.
     if let Err(error) = publication
         .publish_if_listed(&call.context.cluster, Some(&view))
         .await

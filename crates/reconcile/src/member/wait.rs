@@ -54,7 +54,7 @@ impl<'a> Wait<'a> {
     /// Sleeps after a transient error. Returns the error if it is permanent or the retry budget is used up.
     pub(super) async fn backoff(&mut self, error: Error) -> Result<(), MemberError> {
         if let Error::Member(StepError::MemberStopped { before, .. }) = &error {
-            return Err(self.ended(format!("the next step was to {before}")));
+            return Err(self.deadline_error(format!("the next step was to {before}")));
         }
         if error.is_transient() && !self.retries.is_exhausted() {
             self.pause(error.describe(), "disturbed", PAUSE).await
@@ -87,12 +87,12 @@ impl<'a> Wait<'a> {
         let deadline = &self.call.context.deadline;
         tokio::select! {
             biased;
-            () = deadline.expired() => Err(self.ended(why)),
+            () = deadline.expired() => Err(self.deadline_error(why)),
             () = tokio::time::sleep(time) => Ok(()),
         }
     }
 
-    fn ended(&self, awaited: String) -> MemberError {
+    fn deadline_error(&self, awaited: String) -> MemberError {
         let deadline = &self.call.context.deadline;
         if deadline.stop.is_cancelled() {
             MemberError::Stopped { awaited }

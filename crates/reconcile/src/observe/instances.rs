@@ -93,7 +93,8 @@ fn seen(mut instance: Instance) -> ListedInstance {
         power: match instance.status.as_str() {
             "Running" | "Ready" => Power::Running,
             "Stopped" => Power::Stopped,
-            // Without a configuration its member does not answer, so its state is unknown.
+            // Incus also reports "Error", without a config, if the instance's member doesn't answer. That state is
+            // unknown.
             "Error" if instance.config.is_some() => Power::Failed,
             _ => Power::Other,
         },

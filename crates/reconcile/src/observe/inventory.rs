@@ -14,7 +14,7 @@ use crate::error::Error;
 /// The cluster resources that are available to new apps.
 #[derive(Debug, Default)]
 pub struct Inventory {
-    /// Its project, profiles, pools, networks and groups.
+    /// The cluster's project, profiles, pools, networks and groups.
     pub facts: Arc<Facts>,
     /// The configuration keys of instances; empty if the server doesn't list them.
     pub keys: Vec<String>,

@@ -49,22 +49,22 @@ pub struct Snapshot {
 /// Reads a full snapshot. Starts again if the client has switched to another cluster meanwhile.
 pub async fn read(cluster: &Cluster) -> Result<Snapshot, Error> {
     for _ in 1..ATTEMPTS {
-        let look = read_once(cluster).await?;
-        if look.cluster == cluster.client.known_cluster() {
-            return Ok(look);
+        let snapshot = read_once(cluster).await?;
+        if snapshot.cluster == cluster.client.known_cluster() {
+            return Ok(snapshot);
         }
     }
     read_once(cluster).await
 }
 
 async fn read_once(cluster: &Cluster) -> Result<Snapshot, Error> {
-    let look = read_basic(cluster).await?.with_forwards(cluster).await?;
-    let mut specs = look.fleet.apps.values().filter_map(AppRecord::spec);
+    let snapshot = read_basic(cluster).await?.with_forwards(cluster).await?;
+    let mut specs = snapshot.fleet.apps.values().filter_map(AppRecord::spec);
     // Most fleets have no volumes, and need no list of them.
-    if look.fleet.stacks.is_empty() && specs.all(|spec| spec.volumes.is_empty()) {
-        return Ok(look);
+    if snapshot.fleet.stacks.is_empty() && specs.all(|spec| spec.volumes.is_empty()) {
+        return Ok(snapshot);
     }
-    look.with_volumes(cluster).await
+    snapshot.with_volumes(cluster).await
 }
 
 /// Reads a snapshot without volumes and forwards: members, profiles and instances, in three requests.
@@ -85,7 +85,7 @@ pub async fn read_basic(cluster: &Cluster) -> Result<Snapshot, Error> {
     })
 }
 
-/// A fleet without services needs no list of forwards.
+/// Reads the service state of each app that may have forwards. Sends no request if there is no such app.
 async fn service_states(
     cluster: &Cluster,
     fleet: &Fleet,
@@ -120,7 +120,7 @@ impl Snapshot {
     pub(crate) async fn with_volumes(mut self, cluster: &Cluster) -> Result<Self, Error> {
         let all = observe::custom_volumes(cluster).await?;
         self.shared_volumes = SharedVolumes::of(&cluster.project, &all);
-        self.volumes = observe::sort_volumes(&cluster.project, all).0;
+        self.volumes = observe::group_volumes(&cluster.project, all).0;
         Ok(self)
     }
 

@@ -14,7 +14,7 @@ use incus::error::TransportError;
 use incus::server::{self, Server};
 use tokio::sync::OnceCell;
 
-use super::{CONNECT, in_use, is_intercepted, network, on, owner};
+use super::{CONNECT_TIMEOUT, in_use, is_intercepted, network, on, owner};
 use crate::app::preflight;
 use crate::cluster::Cluster;
 use crate::error::Error;
@@ -69,7 +69,7 @@ impl Survey {
                 .of_app(&spec.name, &self.fleet.app(&spec.name).work),
             owner: &owner(&cluster.project, &spec.name),
         };
-        let mut issues = rivals(cluster, spec, &self.fleet, &self.network);
+        let mut issues = port_conflicts(cluster, spec, &self.fleet, &self.network);
         match site.listens(spec) {
             Err(issue) => issues.push(issue),
             Ok(_) if spec.address().is_some() => {
@@ -80,13 +80,13 @@ impl Survey {
             // A problem on another member must not block the rollouts of an app that has its ports already.
             Ok(listens) if site.is_established(spec, &listens) => {}
             Ok(listens) => {
-                let asked = listens
+                let checks = listens
                     .iter()
                     .map(|listen| self.of_member(cluster, spec, site, listen));
-                issues.extend(join_all(asked).await.concat());
+                issues.extend(join_all(checks).await.concat());
             }
         }
-        // Several members, or the fleet and a forward, can show the same problem.
+        // Remove duplicates, because several checks and members can report the same problem.
         let mut seen = BTreeSet::new();
         issues.retain(|issue| seen.insert(issue.summary.clone()));
         issues
@@ -128,8 +128,8 @@ impl Survey {
     }
 }
 
-/// Refuses an address that the cluster uses, or at which a machine such as the gateway accepts or refuses a connection. The
-/// agent finds silent machines by ARP.
+/// Returns an issue if the cluster already uses the app's address, or if a machine there accepts or refuses a TCP
+/// connection. The agent later finds machines that ignore the connection, by ARP.
 async fn of_address(dialer: Dialer<'_>, spec: &AppSpec, site: ServiceContext<'_>) -> Option<Issue> {
     let (address, port) = (spec.address()?, *spec.ports().first()?);
     if let Some(user) = site.user_of(address) {
@@ -138,15 +138,18 @@ async fn of_address(dialer: Dialer<'_>, spec: &AppSpec, site: ServiceContext<'_>
     if site.network.forwards_to(site.owner, Some(address), port) {
         return None;
     }
-    let is_there = match dialer.connect((address, port.listen).into(), CONNECT).await {
+    let is_taken = match dialer
+        .connect((address, port.listen).into(), CONNECT_TIMEOUT)
+        .await
+    {
         Err(TransportError::Connect(cause)) => cause.kind() == ErrorKind::ConnectionRefused,
         answer => answer.is_ok() && !is_intercepted(Dialer::Direct, address).await,
     };
-    is_there.then(|| check::address_in_use(address, "another machine"))
+    is_taken.then(|| check::address_in_use(address, "another machine"))
 }
 
 /// Returns an issue for each port of `spec` that another app of the fleet has claimed.
-pub(super) fn rivals(
+pub(super) fn port_conflicts(
     cluster: &Cluster,
     spec: &AppSpec,
     fleet: &Fleet,

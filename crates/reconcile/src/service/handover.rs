@@ -13,16 +13,16 @@ use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::observe::snapshot::read_basic;
 
-/// How much longer than the `drain` of an app the agent may take.
+/// The time that a handover may take in addition to the longest `drain` of any app.
 const MARGIN: Duration = Duration::from_secs(30);
 
 /// Hands over one address or all, and waits for their open connections.
 ///
-/// A failure stops no change: the other agents then take the addresses some seconds later.
+/// A failure is only logged, because the other agents take the addresses anyway, some seconds later.
 pub(crate) async fn hand_over(cluster: &Cluster, member: Option<&str>, address: Option<Ipv4Addr>) {
     if let Err(error) = Box::pin(ask(cluster, member, address)).await {
         tracing::warn!(
-            "handing over the addresses of a member: {}",
+            "could not hand over the addresses of a member: {}",
             error.describe()
         );
     }
@@ -33,13 +33,13 @@ async fn ask(
     member: Option<&str>,
     address: Option<Ipv4Addr>,
 ) -> Result<(), Error> {
-    let look = read_basic(cluster).await?;
-    let drain = look
+    let snapshot = read_basic(cluster).await?;
+    let drain = snapshot
         .fleet
         .with_addresses()
         .map(|(_, service)| service.drain)
         .max();
-    let Some(((app, _), drain)) = look.fleet.agent().zip(drain) else {
+    let Some(((app, _), drain)) = snapshot.fleet.agent().zip(drain) else {
         return Ok(());
     };
     let mut command = Command::default();
@@ -47,14 +47,14 @@ async fn ask(
     command
         .command
         .extend(address.map(|address| address.to_string()));
-    for agent in look.app(app).workloads {
+    for agent in snapshot.app(app).workloads {
         if agent.member.as_deref() == member && agent.status == Status::Running {
             let running = exec_recorded(&cluster.client, &cluster.project, &agent.name, &command);
-            let ended = timeout(drain.saturating_add(MARGIN), running)
+            let result = timeout(drain.saturating_add(MARGIN), running)
                 .await
                 .ok()
                 .transpose()?;
-            if ended.is_none_or(|outcome| outcome.return_code != 0) {
+            if result.is_none_or(|outcome| outcome.return_code != 0) {
                 tracing::warn!("{} has not handed over its addresses", agent.name);
             }
         }

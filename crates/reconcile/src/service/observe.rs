@@ -15,7 +15,7 @@ use crate::error::Error;
 use crate::observe::Listing;
 
 /// How long an address found on a machine's interfaces is cached.
-const REMEMBERED: Duration = Duration::from_secs(300);
+const HOST_CACHE_TTL: Duration = Duration::from_secs(300);
 
 /// Reads bridges, forwards and the addresses of members, once for all apps that ask at the same time.
 pub(crate) async fn network(cluster: &Cluster, listing: &Listing) -> Result<Arc<Network>, Error> {
@@ -51,7 +51,7 @@ async fn read(cluster: &Cluster, listing: &Listing) -> Result<Network, Error> {
         }
     }
     let server = cluster.server().await?;
-    let alone = listing
+    let standalone = listing
         .standalone
         .iter()
         .map(|_| (None, server.config.get("core.https_address"), true));
@@ -62,9 +62,9 @@ async fn read(cluster: &Cluster, listing: &Listing) -> Result<Network, Error> {
             one.status == MemberStatus::Online,
         )
     });
-    let machines: Vec<_> = alone.chain(members).collect();
+    let machines: Vec<_> = standalone.chain(members).collect();
     for (member, api, is_online) in machines {
-        let host = match api.and_then(|api| named(api)) {
+        let host = match api.and_then(|api| listen_ip(api)) {
             None if is_online => of_interfaces(cluster, &networks, &member).await?,
             host => host,
         };
@@ -74,7 +74,7 @@ async fn read(cluster: &Cluster, listing: &Listing) -> Result<Network, Error> {
 }
 
 /// The address at which Incus listens, if that is one IPv4 address which other machines can reach.
-fn named(api: &str) -> Option<Ipv4Addr> {
+fn listen_ip(api: &str) -> Option<Ipv4Addr> {
     let api = api.trim_start_matches("https://");
     let with_port = api.parse::<SocketAddrV4>().map(|api| *api.ip());
     let address = with_port.or_else(|_| api.parse()).ok()?;
@@ -90,13 +90,13 @@ async fn of_interfaces(
     let mut hosts = cluster.reads.services.hosts.lock().await;
     if let Some((address, _)) = hosts
         .get(member)
-        .filter(|(_, at)| at.elapsed() < REMEMBERED)
+        .filter(|(_, at)| at.elapsed() < HOST_CACHE_TTL)
     {
         return Ok(Some(*address));
     }
     let listed = |name: &String| networks.iter().find(|one| one.name == *name);
     let type_of = |name: &String| listed(name).map_or("", |one| one.r#type.as_str());
-    let is_card = |name: &String| matches!(type_of(name), "physical" | "bond" | "vlan");
+    let is_nic = |name: &String| matches!(type_of(name), "physical" | "bond" | "vlan");
     let mut names = cluster
         .client
         .send(network::names(&cluster.project))
@@ -109,7 +109,7 @@ async fn of_interfaces(
             Err(error) if error.is_not_found() => continue,
             state => state?,
         };
-        let is_lan = is_card(name) || state.bridge.upper_devices.iter().any(is_card);
+        let is_lan = is_nic(name) || state.bridge.upper_devices.iter().any(is_nic);
         let rank = (
             state.state != "up",
             !is_lan,
@@ -125,7 +125,7 @@ async fn of_interfaces(
     Ok(address)
 }
 
-/// The members for which Incus reports that the kernel module `br_netfilter` is missing; none if it doesn't say.
+/// Returns the members that lack the kernel module `br_netfilter`, as Incus reports them. Empty if the request fails.
 pub async fn without_netfilter(cluster: &Cluster) -> Vec<String> {
     let members = cluster.client.send(network::without_netfilter()).await;
     members.unwrap_or_default()

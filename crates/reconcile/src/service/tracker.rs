@@ -17,17 +17,17 @@ use domain::service::{Network, ServiceState};
 use incus::instance::{self, InstanceState};
 use tokio::time::Instant;
 
-use super::check::rivals;
-use super::{CONNECT, concerns, network, of_app};
+use super::check::port_conflicts;
+use super::{CONNECT_TIMEOUT, concerns, network, of_app};
 use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::error::Error;
-use crate::health::dialer::{Dialer, leads_nowhere};
+use crate::health::dialer::{Dialer, is_unreachable};
 use crate::observe::Listing;
 use crate::store;
 
 /// How long a rollout waits at its end for a running workload to get an address.
-const LEASE: Duration = Duration::from_secs(15);
+const LEASE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The network state that one rollout keeps between passes.
 #[derive(Default)]
@@ -47,10 +47,10 @@ struct Run {
 }
 
 impl Tracker {
-    /// How the workloads can be reached; `None` if the app needs neither forwards nor fixed addresses.
+    /// Reads the app's forwards, leases and routes. `None` if the app needs neither forwards nor fixed addresses.
     ///
     /// # Errors
-    /// If no endpoint answers, or if another app has published one of the ports at the same time and keeps it.
+    /// If no endpoint answers, or if another app has published the same port concurrently and takes precedence.
     pub(crate) async fn observe(
         &mut self,
         context: &Context,
@@ -86,7 +86,7 @@ impl Tracker {
             let fleet = store::read_fleet(cluster).await?;
             Error::unless_empty(
                 &spec.name,
-                rivals(cluster, spec, &fleet, &service_state.network),
+                port_conflicts(cluster, spec, &fleet, &service_state.network),
             )?;
         }
         let running = || {
@@ -150,7 +150,7 @@ impl Tracker {
         })
     }
 
-    /// Notes the address that a workload has on its bridge.
+    /// Adds the workload's address on its bridge to `service_state`.
     async fn lease(
         &mut self,
         cluster: &Cluster,
@@ -176,7 +176,7 @@ impl Tracker {
         service_state
             .leases
             .extend(run.lease.map(|lease| (workload.name.clone(), lease)));
-        service_state.awaits_lease |= run.lease.is_none() && run.seen_at.elapsed() < LEASE;
+        service_state.awaits_lease |= run.lease.is_none() && run.seen_at.elapsed() < LEASE_TIMEOUT;
     }
 
     async fn is_drained(
@@ -205,8 +205,8 @@ impl Tracker {
         drain.is_over(since.elapsed(), bytes, limit)
     }
 
-    /// Marks the workload's member as unrouted if this computer reaches the member but not the workload, and a forward
-    /// is possible.
+    /// Marks the workload's member as unrouted, so that health checks go through a temporary forward. That happens if
+    /// this process reaches the member but not the workload, and nothing conflicts with the forward.
     async fn test_route(
         &mut self,
         context: &Context,
@@ -250,8 +250,10 @@ impl Tracker {
 }
 
 async fn has_route(dialer: Dialer<'_>, address: Ipv4Addr, port: u16) -> bool {
-    let answer = dialer.connect((address, port).into(), CONNECT).await;
-    !answer.is_err_and(|error| leads_nowhere(&error))
+    let answer = dialer
+        .connect((address, port).into(), CONNECT_TIMEOUT)
+        .await;
+    !answer.is_err_and(|error| is_unreachable(&error))
 }
 
 async fn state(cluster: &Cluster, workload: &Workload) -> Option<InstanceState> {

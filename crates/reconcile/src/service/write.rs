@@ -1,8 +1,9 @@
 //! Writes network forwards, and makes sure that the kernel applies them.
 //!
-//! Incus has two traps. It ignores `If-Match`, so a process can overwrite the ports of another one. And if changes of one
-//! member overlap, the kernel can keep the older rules although Incus answers 200 and shows the new ones. So each change is
-//! written twice with a pause in between, each write follows a read, and a last read confirms the result.
+//! Incus has two problems here. It ignores `If-Match`, so one process can overwrite the ports of another. And if two
+//! changes on one member overlap, the kernel can keep the older rules, although Incus answers 200 and shows the new
+//! rules. So each change is written twice with a pause in between. Each write follows a read, and a final read confirms
+//! the result.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -23,24 +24,25 @@ use crate::context::fence::Fence;
 use crate::error::{Error, RolloutError};
 
 /// The maximum number of tries when another process overwrites a change.
-const ROUNDS: usize = 10;
+const MAX_ROUNDS: usize = 10;
 
-/// The maximum number of switches to a new workload that doesn't answer, before it counts as failed.
-const SWITCHES: usize = 3;
+/// How many times the forward is written before a new workload that doesn't answer counts as failed.
+const MAX_SWITCHES: usize = 3;
 
 /// How long to wait for a concurrent write that is based on the old ports.
 const SETTLE: Duration = Duration::from_millis(500);
 
-/// Changes the app's part of some forwards. Returns the successors that don't answer.
+/// Writes the app's ports in the forwards of `routes`. Returns the new workloads that don't answer through them.
 pub(crate) async fn forward(
     fence: &Fence<'_>,
     app: &str,
     routes: &[Route],
 ) -> Result<Vec<String>, Error> {
-    // The member that takes an address needs its forward first.
+    // Write the routes that hand an address over last, because the member that takes the address needs its forward
+    // first.
     let (leaving, others): (Vec<&Route>, Vec<&Route>) =
         routes.iter().partition(|route| route.hands_over);
-    let mut silent = Vec::new();
+    let mut unreachable = Vec::new();
     for routes in [others]
         .into_iter()
         .chain(leaving.into_iter().map(|route| vec![route]))
@@ -49,10 +51,10 @@ pub(crate) async fn forward(
             .into_iter()
             .map(|route| Writer::new(fence, app, route).switch(route));
         for switched in join_all(switches).await {
-            silent.extend(switched?);
+            unreachable.extend(switched?);
         }
     }
-    Ok(silent)
+    Ok(unreachable)
 }
 
 /// Sets the `ipv4.address` of a NIC, and optionally its `hwaddr`. A NIC from a profile is copied to the instance.
@@ -121,7 +123,8 @@ impl<'a> Writer<'a> {
             .iter()
             .map(|rule| rule.port)
             .partition(|port| before.has(*port));
-        // After an interrupted change, an old rule of the app itself may answer.
+        // Check that no program uses the new ports. Skip this after an interrupted change, because a leftover rule of
+        // this app may answer there.
         if route.is_on_host && !before.is_pending {
             let used = in_use(dialer, self.listen, new).await;
             self.refuse(
@@ -132,7 +135,7 @@ impl<'a> Writer<'a> {
         }
         kept.retain(|_| route.successor.is_some());
         let expected = answering(dialer, self.listen, kept).await;
-        for _ in 0..SWITCHES {
+        for _ in 0..MAX_SWITCHES {
             self.write_twice(&route.rules).await?;
             if answering(dialer, self.listen, expected.clone()).await == expected {
                 return Ok(None);
@@ -142,12 +145,12 @@ impl<'a> Writer<'a> {
     }
 
     async fn write_twice(&self, rules: &[Rule]) -> Result<(), Error> {
-        // Incus skips a write that changes nothing, so the two differ in a key.
+        // Incus skips a write that changes nothing, so the two writes differ in the pending key.
         let [first, second] = [true, false].map(|is_pending| Share {
             rules: rules.to_vec(),
             is_pending,
         });
-        for _ in 0..ROUNDS {
+        for _ in 0..MAX_ROUNDS {
             self.write(&first, None).await?;
             let pause = 200 + stable_hash(&format!("{} {}", self.owner, clock::now().0)) % 1000;
             sleep(Duration::from_millis(pause.into())).await;
@@ -182,7 +185,7 @@ impl<'a> Writer<'a> {
                 .entry(member.clone())
                 .or_default(),
         );
-        let alone = lock.lock().await;
+        let guard = lock.lock().await;
         let build = || async {
             let before = self.read().await?;
             self.admit(before.as_ref(), &share.rules)?;
@@ -201,10 +204,11 @@ impl<'a> Writer<'a> {
         };
         match self.fence.send_built(build).await {
             Err(Error::Incus(error)) if error.is_conflict() && !self.is_on_host => {
-                // Users must not open the address here while it has no forward. Other apps need not wait for that.
-                drop(alone);
+                // The forward is about to be recreated, so move the address to another member first. Release the lock
+                // meanwhile, so that other apps don't wait.
+                drop(guard);
                 self.hand_over().await;
-                let _alone = lock.lock().await;
+                let _guard = lock.lock().await;
                 self.recreate(share).await
             }
             // Another process has created or deleted the forward since the read.
@@ -213,8 +217,8 @@ impl<'a> Writer<'a> {
         }
     }
 
-    /// Deletes the forward and creates it again. If several members have a forward for one address, Incus 7.0 can update only
-    /// that of the first member, and reports a conflict for the others.
+    /// Deletes the forward and creates it again. If several members have a forward for one address, Incus 7.0 can
+    /// update only that of the first member, and reports a conflict for the others.
     async fn recreate(&self, share: &Share) -> Result<bool, Error> {
         let ForwardKey {
             member,

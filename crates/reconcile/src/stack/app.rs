@@ -18,7 +18,7 @@ use crate::context::fence::Fence;
 use crate::error::Error;
 use crate::store;
 
-/// Returns the declaration placed on its stack's member, and the preflight issues there.
+/// Returns the spec with its placement set to the stack's member, and the stack's preflight issues for the app.
 pub(crate) async fn check(
     cluster: &Cluster,
     spec: &AppSpec,
@@ -41,7 +41,8 @@ pub(crate) async fn check(
     Ok((spec.placed_in(stack), issues))
 }
 
-/// Whether an issue is about the placement that an app has got from its stack. [`check`] reports those at `stack`.
+/// Whether an issue is about `placement`, which the stack sets for its apps. [`check`] reports such problems on the
+/// attribute `stack` instead.
 pub(crate) fn is_about_placement(spec: &AppSpec, issue: &Issue) -> bool {
     spec.stack.is_some() && issue.path.first() == Some(&Step::Attribute("placement"))
 }
@@ -49,7 +50,8 @@ pub(crate) fn is_about_placement(spec: &AppSpec, issue: &Issue) -> bool {
 /// The stack of an app, for its rollout.
 ///
 /// # Errors
-/// If the stack or one of its volumes is gone and the app needs a new workload. Existing workloads can start without them.
+/// If the stack or one of its volumes is gone and the app needs a new workload. Existing workloads can start without
+/// them.
 pub(crate) async fn of_rollout(
     cluster: &Cluster,
     spec: &AppSpec,
@@ -73,8 +75,8 @@ pub(crate) async fn of_rollout(
     Ok(found.ok().cloned())
 }
 
-/// Writes the stack's names into a stopped workload's hosts file. Also makes its user the owner of unowned shared
-/// volumes that it writes to.
+/// Writes the stack's host names into a stopped workload's hosts file. If the workload writes to a shared volume that
+/// has no owner, also makes the workload's user the owner.
 pub(crate) async fn before_start(
     fence: &Fence<'_>,
     spec: &AppSpec,
@@ -99,7 +101,7 @@ pub(crate) async fn before_start(
         .any(|one| one == Extension::VOLUME_SFTP.name)
     {
         let lock = cluster.reads.stacks.of(&stack.name);
-        let _turn = lock.lock().await;
+        let _guard = lock.lock().await;
         let observed = observe::volumes(cluster, &stack.name).await?;
         for unowned in step::unowned(spec, stack, &observed) {
             volume::set_owner(fence, location(unowned), Some(user), None).await?;

@@ -19,7 +19,7 @@ pub struct Destroy {
     pub stack: String,
     /// The id of the configuration that requests the destroy.
     pub owner: String,
-    /// Whether its data goes as well.
+    /// Whether to delete the stack's shared volumes too.
     pub deletes_volumes: bool,
     /// Whether to keep a stack whose create never finished, so that the next create continues it.
     pub keeps_unfinished: bool,
@@ -30,25 +30,25 @@ pub struct Destroy {
 pub enum Destroyed {
     /// The stack is gone.
     Gone {
-        /// The volumes that are still there.
+        /// The shared volumes that were not deleted.
         left: Vec<ObservedVolume>,
     },
     /// The fleet project has no such stack.
     Absent,
     /// The stack belongs to another configuration, and was left alone.
     Foreign,
-    /// Its create was never finished, and the next one continues it.
+    /// The stack's create never finished. The stack stays, so that the next create can continue.
     Kept,
 }
 
 /// Deletes a stack, if it still belongs to the configuration that asks for it.
 ///
 /// # Errors
-/// If it has apps, or may not be changed. The next destroy continues from what is there.
+/// If the stack still has apps, or may not be changed. The next destroy continues from the current state.
 pub async fn destroy(context: &Context, destroy: &Destroy) -> Result<Destroyed, StackError> {
     let deadline = &context.deadline;
-    let ended = deadline.run_step(Box::pin(run(context, destroy))).await;
-    ended.unwrap_or(Err(StackError::Ended))
+    let result = deadline.run_step(Box::pin(run(context, destroy))).await;
+    result.unwrap_or(Err(StackError::Ended))
 }
 
 async fn run(context: &Context, destroy: &Destroy) -> Result<Destroyed, StackError> {

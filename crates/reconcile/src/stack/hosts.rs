@@ -1,7 +1,7 @@
-//! Writes the names of a stack into the hosts files of its workloads. `domain::stack::hosts` says what they contain.
+//! Writes a stack's host names into the hosts files of its workloads. `domain::stack::hosts` computes the content.
 //!
-//! Several processes may write at once. Each one reads the records and the files again after it has written, so the last
-//! writer leaves the right names.
+//! Several processes may write at once. Each one reads the records and the files again after it has written, so the
+//! last writer leaves the right names.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError};
@@ -25,7 +25,7 @@ const MAX_ROUNDS: usize = 5;
 /// The largest hosts file that we edit.
 const MAX_SIZE: usize = 1 << 20;
 
-/// One lock for each stack. Incus doesn't append atomically, so the apps of one process take turns.
+/// One lock for each stack. Incus doesn't append atomically, so only one app of a process writes at a time.
 #[derive(Default)]
 pub(crate) struct Locks(std::sync::Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<()>>>>);
 
@@ -53,32 +53,32 @@ pub(super) async fn write(
 /// the acting agent.
 ///
 /// # Errors
-/// The first error, after the other workloads got their names.
+/// The first error. The other workloads are still updated.
 #[tracing::instrument(name = "stack", level = "error", skip_all, fields(name = %stack))]
 pub(crate) async fn sync(context: &Context, stack: &str) -> Result<(), Error> {
     let (cluster, lead) = (&context.cluster, context.agent().map(|agent| agent.lead));
     let lock = cluster.reads.stacks.of(stack);
-    let _turn = lock.lock().await;
+    let _guard = lock.lock().await;
     let fence = &Fence::new(context);
     let mut written = None;
     for _ in 0..MAX_ROUNDS {
-        let look = snapshot::read_basic(cluster).await?;
-        if lead.is_some_and(|lead| lead != look.fleet.lead_revision) {
+        let snapshot = snapshot::read_basic(cluster).await?;
+        if lead.is_some_and(|lead| lead != snapshot.fleet.lead_revision) {
             return Ok(());
         }
-        let names = hosts::names(&look.fleet, stack);
-        let apps = look.fleet.apps_of(stack).filter(|(app, record)| {
+        let names = hosts::names(&snapshot.fleet, stack);
+        let apps = snapshot.fleet.apps_of(stack).filter(|(app, record)| {
             !record.is_destroyed()
-                && (lead.is_none() || look.fleet.hold(app, clock::now()).is_none())
+                && (lead.is_none() || snapshot.fleet.hold(app, clock::now()).is_none())
         });
-        let workloads = apps.flat_map(|(app, _)| look.app(app).workloads);
+        let workloads = apps.flat_map(|(app, _)| snapshot.app(app).workloads);
         let running: Vec<String> = workloads
             .filter(|one| one.status == Status::Running)
             .map(|one| one.name)
             .collect();
         let mut failure = None;
         written = None;
-        for seen in look
+        for seen in snapshot
             .listing
             .instances
             .iter()
@@ -91,7 +91,7 @@ pub(crate) async fn sync(context: &Context, stack: &str) -> Result<(), Error> {
             match update(fence, &seen.name, path, &names).await {
                 Ok(false) => {}
                 Ok(true) => written = Some(seen.name.clone()),
-                // It was deleted meanwhile.
+                // The workload was deleted meanwhile.
                 Err(Error::Incus(error)) if error.is_not_found() => {}
                 Err(error) => failure = failure.or(Some(error)),
             }

@@ -16,7 +16,7 @@ use crate::error::Error;
 use crate::observe;
 use crate::observe::snapshot::Snapshot;
 
-/// The volumes that have the names of shared volumes.
+/// The volumes that belong to stacks, and foreign volumes whose names could conflict with them.
 #[derive(Debug, Default)]
 pub struct SharedVolumes {
     by_stack: BTreeMap<String, Vec<ObservedVolume>>,
@@ -35,7 +35,7 @@ impl SharedVolumes {
             .filter(|(_, one)| one.name.starts_with("stack."))
         {
             let keys = one.config.get(stack::KEY).zip(one.config.get(key::VOLUME));
-            // A copy has the same keys, so the name decides.
+            // A copy of a volume has the same config keys, so only the name identifies the original.
             let keys = keys.filter(|(stack, volume)| one.name == stack::volume_name(stack, volume));
             let Some((stack, volume)) =
                 keys.filter(|_| observe::other_project(project, one).is_none())
@@ -64,7 +64,7 @@ impl SharedVolumes {
             .filter(|(_, one)| observe::other_project(project, one).is_none())
         {
             if let Some(stack) = one.config.get(stack::KEY)
-                && let Some((app, seen)) = observe::seen_volume(pool, one.clone())
+                && let Some((app, seen)) = observe::app_volume(pool, one.clone())
             {
                 let (name, member) = (seen.name, seen.member);
                 let of_stack = shared.of_apps.entry(stack.clone()).or_default();
@@ -83,7 +83,7 @@ impl SharedVolumes {
                 element("volumes", volume),
                 format!("The pool {pool} has another volume called {name}"),
                 "The provider didn't create it for this project, and has left it alone. Choose another name for the stack or for \
-                 the volume, or rename the other one (`incus storage volume rename`).",
+                 the volume, or rename the existing volume (`incus storage volume rename`).",
             ))
         });
         taken.collect()
@@ -129,7 +129,7 @@ impl Snapshot {
             observed.workloads.extend(workloads.map(located));
             observed.app_volumes.extend(volumes.map(located));
         }
-        // A destroyed app leaves its volumes for its successor.
+        // Include the volumes of destroyed apps, because a later app with the same name reuses them.
         let is_gone = |app: &str| {
             self.fleet
                 .apps

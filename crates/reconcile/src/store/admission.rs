@@ -13,7 +13,7 @@ use crate::store::AppRecord;
 /// Returns the revision number for a create.
 ///
 /// # Errors
-/// [`Error::Refused`] if the app exists, this provider may not change it, or it has workloads that the fleet project
+/// `StoreError::Refused` if the app exists, this provider may not change it, or it has workloads that the fleet project
 /// doesn't know.
 pub(crate) fn create(
     cluster: &Cluster,
@@ -23,7 +23,7 @@ pub(crate) fn create(
 ) -> Result<u64, Error> {
     let number = entry::admit_create(record.entry.as_ref());
     let number = number.map_err(|refusal| refused(app, refusal))?;
-    check_standing(cluster, record, app)?;
+    check_may_change(cluster, record, app)?;
     check_strays(listing, record, app, &[])?;
     Ok(number)
 }
@@ -47,23 +47,23 @@ pub(crate) fn change(
         entry::admit_adoption(highest, owner)
     };
     let number = number.map_err(|refusal| refused(&spec.name, refusal))?;
-    check_standing(cluster, record, &spec.name)?;
+    check_may_change(cluster, record, &spec.name)?;
     check_strays(listing, record, &spec.name, &spec.adopts)?;
     Ok(number)
 }
 
-/// Whether a destroy by the owner may begin.
+/// Checks that the app may be destroyed. The caller has already checked the owner.
 ///
 /// # Errors
-/// `StoreError::Refused` if the app is not ours to change, or if a workload of it is protected.
+/// `StoreError::Refused` if this provider may not change the app, or if a workload is protected against deletion.
 pub(crate) async fn removal(cluster: &Cluster, record: &AppRecord, app: &str) -> Result<(), Error> {
-    check_standing(cluster, record, app)?;
+    check_may_change(cluster, record, app)?;
     let seen = observe::list(cluster).await?.of_app(app, &record.work);
     entry::check_protected(&seen).map_err(|refusal| refused(app, refusal))
 }
 
 /// Checks that this provider may change the app.
-pub(crate) fn check_standing(
+pub(crate) fn check_may_change(
     cluster: &Cluster,
     record: &AppRecord,
     app: &str,

@@ -18,7 +18,7 @@ pub async fn set(cluster: &Cluster, hold: &Hold) -> Result<(), Error> {
     .await
 }
 
-/// Deletes the chosen holds, and returns how many they were.
+/// Deletes the chosen holds, and returns their number.
 pub async fn end(
     cluster: &Cluster,
     fleet: &Fleet,
@@ -32,8 +32,8 @@ pub async fn end(
     Ok(names.len())
 }
 
-/// Puts an app on hold if `error` is a Ctrl-C and the fleet has an agent, which would otherwise continue. Returns the error
-/// to report.
+/// After Ctrl-C, puts the app on hold so that the agent doesn't continue the rollout. Does nothing if the fleet has no
+/// agent. Returns the error to report.
 pub(crate) async fn after(cluster: &Cluster, fleet: &Fleet, error: Error) -> Error {
     let (Error::Stopped { app, phase }, Some(_)) = (&error, fleet.agent()) else {
         return error;
@@ -52,7 +52,7 @@ pub(crate) async fn after(cluster: &Cluster, fleet: &Fleet, error: Error) -> Err
     }
 }
 
-/// Ends the holds that Ctrl-C has set on an app. If that fails, the next plan shows them.
+/// Ends the holds that Ctrl-C has set on an app. If that fails, the next plan shows the holds.
 pub(crate) async fn after_success(cluster: &Cluster, fleet: &Fleet, app: &str) {
     let _ = end(cluster, fleet, |hold| {
         hold.interrupted && hold.app.as_deref() == Some(app)

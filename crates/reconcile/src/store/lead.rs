@@ -1,4 +1,5 @@
-//! The record `lead.r<N>`, which names the acting agent. It is claimed like every other revision.
+//! The record `lead.r<N>`, which names the acting agent. An agent claims the role by creating the next revision, which
+//! only one agent can do.
 
 use domain::store::entry::{Kind, RevisionName};
 use domain::store::lead::{KEY, LeadRecord};
@@ -38,7 +39,7 @@ pub async fn count(cluster: &Cluster, revision: u64, lead: &LeadRecord) -> Resul
         .await?)
 }
 
-/// Makes sure that no agent has claimed a later number.
+/// Fails if another agent has claimed the role since this revision.
 pub(crate) fn still_held(names: &[RevisionName], revision: u64) -> Result<(), Error> {
     match highest(names, Kind::Lead, "") {
         newest if newest == revision => Ok(()),

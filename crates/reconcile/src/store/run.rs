@@ -1,7 +1,8 @@
 //! The counter `run.<id>`, by which an apply shows the agents that it is still running.
 //!
-//! A process writes it every ten seconds, however many apps it handles. Agents treat a missing counter like a stalled
-//! one, so a shorter apply writes none. Neither does an apply in a fleet without agents.
+//! A process writes the counter every ten seconds, however many apps it handles. Agents wait as long for a missing
+//! counter as for a stalled one, so an apply that ends sooner needs no write. An apply in a fleet without agents writes
+//! no counter either.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -24,7 +25,7 @@ struct State {
     run: Run,
     /// How many apps the process is working on.
     apps: usize,
-    counted_at: Instant,
+    written_at: Instant,
     is_stored: bool,
 }
 
@@ -35,7 +36,7 @@ impl Default for RunState {
             state: Mutex::new(State {
                 run: Run::new(&hold::person(), clock::now()),
                 apps: 0,
-                counted_at: Instant::now(),
+                written_at: Instant::now(),
                 is_stored: false,
             }),
         }
@@ -52,11 +53,11 @@ impl RunState {
         self.state().apps > 0
     }
 
-    /// The next counter, unless another app has just written one.
+    /// Returns the next counter to write. `None` if another app of this process has just written the counter.
     fn next(&self) -> Option<Run> {
         let mut state = self.state();
-        (state.counted_at.elapsed() >= HEARTBEAT_INTERVAL).then(|| {
-            (state.run, state.counted_at) = (state.run.clone().beat(), Instant::now());
+        (state.written_at.elapsed() >= HEARTBEAT_INTERVAL).then(|| {
+            (state.run, state.written_at) = (state.run.clone().beat(), Instant::now());
             state.run.clone()
         })
     }
@@ -85,13 +86,13 @@ pub(crate) async fn with_heartbeat<T>(cluster: &Cluster, work: impl Future<Outpu
         }
     };
     running.state().apps += 1;
-    let ended = tokio::select! {
+    let result = tokio::select! {
         biased;
-        ended = work => ended,
+        result = work => result,
         never = count => never,
     };
     if running.leave() {
         let _ = timeout(HEARTBEAT_INTERVAL, note::delete(cluster, &name)).await;
     }
-    ended
+    result
 }

@@ -14,9 +14,9 @@ use crate::observe;
 /// records, secrets and status, unless a newer revision exists.
 pub async fn clear(cluster: &Cluster, kind: Kind, of: &str, tombstone: u64) -> Result<(), Error> {
     let names = names(cluster).await?;
-    let is_over = highest(&names, kind, of) == tombstone;
+    let is_newest = highest(&names, kind, of) == tombstone;
     let is_old = |name: &RevisionName| match name.kind {
-        Kind::Work | Kind::Secret => kind == Kind::App && is_over,
+        Kind::Work | Kind::Secret => kind == Kind::App && is_newest,
         Kind::Lead => false,
         Kind::App | Kind::Member | Kind::Stack => name.kind == kind && name.revision < tombstone,
     };
@@ -27,7 +27,7 @@ pub async fn clear(cluster: &Cluster, kind: Kind, of: &str, tombstone: u64) -> R
         .collect();
     old.sort();
     delete(cluster, old).await?;
-    if kind == Kind::App && is_over {
+    if kind == Kind::App && is_newest {
         note::status(cluster, of, None).await;
     }
     Ok(())
@@ -43,9 +43,9 @@ pub async fn sweep(
     for (app, record) in &fleet.apps {
         let entry = record.entry.as_ref();
         let expired = entry.filter(|entry| entry::is_expired(entry, now));
-        // This process can't see what is left of an app of another executor or project.
-        let may_go = record.admission_state(app).check(&cluster.project).is_ok();
-        if let Some(entry) = expired.filter(|_| may_go && own != (Kind::App, app))
+        // Skip the apps of another executor or project, because this process can't see whether they have leftovers.
+        let may_delete = record.admission_state(app).check(&cluster.project).is_ok();
+        if let Some(entry) = expired.filter(|_| may_delete && own != (Kind::App, app))
             && is_gone(cluster, app, record).await?
         {
             sweep_one(cluster, app, entry).await?;
@@ -69,15 +69,15 @@ async fn sweep_all<D: Document>(
     Ok(())
 }
 
-/// Whether a destroyed app has left nothing behind. A rollout record without workloads means that the destroy was
-/// interrupted at its very end.
+/// Whether a destroyed app has left nothing behind. A finished destroy deletes the rollout record. If the record still
+/// exists, the destroy was interrupted and this checks the cluster.
 async fn is_gone(cluster: &Cluster, app: &str, record: &AppRecord) -> Result<bool, Error> {
     if record.work_revision == 0 {
         return Ok(true);
     }
     let listing = observe::list(cluster).await?;
     let seen = listing.of_app(app, &record.work);
-    // A destroy that keeps the volumes has no record by now, so this destroy still had volumes to delete.
+    // Volumes count as leftovers too, because the interrupted destroy may have had to delete them.
     let left = observe::volumes(cluster, app).await?;
     Ok(seen.workloads.is_empty() && seen.unclear.is_empty() && left.is_empty())
 }

@@ -20,12 +20,12 @@ pub(super) async fn run(
     facts: &Facts,
     listing: &Listing,
 ) -> Result<Vec<Issue>, Error> {
-    for left in facts
+    for leftover in facts
         .profiles
         .keys()
         .filter(|name| name.starts_with(PREFIX))
     {
-        delete(cluster, left).await;
+        delete(cluster, leftover).await;
     }
     let trial = DryRun::of(spec);
     if trial == DryRun::default() || trial.is_already_accepted(spec, facts, &listing.instances) {
@@ -70,8 +70,8 @@ async fn refusal(cluster: &Cluster, name: &str, trial: &DryRun) -> Result<Option
         Err(incus::Error::Refused { code, message, .. }) if code == BAD_REQUEST => {
             Ok(Some(message))
         }
-        // 403: the client may not create profiles, so skip the check. A second conflict: Incus has found no invalid
-        // setting.
+        // 403: the client may not create profiles, so skip the check. A second conflict counts as a pass, because Incus
+        // validates the settings before it checks the name.
         Err(error) if error.status() == Some(403) || error.is_conflict() => Ok(None),
         Err(error) => {
             delete(cluster, name).await;

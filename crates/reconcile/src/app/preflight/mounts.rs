@@ -1,8 +1,8 @@
 //! Asks members whether they have the folders that an app mounts.
 //!
-//! Incus has no request for this, and checks a folder only when it adds the device to an instance. So the probe creates an
-//! empty instance with two disks: the folder, and a path inside it that can't exist. The create always fails and leaves
-//! nothing behind. Its error names the first disk that Incus didn't find.
+//! Incus has no request for this, and checks a folder only when it adds the device to an instance. So the probe creates
+//! an empty instance with two disks: the folder, and a path inside it that can't exist. The create request fails and
+//! leaves nothing behind. The error names the first disk that Incus didn't find.
 
 use std::collections::BTreeMap;
 

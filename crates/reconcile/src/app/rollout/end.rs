@@ -14,7 +14,7 @@ use crate::error::{Error, RolloutError};
 use crate::store::{AppRecord, note};
 
 impl Rollout<'_> {
-    /// Records that the rollout has failed. Without this record the agent would treat it as interrupted and continue
+    /// Records that the rollout has failed. Otherwise the agent would take the rollout for interrupted, and continue
     /// it.
     pub(super) async fn record_failure(&mut self, error: &Error) {
         let is_agent = self.context.agent().is_some();
@@ -25,7 +25,7 @@ impl Rollout<'_> {
         let is_final = match error {
             // After Ctrl-C the provider puts the app on hold instead.
             Error::Stopped { .. } => !is_agent && !has_agent,
-            // The agent has time to wait for members.
+            // These errors end an apply. The agent tries again later, when the members may be back.
             Error::TimedOut { .. }
             | Error::Rollout(RolloutError::NoMember { .. })
             | Error::Rollout(RolloutError::Irreplaceable { .. }) => !is_agent,
@@ -34,7 +34,7 @@ impl Rollout<'_> {
         if is_final && self.scope == Scope::Declared && self.found.progress() != Progress::Done {
             let mut work = self.work.clone();
             work.record_failed_attempt(&reason(error, [&self.secrets]), clock::now());
-            // The caller reports the first error.
+            // Ignore a failed write, so that the caller reports the rollout's own error.
             let _ = self.record(work).await;
         }
     }

@@ -136,7 +136,7 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
             with_released,
         } => {
             if *with_released {
-                released::take_back(fence, name).await?;
+                released::restore(fence, name).await?;
             }
             if *with_files {
                 let (_, files) = template.post(place, *generation, name, &[], None);
@@ -167,13 +167,14 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
         Step::ReadOutput { name, never_ran } => {
             let read = |request| async move {
                 match client.send(request).await {
-                    // Incus refused to start it before it printed anything.
+                    // There is no log if Incus refused to start the workload.
                     Err(error) if error.is_not_found() => Ok(String::new()),
                     output => output,
                 }
             };
             let mut output = read(instance::console_log(project, name)).await;
-            // A program that ends at once can fail the start of a device. Its own output says more than the log of Incus.
+            // Use the start log of Incus only if the console is empty. A program that exits at once can make Incus
+            // report a device error, and then the console shows the real cause.
             if *never_ran && output.iter().all(|text| tail(text).is_empty()) {
                 let log = template.spec.workload.kind.start_log();
                 output = read(instance::log_file(project, name, log)).await;
@@ -286,9 +287,10 @@ impl Template<'_> {
         post.config = rendered.config;
         post.devices = rendered.devices;
         post.profiles = rendered.profiles;
-        // A create that Incus executes late must not start a second workload where only one may run.
-        let may_run_beside = self.spec.r#type.strategy() == Strategy::BlueGreen;
-        post.start = rendered.files.0.is_empty() && self.spec.stack.is_none() && may_run_beside;
+        // Incus may execute a create request late. So the request starts the workload only if two generations of the
+        // app may run at once.
+        let may_overlap = self.spec.r#type.strategy() == Strategy::BlueGreen;
+        post.start = rendered.files.0.is_empty() && self.spec.stack.is_none() && may_overlap;
         (post, rendered.files)
     }
 }

@@ -5,23 +5,23 @@ use std::collections::BTreeSet;
 use domain::app::observation::Observation;
 use domain::store::rollout_record::RolloutRecord;
 
-/// How often a removal reads again, a second apart, while a recorded workload has never been listed.
+/// How many more times a removal lists the instances, a second apart, while a recorded workload has not appeared.
 const LATE_READS: u32 = 5;
 
-/// The recorded workloads that were never seen. Their process may still send the create, and stops afterwards because the
-/// tombstone is newer.
+/// The workloads that are in the rollout record but have never been listed. The process that recorded them may still
+/// send one create request, before its fence finds the tombstone.
 pub(super) struct LateCreates {
     names: BTreeSet<String>,
-    looks: u32,
+    reads: u32,
 }
 
 impl LateCreates {
     pub(super) fn new(work: &RolloutRecord) -> Self {
-        let made = work.slots.values().flat_map(|slot| &slot.workloads);
-        let names = made.filter(|made| !made.pending_delete);
+        let recorded = work.slots.values().flat_map(|slot| &slot.workloads);
+        let names = recorded.filter(|workload| !workload.pending_delete);
         Self {
-            names: names.map(|made| made.name.clone()).collect(),
-            looks: 0,
+            names: names.map(|workload| workload.name.clone()).collect(),
+            reads: 0,
         }
     }
 
@@ -32,7 +32,7 @@ impl LateCreates {
     }
 
     pub(super) fn should_read_again(&mut self) -> bool {
-        self.looks += 1;
-        !self.names.is_empty() && self.looks <= LATE_READS
+        self.reads += 1;
+        !self.names.is_empty() && self.reads <= LATE_READS
     }
 }

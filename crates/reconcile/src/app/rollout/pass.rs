@@ -55,7 +55,7 @@ pub(super) struct Passes<'r, 'a> {
     limits: Option<Limits>,
     /// The start of this pass.
     now: Moment,
-    /// Replaces the caller's deadline once that has expired, while a stopped workload is started again.
+    /// The deadline for restarting a stopped workload after the caller's deadline has expired.
     rollback_deadline: Option<Deadline>,
     permit: Permit<'a>,
     retries: RetryBudget,
@@ -124,7 +124,7 @@ impl<'r, 'a> Passes<'r, 'a> {
 
     async fn new(rollout: &'r mut Rollout<'a>, goal: Goal<'r>) -> Self {
         let mut memory = Memory::default();
-        // Another process has worked on this revision, and its health stamps come from another clock.
+        // If another process has worked on this revision, the health stamps come from that process's clock.
         memory.health.has_gap = rollout.found.work.revision == rollout.revision;
         Self {
             goal,

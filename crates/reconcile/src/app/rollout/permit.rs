@@ -18,8 +18,8 @@ impl<'a> Permit<'a> {
     /// Returns true if a permit is held or free. Otherwise waits for a permit or the deadline and returns false: the
     /// decision is stale then, and the caller must observe again.
     ///
-    /// Acquire the permit before writing the record. A wait after the record would let a newer apply finish before this
-    /// one executes its steps.
+    /// Acquire the permit before writing the record. Otherwise a newer apply could finish during the wait, before this
+    /// apply has executed its recorded steps.
     pub(super) async fn acquire(&mut self, deadline: &Deadline) -> bool {
         if self.held.is_none() {
             self.held = self.steps.try_acquire().ok();
@@ -56,9 +56,9 @@ mod tests {
         let deadline = Deadline::new(CancellationToken::new(), Duration::from_millis(50));
         let (mut one, mut other) = (Permit::new(&steps), Permit::new(&steps));
         assert!(one.acquire(&deadline).await && one.acquire(&deadline).await);
-        let (had_to_look, ()) = tokio::join!(other.acquire(&deadline), async { one.release() });
-        assert!(!had_to_look && other.acquire(&deadline).await);
-        assert!(!one.acquire(&deadline).await, "the limit has come");
-        assert!(!one.acquire(&deadline).await, "and it has no turn");
+        let (is_fresh, ()) = tokio::join!(other.acquire(&deadline), async { one.release() });
+        assert!(!is_fresh && other.acquire(&deadline).await);
+        assert!(!one.acquire(&deadline).await, "the deadline has expired");
+        assert!(!one.acquire(&deadline).await, "no permit is held");
     }
 }

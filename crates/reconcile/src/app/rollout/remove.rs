@@ -21,7 +21,7 @@ use crate::{image, observe, service, store};
 /// The results of a removal that are reported to the user.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Removed {
-    /// The volumes that stay because they may be copies.
+    /// The volumes that were not deleted, because they may be copies of the app's data.
     pub left: Vec<ObservedVolume>,
     /// The workloads that didn't stop in time.
     pub kills: Vec<Kill>,
@@ -29,19 +29,19 @@ pub struct Removed {
 
 /// The state that a removal keeps between passes.
 pub(super) struct Removal {
-    /// The volumes that were applied last, if they are deleted, too.
+    /// The volumes to delete, as last applied. `None` keeps all volumes.
     volumes: Option<BTreeMap<String, Volume>>,
-    /// Volumes that may be copies. They stay.
+    /// The volumes to keep, because they may be copies of the app's data.
     copies: Vec<ObservedVolume>,
     late: LateCreates,
 }
 
 impl Rollout<'_> {
-    /// Deletes every workload of an app, gracefully, then its `volumes`, and then its records below the tombstone.
+    /// Stops and deletes the app's workloads. Then deletes its `volumes`, and the records older than the tombstone.
     ///
     /// # Guarantees
-    /// Only workloads that carry the app's keys are touched. It may run again after any interruption. It does not end while
-    /// Incus is creating one.
+    /// Deletes only workloads with the app's config keys. Safe to repeat after an interruption. Does not return while
+    /// Incus is still creating a workload.
     ///
     /// # Errors
     /// `RolloutError::OutOfReach` if workloads may be on members that do not answer. Everything else is gone then.
@@ -49,7 +49,8 @@ impl Rollout<'_> {
         mut self,
         volumes: Option<BTreeMap<String, Volume>>,
     ) -> Result<Removed, Error> {
-        // Sweep images first too: once the workloads are gone, no later destroy would continue an interrupted sweep.
+        // Sweep unused images before the removal as well as after it. If the second sweep is interrupted, the app is
+        // already gone and no later destroy repeats the sweep.
         self.deadline().run_step(image::sweep(self.cluster())).await;
         let mut removal = Removal {
             volumes,
@@ -99,11 +100,11 @@ impl Removal {
     ) -> Result<Decision, Error> {
         let app = &rollout.spec.name;
         let is_empty = observation.workloads.is_empty() && observation.pending.is_empty();
-        let may_come = is_empty && self.late.should_read_again();
-        if is_empty && !may_come {
+        let awaits_create = is_empty && self.late.should_read_again();
+        if is_empty && !awaits_create {
             retry_transient(|| check_silent_members(rollout.cluster(), app, observation)).await?;
         }
-        let decision = removal::decide(rollout.spec, observation, &rollout.work, may_come);
+        let decision = removal::decide(rollout.spec, observation, &rollout.work, awaits_create);
         if decision.next != Next::Converged {
             rollout.deadline().check(app, Phase::Deleting.as_str())?;
         }

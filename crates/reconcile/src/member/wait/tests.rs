@@ -21,18 +21,18 @@ async fn waiting(
     stop: CancellationToken,
     test: impl AsyncFnOnce(&mut Wait<'_>),
 ) -> Vec<String> {
-    let told = Mutex::new(Vec::new());
+    let reported = Mutex::new(Vec::new());
     let cluster = Cluster::new(Client::new(Vec::new()), Settings::default());
     let call = Call {
         context: Context::new(&cluster, &Deadline::new(stop, limit)),
         changes: &Changes::new(),
         on_wait: &|awaited| {
             let line = format!("{} {}: {}", awaited.member, awaited.state, awaited.why);
-            told.lock().expect("a list").push(line);
+            reported.lock().expect("a list").push(line);
         },
     };
     test(&mut Wait::new(&call, "b")).await;
-    told.into_inner().expect("a list")
+    reported.into_inner().expect("a list")
 }
 
 fn busy() -> Error {
@@ -77,7 +77,7 @@ async fn a_cancel_and_a_timeout_are_told_apart_and_say_what_was_awaited() {
 /// Two reasons may share a keyword, such as a machine that trusts no client yet and a machine that applies its seed.
 #[tokio::test]
 async fn reports_each_reason_once() {
-    let told = waiting(HOUR, CancellationToken::new(), async |wait| {
+    let reported = waiting(HOUR, CancellationToken::new(), async |wait| {
         let moment = Duration::from_millis(1);
         for waiting in [Waiting::Trust, Waiting::Trust, Waiting::Initializing] {
             let waited = wait
@@ -88,7 +88,7 @@ async fn reports_each_reason_once() {
     });
     let expected =
         [Waiting::Trust, Waiting::Initializing].map(|one| format!("b initializing: {one}"));
-    assert_eq!(told.await, expected);
+    assert_eq!(reported.await, expected);
 }
 
 /// A step may take ten minutes, so an error after it gets a fresh retry budget.

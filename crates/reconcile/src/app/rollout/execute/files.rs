@@ -10,13 +10,13 @@ use crate::error::Error;
 
 const FOLDER_MODE: u32 = 0o755;
 
-/// Writes all files, and the folders that are missing on the way.
+/// Writes all files, and creates their missing parent folders.
 pub(super) async fn write(fence: &Fence<'_>, name: &str, files: &Files) -> Result<(), Error> {
     for folder in files.folders() {
         create_folder(fence, name, folder, Owner::ROOT).await?;
     }
     for one in &files.0 {
-        // Incus keeps the owner and mode of an existing file, and writes through a link.
+        // Delete first, because Incus keeps the owner and mode of an existing file, and follows a symlink.
         match fence
             .send(file::delete(&fence.cluster().project, name, &one.path))
             .await

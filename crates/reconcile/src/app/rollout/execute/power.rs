@@ -28,7 +28,7 @@ pub(super) async fn stop(
     name: &str,
     grace: Duration,
 ) -> Result<StepOutput, Error> {
-    let error = match shut_down(fence, name, grace).await? {
+    let error = match stop_or_kill(fence, name, grace).await? {
         Ok(stopped) => return Ok(stopped),
         Err(error) => error,
     };
@@ -46,7 +46,7 @@ pub(crate) async fn delete(
     grace: Duration,
 ) -> Result<StepOutput, Error> {
     // If the stop has failed and the workload still runs, Incus refuses the delete.
-    let stopped = shut_down(fence, name, grace)
+    let stopped = stop_or_kill(fence, name, grace)
         .await?
         .unwrap_or(StepOutput::None);
     match fence
@@ -59,8 +59,9 @@ pub(crate) async fn delete(
     }
 }
 
-/// Asks a workload to stop, and then kills it. The inner error is that of the kill, which also fails if the workload is down.
-async fn shut_down(
+/// Stops a workload gracefully, and kills it if that fails. The inner error comes from the kill, which also fails if
+/// the workload has already stopped.
+async fn stop_or_kill(
     fence: &Fence<'_>,
     name: &str,
     grace: Duration,

@@ -15,21 +15,21 @@ type Device = BTreeMap<String, String>;
 /// Devices by name.
 type Devices = BTreeMap<String, Device>;
 
-/// Removes device settings from a stopped workload and saves them. `part` splits a device into kept and removed
+/// Removes device settings from a stopped workload and saves them. `split` divides a device into kept and removed
 /// settings. Settings that an earlier call has saved stay saved.
 pub(super) async fn release(
     fence: &Fence<'_>,
     name: &str,
-    part: fn(&Device) -> (Device, Device),
+    split: fn(&Device) -> (Device, Device),
 ) -> Result<(), Error> {
     let instance = read(fence, name).await?;
-    let mut released = noted(&instance);
+    let mut released = saved(&instance);
     let mut devices = Devices::new();
     for (device, settings) in instance.devices.clone().unwrap_or_default() {
-        let (stays, taken) = part(&settings);
-        if !taken.is_empty() {
-            released.entry(device.clone()).or_default().extend(taken);
-            devices.insert(device, stays);
+        let (kept, removed) = split(&settings);
+        if !removed.is_empty() {
+            released.entry(device.clone()).or_default().extend(removed);
+            devices.insert(device, kept);
         }
     }
     if devices.is_empty() {
@@ -39,15 +39,15 @@ pub(super) async fn release(
 }
 
 /// Restores the device settings that [`release`] has removed.
-pub(super) async fn take_back(fence: &Fence<'_>, name: &str) -> Result<(), Error> {
+pub(super) async fn restore(fence: &Fence<'_>, name: &str) -> Result<(), Error> {
     let instance = read(fence, name).await?;
     let mut devices = Devices::new();
-    for (device, fixed) in noted(&instance) {
+    for (device, removed) in saved(&instance) {
         // A device that a user has removed meanwhile stays removed.
-        let there = instance.devices.as_ref().and_then(|all| all.get(&device));
-        if let Some(settings) = there {
+        let current = instance.devices.as_ref().and_then(|all| all.get(&device));
+        if let Some(settings) = current {
             let mut settings = settings.clone();
-            settings.extend(fixed);
+            settings.extend(removed);
             devices.insert(device, settings);
         }
     }
@@ -60,10 +60,10 @@ async fn read(fence: &Fence<'_>, name: &str) -> Result<Instance, Error> {
 }
 
 /// Returns the saved device settings of an instance. Ignores a value that doesn't parse.
-fn noted(instance: &Instance) -> Devices {
+fn saved(instance: &Instance) -> Devices {
     let config = instance.config.as_ref();
-    let noted = config.and_then(|config| config.get(key::RELEASED));
-    noted
+    let saved = config.and_then(|config| config.get(key::RELEASED));
+    saved
         .and_then(|text| serde_json::from_str(text).ok())
         .unwrap_or_default()
 }
@@ -75,12 +75,12 @@ async fn change(
     released: &Devices,
 ) -> Result<(), Error> {
     // An empty value removes the key.
-    let noted = if released.is_empty() {
+    let saved = if released.is_empty() {
         String::new()
     } else {
         serde_json::to_string(released).unwrap_or_default()
     };
-    let config = BTreeMap::from([(key::RELEASED.to_owned(), noted)]);
+    let config = BTreeMap::from([(key::RELEASED.to_owned(), saved)]);
     let request = instance::patch_devices(&fence.cluster().project, instance, devices, &config);
     fence.send(request).await
 }

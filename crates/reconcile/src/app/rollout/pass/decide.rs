@@ -78,7 +78,7 @@ impl<'a> Passes<'_, 'a> {
             );
             health.probes.insert(asked.name, probe);
         }
-        // An agent is healthy only if it also does its work.
+        // A running agent may still be unable to work, so `domain` can override the result of its check.
         if spec.r#type == AppType::Agent && !health.probes.is_empty() {
             if let Ok(fleet) = store::read_fleet(cluster).await {
                 let agents = Agents {
@@ -97,13 +97,13 @@ impl<'a> Passes<'_, 'a> {
         // Read restart events last, because a check that passed before a restart proves nothing.
         health.restarted.extend(self.events.restarted());
         if spec.r#type == AppType::Agent {
-            // Incus restarts an agent that has exited, so no list may ever show it stopped.
+            // Incus restarts an agent as soon as it exits. So only the restart event shows a crash.
             self.memory.steps.record_restarts(&health.restarted);
         }
     }
 
-    /// Ends the rollout if its deadline has expired; nothing of this pass is recorded yet. Before that it restarts a
-    /// workload that was stopped for a successor.
+    /// Returns `decision` unless the deadline has expired. After the deadline, returns the rollback that restarts a
+    /// workload stopped for its successor, or else the deadline's error.
     fn unless_expired(
         &mut self,
         decision: Decision,

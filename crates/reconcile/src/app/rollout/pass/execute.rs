@@ -19,12 +19,12 @@ use crate::error::{Error, StoreError};
 /// A step whose request gets no response counts as failed after this many passes in a row.
 const MAX_UNANSWERED: u32 = 3;
 
-/// How many places are worked on at a time. It is the number of resources that OpenTofu applies at a time.
-const LANES: usize = 10;
+/// How many places are worked on at a time. This equals OpenTofu's default `-parallelism`.
+const MAX_LANES: usize = 10;
 
 /// How many places are deleted at a time. A stop can take its whole grace period, and an app may have hundreds of
 /// workloads.
-const DELETES: usize = 32;
+const MAX_DELETE_LANES: usize = 32;
 
 impl Passes<'_, '_> {
     /// Executes a recorded decision, and returns what follows it.
@@ -33,8 +33,8 @@ impl Passes<'_, '_> {
         decision: Decision,
         observation: &Observation,
     ) -> Result<Next, Error> {
-        // An agent never deletes itself. It loses the acting role through the recorded decision, and the next agent
-        // deletes it.
+        // An agent never deletes itself. The recorded decision moves the acting role to another agent, which then
+        // executes the delete.
         let own = self.rollout.context.agent().map(|agent| &agent.own.name);
         if decision
             .steps
@@ -106,14 +106,19 @@ impl Passes<'_, '_> {
             .iter()
             .flatten()
             .all(|step| matches!(step, Step::Delete { .. }));
-        let concurrency = if only_deletes { DELETES } else { LANES };
+        let concurrency = if only_deletes {
+            MAX_DELETE_LANES
+        } else {
+            MAX_LANES
+        };
         stream::iter(lanes.into_iter().map(run))
             .buffer_unordered(concurrency)
             .concat()
             .await
     }
 
-    /// Adds the results to the memory. Returns the error of a step that the workload isn't to blame for.
+    /// Adds the results to the memory. Returns an error that interrupted a step without counting as a failure of the
+    /// workload.
     ///
     /// # Errors
     /// If steps have failed in too many passes in a row.
@@ -130,7 +135,7 @@ impl Passes<'_, '_> {
                     }
                     steps.record_success(&step, output);
                 }
-                // The fence has withheld the request.
+                // The fence has blocked the request, so nothing was sent.
                 Err(error)
                     if error.is_overtaken()
                         || matches!(error, Error::Store(StoreError::Unchecked { .. })) =>
@@ -158,7 +163,7 @@ impl Passes<'_, '_> {
     }
 }
 
-/// Groups the steps by place. The groups can run concurrently.
+/// Groups the steps by place. Each group is a lane, and lanes can run concurrently.
 fn lanes(steps: &[Step], observation: &Observation) -> Vec<Vec<Step>> {
     let place = |step: &Step| match step {
         Step::Create { place, .. }

@@ -21,7 +21,8 @@ pub(super) struct Hosts {
 }
 
 impl Passes<'_, '_> {
-    /// Updates the hosts files. The next pass repeats a failed update, so only the last pass retries and reports it.
+    /// Updates the hosts files. The next pass repeats a failed update, so only the last pass retries and returns the
+    /// error.
     pub(super) async fn sync_hosts(
         &mut self,
         observation: &Observation,

@@ -19,7 +19,7 @@ use crate::context::clock;
 use crate::error::Error;
 use crate::observe::{self, Listing};
 
-/// How often a pass lists the instances again because the list lacks one that exists.
+/// How many times a pass repeats the list request when an existing instance is missing from the result.
 const MAX_RELISTS: u32 = 3;
 
 impl Passes<'_, '_> {
@@ -62,7 +62,7 @@ impl Passes<'_, '_> {
 
     async fn read(&mut self, target: &Target) -> Result<Observation, Error> {
         let (cluster, spec) = (self.rollout.cluster(), self.rollout.spec);
-        // Operations come first: an instance that is created between the two reads is in one of them.
+        // Read the operations first, so an instance that is created between the two reads appears in one of them.
         let pending = if self.recorded().all(|one| self.created.contains(&one.name)) {
             BTreeSet::new()
         } else {
@@ -74,7 +74,7 @@ impl Passes<'_, '_> {
         target.facts.annotate(spec, &mut observation);
         if !spec.volumes.is_empty() {
             observation.volumes = observe::volumes(cluster, &spec.name).await?;
-            // Volumes in the expected pool come first. One of the same name in another pool is a backup.
+            // Volumes in the expected pool come first. A volume with the same name in another pool is a backup.
             observation.volumes.sort_by_key(|seen| {
                 let declared = spec.volumes.get(&seen.volume);
                 declared.and_then(|declared| cluster.pool_of(declared)) != Some(seen.pool.as_str())
@@ -93,7 +93,8 @@ impl Passes<'_, '_> {
         Ok(observation)
     }
 
-    /// Lists the instances. A list can miss one that is moving, and the pass would replace it, so this lists again.
+    /// Lists the instances. Repeats the request if the list misses an instance that is moving between members, because
+    /// the pass would otherwise replace that instance.
     async fn list(&self, pending: &BTreeSet<String>) -> Result<(Arc<Listing>, Observation), Error> {
         let (cluster, spec) = (self.rollout.cluster(), self.rollout.spec);
         let mut relists = 0;

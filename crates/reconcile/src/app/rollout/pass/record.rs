@@ -27,17 +27,17 @@ impl Passes<'_, '_> {
         self.memory.steps.record_kills(work, self.now);
         work.record_stops(steps, observation, self.now);
         if rollout.scope == Scope::Repairs {
-            // A repair leaves the failure of the last rollout on record.
+            // A repair keeps the failure of the last rollout in the record.
             work.failure.clone_from(&rollout.found.work.failure);
         }
-        // Missing uuids alone don't justify a write.
+        // Add the uuids only if the record has to be written anyway.
         if *work != rollout.work || steps.iter().any(Step::needs_record) {
             work.record_uuids(observation);
         }
         decision
     }
 
-    /// Takes the permit that steps need. Returns false if it had to wait, which outdates the decision.
+    /// Takes the permit that steps need. Returns false after a wait, because the decision is stale then.
     pub(super) async fn acquire_permit(&mut self, decision: &Decision) -> bool {
         if decision.steps.is_empty() {
             self.permit.release();
@@ -47,10 +47,11 @@ impl Passes<'_, '_> {
         self.permit.acquire(&deadline).await
     }
 
-    /// Stores the record if it has changed. Returns false if another process was faster, which outdates the decision.
+    /// Stores the record if it has changed. Returns false if another process wrote first, because the decision is stale
+    /// then.
     ///
-    /// A process writes a record before its first change, even if the last one says the same. Otherwise two processes
-    /// could act on one record.
+    /// A process writes a record before its first change, even if the previous record has the same content. Otherwise
+    /// two processes could act on one record.
     pub(super) async fn record(&mut self, decision: &Decision) -> Result<bool, Error> {
         let has_changes = decision.steps.iter().any(Step::needs_record);
         if decision.work == self.rollout.work && (self.records.owns_record || !has_changes) {
@@ -63,7 +64,7 @@ impl Passes<'_, '_> {
         Ok(self.records.owns_record)
     }
 
-    /// Continues from another process's record if `error` says that it has written one. Returns any other error.
+    /// Continues from another process's record if `error` says that such a record exists. Returns any other error.
     pub(super) async fn catch_up(&mut self, error: Error) -> Result<(), Error> {
         self.records.owns_record = false;
         self.records.lost += 1;

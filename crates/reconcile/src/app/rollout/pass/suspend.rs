@@ -27,8 +27,8 @@ impl SuspendDetector {
 }
 
 /// Whether the computer was suspended. On Linux, `awake` (monotonic time) excludes a suspend, but includes a slow pass.
-fn is_gap(on_the_wall: Duration, awake: Duration) -> bool {
-    on_the_wall.saturating_sub(awake) >= GAP
+fn is_gap(wall_time: Duration, awake: Duration) -> bool {
+    wall_time.saturating_sub(awake) >= GAP
 }
 
 #[cfg(test)]
@@ -38,20 +38,20 @@ mod tests {
     /// The health deadline counts only time in which checks ran.
     #[test]
     fn detects_a_suspend_but_not_a_slow_pass() {
-        for (on_the_wall, awake, expected) in [
+        for (wall_time, awake, expected) in [
             (1, 1, false),
             // Slow steps.
             (600, 600, false),
-            // A clock that was corrected, either way.
+            // The wall clock was corrected forwards or backwards.
             (3, 1, false),
             (0, 30, false),
             (3600, 1, true),
-            // A sleep in the middle of a step.
+            // A suspend in the middle of a step.
             (3600, 600, true),
         ] {
             let seconds = Duration::from_secs;
-            let found = is_gap(seconds(on_the_wall), seconds(awake));
-            assert_eq!(found, expected, "{on_the_wall} s, {awake} s awake");
+            let found = is_gap(seconds(wall_time), seconds(awake));
+            assert_eq!(found, expected, "{wall_time} s, {awake} s awake");
         }
     }
 

@@ -1,5 +1,5 @@
-//! In-process locks on images, so that one app does not delete an image that another uses. Other processes are not
-//! covered: they pull a missing image again.
+//! In-process locks on images, so that one app does not delete an image that another uses. The locks don't cover other
+//! processes, which pull a deleted image again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -14,16 +14,16 @@ const RATE_LIMIT_PAUSE: Duration = Duration::from_secs(60);
 #[derive(Default)]
 pub(crate) struct Pulls {
     /// An app holds this during its pull, which may take long.
-    pub(super) turn: tokio::sync::Mutex<()>,
-    held: Mutex<Held>,
+    pub(super) pull_lock: tokio::sync::Mutex<()>,
+    state: Mutex<State>,
 }
 
 #[derive(Default)]
-struct Held {
+struct State {
     /// How many rollouts use an image, by its fingerprint.
     used: BTreeMap<String, usize>,
     /// The fingerprints of the images that are being deleted.
-    going: BTreeSet<String>,
+    deleting: BTreeSet<String>,
     /// When a server of images last refused a pull because of too many requests, by URL.
     limited: BTreeMap<String, Instant>,
 }
@@ -38,32 +38,32 @@ pub(crate) struct InUse {
 }
 
 /// An image that is being deleted. No rollout of this process begins to use it meanwhile.
-pub(super) struct Going {
+pub(super) struct DeletionGuard {
     fingerprint: String,
     pulls: Arc<Pulls>,
 }
 
 impl Pulls {
     /// Locks an image against deletion. `None` if it is being deleted.
-    pub(super) fn take(self: &Arc<Self>, image: &Image) -> Option<InUse> {
-        let mut held = self.held();
-        if held.going.contains(&image.fingerprint) {
+    pub(super) fn lock_for_use(self: &Arc<Self>, image: &Image) -> Option<InUse> {
+        let mut state = self.state();
+        if state.deleting.contains(&image.fingerprint) {
             return None;
         }
-        *held.used.entry(image.fingerprint.clone()).or_default() += 1;
+        *state.used.entry(image.fingerprint.clone()).or_default() += 1;
         let mut used = InUse::unguarded(image);
         used.pulls = Some(Arc::clone(self));
         Some(used)
     }
 
     /// Locks an image for deletion. `None` if a rollout uses it.
-    pub(super) fn let_go(self: &Arc<Self>, fingerprint: &str) -> Option<Going> {
-        let mut held = self.held();
-        if held.used.contains_key(fingerprint) {
+    pub(super) fn lock_for_deletion(self: &Arc<Self>, fingerprint: &str) -> Option<DeletionGuard> {
+        let mut state = self.state();
+        if state.used.contains_key(fingerprint) {
             return None;
         }
-        held.going.insert(fingerprint.to_owned());
-        Some(Going {
+        state.deleting.insert(fingerprint.to_owned());
+        Some(DeletionGuard {
             fingerprint: fingerprint.to_owned(),
             pulls: Arc::clone(self),
         })
@@ -71,24 +71,24 @@ impl Pulls {
 
     /// Records that a server has reported a rate limit.
     pub(super) fn limit(&self, url: &str) {
-        self.held().limited.insert(url.to_owned(), Instant::now());
+        self.state().limited.insert(url.to_owned(), Instant::now());
     }
 
     /// Whether pulls from a server are still suspended after a rate limit.
     pub(super) fn is_limited(&self, url: &str) -> bool {
-        self.held()
+        self.state()
             .limited
             .get(url)
             .is_some_and(|at| at.elapsed() < RATE_LIMIT_PAUSE)
     }
 
-    fn held(&self) -> MutexGuard<'_, Held> {
-        self.held.lock().unwrap_or_else(PoisonError::into_inner)
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl InUse {
-    /// An image that we have not pulled, and so never delete.
+    /// Wraps a local image. It needs no lock, because homelab deletes only images that it has pulled.
     pub(crate) fn unguarded(image: &Image) -> Self {
         Self {
             fingerprint: image.fingerprint.clone(),
@@ -101,19 +101,19 @@ impl InUse {
 impl Drop for InUse {
     fn drop(&mut self) {
         let Some(pulls) = &self.pulls else { return };
-        let mut held = pulls.held();
-        if let Some(rollouts) = held.used.get_mut(&self.fingerprint) {
+        let mut state = pulls.state();
+        if let Some(rollouts) = state.used.get_mut(&self.fingerprint) {
             *rollouts -= 1;
             if *rollouts == 0 {
-                held.used.remove(&self.fingerprint);
+                state.used.remove(&self.fingerprint);
             }
         }
     }
 }
 
-impl Drop for Going {
+impl Drop for DeletionGuard {
     fn drop(&mut self) {
-        self.pulls.held().going.remove(&self.fingerprint);
+        self.pulls.state().deleting.remove(&self.fingerprint);
     }
 }
 
@@ -129,15 +129,20 @@ mod tests {
             architecture: "amd64".to_owned(),
             ..Image::default()
         };
-        let first = pulls.take(&image).expect("nobody deletes it");
-        let second = pulls.take(&image).expect("others may use it, too");
+        let first = pulls.lock_for_use(&image).expect("nobody deletes it");
+        let second = pulls.lock_for_use(&image).expect("others may use it, too");
         assert_eq!(first.architecture.as_deref(), Some("x86_64"));
         drop(first);
-        assert!(pulls.let_go("ab").is_none(), "the second one uses it");
+        assert!(
+            pulls.lock_for_deletion("ab").is_none(),
+            "the second one uses it"
+        );
         drop(second);
-        let going = pulls.let_go("ab").expect("nobody uses it any more");
-        assert!(pulls.take(&image).is_none(), "it is being deleted");
-        drop(going);
-        assert!(pulls.take(&image).is_some());
+        let deletion = pulls
+            .lock_for_deletion("ab")
+            .expect("nobody uses it any more");
+        assert!(pulls.lock_for_use(&image).is_none(), "it is being deleted");
+        drop(deletion);
+        assert!(pulls.lock_for_use(&image).is_some());
     }
 }

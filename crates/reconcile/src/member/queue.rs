@@ -64,7 +64,7 @@ impl Changes {
         Self::default()
     }
 
-    /// The bootstrap of this process has failed, so the other members stop waiting for its cluster.
+    /// Records that the bootstrap has failed, so that the other members stop waiting for the cluster.
     pub(super) fn bootstrap_failed(&self) {
         self.bootstrap_failed.store(true, Ordering::Relaxed);
     }
@@ -178,7 +178,7 @@ mod tests {
             let (changes, order) = (Arc::clone(&changes), Arc::clone(&order));
             let hour = hour.clone();
             waiting.push(tokio::spawn(async move {
-                let _turn = changes.acquire(change(kind, name), &hour).await;
+                let _permit = changes.acquire(change(kind, name), &hour).await;
                 order.lock().expect("a list").push(name);
                 tokio::task::yield_now().await;
             }));
@@ -187,7 +187,7 @@ mod tests {
         assert!(order.lock().expect("a list").is_empty());
         drop(running);
         for one in waiting {
-            one.await.expect("its turn");
+            one.await.expect("the task gets the permit");
         }
         assert_eq!(*order.lock().expect("a list"), ["d", "b", "c", "a"]);
     }

@@ -212,7 +212,7 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
         },
         Error::Store(StoreError::Refused { refusal, .. }) => refusal::hint(doing, name, refusal),
         Error::Store(StoreError::Overtaken { .. }) => {
-            "Two applies changed this app at the same time. The other one was faster and counts. This apply stopped \
+            "Two applies changed this app at the same time. The other apply stored its change first. This apply stopped \
              before its next step. If both applies use one state, turn on state locking, then apply again. If they use \
              two states, keep the app in only one of them."
                 .to_owned()

@@ -127,7 +127,7 @@ fn wrong_examples(provider: &dyn Provider, files: &Files) -> Vec<String> {
         .paths()
         .filter(|path| folders.iter().any(|folder| path.starts_with(folder)))
         .filter(|path| !required.contains(*path) && !allowed.contains(*path))
-        .map(|path| format!("{path} belongs to nothing that the provider has"));
+        .map(|path| format!("{path} matches no resource, data source or function"));
     missing.chain(strays).collect()
 }
 

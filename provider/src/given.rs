@@ -71,7 +71,7 @@ pub(crate) fn validate_no_nulls(value: &Value) -> Result<(), Diagnostic> {
         Ok(())
     } else {
         Err(Diagnostic::error("An element is null").detail(format!(
-            "Null is {}. Give each of these elements a value, or remove it.",
+            "These elements are null: {}. Give each a value, or remove it.",
             nulls.join(", ")
         )))
     }

@@ -213,7 +213,7 @@ fn other_ways(
     // The user has accepted this remote's certificate, but the state belongs to another cluster.
     workspace.main(&format!("{}{app}", remote("other")))?;
     let plan = workspace.plan()?.failed()?;
-    plan.says("Two clusters are named for one provider")?;
+    plan.says("The provider's settings name two clusters")?;
     workspace.main(&format!("{}{app}", remote("elsewhere")))?;
     workspace
         .plan()?

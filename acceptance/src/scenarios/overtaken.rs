@@ -35,7 +35,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
 ];
 
 /// A fragment of the error that the overtaken apply prints.
-const FASTER: &str = "The other one was faster and counts";
+const FASTER: &str = "The other apply stored its change first";
 
 /// The poll interval while waiting for the pause point. It is shorter than the gap between two requests of the
 /// provider.

@@ -25,7 +25,7 @@ const LONGEST_QUOTE: usize = 500;
 
 /// A workload to check, with the facts that distinguish its responses from those of other workloads.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Asked {
+pub(crate) struct ProbeTarget {
     pub(crate) name: String,
     /// The time of the workload's last start, by the clock of its member.
     started_at: Option<Moment>,
@@ -34,14 +34,14 @@ pub(crate) struct Asked {
     /// other workloads.
     working_dir: String,
     /// How the check reaches the workload.
-    way: Way,
+    access: Access,
     /// The workload's addresses, once a check has read its state.
     pub(crate) addresses: OnceLock<Vec<String>>,
 }
 
 /// How a health check reaches a workload.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-enum Way {
+enum Access {
     /// At the workload's own address.
     #[default]
     Direct,
@@ -51,25 +51,25 @@ enum Way {
     NoLease,
 }
 
-impl Way {
+impl Access {
     fn to(workload: &Workload, service_state: &ServiceState) -> Self {
         let is_unrouted = service_state.unrouted.contains(&workload.member);
         if (is_unrouted || service_state.nic.is_some())
             && !service_state.leases.contains_key(&workload.name)
         {
-            return Way::NoLease;
+            return Access::NoLease;
         }
         if !is_unrouted {
-            return Way::Direct;
+            return Access::Direct;
         }
         let found = service_state
             .rules()
             .find(|(_, rule)| rule.is_check && rule.workload == workload.name);
-        Way::Forwarded(found.map(|(listen, rule)| (listen.address, rule.port.listen).into()))
+        Access::Forwarded(found.map(|(listen, rule)| (listen.address, rule.port.listen).into()))
     }
 }
 
-impl Asked {
+impl ProbeTarget {
     pub(crate) fn new(workload: &Workload, observation: &Observation) -> Self {
         let nics = observation.nics.get(&workload.name);
         Self {
@@ -82,11 +82,11 @@ impl Asked {
                 .cloned()
                 .unwrap_or_default(),
             addresses: OnceLock::new(),
-            way: observation
+            access: observation
                 .service_state
                 .as_ref()
-                .map_or(Way::Direct, |service_state| {
-                    Way::to(workload, service_state)
+                .map_or(Access::Direct, |service_state| {
+                    Access::to(workload, service_state)
                 }),
         }
     }
@@ -97,12 +97,12 @@ impl Asked {
 pub(crate) async fn probe(
     cluster: &Cluster,
     dialer: Dialer<'_>,
-    asked: &Asked,
+    target: &ProbeTarget,
     check: &Check,
     secrets: &Secrets,
 ) -> Option<Probe> {
-    let name = asked.name.as_str();
-    if asked.way == Way::NoLease {
+    let name = target.name.as_str();
+    if target.access == Access::NoLease {
         let why = format!(
             "{name} has no IPv4 address on its bridge yet; its image must run a DHCP client"
         );
@@ -110,29 +110,29 @@ pub(crate) async fn probe(
     }
     match check {
         Check::Running {} => {
-            let seen = running(cluster, asked).await?;
+            let seen = running(cluster, target).await?;
             Some(seen.map_or_else(Probe::Unhealthy, |_| Probe::Healthy))
         }
         Check::Exec { command, timeout } => {
-            Some(exec::command(cluster, asked, command, *timeout, secrets).await)
+            Some(exec::command(cluster, target, command, *timeout, secrets).await)
         }
         Check::Http { port, path } => {
-            network::http(cluster, dialer, asked, *port, path, CHECK_TIMEOUT, secrets).await
+            network::http(cluster, dialer, target, *port, path, CHECK_TIMEOUT, secrets).await
         }
-        Check::Tcp { port } => network::tcp(cluster, dialer, asked, *port, CHECK_TIMEOUT).await,
-        Check::HeartbeatFile { path } => heartbeat::file(cluster, asked, path).await,
+        Check::Tcp { port } => network::tcp(cluster, dialer, target, *port, CHECK_TIMEOUT).await,
+        Check::HeartbeatFile { path } => heartbeat::file(cluster, target, path).await,
     }
 }
 
 /// Returns the state of a running workload, or the reason why it is not running. `None`: Incus did not answer.
-async fn running(cluster: &Cluster, asked: &Asked) -> Option<Result<InstanceState, String>> {
-    let state = instance::state(&cluster.project, &asked.name);
+async fn running(cluster: &Cluster, target: &ProbeTarget) -> Option<Result<InstanceState, String>> {
+    let state = instance::state(&cluster.project, &target.name);
     match cluster.client.send(state).await {
         Ok(state) => Some(match alive(&state) {
             Probe::Healthy => {
-                asked
+                target
                     .addresses
-                    .get_or_init(|| addresses(&state, &asked.nics));
+                    .get_or_init(|| addresses(&state, &target.nics));
                 Ok(state)
             }
             Probe::Unhealthy(why) | Probe::Unfit(why) => Err(why),

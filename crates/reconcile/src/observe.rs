@@ -259,7 +259,7 @@ pub(crate) fn app_volume(pool: &str, volume: volume::Volume) -> Option<(String, 
     let seen = ObservedVolume {
         place,
         size: key("size").and_then(|text| disk::parse_size(text)),
-        owner: crate::app::volume::noted(&volume.config).0,
+        owner: crate::app::volume::last_owner_and_mode(&volume.config).0,
         is_new: key(key::NEW).is_some_and(|text| !text.is_empty()),
         volume: of,
         pool: pool.to_owned(),

@@ -351,7 +351,7 @@ async fn create_project(cluster: &Cluster) -> Result<(), Error> {
 
 /// The names of all revisions and records.
 pub(crate) async fn names(cluster: &Cluster) -> Result<Arc<Vec<RevisionName>>, Error> {
-    let look = async {
+    let read = async {
         let list = profile::names(&cluster.fleet_project);
         match cluster.client.send(list).await {
             Ok(names) => Ok(names
@@ -362,7 +362,7 @@ pub(crate) async fn names(cluster: &Cluster) -> Result<Arc<Vec<RevisionName>>, E
             Err(error) => Err(error.into()),
         }
     };
-    cluster.reads.revisions.read(look).await
+    cluster.reads.revisions.read(read).await
 }
 
 fn highest(names: &[RevisionName], kind: Kind, of: &str) -> u64 {

@@ -93,7 +93,7 @@ pub(crate) fn notice(notice: &Notice) -> Diagnostic {
 
 /// Reports that the state has resources of one provider block on two different clusters.
 pub(crate) fn two_clusters(error: &Error) -> Diagnostic {
-    Diagnostic::error("Two clusters are named for one provider").detail(format!(
+    Diagnostic::error("The provider's settings name two clusters").detail(format!(
         "{} All resources of a provider block must be on one cluster. If you renewed the cluster's certificate or \
          replaced the cluster, add the new fingerprint to `server_fingerprints`. If `remote` points to a different \
          cluster than the state does, change it back. Resources on another cluster need a provider block of their own.",

@@ -39,7 +39,7 @@ fn removal_refused(name: &str, refusal: &removal::Refusal) -> Diagnostic {
     let reason = with_causes(capitalised(&refusal.to_string()), None);
     let detail = if reason.contains("on_destroy") {
         format!(
-            "{reason}\n\n`on_destroy` only counts after an apply. If you have removed the member from the configuration, put it \
+            "{reason}\n\n`on_destroy` takes effect only after an apply. If you have removed the member from the configuration, put it \
          back. Set `on_destroy`, run `tofu apply`, and remove the member after that. Nothing was lost."
         )
     } else {

@@ -51,7 +51,7 @@ impl Files {
         let orphans = self
             .paths()
             .filter(|path| is_generated(path) && !pages.contains_key(*path))
-            .map(|path| format!("{path} is about nothing that the provider has"));
+            .map(|path| format!("{path} describes no resource, data source or function"));
         differing.chain(orphans).collect()
     }
 

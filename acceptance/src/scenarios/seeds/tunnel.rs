@@ -58,7 +58,7 @@ pub(super) fn carries(context: &Context) -> Result<()> {
     workspace.main(&fleet(hub.address(), &of_hub.public))?;
     workspace.run(&["get", "-no-color"])?.succeeded()?;
     let applied = workspace.apply()?.succeeded()?;
-    applied.says("Machine a finds its hub by an address")?;
+    applied.says("Machine a names its WireGuard hub by an IP address")?;
 
     let outputs = run_json(
         &workspace

@@ -16,7 +16,7 @@ pub struct AppStatus {
     pub revision: u64,
     /// The rollout phase, as the OpenTofu state shows it.
     pub phase: String,
-    /// The error, truncated to [`MAX_ERROR_BYTES`](crate::work::LONGEST_ERROR) bytes.
+    /// The error, truncated to [`MAX_ERROR_BYTES`](super::rollout_record::MAX_ERROR_BYTES) bytes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_error: Option<String>,
     /// The time at which the status was written.

@@ -54,7 +54,7 @@ pub(crate) fn initial_keys(owner: Option<Owner>, mode: Option<Mode>) -> Keys {
 }
 
 /// The owner and mode that were last set for a volume with this configuration.
-pub(crate) fn noted(config: &Keys) -> (Option<Owner>, Option<Mode>) {
+pub(crate) fn last_owner_and_mode(config: &Keys) -> (Option<Owner>, Option<Mode>) {
     let ids = config.get(UID).zip(config.get(GID));
     let owner = ids.and_then(|(uid, gid)| format!("{uid}:{gid}").parse().ok());
     (owner, config.get(MODE).and_then(|mode| mode.parse().ok()))

@@ -7,7 +7,7 @@ use domain::app::spec::secret::{Secrets, redact};
 use incus::exec::{ExecOutcome, exec_recorded};
 use incus::instance::Command;
 
-use super::Asked;
+use super::ProbeTarget;
 use super::quoted;
 use crate::cluster::Cluster;
 
@@ -24,16 +24,16 @@ const TIMEOUT_MARGIN: Duration = Duration::from_secs(15);
 /// Runs the health command and interprets its exit code.
 pub(super) async fn command(
     cluster: &Cluster,
-    asked: &Asked,
+    target: &ProbeTarget,
     command: &[String],
     timeout: Duration,
     secrets: &Secrets,
 ) -> Probe {
-    let result = match run(cluster, asked, bound(command, timeout), timeout).await {
+    let result = match run(cluster, target, bound(command, timeout), timeout).await {
         // The workload lacks either the command or `timeout`. Retry without `timeout`, although nothing can then stop a
         // command that hangs.
         Some(Ok(outcome)) if outcome.return_code == NOT_FOUND => {
-            run(cluster, asked, command.to_vec(), timeout).await
+            run(cluster, target, command.to_vec(), timeout).await
         }
         result => result,
     };
@@ -49,16 +49,16 @@ pub(super) async fn command(
 
 async fn run(
     cluster: &Cluster,
-    asked: &Asked,
+    target: &ProbeTarget,
     command: Vec<String>,
     timeout: Duration,
 ) -> Option<Result<ExecOutcome, incus::Error>> {
     let command = Command {
         command,
-        folder: asked.working_dir.clone(),
+        folder: target.working_dir.clone(),
         ..Command::default()
     };
-    let running = exec_recorded(&cluster.client, &cluster.project, &asked.name, &command);
+    let running = exec_recorded(&cluster.client, &cluster.project, &target.name, &command);
     within(timeout + TIMEOUT_MARGIN, running).await
 }
 

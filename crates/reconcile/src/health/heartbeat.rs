@@ -6,14 +6,14 @@ use domain::app::observation::heartbeat::check;
 use domain::value::moment::Moment;
 use incus::file::{self, Age};
 
-use super::{Asked, running};
+use super::{ProbeTarget, running};
 use crate::cluster::Cluster;
 use crate::context::clock;
 
-pub(super) async fn file(cluster: &Cluster, asked: &Asked, path: &str) -> Option<Probe> {
-    let name = asked.name.as_str();
+pub(super) async fn file(cluster: &Cluster, target: &ProbeTarget, path: &str) -> Option<Probe> {
+    let name = target.name.as_str();
     // Check the state first, because the file still looks fresh for a while after the workload has stopped.
-    if let Err(why) = running(cluster, asked).await? {
+    if let Err(why) = running(cluster, target).await? {
         return Some(Probe::Unhealthy(why));
     }
     let answer = cluster
@@ -28,7 +28,7 @@ pub(super) async fn file(cluster: &Cluster, asked: &Asked, path: &str) -> Option
         }
         Err(_) => return None,
     };
-    Some(match fault(&age, asked.started_at) {
+    Some(match fault(&age, target.started_at) {
         None => Probe::Healthy,
         Some(why) => Probe::Unhealthy(format!("the file {path} of {name} {why}")),
     })

@@ -8,7 +8,7 @@ use domain::app::observation::Probe;
 use domain::app::spec::secret::{Secrets, redact};
 use incus::error::TransportError;
 
-use super::{Asked, Way, quoted, running};
+use super::{Access, ProbeTarget, quoted, running};
 use crate::cluster::Cluster;
 use crate::health::dialer::{Dialer, is_unreachable};
 
@@ -16,20 +16,20 @@ use crate::health::dialer::{Dialer, is_unreachable};
 pub(super) async fn http(
     cluster: &Cluster,
     dialer: Dialer<'_>,
-    asked: &Asked,
+    target: &ProbeTarget,
     port: u16,
     path: &str,
     limit: Duration,
     secrets: &Secrets,
 ) -> Option<Probe> {
-    let address = match address(cluster, asked, port).await? {
+    let address = match address(cluster, target, port).await? {
         Ok(address) => address,
         Err(why) => return Some(Probe::Unhealthy(why)),
     };
-    let asked = format!("GET http://{address}{path} of {}", asked.name);
+    let request = format!("GET http://{address}{path} of {}", target.name);
     let answer = match dialer.get(address, path, limit).await {
         Ok(answer) => answer,
-        Err(error) => return Some(Probe::Unhealthy(describe_error(&asked, &error))),
+        Err(error) => return Some(Probe::Unhealthy(describe_error(&request, &error))),
     };
     if answer.status.is_success() || answer.status.is_redirection() {
         return Some(Probe::Healthy);
@@ -39,7 +39,7 @@ pub(super) async fn http(
     // Collapse a multi-line error page into one line.
     let words: Vec<&str> = body.split_whitespace().collect();
     Some(Probe::Unhealthy(format!(
-        "{asked} answered {}{}",
+        "{request} answered {}{}",
         answer.status,
         quoted(&words.join(" "))
     )))
@@ -49,19 +49,19 @@ pub(super) async fn http(
 pub(super) async fn tcp(
     cluster: &Cluster,
     dialer: Dialer<'_>,
-    asked: &Asked,
+    target: &ProbeTarget,
     port: u16,
     limit: Duration,
 ) -> Option<Probe> {
-    let address = match address(cluster, asked, port).await? {
+    let address = match address(cluster, target, port).await? {
         Ok(address) => address,
         Err(why) => return Some(Probe::Unhealthy(why)),
     };
     Some(match dialer.connect(address, limit).await {
         Ok(()) => Probe::Healthy,
         Err(error) => {
-            let asked = format!("connecting to {address} of {}", asked.name);
-            Probe::Unhealthy(describe_error(&asked, &error))
+            let request = format!("connecting to {address} of {}", target.name);
+            Probe::Unhealthy(describe_error(&request, &error))
         }
     })
 }
@@ -69,16 +69,16 @@ pub(super) async fn tcp(
 /// The address to check, or why the workload has none. `None`: Incus did not answer.
 async fn address(
     cluster: &Cluster,
-    asked @ Asked {
-        name, nics, way, ..
-    }: &Asked,
+    target @ ProbeTarget {
+        name, nics, access, ..
+    }: &ProbeTarget,
     port: u16,
 ) -> Option<Result<SocketAddr, String>> {
-    let state = match running(cluster, asked).await? {
+    let state = match running(cluster, target).await? {
         Ok(state) => state,
         Err(why) => return Some(Err(why)),
     };
-    if let Way::Forwarded(address) = way {
+    if let Access::Forwarded(address) = access {
         return address.map(Ok);
     }
     let address = state
@@ -91,8 +91,8 @@ async fn address(
     )
 }
 
-fn describe_error(asked: &str, error: &TransportError) -> String {
-    let mut message = format!("{asked}: {error}");
+fn describe_error(request: &str, error: &TransportError) -> String {
+    let mut message = format!("{request}: {error}");
     let mut cause = error.source();
     while let Some(error) = cause {
         message = format!("{message}: {error}");

@@ -149,14 +149,14 @@ async fn closed() -> u16 {
 const LIMIT: Duration = Duration::from_secs(2);
 
 /// Returns a workload with the NIC eth0.
-fn asked() -> Asked {
+fn target() -> ProbeTarget {
     let config = [("volatile.eth0.name", "eth0")];
     let map = |(key, value): (&str, &str)| (key.to_owned(), value.to_owned());
     let nic = BTreeMap::from([("type", "nic")].map(map));
     let devices = BTreeMap::from([("eth0".to_owned(), nic)]);
-    Asked {
+    ProbeTarget {
         addresses: Default::default(),
-        way: Way::Direct,
+        access: Access::Direct,
         name: "web-g1".to_owned(),
         started_at: None,
         working_dir: String::new(),
@@ -168,7 +168,7 @@ async fn http(incus: &Incus, port: u16) -> Option<Probe> {
     network::http(
         &incus.cluster,
         Dialer::Direct,
-        &asked(),
+        &target(),
         port,
         "/health?full=1",
         LIMIT,
@@ -179,7 +179,7 @@ async fn http(incus: &Incus, port: u16) -> Option<Probe> {
 
 async fn run(incus: &Incus, check: &Check) -> String {
     let (cluster, secrets) = (&incus.cluster, &Secrets::default());
-    why(probe(cluster, Dialer::Direct, &asked(), check, secrets).await)
+    why(probe(cluster, Dialer::Direct, &target(), check, secrets).await)
 }
 
 fn why(probe: Option<Probe>) -> String {
@@ -252,8 +252,9 @@ async fn a_long_error_is_quoted_from_its_beginning() {
 #[tokio::test]
 async fn tcp_check_passes_if_the_port_accepts() {
     let incus = Incus::start(HERE, &[]);
-    let tcp =
-        async |port| why(network::tcp(&incus.cluster, Dialer::Direct, &asked(), port, LIMIT).await);
+    let tcp = async |port| {
+        why(network::tcp(&incus.cluster, Dialer::Direct, &target(), port, LIMIT).await)
+    };
     assert_eq!(tcp(workload("").await).await, "healthy");
     let port = closed().await;
     let refused = format!(
@@ -285,7 +286,7 @@ async fn connect_timeout_hints_at_a_missing_route() {
     let told = why(network::tcp(
         &incus.cluster,
         Dialer::Direct,
-        &asked(),
+        &target(),
         address.port(),
         LIMIT,
     )
@@ -302,7 +303,7 @@ async fn connect_timeout_hints_at_a_missing_route() {
 #[tokio::test]
 async fn a_workload_without_an_address_is_not_healthy_yet() {
     let incus = Incus::start(NOWHERE, &[]);
-    let tcp = network::tcp(&incus.cluster, Dialer::Direct, &asked(), 80, LIMIT).await;
+    let tcp = network::tcp(&incus.cluster, Dialer::Direct, &target(), 80, LIMIT).await;
     let expected = "web-g1 has no address yet on a network card that Incus gave it";
     assert_eq!(why(tcp), expected);
     assert_eq!(why(http(&incus, 80).await), expected);
@@ -336,11 +337,11 @@ async fn a_heartbeat_of_the_generation_before_does_not_count() {
         ),
     ] {
         let incus = Incus::start(HERE, &headers);
-        let asked = Asked {
+        let target = ProbeTarget {
             started_at: clock::parse(started_at),
-            ..asked()
+            ..target()
         };
-        let told = why(heartbeat::file(&incus.cluster, &asked, "/data/beat").await);
+        let told = why(heartbeat::file(&incus.cluster, &target, "/data/beat").await);
         assert_eq!(told, expected, "{started_at}");
     }
 }
@@ -414,7 +415,7 @@ async fn a_heartbeat_is_judged_by_the_clock_of_its_server() {
             ("date", date.to_owned()),
         ];
         let incus = Incus::start(HERE, &headers);
-        let told = why(heartbeat::file(&incus.cluster, &asked(), "/run/beat").await);
+        let told = why(heartbeat::file(&incus.cluster, &target(), "/run/beat").await);
         assert!(
             told.starts_with(expected),
             "{told}, not {expected}: {kind} {modified} {date}"

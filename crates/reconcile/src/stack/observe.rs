@@ -43,7 +43,7 @@ impl SharedVolumes {
                 shared.foreign.push((pool.clone(), one.name.clone()));
                 continue;
             };
-            let (owner, mode) = volume::noted(&one.config);
+            let (owner, mode) = volume::last_owner_and_mode(&one.config);
             let of_stack = shared.by_stack.entry(stack.clone()).or_default();
             of_stack.push(ObservedVolume {
                 name: one.name.clone(),

@@ -19,9 +19,9 @@ fn detail(trouble: &MemberError) -> String {
 fn refused_removal_says_to_apply_on_destroy_first() {
     let on_it = MemberError::Stays(removal::Refusal::Instances(vec!["web-g0".to_owned()]));
     assert!(detail(&on_it).starts_with("It hosts web-g0: "));
-    assert!(detail(&on_it).contains("only counts after an apply"));
+    assert!(detail(&on_it).contains("takes effect only after an apply"));
     let primary = MemberError::Stays(removal::Refusal::Primary);
-    assert!(!detail(&primary).contains("only counts after an apply"));
+    assert!(!detail(&primary).contains("takes effect only after an apply"));
 }
 
 /// Such a machine is dangerous, because it can still write to the cluster's database.

@@ -153,7 +153,7 @@ fn everything_registered_has_a_page_and_an_example() {
             "examples/data-sources/homelab_view/data-source.tf is missing",
             "examples/ephemeral-resources/homelab_secret/ephemeral-resource.tf is missing",
             "examples/resources/homelab_thing/import-by-identity.tf is missing",
-            "examples/resources/homelab_gone/resource.tf belongs to nothing that the provider has",
+            "examples/resources/homelab_gone/resource.tf matches no resource, data source or function",
         ]
     );
 }
@@ -174,7 +174,7 @@ fn reports_stale_missing_and_orphaned_pages() {
         [
             "docs/index.md is stale, line 2:\n    is        2\n    should be two",
             "docs/resources/new.md is missing",
-            "docs/functions/gone.md is about nothing that the provider has",
+            "docs/functions/gone.md describes no resource, data source or function",
         ]
     );
 }

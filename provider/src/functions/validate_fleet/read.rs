@@ -122,7 +122,7 @@ impl EntryReader<'_> {
     /// Reads a string attribute. Numbers convert to strings, as everywhere in OpenTofu.
     fn text(&mut self, object: &Value, name: &str) -> Given<String> {
         let value = object.attr(name);
-        if !self.check_type(value, name, "a text", |value| {
+        if !self.check_type(value, name, "a string", |value| {
             value.as_str().is_some() || value.as_number().is_some()
         }) {
             return Given::Absent;
@@ -206,7 +206,7 @@ fn type_name(value: &Value) -> &'static str {
         Value::Unknown => "unknown",
         Value::Bool(_) => "a bool",
         Value::Number(_) => "a number",
-        Value::String(_) => "a text",
+        Value::String(_) => "a string",
         Value::List(_) | Value::Set(_) => "a list",
         Value::Map(_) | Value::Object(_) => "an object",
         Value::Dynamic(_, value) => type_name(value),

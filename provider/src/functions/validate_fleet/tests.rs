@@ -140,7 +140,7 @@ fn wrong_shape_error_names_the_expected_shape() {
         (
             "web".into(),
             [
-                "fleet is a text",
+                "fleet is a string",
                 "Expected an object of networks, machines and apps",
             ],
         ),
@@ -158,15 +158,15 @@ fn wrong_shape_error_names_the_expected_shape() {
         ),
         (
             Value::object([("machines", single)]),
-            ["machines[\"mac\"] is a text", "machines = [ … ]"],
+            ["machines[\"mac\"] is a string", "machines = [ … ]"],
         ),
         (
             Value::object([("machines", list(vec!["a".into()]))]),
-            ["machines[0] is a text", "Expected an object"],
+            ["machines[0] is a string", "Expected an object"],
         ),
         (
             Value::object([("machines", map([("a", map([("mac", true.into())]))]))]),
-            ["machines[\"a\"].mac is a bool", "Expected a text"],
+            ["machines[\"a\"].mac is a bool", "Expected a string"],
         ),
         (
             Value::object([("apps", map([("a", Value::object([("workload", none())]))]))]),

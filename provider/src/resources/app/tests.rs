@@ -364,18 +364,18 @@ fn null_elements_are_skipped_or_rejected() {
     for (config, expected) in [
         (
             config([("workload", Value::object([("profiles", list())]))]),
-            "workload.profiles: Null is [1]",
+            "workload.profiles: These elements are null: [1]",
         ),
         (
             config([("health", Value::object([("check", check)]))]),
-            "health.check.exec.command: Null is [1]",
+            "health.check.exec.command: These elements are null: [1]",
         ),
         (
             config([
                 ("secrets_wo", null("TOKEN")),
                 ("secrets_wo_version", 1_i64.into()),
             ]),
-            "secrets_wo: Null is [\"TOKEN\"]",
+            "secrets_wo: These elements are null: [\"TOKEN\"]",
         ),
     ] {
         let said = validation_messages(config).concat();

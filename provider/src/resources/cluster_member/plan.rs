@@ -109,7 +109,7 @@ fn role_change_warning(plan: &Plan<'_>) -> Option<Diagnostic> {
         after.as_str().unwrap_or("join")
     };
     (before != after).then(|| {
-        Diagnostic::warning(format!("The role of member {} only counts when it is created", name(plan.prior)))
+        Diagnostic::warning(format!("The role of member {} has an effect only when it is created", name(plan.prior)))
             .detail(format!(
                 "The change from {before:?} to {after:?} only changes the state, because the machine is a member already. If \
                  this is another machine now, replace the member: `tofu apply -replace=ADDRESS`, with the address of this \

@@ -178,7 +178,7 @@ fn warning(name: &str, advice: Advice) -> Diagnostic {
                 .at("machine")
         }
         Advice::HubByAddress => {
-            Diagnostic::warning(format!("Machine {name} finds its hub by an address"))
+            Diagnostic::warning(format!("Machine {name} names its WireGuard hub by an IP address"))
                 .detail(
                     "wireguard.hub.endpoint is an IP address, and it can't change after the installation. If the hub gets another \
                      address, you have to install every machine again. Use a DNS name.",

@@ -55,7 +55,7 @@ pub enum Check {
         /// The TCP port.
         port: u16,
     },
-    /// Passes while the workload keeps updating a file. [`crate::heartbeat`] defines the interval.
+    /// Passes while the workload keeps updating a file.
     HeartbeatFile {
         /// The absolute path of the file in the workload.
         path: String,

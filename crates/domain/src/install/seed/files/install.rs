@@ -7,7 +7,7 @@ use super::{VERSION, if_known, to_json};
 use crate::install::machine::{DeclaredSecurity, disk};
 use crate::install::seed::declared::Declared;
 
-/// [`disk::SMALLEST`] in the notation of IncusOS.
+/// The minimum disk size, in the notation of IncusOS.
 const SMALLEST: &str = "50GiB";
 
 #[derive(Serialize)]

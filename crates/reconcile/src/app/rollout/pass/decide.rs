@@ -12,7 +12,7 @@ use crate::app::rollout::reservation::Reservation;
 use crate::context::clock;
 use crate::context::deadline::Deadline;
 use crate::error::{Error, RolloutError};
-use crate::health::{self, Asked};
+use crate::health::{self, ProbeTarget};
 use crate::store;
 
 impl<'a> Passes<'_, 'a> {
@@ -57,11 +57,14 @@ impl<'a> Passes<'_, 'a> {
         let (cluster, spec) = (self.rollout.cluster(), self.rollout.spec);
         self.memory.health.probes.clear();
         let candidates = rollout::to_probe(&self.inputs(observation)).into_iter();
-        let candidates: Vec<Asked> = candidates.map(|one| Asked::new(one, observation)).collect();
+        let candidates: Vec<ProbeTarget> = candidates
+            .map(|one| ProbeTarget::new(one, observation))
+            .collect();
         let (dialer, secrets) = (self.rollout.context.dialer(), &self.rollout.secrets);
-        let check = |asked: Asked| async move {
-            let probe = health::probe(cluster, dialer, &asked, &spec.health.check, secrets).await?;
-            Some((asked, probe))
+        let check = |target: ProbeTarget| async move {
+            let probe =
+                health::probe(cluster, dialer, &target, &spec.health.check, secrets).await?;
+            Some((target, probe))
         };
         let results: Vec<_> = stream::iter(candidates.into_iter().map(check))
             .buffer_unordered(CONCURRENT_PROBES)
@@ -69,14 +72,14 @@ impl<'a> Passes<'_, 'a> {
             .await;
         let health = &mut self.memory.health;
         self.addresses.clear();
-        for (asked, probe) in results.into_iter().flatten() {
+        for (target, probe) in results.into_iter().flatten() {
             self.addresses.extend(
-                asked
+                target
                     .addresses
                     .into_inner()
-                    .map(|found| (asked.name.clone(), found)),
+                    .map(|found| (target.name.clone(), found)),
             );
-            health.probes.insert(asked.name, probe);
+            health.probes.insert(target.name, probe);
         }
         // A running agent may still be unable to work, so `domain` can override the result of its check.
         if spec.r#type == AppType::Agent && !health.probes.is_empty() {

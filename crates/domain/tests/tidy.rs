@@ -1,5 +1,5 @@
-//! Checks the structure of the workspace: the imports of each crate, the header and length of each file, and that a test or a
-//! lint enforces each documented invariant. Clippy and cargo-deny check the forbidden calls and crates.
+//! Checks the workspace: each crate's imports, each file's header and length, and that a test or a lint enforces each
+//! documented invariant. Clippy and cargo-deny check the forbidden calls and crates.
 #![expect(
     clippy::disallowed_methods,
     reason = "these tests read the files of the workspace"
@@ -45,7 +45,7 @@ fn crates_import_only_what_is_below_them() {
     assert_none("CRATES doesn't allow these imports:", &wrong);
 }
 
-/// A change of the plugin protocol then affects one crate.
+/// This rule keeps a change of the plugin protocol within one crate.
 #[test]
 fn only_tfplugin_imports_the_protocol_crates() {
     let protocol = [
@@ -63,7 +63,7 @@ fn only_tfplugin_imports_the_protocol_crates() {
     );
 }
 
-/// Logging, trust and failover then apply to every request.
+/// This rule ensures that logging, certificate checks and failover apply to every request.
 #[test]
 fn only_incus_imports_an_http_client() {
     let http = [

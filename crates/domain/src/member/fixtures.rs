@@ -46,10 +46,7 @@ pub(super) fn with(change: impl FnOnce(&mut MemberSpec)) -> MemberSpec {
 }
 
 pub(super) fn version() -> Version {
-    Version {
-        text: "7.0.1".to_owned(),
-        extensions: 529,
-    }
+    server_version("7.0.1", 529)
 }
 
 /// Returns a fully configured member on IncusOS.
@@ -96,11 +93,7 @@ pub(super) fn cluster_of(names: &[&str]) -> Cluster {
         ("c", "10.0.0.3"),
         ("d", "10.0.0.4"),
     ]);
-    let server_certificate = |name: &&str| TrustedCertificate {
-        name: (*name).to_owned(),
-        kind: TrustKind::Server,
-        fingerprint: format!("server-{name}"),
-    };
+    let trusted = |name: &&str| server_certificate(name, &format!("server-{name}"));
     Cluster {
         fingerprint: CLUSTER.to_owned(),
         members: names.iter().map(|name| member(name, hosts[name])).collect(),
@@ -113,7 +106,7 @@ pub(super) fn cluster_of(names: &[&str]) -> Cluster {
         }],
         networks: ["incusbr0".to_owned()].into(),
         volumes: names.iter().flat_map(|name| volumes_of(name)).collect(),
-        trusted: names.iter().map(server_certificate).collect(),
+        trusted: names.iter().map(trusted).collect(),
         member_keys: vec![MemberKey {
             entity: "storage-pool".to_owned(),
             name: "local".to_owned(),
@@ -192,15 +185,29 @@ pub(super) fn set(names: &[&str]) -> std::collections::BTreeSet<String> {
     names.iter().map(|name| (*name).to_owned()).collect()
 }
 
+/// Returns the server of a member that answers.
+pub(super) fn server_of(member: &mut Member) -> &mut MemberServer {
+    member.server.as_mut().expect("a member that answers")
+}
+
+pub(super) fn unset_storage_keys(member: &mut Member) {
+    let config = &mut server_of(member).config;
+    config.retain(|key, _| !key.starts_with("storage."));
+}
+
+/// Removes the volumes and the `storage.*` keys of member `b`.
+pub(super) fn no_volumes(observation: Observation) -> Observation {
+    changed(observation, |cluster| {
+        cluster.volumes.retain(|volume| volume.member != "b");
+        unset_storage_keys(&mut cluster.members[1]);
+    })
+}
+
 /// Removes the pools, the volumes and the `storage.*` keys from the cluster.
 pub(super) fn remove_storage(cluster: &mut Cluster) {
     cluster.pools.clear();
     cluster.volumes.clear();
-    for member in &mut cluster.members {
-        if let Some(server) = &mut member.server {
-            server.config.retain(|key, _| !key.starts_with("storage."));
-        }
-    }
+    cluster.members.iter_mut().for_each(unset_storage_keys);
 }
 
 pub(super) fn storage(driver: &str) -> Storage {
@@ -232,11 +239,17 @@ pub(super) fn decision_text_with(
     }
 }
 
-pub(super) fn check_joins(table: Vec<(&str, MemberSpec, Observation, &str)>) {
-    for (case, spec, observation, expected) in table {
-        let said = decision_text(&spec, &observation);
-        assert!(said.starts_with(expected), "{case}: {said}");
-    }
+/// Asserts that the [`decision_text`] for `spec` starts with `expected`.
+#[track_caller]
+pub(super) fn expect_for(spec: &MemberSpec, observation: Observation, expected: &str) {
+    let said = decision_text(spec, &observation);
+    assert!(said.starts_with(expected), "{said}");
+}
+
+/// Like [`expect_for`], for the default [`spec`].
+#[track_caller]
+pub(super) fn expect(observation: Observation, expected: &str) {
+    expect_for(&spec(), observation, expected);
 }
 
 pub(super) fn bootstrap() -> MemberSpec {
@@ -282,9 +295,7 @@ pub(super) fn cluster(change: impl FnOnce(&mut Cluster)) -> Observation {
 /// Marks the members as still applying the seed that created the cluster.
 pub(super) fn mark_initializing(cluster: &mut Cluster) {
     for member in &mut cluster.members {
-        if let Some(server) = &mut member.server {
-            server.initializing = true;
-        }
+        server_of(member).initializing = true;
     }
 }
 
@@ -303,9 +314,28 @@ pub(super) fn server_certificate(name: &str, fingerprint: &str) -> TrustedCertif
     }
 }
 
-pub(super) fn token(member: &str) -> PendingToken {
-    PendingToken {
+/// Adds an unused join token for `member` to the cluster.
+pub(super) fn with_token(observation: Observation, member: &str) -> Observation {
+    let token = PendingToken {
         operation: format!("token-of-{member}"),
         member: member.to_owned(),
-    }
+    };
+    changed(observation, |cluster| cluster.tokens.push(token))
+}
+
+/// Adds the [`metrics`] certificate to the cluster's trust store.
+pub(super) fn trusting(observation: Observation, name: &str, kind: TrustKind) -> Observation {
+    let certificate = TrustedCertificate {
+        kind,
+        ..server_certificate(name, &metrics().fingerprint)
+    };
+    changed(observation, |cluster| cluster.trusted.push(certificate))
+}
+
+/// Returns member `a` as the machine that answers at the declared address.
+pub(super) fn other_member() -> Candidate {
+    open(Server {
+        name: "a".to_owned(),
+        ..joined()
+    })
 }

@@ -57,13 +57,7 @@ fn library(member: &str) -> ObservedVolume {
 }
 
 fn cluster(volumes: &[ObservedVolume]) -> ObservedStack {
-    let member = |name: &str| Member {
-        name: name.to_owned(),
-        status: MemberStatus::Online,
-        architecture: "x86_64".to_owned(),
-        schedulable: true,
-        groups: Vec::new(),
-    };
+    let member = |name| Member::with_status(name, MemberStatus::Online);
     ObservedStack {
         volumes: volumes.to_vec(),
         members: ["m1", "m2", "m3"].map(member).into(),

@@ -18,92 +18,53 @@ pub(crate) fn only_issue(seed: &Declared) -> (String, String) {
     (place.to_owned(), issues[0].summary.clone())
 }
 
-/// Asserts that each seed has exactly one issue, at the given path and with the given words in its summary.
-pub(crate) fn check_table(table: Vec<(Declared, &str, &str)>) {
-    for (seed, place, words) in table {
-        let (seen, summary) = only_issue(&seed);
-        assert_eq!(seen, place, "{summary}");
-        assert!(summary.contains(words), "{place}: {summary}");
-    }
+/// Asserts that the seed has exactly one issue, at `path` and with `words` in its summary.
+#[track_caller]
+pub(crate) fn refused(seed: Declared, path: &str, words: &str) {
+    let (seen, summary) = only_issue(&seed);
+    assert_eq!(seen, path, "{summary}");
+    assert!(summary.contains(words), "{path}: {summary}");
+}
+
+/// Like [`refused`], after setting the attribute at `path` to `value`.
+#[track_caller]
+pub(crate) fn invalid(seed: Declared, path: &str, value: &str, words: &str) {
+    refused(set(seed, path, value), path, words);
+}
+
+/// Like [`refused`], after unsetting the attribute at `path`.
+#[track_caller]
+pub(crate) fn required(seed: Declared, path: &str, words: &str) {
+    refused(without(seed, path), path, words);
 }
 
 #[test]
 fn a_machine_that_could_not_boot_is_refused() {
-    check_table(vec![
-        (
-            set(join(), "machine.name", "Node"),
-            "machine.name",
-            "machine name",
-        ),
-        (
-            set(join(), "machine.mac", "eth0"),
-            "machine.mac",
-            "MAC address",
-        ),
-        (without(join(), "machine.mac"), "machine.mac", "no mac"),
-        (without(join(), "machine.name"), "machine.name", "no name"),
-        (
-            set(join(), "machine.os", "linux"),
-            "machine.os",
-            "Linux has no seed",
-        ),
-        (
-            set(join(), "machine.network.gateway", "192.168.2.1"),
-            "machine.network.gateway",
-            "cannot be reached",
-        ),
-        (
-            set(join(), "machine.network.gateway", "192.168.1.255"),
-            "machine.network.gateway",
-            "cannot be reached",
-        ),
-        (
-            without(join(), "machine.network.gateway"),
-            "machine.network.gateway",
-            "no gateway",
-        ),
-        (
-            without(join(), "machine.network.cidr"),
-            "machine.network.cidr",
-            "no CIDR",
-        ),
-        (
-            changed(join(), |seed| seed.machine.network = Given::Absent),
-            "machine.network",
-            "no network",
-        ),
-        (
-            changed(join(), |seed| {
-                get_or_default(&mut seed.machine.network).dns = list(&[])
-            }),
-            "machine.network.dns",
-            "no resolver",
-        ),
-        (
-            changed(join(), |seed| {
-                get_or_default(&mut seed.machine.network).dns = Given::Absent
-            }),
-            "machine.network.dns",
-            "no resolver",
-        ),
-        (
-            changed(join(), |seed| {
-                get_or_default(&mut seed.machine.network).dns = Given::Known(vec![Given::Absent])
-            }),
-            "machine.network.dns[0]",
-            "is null",
-        ),
-        (
-            changed(smallest(), |seed| seed.machine.dhcp = Given::Known(false)),
-            "machine.dhcp",
-            "needs an address or DHCP",
-        ),
-        (
-            set(smallest(), "machine.install_disk.id", "/dev/sda"),
-            "machine.install_disk.id",
-            "disk",
-        ),
-    ]);
+    invalid(join(), "machine.name", "Node", "machine name");
+    invalid(join(), "machine.mac", "eth0", "MAC address");
+    invalid(join(), "machine.os", "linux", "Linux has no seed");
+    invalid(smallest(), "machine.install_disk.id", "/dev/sda", "disk");
+    required(join(), "machine.mac", "no mac");
+    required(join(), "machine.name", "no name");
+    required(join(), "machine.network.cidr", "no CIDR");
+    let gateway = "machine.network.gateway";
+    invalid(join(), gateway, "192.168.2.1", "cannot be reached");
+    invalid(join(), gateway, "192.168.1.255", "cannot be reached");
+    required(join(), gateway, "no gateway");
+
+    let no_network = changed(join(), |seed| seed.machine.network = Given::Absent);
+    refused(no_network, "machine.network", "no network");
+    let no_dhcp = changed(smallest(), |seed| seed.machine.dhcp = Given::Known(false));
+    refused(no_dhcp, "machine.dhcp", "needs an address or DHCP");
+    let dns = |servers| {
+        changed(join(), |seed| {
+            get_or_default(&mut seed.machine.network).dns = servers
+        })
+    };
+    refused(dns(list(&[])), "machine.network.dns", "no resolver");
+    refused(dns(Given::Absent), "machine.network.dns", "no resolver");
+    let null_server = dns(Given::Known(vec![Given::Absent]));
+    refused(null_server, "machine.network.dns[0]", "is null");
 }
 
 #[test]
@@ -116,47 +77,20 @@ fn certificates_that_do_not_fit_the_role_are_refused() {
     let cut = &BREAK_GLASS[..200];
     let not_x509 = "-----BEGIN CERTIFICATE-----\nMC4CAQ==\n-----END CERTIFICATE-----\n";
     let stray = BREAK_GLASS.replace("MII", "M!I");
-    let mut table = vec![
-        (
-            without(join(), "joiner_certificate"),
-            "joiner_certificate",
-            "no joiner certificate",
-        ),
-        (
-            set(bootstrap(), "joiner_certificate", JOINER),
-            "joiner_certificate",
-            "Only a machine that joins",
-        ),
-        (
-            set(smallest(), "joiner_certificate", JOINER),
-            "joiner_certificate",
-            "Only a machine that joins",
-        ),
-        (
-            set(join(), "joiner_certificate", BREAK_GLASS),
-            "joiner_certificate",
-            "is the break-glass",
-        ),
-        (
-            set(
-                join(),
-                "joiner_certificate",
-                &BREAK_GLASS.replace('\n', "\r\n"),
-            ),
-            "joiner_certificate",
-            "is the break-glass",
-        ),
-        (
-            set(join(), "joiner_certificate", "joiner.crt"),
-            "joiner_certificate",
-            "joiner certificate is not valid",
-        ),
-        (
-            without(join(), "break_glass_certificate"),
-            "break_glass_certificate",
-            "no break-glass",
-        ),
-    ];
+    let (joiner, break_glass) = ("joiner_certificate", "break_glass_certificate");
+    required(join(), joiner, "no joiner certificate");
+    invalid(bootstrap(), joiner, JOINER, "Only a machine that joins");
+    invalid(smallest(), joiner, JOINER, "Only a machine that joins");
+    invalid(join(), joiner, BREAK_GLASS, "is the break-glass");
+    let crlf = BREAK_GLASS.replace('\n', "\r\n");
+    invalid(join(), joiner, &crlf, "is the break-glass");
+    invalid(
+        join(),
+        joiner,
+        "joiner.crt",
+        "joiner certificate is not valid",
+    );
+    required(join(), break_glass, "no break-glass");
     for (text, reason) in [
         ("", "holds no certificate"),
         (&both, "holds 2 certificates"),
@@ -169,14 +103,9 @@ fn certificates_that_do_not_fit_the_role_are_refused() {
         let seed = set(join(), "break_glass_certificate", text);
         let detail = seed.check().remove(0).detail;
         assert!(detail.contains(reason), "{detail}");
-        table.push((
-            seed,
-            "break_glass_certificate",
-            "break-glass certificate is not valid",
-        ));
+        refused(seed, break_glass, "break-glass certificate is not valid");
     }
-    check_table(table);
-    let spelled = format!("Subject: CN=x\r\n\r\n{}", BREAK_GLASS.replace('\n', "\r\n"));
+    let spelled = format!("Subject: CN=x\r\n\r\n{crlf}");
     let other = set(join(), "break_glass_certificate", &spelled);
     assert_eq!(other.check(), []);
     assert!(
@@ -188,42 +117,21 @@ fn certificates_that_do_not_fit_the_role_are_refused() {
 #[test]
 fn applications_that_would_not_be_installed_are_refused() {
     let with = |names: &[&str]| changed(bootstrap(), |seed| seed.applications = list(names));
-    check_table(vec![
-        (with(&[]), "applications", "empty list"),
-        (
-            with(&["incus", "Incus"]),
-            "applications[1]",
-            "does not know",
-        ),
-        (with(&["docker"]), "applications[0]", "does not know"),
-        (
-            with(&["debug", "incus", "debug"]),
-            "applications[2]",
-            "twice",
-        ),
-        (
-            with(&["incus", "operations-center"]),
-            "applications[1]",
-            "two primary",
-        ),
-        (
-            with(&["incus-lts-7.0", "incus"]),
-            "applications[1]",
-            "two primary",
-        ),
-        (
-            with(&["migration-manager"]),
-            "applications[0]",
-            "must run Incus",
-        ),
-        (
-            changed(bootstrap(), |seed| {
-                seed.applications = Given::Known(vec![Given::Absent])
-            }),
-            "applications[0]",
-            "null",
-        ),
-    ]);
+    refused(with(&[]), "applications", "empty list");
+    for (names, index, words) in [
+        (&["incus", "Incus"][..], 1, "does not know"),
+        (&["docker"], 0, "does not know"),
+        (&["debug", "incus", "debug"], 2, "twice"),
+        (&["incus", "operations-center"], 1, "two primary"),
+        (&["incus-lts-7.0", "incus"], 1, "two primary"),
+        (&["migration-manager"], 0, "must run Incus"),
+    ] {
+        refused(with(names), &format!("applications[{index}]"), words);
+    }
+    let null = changed(bootstrap(), |seed| {
+        seed.applications = Given::Known(vec![Given::Absent])
+    });
+    refused(null, "applications[0]", "null");
     for names in [
         &["incus"][..],
         &["incus-lts-7.0", "openfga"],
@@ -241,11 +149,7 @@ fn applications_that_would_not_be_installed_are_refused() {
 fn an_invalid_release_is_refused() {
     for text in ["", "stable", "20260927", "202601010000", "202609271243 "] {
         let seed = set(join(), "incusos_release", text);
-        check_table(vec![(
-            seed,
-            "incusos_release",
-            "release of IncusOS is not valid",
-        )]);
+        refused(seed, "incusos_release", "release of IncusOS is not valid");
     }
 }
 

@@ -1,68 +1,43 @@
 //! Tests valid and invalid WireGuard and Tailscale settings.
 
+use domain::install::seed::DeclaredTailscale;
 use domain::value::given::Given;
 
 use crate::fixtures::*;
-use crate::refused::check_table;
+use crate::refused::{invalid, refused, required};
 
 #[test]
 fn an_overlay_that_could_not_work_is_refused() {
     let overlay = || with_overlay(join());
     let (cidr, address) = ("wireguard.network.cidr", "wireguard.address");
     let (endpoint, key) = ("wireguard.hub.endpoint", "wireguard.hub.public_key");
-    let mut table = vec![
-        (without(overlay(), cidr), cidr, "no CIDR"),
-        (
-            without(overlay(), address),
-            address,
-            "no address in its overlay",
-        ),
-        (without(overlay(), endpoint), endpoint, "no hub endpoint"),
-        (without(overlay(), key), key, "no public key of its hub"),
-        (set(overlay(), cidr, "10.100.0.2/24"), cidr, "not valid"),
-        (set(overlay(), cidr, "fd00::/64"), cidr, "not valid"),
-        (
-            set(
-                set(overlay(), cidr, "192.168.0.0/16"),
-                address,
-                "192.168.9.9",
-            ),
-            cidr,
-            "overlap",
-        ),
-        (
-            set(
-                set(overlay(), cidr, "192.168.1.128/25"),
-                address,
-                "192.168.1.130",
-            ),
-            cidr,
-            "overlap",
-        ),
-        (set(overlay(), address, "10.100.1.2"), address, "outside"),
-        (
-            set(overlay(), address, "10.100.0.2/24"),
-            address,
-            "not valid",
-        ),
-        (set(overlay(), address, "999.1.1.1"), address, "not valid"),
-        (set(overlay(), address, "10.100.0.0"), address, "not free"),
-        (set(overlay(), address, "10.100.0.1"), address, "not free"),
-        (set(overlay(), address, "10.100.0.254"), address, "not free"),
-        (set(overlay(), address, "10.100.0.255"), address, "not free"),
-        (
-            set(overlay(), endpoint, "10.100.0.1:51820"),
-            endpoint,
-            "inside of the overlay",
-        ),
-        (
-            changed(overlay(), |seed| {
-                get_or_default(&mut seed.wireguard).keepalive = Given::Known(65536)
-            }),
-            "wireguard.keepalive",
-            "too long",
-        ),
-    ];
+    required(overlay(), cidr, "no CIDR");
+    required(overlay(), address, "no address in its overlay");
+    required(overlay(), endpoint, "no hub endpoint");
+    required(overlay(), key, "no public key of its hub");
+    invalid(overlay(), cidr, "10.100.0.2/24", "not valid");
+    invalid(overlay(), cidr, "fd00::/64", "not valid");
+    let at = |text| set(overlay(), address, text);
+    invalid(at("192.168.9.9"), cidr, "192.168.0.0/16", "overlap");
+    invalid(at("192.168.1.130"), cidr, "192.168.1.128/25", "overlap");
+    invalid(overlay(), address, "10.100.1.2", "outside");
+    invalid(overlay(), address, "10.100.0.2/24", "not valid");
+    invalid(overlay(), address, "999.1.1.1", "not valid");
+    for text in ["10.100.0.0", "10.100.0.1", "10.100.0.254", "10.100.0.255"] {
+        invalid(overlay(), address, text, "not free");
+    }
+    invalid(
+        overlay(),
+        endpoint,
+        "10.100.0.1:51820",
+        "inside of the overlay",
+    );
+    let keepalive = |seconds| {
+        changed(overlay(), |seed| {
+            get_or_default(&mut seed.wireguard).keepalive = Given::Known(seconds)
+        })
+    };
+    refused(keepalive(65536), "wireguard.keepalive", "too long");
     for text in [
         "",
         ":",
@@ -87,11 +62,12 @@ fn an_overlay_that_could_not_work_is_refused() {
         "https://hub:51820",
         "hub:51820 ",
     ] {
-        table.push((
-            set(overlay(), endpoint, text),
+        invalid(
+            overlay(),
             endpoint,
+            text,
             "endpoint of the hub is not valid",
-        ));
+        );
     }
     for text in [
         "",
@@ -100,13 +76,9 @@ fn an_overlay_that_could_not_work_is_refused() {
         &HUB_KEY.replace("U4=", "U5="),
         &HUB_KEY.replace('=', ""),
     ] {
-        table.push((
-            set(overlay(), key, text),
-            key,
-            "public key of the hub is not valid",
-        ));
+        invalid(overlay(), key, text, "public key of the hub is not valid");
     }
-    check_table(table);
+
     for text in [
         "hub:1",
         "hub.example.net.:65535",
@@ -116,84 +88,48 @@ fn an_overlay_that_could_not_work_is_refused() {
     ] {
         assert_eq!(set(overlay(), endpoint, text).check(), [], "{text}");
     }
-    for keepalive in [0, 25, 65535] {
-        let seed = changed(overlay(), |seed| {
-            get_or_default(&mut seed.wireguard).keepalive = Given::Known(keepalive)
-        });
-        assert_eq!(seed.check(), [], "{keepalive}");
+    for seconds in [0, 25, 65535] {
+        assert_eq!(keepalive(seconds).check(), [], "{seconds}");
     }
 }
 
 /// Tailscale or Incus would only log these errors on the machine.
 #[test]
 fn a_tailnet_that_would_not_be_joined_is_refused() {
-    let with = |change: fn(&mut domain::install::seed::DeclaredTailscale)| {
-        changed(join(), |seed| {
-            let mut tailscale = tailscale();
-            change(&mut tailscale);
-            seed.tailscale = Given::Known(tailscale);
+    let tailnet = || changed(join(), |seed| seed.tailscale = Given::Known(tailscale()));
+    for text in ["tskey-auth-x y", "tskey-auth-x\n", ""] {
+        invalid(tailnet(), "tailscale.auth_key", text, "auth key");
+    }
+    for text in ["login.example.net", "https://"] {
+        invalid(tailnet(), "tailscale.login_server", text, "login server");
+    }
+
+    let with = |change: fn(&mut DeclaredTailscale)| {
+        changed(tailnet(), |seed| {
+            change(get_or_default(&mut seed.tailscale))
         })
     };
-    let mut table = vec![
-        (
-            with(|tailscale| tailscale.auth_key = known("tskey-auth-x y")),
-            "tailscale.auth_key",
-            "auth key",
-        ),
-        (
-            with(|tailscale| tailscale.auth_key = known("tskey-auth-x\n")),
-            "tailscale.auth_key",
-            "auth key",
-        ),
-        (
-            with(|tailscale| tailscale.auth_key = known("")),
-            "tailscale.auth_key",
-            "auth key",
-        ),
-        (
-            with(|tailscale| tailscale.login_server = known("login.example.net")),
-            "tailscale.login_server",
-            "login server",
-        ),
-        (
-            with(|tailscale| tailscale.login_server = known("https://")),
-            "tailscale.login_server",
-            "login server",
-        ),
-        (
-            with(|tailscale| tailscale.exit_node = known("a b")),
-            "tailscale.exit_node",
-            "name on the tailnet",
-        ),
-        (
-            with(|tailscale| {
-                (tailscale.exit_node, tailscale.advertise_exit_node) =
-                    (known("a"), Given::Known(true))
-            }),
-            "tailscale.exit_node",
-            "both use and be an exit node",
-        ),
-        (
-            with(|tailscale| tailscale.exit_node_allow_lan_access = Given::Known(true)),
-            "tailscale.exit_node_allow_lan_access",
-            "needs an exit node",
-        ),
-        (
-            with(|tailscale| tailscale.serve_port = Given::Known(8443)),
-            "tailscale.serve_port",
-            "port of Incus",
-        ),
-        (
-            with(|tailscale| tailscale.serve_port = Given::Known(65536)),
-            "tailscale.serve_port",
-            "not valid",
-        ),
-        (
-            with(|tailscale| tailscale.port = Given::Known(41641)),
-            "tailscale.port",
-            "release of IncusOS does not know",
-        ),
-    ];
+    let exit_node = "tailscale.exit_node";
+    invalid(tailnet(), exit_node, "a b", "name on the tailnet");
+    let advertises = with(|tailscale| tailscale.advertise_exit_node = Given::Known(true));
+    invalid(advertises, exit_node, "a", "both use and be an exit node");
+    refused(
+        with(|tailscale| tailscale.exit_node_allow_lan_access = Given::Known(true)),
+        "tailscale.exit_node_allow_lan_access",
+        "needs an exit node",
+    );
+    let incus_port = with(|tailscale| tailscale.serve_port = Given::Known(8443));
+    refused(incus_port, "tailscale.serve_port", "port of Incus");
+    let too_high = with(|tailscale| tailscale.serve_port = Given::Known(65536));
+    refused(too_high, "tailscale.serve_port", "not valid");
+    let port = with(|tailscale| tailscale.port = Given::Known(41641));
+    refused(port, "tailscale.port", "release of IncusOS does not know");
+
+    let route = |text| {
+        changed(tailnet(), |seed| {
+            get_or_default(&mut seed.tailscale).advertised_routes = list(&[text])
+        })
+    };
     let routes = [
         "192.168.1.0",
         "192.168.1.1/24",
@@ -205,20 +141,11 @@ fn a_tailnet_that_would_not_be_joined_is_refused() {
         "",
     ];
     for text in routes {
-        let seed = changed(with(|_| {}), |seed| {
-            get_or_default(&mut seed.tailscale).advertised_routes = list(&[text])
-        });
-        table.push((
-            seed,
-            "tailscale.advertised_routes[0]",
-            "route for the tailnet",
-        ));
+        let path = "tailscale.advertised_routes[0]";
+        refused(route(text), path, "route for the tailnet");
     }
-    check_table(table);
+
     for text in ["0.0.0.0/0", "::/0", "10.0.0.9/32", "fd00::1/128"] {
-        let seed = changed(with(|_| {}), |seed| {
-            get_or_default(&mut seed.tailscale).advertised_routes = list(&[text])
-        });
-        assert_eq!(seed.check(), [], "{text}");
+        assert_eq!(route(text).check(), [], "{text}");
     }
 }

@@ -4,7 +4,7 @@ use domain::install::seed::{Advice, DeclaredProxy, DeclaredWindow};
 use domain::value::given::Given;
 
 use crate::fixtures::*;
-use crate::refused::check_table;
+use crate::refused::{invalid, refused};
 
 fn nightly(start: u64, end: u64) -> DeclaredWindow {
     DeclaredWindow {
@@ -97,104 +97,59 @@ fn proxies_that_incusos_would_not_reach_are_refused() {
 /// IncusOS either accepts these values without checking them, or refuses them although its documentation allows them.
 #[test]
 fn updates_that_would_not_happen_are_refused() {
-    let with = |change: fn(&mut domain::install::seed::DeclaredWindow)| {
-        changed(smallest(), |seed| {
-            let mut window = window();
-            change(&mut window);
+    let check = |attribute: &str, words: &str, change: fn(&mut DeclaredWindow)| {
+        let mut window = window();
+        change(&mut window);
+        let seed = changed(smallest(), |seed| {
             get_or_default(&mut seed.update).maintenance_windows = Given::Known(vec![window]);
-        })
+        });
+        let path = format!("update.maintenance_windows[0].{attribute}");
+        refused(seed, &path, words);
     };
-    let at = |name: &str| format!("update.maintenance_windows[0].{name}");
-    let (start_day, end_day, start_hour, end_hour) = (
-        at("start_day_of_week"),
-        at("end_day_of_week"),
-        at("start_hour"),
-        at("end_hour"),
-    );
-    let (start_minute, end_minute) = (at("start_minute"), at("end_minute"));
-    let mut table = vec![
-        (
-            with(|window| window.start_day_of_week = known("saturday")),
-            start_day.as_str(),
-            "day that IncusOS does not know",
-        ),
-        (
-            with(|window| window.end_day_of_week = known("Sun")),
-            &end_day,
-            "day that IncusOS does not know",
-        ),
-        (
-            with(|window| window.end_day_of_week = Given::Absent),
-            &end_day,
-            "only one of its two days",
-        ),
-        (
-            with(|window| window.start_day_of_week = Given::Absent),
-            &start_day,
-            "only one of its two days",
-        ),
-        (
-            with(|window| window.start_hour = Given::Known(24)),
-            &start_hour,
-            "time of a maintenance window",
-        ),
-        (
-            with(|window| window.end_hour = Given::Known(24)),
-            &end_hour,
-            "time of a maintenance window",
-        ),
-        (
-            with(|window| window.start_minute = Given::Known(60)),
-            &start_minute,
-            "time of a maintenance window",
-        ),
-        (
-            with(|window| window.end_minute = Given::Known(60)),
-            &end_minute,
-            "time of a maintenance window",
-        ),
-        (
-            with(|window| window.end_day_of_week = known("Saturday")),
-            &end_hour,
-            "ends before",
-        ),
-        (
-            with(|window| {
-                window.end_day_of_week = known("Saturday");
-                (window.end_hour, window.end_minute) = (Given::Known(22), Given::Known(0));
-            }),
-            &end_hour,
-            "ends when it starts",
-        ),
-        (
-            with(|window| *window = nightly(22, 22)),
-            &end_hour,
-            "ends when it starts",
-        ),
-        (
-            set(smallest(), "update.channel", "Stable"),
-            "update.channel",
-            "channel",
-        ),
-        (
-            set(smallest(), "update.channel", ""),
-            "update.channel",
-            "channel",
-        ),
-    ];
+    let (unknown_day, one_day) = ("day that IncusOS does not know", "only one of its two days");
+    check("start_day_of_week", unknown_day, |window| {
+        window.start_day_of_week = known("saturday")
+    });
+    check("end_day_of_week", unknown_day, |window| {
+        window.end_day_of_week = known("Sun")
+    });
+    check("start_day_of_week", one_day, |window| {
+        window.start_day_of_week = Given::Absent
+    });
+    check("end_day_of_week", one_day, |window| {
+        window.end_day_of_week = Given::Absent
+    });
+    let time = "time of a maintenance window";
+    check("start_hour", time, |window| {
+        window.start_hour = Given::Known(24)
+    });
+    check("end_hour", time, |window| {
+        window.end_hour = Given::Known(24)
+    });
+    check("start_minute", time, |window| {
+        window.start_minute = Given::Known(60)
+    });
+    check("end_minute", time, |window| {
+        window.end_minute = Given::Known(60)
+    });
+    check("end_hour", "ends before", |window| {
+        window.end_day_of_week = known("Saturday")
+    });
+    check("end_hour", "ends when it starts", |window| {
+        window.end_day_of_week = known("Saturday");
+        (window.end_hour, window.end_minute) = (Given::Known(22), Given::Known(0));
+    });
+    check("end_hour", "ends when it starts", |window| {
+        *window = nightly(22, 22)
+    });
+
+    invalid(smallest(), "update.channel", "Stable", "channel");
+    invalid(smallest(), "update.channel", "", "channel");
+    let frequency = "update.check_frequency";
     for text in ["1d", "3h 30m", "", "0", "0s", "-6h", "6", "Never", "always"] {
-        table.push((
-            set(smallest(), "update.check_frequency", text),
-            "update.check_frequency",
-            "check frequency",
-        ));
+        invalid(smallest(), frequency, text, "check frequency");
     }
-    check_table(table);
     for text in ["never", "6h", "3h30m", "1.5h", "90s"] {
-        assert_eq!(
-            set(smallest(), "update.check_frequency", text).check(),
-            [],
-            "{text}"
-        );
+        assert_eq!(set(smallest(), frequency, text).check(), [], "{text}");
     }
 }

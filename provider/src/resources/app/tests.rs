@@ -259,7 +259,7 @@ fn refresh_reads_addresses_only_of_new_workloads() {
     assert_eq!(again, shown, "known addresses should be kept");
 }
 
-/// The user may have turned `delete_volumes` off since, which only changes the state.
+/// The user may have turned `delete_volumes` off after the last rollout. That change is stored only in the state.
 #[test]
 fn import_never_enables_delete_volumes() {
     let on_destroy = |delete: bool| {

@@ -254,7 +254,7 @@ async fn a_file_that_is_gone_is_written_again_with_the_same_keys() {
     assert!(!file.exists());
 }
 
-/// The file may be another seed, so the resource reports its own file as missing and doesn't delete this one.
+/// An overwritten output may hold another machine's seed. The refresh reports it as missing, and a destroy keeps it.
 #[tokio::test]
 async fn overwritten_output_counts_as_missing_and_is_kept() {
     let world = Fixture::new();
@@ -305,7 +305,7 @@ async fn an_output_that_moves_leaves_nothing_behind() {
     let moved = world.applied(&second, &made).await;
     assert!(!world.path("a.tar").exists() && world.path("b.tar").exists());
     assert_eq!(moved.attr("files"), made.attr("files"));
-    // A destroy keeps a file that was written in the same run, as by a replacement with the same path.
+    // A destroy keeps a file that this run has written, because a replacement may use the same path.
     assert_eq!(world.delete(moved).await, [""; 0]);
     assert!(world.path("b.tar").exists());
 }

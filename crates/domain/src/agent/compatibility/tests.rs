@@ -10,31 +10,13 @@ const OLD: &str = "homelab-agent/0.1.0";
 
 fn seen(image: &str, status: Status, member: MemberStatus) -> Observation {
     let agent = Workload {
-        name: "agent-m1-g0".to_owned(),
-        place: Place::Machine("m1".to_owned()),
-        generation: 0,
-        member: Some("m1".to_owned()),
         image: image.to_owned(),
-        spec: String::new(),
         status,
-        healthy_since: None,
-        started_at: String::new(),
-        restarted: false,
-        ever_started: true,
-        released: false,
-        unsized_spec: String::new(),
-        description: String::new(),
-    };
-    let member = Member {
-        name: "m1".to_owned(),
-        status: member,
-        architecture: "x86_64".to_owned(),
-        schedulable: true,
-        groups: Vec::new(),
+        ..Workload::running("agent-m1-g0", Place::Machine("m1".to_owned()), Some("m1"))
     };
     Observation {
         workloads: vec![agent],
-        members: vec![member],
+        members: vec![Member::with_status("m1", member)],
         ..Observation::default()
     }
 }

@@ -33,16 +33,11 @@ fn seen(words: &str) -> ListedInstance {
             }
         };
     }
+    let config = (!member.starts_with('-')).then_some(config);
     ListedInstance {
-        name,
-        member: Some(member.trim_start_matches('-').to_owned()),
         power,
-        config: (!member.starts_with('-')).then_some(config),
-        healthy_since: None,
-        started_at: String::new(),
-        ever_started: true,
         ephemeral,
-        description: String::new(),
+        ..ListedInstance::running(&name, Some(member.trim_start_matches('-')), config)
     }
 }
 

@@ -4,6 +4,62 @@ use super::*;
 use crate::app::spec::key;
 use crate::store::rollout_record::{RolloutRecord, Slot, WorkloadRecord};
 
+impl ListedInstance {
+    /// Returns a running instance without a health stamp, for tests.
+    pub(crate) fn running(
+        name: &str,
+        member: Option<&str>,
+        config: Option<BTreeMap<String, String>>,
+    ) -> Self {
+        Self {
+            name: name.to_owned(),
+            member: member.map(str::to_owned),
+            power: Power::Running,
+            config,
+            healthy_since: None,
+            started_at: String::new(),
+            ever_started: true,
+            ephemeral: false,
+            description: String::new(),
+        }
+    }
+}
+
+impl Workload {
+    /// Returns a running workload of generation 0 without a health stamp, for tests.
+    pub(crate) fn running(name: &str, place: Place, member: Option<&str>) -> Self {
+        Self {
+            name: name.to_owned(),
+            place,
+            generation: 0,
+            member: member.map(str::to_owned),
+            image: String::new(),
+            spec: String::new(),
+            status: Status::Running,
+            healthy_since: None,
+            started_at: String::new(),
+            restarted: false,
+            ever_started: true,
+            released: false,
+            unsized_spec: String::new(),
+            description: String::new(),
+        }
+    }
+}
+
+impl Member {
+    /// Returns a schedulable x86_64 member of the group `default`, for tests.
+    pub(crate) fn with_status(name: &str, status: MemberStatus) -> Self {
+        Self {
+            name: name.to_owned(),
+            status,
+            architecture: "x86_64".to_owned(),
+            schedulable: true,
+            groups: vec!["default".to_owned()],
+        }
+    }
+}
+
 /// Parses "web-g0 web 0 g0": the instance name, then the app, place and generation in its keys. A name alone gives an
 /// instance whose member doesn't answer.
 fn seen(words: &str) -> ListedInstance {
@@ -17,17 +73,7 @@ fn seen(words: &str) -> ListedInstance {
         ])),
         other => panic!("{other:?}"),
     };
-    ListedInstance {
-        name: words[0].to_owned(),
-        member: Some("m1".to_owned()),
-        power: Power::Running,
-        config,
-        healthy_since: None,
-        started_at: String::new(),
-        ever_started: true,
-        ephemeral: false,
-        description: String::new(),
-    }
+    ListedInstance::running(words[0], Some("m1"), config)
 }
 
 /// Returns a rollout record with one workload of this name, at place 0 and generation 0.
@@ -59,18 +105,11 @@ fn workloads(there: &[&str], work: &RolloutRecord) -> (Vec<String>, Vec<String>)
     (ours, observation.foreign.into_keys().collect())
 }
 
-/// An evacuation moves some instances, sets their origin key, and stops the others. The rollout must start none of them
-/// while Incus is at work. The origin key stays for ever if the member leaves or the restore skips the instance, so it
-/// means nothing alone.
+/// An evacuation moves some instances and sets their origin key, and stops the others. The rollout must start none of
+/// them during the evacuation. The origin key alone proves nothing: it stays set if the member leaves the cluster or
+/// the restore skips the instance.
 #[test]
 fn workloads_stopped_by_an_evacuation_are_not_reported_as_stopped() {
-    let member = |name: &str, status| Member {
-        name: name.to_owned(),
-        status,
-        architecture: String::new(),
-        schedulable: true,
-        groups: Vec::new(),
-    };
     for (origin, status, busy, expected) in [
         ("", MemberStatus::Online, "", Status::Stopped),
         ("", MemberStatus::Evacuated, "", Status::Evacuated),
@@ -90,7 +129,10 @@ fn workloads_stopped_by_an_evacuation_are_not_reported_as_stopped() {
         }
         let mut there = [stopped];
         assert!(moves::may_be_moving(&there));
-        let mut members = [member("m1", status), member("m2", MemberStatus::Online)];
+        let mut members = [
+            Member::with_status("m1", status),
+            Member::with_status("m2", MemberStatus::Online),
+        ];
         let busy = busy.split_whitespace().map(str::to_owned).collect();
         moves::mark(&mut there, &mut members, &busy);
         let observation = of_app("web", &there, &members, &RolloutRecord::default());
@@ -102,62 +144,38 @@ fn workloads_stopped_by_an_evacuation_are_not_reported_as_stopped() {
 /// The keys identify a workload. A manual copy has them too, but belongs to the user.
 #[test]
 fn manual_copies_are_foreign() {
-    for (there, record, ours, foreign) in [
-        (
-            &["web-g0 web 0 g0", "web-0-g1 web 0 g1"][..],
-            "",
-            &["web-g0", "web-0-g1"][..],
-            &[][..],
-        ),
-        (
-            &["web-g0 web 0 g0", "web-g1 db 0 g0"][..],
-            "",
-            &["web-g0"][..],
-            &["web-g1"][..],
-        ),
-        // The observation omits instances whose names can't collide with ours.
-        (
-            &["web-g0 web 0 g0", "db-g0 db 0 g0", "webs-g0 webs 0 g0"][..],
-            "",
-            &["web-g0"][..],
-            &[][..],
-        ),
-        // The instance with the name that we would choose wins, regardless of its position in the list.
-        (
-            &["a web 0 g0", "web-g0 web 0 g0", "z web 0 g0"][..],
-            "",
-            &["web-g0"][..],
-            &["a", "z"][..],
-        ),
-        (
-            &["a web 0 g0", "web-0-g0 web 0 g0"][..],
-            "",
-            &["web-0-g0"][..],
-            &["a"][..],
-        ),
-        // The recorded name wins over the conventional name.
-        (
-            &["a web 0 g0", "web-g0 web 0 g0"][..],
-            "a",
-            &["a"][..],
-            &["web-g0"][..],
-        ),
-        // A copy stays foreign even after the original or the record is gone.
-        (&["a web 0 g0"][..], "", &[][..], &["a"][..]),
-        (&["a web 0 g0"][..], "web-g0", &[][..], &["a"][..]),
-        (
-            &["a web 0 g0", "b web 0 g0"][..],
-            "",
-            &[][..],
-            &["a", "b"][..],
-        ),
-        // An instance whose name and keys have different generations is a copy, too.
-        (&["web-g1 web 0 g0"][..], "", &[][..], &["web-g1"][..]),
-    ] {
-        let told = workloads(there, &record_with(record));
-        let expected = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect();
-        assert_eq!(told, (expected(ours), expected(foreign)), "{there:?}");
-    }
+    let check = |there: &[&str], record: &str, ours: &[&str], foreign: &[&str]| {
+        let found = workloads(there, &record_with(record));
+        assert_eq!(found.0, ours, "{there:?}");
+        assert_eq!(found.1, foreign, "{there:?}");
+    };
+    let (original, copy) = ("web-g0 web 0 g0", "a web 0 g0");
+    check(
+        &[original, "web-0-g1 web 0 g1"],
+        "",
+        &["web-g0", "web-0-g1"],
+        &[],
+    );
+    check(&[original, "web-g1 db 0 g0"], "", &["web-g0"], &["web-g1"]);
+    // The observation omits instances whose names can't collide with ours.
+    let unrelated = [original, "db-g0 db 0 g0", "webs-g0 webs 0 g0"];
+    check(&unrelated, "", &["web-g0"], &[]);
+    // The instance with the name that we would choose wins, regardless of its position in the list.
+    check(
+        &[copy, original, "z web 0 g0"],
+        "",
+        &["web-g0"],
+        &["a", "z"],
+    );
+    check(&[copy, "web-0-g0 web 0 g0"], "", &["web-0-g0"], &["a"]);
+    // The recorded name wins over the conventional name.
+    check(&[copy, original], "a", &["a"], &["web-g0"]);
+    // A copy stays foreign even after the original or the record is gone.
+    check(&[copy], "", &[], &["a"]);
+    check(&[copy], "web-g0", &[], &["a"]);
+    check(&[copy, "b web 0 g0"], "", &[], &["a", "b"]);
+    // An instance whose name and keys have different generations is a copy, too.
+    check(&["web-g1 web 0 g0"], "", &[], &["web-g1"]);
 }
 
 /// An instance listed without config is a workload of unknown status if the record has its name. Otherwise its owner is

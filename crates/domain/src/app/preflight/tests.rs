@@ -7,9 +7,7 @@ mod projects;
 mod protected;
 
 use super::*;
-use crate::app::observation::{
-    ListedInstance, Member, MemberStatus, ObservedVolume, Power, of_app,
-};
+use crate::app::observation::{ListedInstance, Member, MemberStatus, ObservedVolume, of_app};
 use crate::app::spec::place::Place;
 use crate::app::spec::{AppType, Placement, Replicas, Volume, VolumeClass};
 use crate::image::{Image, ImageReference};
@@ -28,6 +26,35 @@ fn stateless(count: u32) -> AppSpec {
 
 fn exclusive(count: u32) -> AppSpec {
     spec(AppType::GenericExclusive, Replicas::Count(count))
+}
+
+fn volume(class: VolumeClass, pool: Option<&str>) -> Volume {
+    Volume {
+        class,
+        pool: pool.map(str::to_owned),
+        ..Volume::local("/data")
+    }
+}
+
+/// Returns an exclusive app that declares `volume` under the name `data`.
+fn with_data(volume: Volume) -> AppSpec {
+    let mut declared = exclusive(1);
+    declared.volumes.insert("data".to_owned(), volume);
+    declared
+}
+
+/// Returns the existing storage volume of [`with_data`].
+fn data_volume(pool: &str, member: &str) -> ObservedVolume {
+    ObservedVolume {
+        name: "web-data".to_owned(),
+        pool: pool.to_owned(),
+        member: Some(member.to_owned()),
+        place: Place::FIRST,
+        volume: "data".to_owned(),
+        size: None,
+        owner: None,
+        is_new: false,
+    }
 }
 
 fn device(settings: &[(&str, &str)]) -> BTreeMap<String, String> {
@@ -68,13 +95,7 @@ fn facts() -> Facts {
 }
 
 fn members(names: &[&str]) -> Vec<Member> {
-    let member = |name: &&str| Member {
-        name: (*name).to_owned(),
-        status: MemberStatus::Online,
-        architecture: "x86_64".to_owned(),
-        schedulable: true,
-        groups: vec!["default".to_owned()],
-    };
+    let member = |name: &&str| Member::with_status(name, MemberStatus::Online);
     names.iter().map(member).collect()
 }
 
@@ -112,19 +133,10 @@ fn referenced_objects_must_exist() {
         device(&[("type", "disk"), ("pool", "fast")]),
     );
     declared.placement = Some(Placement::in_group("edge"));
-    let volume = |class, pool: Option<&str>| Volume {
-        class,
-        pool: pool.map(str::to_owned),
-        path: "/data".to_owned(),
-        size: None,
-        owner: None,
-    };
+    let replicated = |pool| volume(VolumeClass::Replicated, pool);
     declared.volumes = BTreeMap::from([
-        (
-            "a".to_owned(),
-            volume(VolumeClass::Replicated, Some("local")),
-        ),
-        ("b".to_owned(), volume(VolumeClass::Replicated, None)),
+        ("a".to_owned(), replicated(Some("local"))),
+        ("b".to_owned(), replicated(None)),
     ]);
     let mut poor = facts();
     (poor.shared_pool, poor.storage_pool) = (None, "none".to_owned());
@@ -233,24 +245,11 @@ fn a_project_must_have_room() {
 
 fn workload(name: &str, spec: &str) -> ListedInstance {
     let key = |key: &str, value: &str| (format!("user.homelab-ops.{key}"), value.to_owned());
-    ListedInstance {
-        name: name.to_owned(),
-        member: Some("n1".to_owned()),
-        power: Power::Running,
-        config: Some(BTreeMap::from([
-            key("app", "web"),
-            key("generation", "0"),
-            key("spec", spec),
-        ])),
-        healthy_since: None,
-        started_at: String::new(),
-        ever_started: true,
-        ephemeral: false,
-        description: String::new(),
-    }
+    let keys = [key("app", "web"), key("generation", "0"), key("spec", spec)];
+    ListedInstance::running(name, Some("n1"), Some(keys.into()))
 }
 
-/// The next names must be free. The error names their owner.
+/// The names of the next workloads must be free. The error says who owns the instance that has such a name.
 #[test]
 fn reports_instance_names_in_use() {
     let mut theirs = workload("web-1-g0", "");
@@ -330,32 +329,15 @@ fn data_stays_in_its_pool() {
         (VolumeClass::Local, None, "shared", Some("class")),
     ];
     for (class, pool, there, refused_at) in cases {
-        let mut declared = exclusive(1);
-        let volume = Volume {
-            class,
-            pool: pool.map(str::to_owned),
-            path: "/data".to_owned(),
-            size: None,
-            owner: None,
-        };
-        declared.volumes.insert("data".to_owned(), volume);
+        let declared = with_data(volume(class, pool));
         let mut facts = facts();
         facts
             .pools
             .insert("old".to_owned(), facts.pools["local"].clone());
         let work = RolloutRecord::default();
         let mut observation = of_app("web", &[], &members(&["n1"]), &work);
-        let seen = |pool: &str| ObservedVolume {
-            name: "web-data".to_owned(),
-            pool: pool.to_owned(),
-            member: Some("n1".to_owned()),
-            place: Place::FIRST,
-            volume: "data".to_owned(),
-            size: None,
-            owner: None,
-            is_new: false,
-        };
-        observation.volumes.push(seen(there));
+
+        observation.volumes.push(data_volume(there, "n1"));
         let told = |observation: &Observation| -> Vec<String> {
             let issues = check(&declared, &facts, observation, &work);
             issues.iter().map(ToString::to_string).collect()
@@ -377,36 +359,18 @@ fn data_stays_in_its_pool() {
         let declared_pool = facts.pool_of(&declared.volumes["data"]);
         observation
             .volumes
-            .push(seen(declared_pool.expect("a pool")));
+            .push(data_volume(declared_pool.expect("a pool"), "n1"));
         assert_eq!(told(&observation), [""; 0], "{class:?} {pool:?} {there}");
     }
 }
 
-/// Of two volumes with one name on two members, either could hold the data.
+/// If two members have a volume of the same name, either volume could hold the data.
 #[test]
 fn a_copy_on_another_member_is_not_taken_for_the_data() {
-    let mut declared = exclusive(1);
-    let volume = Volume {
-        class: VolumeClass::Local,
-        pool: None,
-        path: "/data".to_owned(),
-        size: None,
-        owner: None,
-    };
-    declared.volumes.insert("data".to_owned(), volume);
+    let declared = with_data(Volume::local("/data"));
     let work = RolloutRecord::default();
     let mut observation = of_app("web", &[], &members(&["n1", "n2"]), &work);
-    let on = |member: &str| ObservedVolume {
-        name: "web-data".to_owned(),
-        pool: "local".to_owned(),
-        member: Some(member.to_owned()),
-        place: Place::FIRST,
-        volume: "data".to_owned(),
-        size: None,
-        owner: None,
-        is_new: false,
-    };
-    observation.volumes = vec![on("n1"), on("n2")];
+    observation.volumes = vec![data_volume("local", "n1"), data_volume("local", "n2")];
     let issues = check(&declared, &facts(), &observation, &work);
     let told: Vec<&str> = issues.iter().map(|issue| issue.summary.as_str()).collect();
     assert_eq!(told, ["A volume exists on several members"]);

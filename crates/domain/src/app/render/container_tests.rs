@@ -2,9 +2,7 @@
 
 use super::*;
 use crate::app::spec::secret::Secret;
-use crate::app::spec::{
-    Extension, File as DeclaredFile, FileSource, Mode, Owner, Volume, VolumeClass,
-};
+use crate::app::spec::{Extension, File as DeclaredFile, FileSource, Mode, Owner, Volume};
 use crate::image::ImageConfig;
 
 fn postgres() -> AppSpec {
@@ -72,13 +70,7 @@ fn image_stop_signal_is_added_unless_overridden_or_forbidden() {
 fn a_file_inside_a_volume_stays_in_the_root_disk_and_is_bound() {
     let mut spec = postgres();
     spec.image.config = None;
-    let data = Volume {
-        class: VolumeClass::Local,
-        pool: None,
-        path: "/data".to_owned(),
-        size: None,
-        owner: None,
-    };
+    let data = Volume::local("/data");
     spec.volumes.insert("data".to_owned(), data);
     let file = |source| DeclaredFile {
         source,

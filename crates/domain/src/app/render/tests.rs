@@ -22,6 +22,10 @@ fn named(secrets: &[(&str, &str)]) -> crate::app::spec::secret::SecretMap {
     secrets.iter().map(secret).collect()
 }
 
+fn render_first(spec: &AppSpec, render_context: &RenderContext) -> Rendered {
+    render(spec, &Place::FIRST, 0, &[], None, render_context)
+}
+
 /// Returns the rendered config as `key=value` lines, without homelab's own keys and the delete protection.
 fn config_lines(spec: &AppSpec, place: &Place, render_context: &RenderContext) -> Vec<String> {
     render(spec, place, 3, &[], None, render_context)
@@ -92,14 +96,7 @@ fn agents_get_an_identity_and_nothing_else_does() {
 #[test]
 fn no_generation_is_protected_against_deletion() {
     let spec = spec(AppType::GenericStateless, Replicas::Count(1));
-    let rendered = render(
-        &spec,
-        &Place::FIRST,
-        0,
-        &[],
-        None,
-        &RenderContext::default(),
-    );
+    let rendered = render_first(&spec, &RenderContext::default());
     assert_eq!(rendered.config[PROTECTION], "false");
 }
 
@@ -168,7 +165,7 @@ fn renders_root_disk_description_and_live_migration() {
         )),
         ..RenderContext::default()
     };
-    let rendered = render(&spec, &Place::FIRST, 0, &[], None, &render_context);
+    let rendered = render_first(&spec, &render_context);
     assert_eq!(rendered.devices["root"]["pool"], "local");
     assert_eq!(
         rendered.description,
@@ -185,14 +182,7 @@ fn renders_root_disk_description_and_live_migration() {
             "migration.stateful=true"
         ]
     );
-    let rendered = render(
-        &spec,
-        &Place::FIRST,
-        0,
-        &[],
-        None,
-        &RenderContext::default(),
-    );
+    let rendered = render_first(&spec, &RenderContext::default());
     assert!(rendered.devices.is_empty());
 }
 
@@ -327,7 +317,6 @@ fn an_evacuation_keeps_a_workload_in_its_cluster_group() {
 #[test]
 fn a_project_with_limits_gets_no_volatile_key() {
     use crate::app::spec::Placement;
-    use crate::image::{Image, ImageReference};
     let image = Image::local(ImageReference::Alias("a".to_owned()));
     let mut spec = AppSpec::new("web", AppType::GenericStateless, Replicas::Count(1), image);
     spec.placement = Some(Placement::in_group("gpu"));
@@ -350,7 +339,7 @@ fn a_project_with_limits_gets_no_volatile_key() {
             forbids_volatile: forbids_volatile(&config.collect(), Kind::Container),
             ..RenderContext::default()
         };
-        let config = render(&spec, &Place::FIRST, 0, &[], None, &render_context).config;
+        let config = render_first(&spec, &render_context).config;
         assert_eq!(
             config.keys().any(|key| key.starts_with("volatile.")),
             has_key,

@@ -18,7 +18,7 @@ use super::step::StepOutput;
 use super::*;
 use crate::app::observation::{Member, MemberStatus, ObservedVolume, Probe};
 use crate::app::rollout::step::AttachedVolume;
-use crate::app::spec::{AppType, Volume, VolumeClass};
+use crate::app::spec::{AppType, Volume};
 use crate::image::{Image, ImageReference};
 use crate::value::moment::Moment;
 
@@ -49,11 +49,8 @@ fn spec(words: &str) -> AppSpec {
 
 fn volume(name: &str) -> (String, Volume) {
     let volume = Volume {
-        owner: None,
-        class: VolumeClass::Local,
-        pool: None,
-        path: format!("/{name}"),
         size: Some(1 << 30),
+        ..Volume::local(&format!("/{name}"))
     };
     (name.to_owned(), volume)
 }
@@ -191,12 +188,7 @@ fn parse_generation(generation: &str) -> u64 {
 impl Fixture {
     /// Returns the hash of this app's spec with another image.
     fn hash_of(&self, image: &str) -> String {
-        let rest = if self.spec_options.is_empty() {
-            String::new()
-        } else {
-            format!(" {}", self.spec_options)
-        };
-        spec(&format!("{image} x1{rest}")).hash()
+        spec(&format!("{image} x1 {}", self.spec_options)).hash()
     }
 
     fn slot(&mut self, place: &str) -> &mut crate::store::rollout_record::Slot {
@@ -259,10 +251,7 @@ impl Fixture {
             steps.exited.insert(name.clone());
         }
         let mut workload = Workload {
-            name: name.clone(),
-            place: place.parse().expect("a place"),
             generation: parse_generation(generation),
-            member: None,
             image: image.to_owned(),
             spec: hash,
             status: match status {
@@ -276,13 +265,8 @@ impl Fixture {
                 "lost" => Status::Lost,
                 other => panic!("{other}"),
             },
-            healthy_since: None,
-            started_at: String::new(),
-            restarted: false,
             ever_started: status != "never",
-            released: false,
-            unsized_spec: String::new(),
-            description: String::new(),
+            ..Workload::running(&name, place.parse().expect("a place"), None)
         };
         for word in rest {
             let (name, text) = (name.clone(), (*word).to_owned());
@@ -331,18 +315,40 @@ fn decide_on(declared: &str, there: &Fixture) -> Decision {
     decide(&there.inputs(&spec(declared)))
 }
 
-/// Checks a table with rows of `spec | observed state | expected decision`. Lines that start with # are comments.
-fn check(table: &str) {
+/// Returns the summary of the decision.
+fn outcome(declared: &str, there: &Fixture) -> String {
+    summarize(&decide_on(declared, there))
+}
+
+/// Returns a failure of `image` in an earlier revision.
+fn earlier_failure(image: &str) -> FailureRecord {
+    FailureRecord {
+        place: Place::FIRST,
+        revision: 0,
+        candidate: String::new(),
+        generation: 1,
+        image: image.to_owned(),
+        error: String::new(),
+        at: NOW,
+    }
+}
+
+/// Splits a table into rows of `N` columns. Lines that start with # are comments.
+fn rows<const N: usize>(table: &str) -> Vec<[&str; N]> {
+    let mut rows = Vec::new();
     let lines = table.lines().map(str::trim);
-    let mut checked = 0;
     for line in lines.filter(|line| !line.is_empty() && !line.starts_with('#')) {
         let columns: Vec<&str> = line.split('|').map(str::trim).collect();
-        let [declared, state, expected] = columns.as_slice() else {
-            panic!("three columns: {line}");
-        };
-        let decision = decide_on(declared, &fixture_with(spec_options(declared), state));
-        assert_eq!(summarize(&decision), *expected, "{line}");
-        checked += 1;
+        rows.push(columns.try_into().expect("a row with all columns"));
     }
-    assert!(checked > 0, "an empty table");
+    assert!(!rows.is_empty(), "an empty table");
+    rows
+}
+
+/// Checks a table with rows of `spec | observed state | expected decision`.
+fn check(table: &str) {
+    for row @ [declared, state, expected] in rows(table) {
+        let there = fixture_with(spec_options(declared), state);
+        assert_eq!(outcome(declared, &there), expected, "{row:?}");
+    }
 }

@@ -10,6 +10,19 @@ const DECLARATIONS: [&str; 2] = [
     include_str!("../../../../../acceptance/fixtures/second-release/declarations.json"),
 ];
 
+impl super::Volume {
+    /// Returns a local volume at `path` in the default pool, for tests.
+    pub(crate) fn local(path: &str) -> Self {
+        Self {
+            class: super::VolumeClass::Local,
+            pool: None,
+            path: path.to_owned(),
+            size: None,
+            owner: None,
+        }
+    }
+}
+
 /// A changed hash would replace all workloads of every user who upgrades the provider.
 #[test]
 fn the_hash_of_a_declaration_never_changes() {

@@ -93,111 +93,65 @@ fn valid_machines_are_accepted() {
 
 #[test]
 fn each_fault_is_refused_at_its_attribute() {
-    for (machine, place) in [
-        (with(|machine| machine.name = known("A_1")), "name"),
-        (with(|machine| machine.name = known("")), "name"),
-        (
-            with(|machine| machine.name = known(&"a".repeat(49))),
-            "name",
-        ),
-        (with(|machine| machine.mac = known("52:54:00:00:00")), "mac"),
-        (
-            with(|machine| machine.mac = known("01:00:5e:00:00:01")),
-            "mac",
-        ),
-        (with(|machine| machine.mac = known("eth0")), "mac"),
-        (with(|machine| machine.role = known("leader")), "role"),
-        (with(|machine| machine.os = known("IncusOS")), "os"),
-        (
-            with(|machine| machine.address = known("192.168.2.9")),
-            "address",
-        ),
-        (
-            with(|machine| machine.address = known("192.168.1.0")),
-            "address",
-        ),
-        (
-            with(|machine| machine.address = known("192.168.1.255")),
-            "address",
-        ),
-        (
-            with(|machine| machine.address = known("192.168.1.1")),
-            "address",
-        ),
-        (
-            with(|machine| machine.address = known("192.168.1.210/24")),
-            "address",
-        ),
-        (
-            with(|machine| machine.address = known("fd00::1")),
-            "address",
-        ),
-        (with(|machine| machine.address = Given::Absent), "address"),
-        (
-            network(|network| network.cidr = known("192.168.1.5/24")),
-            "network.cidr",
-        ),
-        (
-            network(|network| network.name = known("L A N")),
-            "network.name",
-        ),
-        (
-            network(|network| network.gateway = known("192.168.1")),
-            "network.gateway",
-        ),
-        (
-            network(|network| network.dns = Given::Known(vec![known("dns.lan")])),
-            "network.dns[0]",
-        ),
-        (
-            disk(|disk| disk.id = known("/dev/disk/by-id/nvme-1")),
-            "install_disk.id",
-        ),
-        (disk(|disk| disk.id = known("sda")), "install_disk.id"),
-        (disk(|disk| disk.id = known("nvme0n1")), "install_disk.id"),
-        (disk(|disk| disk.id = known("")), "install_disk.id"),
-        (disk(|disk| disk.bus = known("n v")), "install_disk.bus"),
-        (
-            disk(|disk| disk.sort_order = known("fastest")),
-            "install_disk.sort_order",
-        ),
-        (
-            disk(|disk| disk.min_size = known("1.5TB")),
-            "install_disk.min_size",
-        ),
-        (
-            disk(|disk| disk.min_size = known("100 GB")),
-            "install_disk.min_size",
-        ),
-        (
-            disk(|disk| disk.max_size = known("10GiB")),
-            "install_disk.max_size",
-        ),
-        (
-            disk(|disk| (disk.min_size, disk.max_size) = (known("2TB"), known("1TB"))),
-            "install_disk.max_size",
-        ),
-        (security(false, false), "security"),
-        (
-            Declared {
-                dhcp: Given::Known(false),
-                ..Declared::default()
-            },
-            "dhcp",
-        ),
-    ] {
-        assert_eq!(issue_paths(&machine), [place], "{machine:?}");
+    let refused = |path: &str, machine: Declared| {
+        assert_eq!(issue_paths(&machine), [path], "{machine:?}");
+    };
+    for text in ["A_1", "", &"a".repeat(49)] {
+        refused("name", with(|machine| machine.name = known(text)));
     }
-    let linux = Declared {
-        os: known("linux"),
-        ..disk(|_| {})
+    for text in ["52:54:00:00:00", "01:00:5e:00:00:01", "eth0"] {
+        refused("mac", with(|machine| machine.mac = known(text)));
+    }
+    refused("role", with(|machine| machine.role = known("leader")));
+    refused("os", with(|machine| machine.os = known("IncusOS")));
+    for text in [
+        "192.168.2.9",
+        "192.168.1.0",
+        "192.168.1.255",
+        "192.168.1.1",
+        "192.168.1.210/24",
+        "fd00::1",
+    ] {
+        refused("address", with(|machine| machine.address = known(text)));
+    }
+    refused("address", with(|machine| machine.address = Given::Absent));
+
+    let host_bits = network(|network| network.cidr = known("192.168.1.5/24"));
+    refused("network.cidr", host_bits);
+    let spaces = network(|network| network.name = known("L A N"));
+    refused("network.name", spaces);
+    let incomplete = network(|network| network.gateway = known("192.168.1"));
+    refused("network.gateway", incomplete);
+    let by_name = network(|network| network.dns = Given::Known(vec![known("dns.lan")]));
+    refused("network.dns[0]", by_name);
+
+    for text in ["/dev/disk/by-id/nvme-1", "sda", "nvme0n1", ""] {
+        refused("install_disk.id", disk(|disk| disk.id = known(text)));
+    }
+    refused("install_disk.bus", disk(|disk| disk.bus = known("n v")));
+    let fastest = disk(|disk| disk.sort_order = known("fastest"));
+    refused("install_disk.sort_order", fastest);
+    for text in ["1.5TB", "100 GB"] {
+        let malformed = disk(|disk| disk.min_size = known(text));
+        refused("install_disk.min_size", malformed);
+    }
+    let too_small = disk(|disk| disk.max_size = known("10GiB"));
+    refused("install_disk.max_size", too_small);
+    let swapped = disk(|disk| (disk.min_size, disk.max_size) = (known("2TB"), known("1TB")));
+    refused("install_disk.max_size", swapped);
+
+    refused("security", security(false, false));
+    let no_address = Declared {
+        dhcp: Given::Known(false),
+        ..Declared::default()
     };
-    assert_eq!(issue_paths(&linux), ["install_disk"]);
-    let linux = Declared {
+    refused("dhcp", no_address);
+    let linux = |machine| Declared {
         os: known("linux"),
-        ..security(true, true)
+        ..machine
     };
-    assert_eq!(issue_paths(&linux), ["security"]);
+    refused("install_disk", linux(disk(|_| {})));
+    refused("security", linux(security(true, true)));
 }
 
 #[test]

@@ -12,86 +12,54 @@ use crate::member::step::{MemberSetting, Step};
 
 #[test]
 fn a_joiner_waits_for_temporary_conditions() {
-    let differs = |change: fn(&mut Server)| machine(change);
-    check_joins(vec![
-        (
-            "silent",
-            spec(),
-            with_candidate(silent()),
-            "waiting-for-host: the machine does not answer: no route to host",
-        ),
-        (
-            "untrusted",
-            spec(),
-            with_candidate(untrusting(OWN)),
-            "initializing: the machine answers, but does not trust",
-        ),
-        (
-            "seed not applied",
-            spec(),
-            differs(|server| server.system = System::IncusOs { initialized: false }),
-            "initializing: the machine is still applying its seed",
-        ),
-        (
-            "busy",
-            spec(),
-            differs(|server| server.busy = true),
-            "joining: the machine is joining",
-        ),
-        (
-            "older",
-            spec(),
-            differs(|server| server.version = server_version("7.0.0", 514)),
-            "version-mismatch: the machine has Incus 7.0.0 with 514 API extensions, and member a has 7.0.1 with 529",
-        ),
-        (
-            "same version number, more extensions",
-            spec(),
-            differs(|server| server.version.extensions = 530),
-            "version-mismatch:",
-        ),
-        (
-            "a member is outdated",
-            spec(),
-            cluster(|cluster| cluster.members[0].status = Status::Blocked),
-            "version-mismatch: member a runs an older version of Incus than another member: update it",
-        ),
-        ("no cluster", spec(), alone(|_| {}), "waiting-for-cluster:"),
-        (
-            "a cluster whose seed has not made its pool yet",
-            spec(),
-            changed(
-                machine(|server| server.cluster_address = Some("10.0.0.2:8443".to_owned())),
-                |cluster| {
-                    cluster.pools.clear();
-                    mark_initializing(cluster);
-                },
-            ),
-            "waiting-for-cluster:",
-        ),
-        (
-            "an unreachable member does not block the join",
-            spec(),
-            cluster(|cluster| cluster.members[0].server = None),
-            "joining: join b at 10.0.0.2:8443",
-        ),
-    ]);
+    expect(
+        with_candidate(silent()),
+        "waiting-for-host: the machine does not answer: no route to host",
+    );
+    expect(
+        with_candidate(untrusting(OWN)),
+        "initializing: the machine answers, but does not trust",
+    );
+    expect(
+        machine(|server| server.system = System::IncusOs { initialized: false }),
+        "initializing: the machine is still applying its seed",
+    );
+    let busy = machine(|server| server.busy = true);
+    expect(busy, "joining: the machine is joining");
+
+    expect(
+        machine(|server| server.version = server_version("7.0.0", 514)),
+        "version-mismatch: the machine has Incus 7.0.0 with 514 API extensions, and member a has 7.0.1 with 529",
+    );
+    let more_extensions = machine(|server| server.version.extensions = 530);
+    expect(more_extensions, "version-mismatch:");
+    expect(
+        cluster(|cluster| cluster.members[0].status = Status::Blocked),
+        "version-mismatch: member a runs an older version of Incus than another member: update it",
+    );
+
+    expect(alone(|_| {}), "waiting-for-cluster:");
+    let ready = machine(|server| server.cluster_address = Some("10.0.0.2:8443".to_owned()));
+    let cluster_without_pool_yet = changed(ready, |cluster| {
+        cluster.pools.clear();
+        mark_initializing(cluster);
+    });
+    expect(cluster_without_pool_yet, "waiting-for-cluster:");
+    // An unreachable member does not block the join.
+    let unreachable = cluster(|cluster| cluster.members[0].server = None);
+    expect(unreachable, "joining: join b at 10.0.0.2:8443");
 }
 
-/// A seed adds the trust within seconds. After that, only the user can add it and must be told.
+/// A seed makes the machine trust the provider within seconds. Later only the user can add the trust, so joining fails.
 #[test]
 fn lasting_distrust_is_an_error() {
     let after = |seconds| History {
         distrusted_for: Duration::from_secs(seconds),
         ..History::default()
     };
-    for observation in [with_candidate(untrusting(OWN)), {
-        let cluster = None;
-        Observation {
-            cluster,
-            ..with_candidate(untrusting(OWN))
-        }
-    }] {
+    for cluster in [before().cluster, None] {
+        let candidate = untrusting(OWN);
+        let observation = Observation { cluster, candidate };
         let said = decision_text_with(&spec(), &observation, &after(119));
         assert!(said.starts_with("initializing:"), "{said}");
         let said = decision_text_with(&spec(), &observation, &after(120));
@@ -137,15 +105,11 @@ fn a_join_sends_only_the_member_config_that_the_cluster_asks_for() {
             name: name.to_owned(),
             key: key.to_owned(),
         };
-        cluster
-            .member_keys
-            .push(asked("storage-pool", "local", "zfs.pool_name"));
-        cluster
-            .member_keys
-            .push(asked("storage-pool", "tank", "source"));
-        cluster
-            .member_keys
-            .push(asked("network", "local", "source"));
+        cluster.member_keys.extend([
+            asked("storage-pool", "local", "zfs.pool_name"),
+            asked("storage-pool", "tank", "source"),
+            asked("network", "local", "source"),
+        ]);
     });
     assert_eq!(
         join_of(&spec(), &asks_more).member_config,

@@ -14,117 +14,53 @@ fn leftovers_of_a_failed_join_are_cleaned_up_first() {
     let trusts = |name: &str, fingerprint: &str| {
         cluster(|cluster| cluster.trusted.push(server_certificate(name, fingerprint)))
     };
-    check_joins(vec![
-        (
-            "its certificate",
-            spec(),
-            trusts("b", OWN),
-            "joining: stop trusting certificate b2",
-        ),
-        (
-            "the certificate of an earlier installation",
-            spec(),
-            trusts("b", "old"),
-            "joining: stop trusting certificate old",
-        ),
-        (
-            "its certificate under another name",
-            spec(),
-            trusts("x", OWN),
-            "joining: stop trusting certificate b2",
-        ),
-        (
-            "an unrelated certificate",
-            spec(),
-            trusts("x", "other"),
-            "joining: join b",
-        ),
-        (
-            "a client of that name",
-            spec(),
-            cluster(|cluster| {
-                cluster.trusted.push(TrustedCertificate {
-                    kind: TrustKind::Client,
-                    ..server_certificate("b", "other")
-                });
-            }),
-            "joining: join b",
-        ),
-        (
-            "its network",
-            spec(),
-            tried(|server| server.networks = set(&["incusbr0"])),
-            "joining: delete network incusbr0 on the joining machine",
-        ),
-        (
-            "its pool",
-            spec(),
-            tried(|server| server.pools = set(&["local"])),
-            "joining: delete pool local on the joining machine",
-        ),
-        (
-            "an address that is not declared any more",
-            spec(),
-            machine(|server| server.cluster_address = Some("10.0.0.9:8443".to_owned())),
-            "joining: set cluster.https_address to 10.0.0.2:8443",
-        ),
-        (
-            "the declared address",
-            spec(),
-            tried(|_| {}),
-            "joining: join b",
-        ),
-        (
-            "its token",
-            spec(),
-            cluster(|cluster| cluster.tokens.push(token("b"))),
-            "joining: revoke a join token",
-        ),
-        (
-            "the token of another",
-            spec(),
-            cluster(|cluster| cluster.tokens.push(token("x"))),
-            "joining: join b",
-        ),
-    ]);
+    let untrust = |fingerprint: &str| format!("joining: stop trusting certificate {fingerprint}");
+    expect(trusts("b", OWN), &untrust("b2"));
+    expect(trusts("b", "old"), &untrust("old"));
+    expect(trusts("x", OWN), &untrust("b2"));
+    expect(trusts("x", "other"), "joining: join b");
+    let client = TrustedCertificate {
+        kind: TrustKind::Client,
+        ..server_certificate("b", "other")
+    };
+    let client_of_that_name = cluster(|cluster| cluster.trusted.push(client));
+    expect(client_of_that_name, "joining: join b");
+
+    expect(
+        tried(|server| server.networks = set(&["incusbr0"])),
+        "joining: delete network incusbr0 on the joining machine",
+    );
+    expect(
+        tried(|server| server.pools = set(&["local"])),
+        "joining: delete pool local on the joining machine",
+    );
+    expect(
+        machine(|server| server.cluster_address = Some("10.0.0.9:8443".to_owned())),
+        "joining: set cluster.https_address to 10.0.0.2:8443",
+    );
+    expect(tried(|_| {}), "joining: join b");
+
+    expect(with_token(before(), "b"), "joining: revoke a join token");
+    expect(with_token(before(), "x"), "joining: join b");
 }
 
 /// Another machine could use the token during the wait.
 #[test]
 fn an_unused_token_is_revoked_before_any_wait() {
-    let with_token = |observation| changed(observation, |cluster| cluster.tokens.push(token("b")));
-    let version = |server: &mut Server| server.version = server_version("7.0.0", 514);
-    let revoke = "joining: revoke a join token";
-    check_joins(vec![
-        (
-            "silent",
-            spec(),
-            with_token(with_candidate(silent())),
-            revoke,
-        ),
-        (
-            "untrusted",
-            spec(),
-            with_token(with_candidate(untrusting(OWN))),
-            revoke,
-        ),
-        ("older", spec(), with_token(machine(version)), revoke),
-        (
-            "in another cluster",
-            spec(),
-            with_token(machine(|server| server.clustered = true)),
-            revoke,
-        ),
-        (
-            "it uses the token now",
-            spec(),
-            with_token(machine(|server| server.busy = true)),
-            "joining: the machine is joining",
-        ),
-    ]);
+    for waiting in [
+        with_candidate(silent()),
+        with_candidate(untrusting(OWN)),
+        machine(|server| server.version = server_version("7.0.0", 514)),
+        machine(|server| server.clustered = true),
+    ] {
+        expect(with_token(waiting, "b"), "joining: revoke a join token");
+    }
+    // A busy machine is using the token right now.
+    let busy = machine(|server| server.busy = true);
+    expect(with_token(busy, "b"), "joining: the machine is joining");
 }
 
-/// 6.0.4 refuses a joiner that listens on every address.
+/// Incus 6.0.4 refuses a joining machine that listens on every address.
 #[test]
 fn an_old_joiner_gets_a_specific_listen_address_first() {
     for (version, address, expected) in [
@@ -141,18 +77,13 @@ fn an_old_joiner_gets_a_specific_listen_address_first() {
         ("6.23", ":8443", "joining: join b"),
         ("6.0", ":8443", "joining: set core.https_address"),
     ] {
-        let same = Version {
-            text: version.to_owned(),
-            extensions: 450,
-        };
+        let same = server_version(version, 450);
         let observation = machine(|server| {
             server.version = same.clone();
             server.https_address = Some(address.to_owned());
         });
         let observation = changed(observation, |cluster| {
-            if let Some(server) = &mut cluster.members[0].server {
-                server.version = same;
-            }
+            server_of(&mut cluster.members[0]).version = same;
         });
         let said = decision_text(&spec(), &observation);
         assert!(said.starts_with(expected), "{version} at {address}: {said}");

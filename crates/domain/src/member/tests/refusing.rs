@@ -9,137 +9,79 @@ use crate::member::observation::*;
 #[test]
 fn a_non_empty_or_wrong_machine_is_refused() {
     let pinned = |pin: &str| with(|spec| spec.server_fingerprint = Some(pin.to_owned()));
-    check_joins(vec![
-        ("empty", spec(), before(), "joining: join b"),
-        ("the pinned one", pinned(OWN), before(), "joining: join b"),
-        (
-            "not the pinned one",
-            pinned("ff"),
-            before(),
-            "refused: the machine shows certificate b2, but server_fingerprint is ff",
-        ),
-        (
-            "not the pinned one, and untrusted",
-            pinned("ff"),
-            with_candidate(untrusting(OWN)),
-            "refused: the machine shows",
-        ),
-        (
-            "instances",
-            spec(),
-            machine(|server| server.instances = set(&["web"])),
-            "refused: the machine is not empty, and a join would delete instance web:",
-        ),
-        (
-            "volumes in a pool of an earlier attempt",
-            spec(),
-            machine(|server| {
-                server.cluster_address = Some("10.0.0.2:8443".to_owned());
-                server.pools = set(&["local"]);
-                server.volumes = set(&["local/data"]);
-            }),
-            "refused: the machine is not empty, and a join would delete custom volume local/data:",
-        ),
-        (
-            "a pool although nothing was ever tried",
-            spec(),
-            machine(|server| server.pools = set(&["local"])),
-            "refused: the machine is not empty, and a join would delete storage pool local:",
-        ),
-        (
-            "a pool that the cluster has not, after an attempt",
-            spec(),
-            machine(|server| {
-                server.cluster_address = Some("10.0.0.2:8443".to_owned());
-                server.pools = set(&["local", "tank"]);
-            }),
-            "refused: the machine is not empty, and a join would delete storage pool tank:",
-        ),
-        (
-            "a network of its own",
-            spec(),
-            machine(|server| server.networks = set(&["mybr0"])),
-            "refused: the machine is not empty, and a join would delete network mybr0:",
-        ),
-        (
-            "another major version",
-            spec(),
-            machine(|server| server.version = server_version("6.0.6", 529)),
-            "refused: the machine has Incus 6.0.6, and member a has 7.0.1: a machine can only join members of its own major version",
-        ),
-        (
-            "another major version while it applies its seed",
-            spec(),
-            machine(|server| {
-                server.system = System::IncusOs { initialized: false };
-                server.version = server_version("6.0.6", 529);
-            }),
-            "refused: the machine has Incus 6.0.6",
-        ),
-        (
-            "another seed",
-            spec(),
-            machine(|server| server.name = "x".to_owned()),
-            "refused: the machine calls itself \"x\"",
-        ),
-        (
-            "another hostname on plain Linux",
-            spec(),
-            machine(|server| {
-                server.name = "x".to_owned();
-                server.system = System::Other;
-            }),
-            "joining: join b",
-        ),
-        (
-            "in a cluster of its own",
-            spec(),
-            machine(|server| server.clustered = true),
-            "refused: the machine is already a member of another cluster, where it is called \"b\"",
-        ),
-        (
-            "removed by force, and alive",
-            spec(),
-            with_candidate(open(joined())),
-            "refused: the machine behaves like a member of this cluster, but the cluster does not list it",
-        ),
-        (
-            "about to join, or removed by force a moment ago",
-            spec(),
-            with_candidate(stranded(CLUSTER)),
-            "joining: the machine is joining or creating a cluster",
-        ),
-        (
-            "in a cluster of its own that has no majority",
-            pinned("ff"),
-            with_candidate(stranded("c2")),
-            "waiting-for-host: the machine does not answer: no database",
-        ),
-        (
-            "the other member",
-            spec(),
-            with_candidate(open(Server {
-                name: "a".to_owned(),
-                ..joined()
-            })),
-            "refused: the machine at the declared address is already the member \"a\"",
-        ),
-        (
-            "the other member, installed anew",
-            spec(),
-            machine(|server| server.fingerprint = "server-a".to_owned()),
-            "refused: the machine at the declared address is already the member \"a\"",
-        ),
-        (
-            "just joined",
-            spec(),
-            with_candidate(open(Server {
-                busy: true,
-                ..joined()
-            })),
-            "joining:",
-        ),
-    ]);
+    expect(before(), "joining: join b");
+    expect_for(&pinned(OWN), before(), "joining: join b");
+    let wrong_pin = "refused: the machine shows certificate b2, but server_fingerprint is ff";
+    expect_for(&pinned("ff"), before(), wrong_pin);
+    let untrusted = with_candidate(untrusting(OWN));
+    expect_for(&pinned("ff"), untrusted, "refused: the machine shows");
+
+    let would_delete =
+        |what: &str| format!("refused: the machine is not empty, and a join would delete {what}:");
+    let instance = machine(|server| server.instances = set(&["web"]));
+    expect(instance, &would_delete("instance web"));
+    let pool = machine(|server| server.pools = set(&["local"]));
+    expect(pool, &would_delete("storage pool local"));
+    let network = machine(|server| server.networks = set(&["mybr0"]));
+    expect(network, &would_delete("network mybr0"));
+    let after_attempt = |pools: &[&str], volumes: &[&str]| {
+        machine(|server| {
+            server.cluster_address = Some("10.0.0.2:8443".to_owned());
+            (server.pools, server.volumes) = (set(pools), set(volumes));
+        })
+    };
+    let volume = after_attempt(&["local"], &["local/data"]);
+    expect(volume, &would_delete("custom volume local/data"));
+    let extra_pool = after_attempt(&["local", "tank"], &[]);
+    expect(extra_pool, &would_delete("storage pool tank"));
+
+    let incus_6 = |initialized| {
+        machine(|server| {
+            server.system = System::IncusOs { initialized };
+            server.version = server_version("6.0.6", 529);
+        })
+    };
+    expect(
+        incus_6(true),
+        "refused: the machine has Incus 6.0.6, and member a has 7.0.1: a machine can only join members of its own major version",
+    );
+    expect(incus_6(false), "refused: the machine has Incus 6.0.6");
+
+    let other_seed = machine(|server| server.name = "x".to_owned());
+    expect(other_seed, "refused: the machine calls itself \"x\"");
+    let other_hostname_on_linux = machine(|server| {
+        server.name = "x".to_owned();
+        server.system = System::Other;
+    });
+    expect(other_hostname_on_linux, "joining: join b");
+
+    expect(
+        machine(|server| server.clustered = true),
+        "refused: the machine is already a member of another cluster, where it is called \"b\"",
+    );
+    // The machine was removed by force, and still runs.
+    expect(
+        with_candidate(open(joined())),
+        "refused: the machine behaves like a member of this cluster, but the cluster does not list it",
+    );
+    // The machine is about to join, or was removed by force a moment ago.
+    expect(
+        with_candidate(stranded(CLUSTER)),
+        "joining: the machine is joining or creating a cluster",
+    );
+    // The machine is in another cluster, which has lost its quorum.
+    let no_database = "waiting-for-host: the machine does not answer: no database";
+    expect_for(&pinned("ff"), with_candidate(stranded("c2")), no_database);
+
+    let is_a = "refused: the machine at the declared address is already the member \"a\"";
+    expect(with_candidate(other_member()), is_a);
+    let reinstalled_a = machine(|server| server.fingerprint = "server-a".to_owned());
+    expect(reinstalled_a, is_a);
+    let just_joined = Server {
+        busy: true,
+        ..joined()
+    };
+    expect(with_candidate(open(just_joined)), "joining:");
 }
 
 /// A member that was removed by force while unreachable has no database access, but keeps the cluster's certificate.

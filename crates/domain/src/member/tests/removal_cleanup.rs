@@ -3,41 +3,30 @@
 
 use core::time::Duration;
 
-use super::removing::{
-    FORCE, NOTHING, b, check, no_volumes, removal_text, removal_text_with, three,
-};
-use crate::member::fixtures::{
-    CLUSTER, changed, cluster_of, fresh, joined, metrics, open, silent, spec, stranded, token, with,
-};
+use super::removing::{FORCE, NOTHING, b, check, removal_text, removal_text_with, three};
+use crate::member::fixtures::*;
 use crate::member::history::History;
 use crate::member::observation::*;
 
-#[test]
-fn leftovers_of_a_removed_member_are_deleted_or_reported() {
-    let without_b = |candidate| Observation {
+const STILL_RUNS: &str = "goneb does not know that it was removed, and still runs";
+
+fn without_b(candidate: Candidate) -> Observation {
+    Observation {
         cluster: Some(cluster_of(&["a", "c"])),
         candidate,
-    };
+    }
+}
+
+#[test]
+fn leftovers_of_a_removed_member_are_deleted_or_reported() {
     let other = Server {
         name: "c".to_owned(),
         ..joined()
     };
-    let token = changed(without_b(open(fresh())), |cluster| {
-        cluster.tokens.push(PendingToken {
-            operation: "t".to_owned(),
-            member: "b".to_owned(),
-        });
-    });
-    check(vec![
-        ("it has left", without_b(open(fresh())), NOTHING, "gone"),
-        (
-            "it was forced out, and lives",
-            without_b(open(joined())),
-            NOTHING,
-            "goneb does not know that it was removed, and still runs",
-        ),
-        ("its token", token, NOTHING, "do: revoke a join token"),
-    ]);
+
+    check(without_b(open(joined())), NOTHING, STILL_RUNS);
+    let token_left = with_token(without_b(open(fresh())), "b");
+    check(token_left, NOTHING, "do: revoke a join token");
     for candidate in [
         open(fresh()),
         open(other),
@@ -53,15 +42,10 @@ fn leftovers_of_a_removed_member_are_deleted_or_reported() {
         (TrustKind::Metrics, "do: stop trusting certificate"),
         (TrustKind::Client, "gone"),
     ] {
-        let trusted = TrustedCertificate {
-            name: "b".to_owned(),
-            kind,
-            fingerprint: metrics().fingerprint,
-        };
         for names in [&["a", "c"][..], &["b"][..]] {
             let mut observation = without_b(open(fresh()));
             observation.cluster = Some(cluster_of(names));
-            let observation = changed(observation, |cluster| cluster.trusted.push(trusted.clone()));
+            let observation = trusting(observation, "b", kind);
             assert!(
                 removal_text(&with_metrics, &observation, NOTHING).starts_with(expected),
                 "{names:?}"
@@ -73,88 +57,39 @@ fn leftovers_of_a_removed_member_are_deleted_or_reported() {
 /// A member keeps acting as one if it crashed during its removal, or was unreachable during a forced removal.
 #[test]
 fn warns_about_a_member_that_missed_its_removal() {
-    let without_b = |candidate| Observation {
-        cluster: Some(cluster_of(&["a", "c"])),
-        candidate,
-    };
-    let history = |forced_out, seconds| History {
-        forced_out,
-        unlisted_for: Duration::from_secs(seconds),
-        ..History::default()
-    };
-    let alive = "goneb does not know that it was removed, and still runs";
-    for (case, candidate, history, expected) in [
-        (
-            "forced out, and silent",
-            silent(),
-            history(true, 0),
-            "goneb did not answer, so it does not know that it was removed. If it still runs",
-        ),
-        (
-            "forced out, and open",
-            open(joined()),
-            history(true, 0),
-            alive,
-        ),
-        (
-            "forced out, and without the database",
-            stranded(CLUSTER),
-            history(true, 0),
-            alive,
-        ),
-        (
-            "forced out, and installed anew",
-            open(fresh()),
-            history(true, 0),
-            "gone",
-        ),
-        (
-            "it left, and starts anew",
-            silent(),
-            history(false, 0),
-            "gone",
-        ),
-        (
-            "it leaves",
-            stranded(CLUSTER),
-            history(false, 29),
-            "wait: the machine is leaving the cluster",
-        ),
-        (
-            "it does not leave",
-            stranded(CLUSTER),
-            history(false, 30),
-            alive,
-        ),
-        (
-            "it is in another cluster",
-            stranded("c2"),
-            history(false, 0),
-            "gone",
-        ),
-    ] {
-        let said = removal_text_with(&spec(), &without_b(candidate), FORCE, &history);
-        let matches = match expected {
-            "gone" => said == expected,
-            _ => said.starts_with(expected),
+    let after = |candidate, forced_out, seconds| {
+        let history = History {
+            forced_out,
+            unlisted_for: Duration::from_secs(seconds),
+            ..History::default()
         };
-        assert!(matches, "{case}: {said}");
-    }
+        removal_text_with(&spec(), &without_b(candidate), FORCE, &history)
+    };
+    let forced_out = |candidate| after(candidate, true, 0);
+    let no_answer =
+        "goneb did not answer, so it does not know that it was removed. If it still runs";
+    assert!(forced_out(silent()).starts_with(no_answer));
+    assert!(forced_out(open(joined())).starts_with(STILL_RUNS));
+    assert!(forced_out(stranded(CLUSTER)).starts_with(STILL_RUNS));
+    assert_eq!(forced_out(open(fresh())), "gone", "it was reinstalled");
+
+    let removed = |candidate, seconds| after(candidate, false, seconds);
+    assert_eq!(removed(silent(), 0), "gone", "it is restarting");
+    let leaving = "wait: the machine is leaving the cluster";
+    assert!(removed(stranded(CLUSTER), 29).starts_with(leaving));
+    assert!(removed(stranded(CLUSTER), 30).starts_with(STILL_RUNS));
+    assert_eq!(
+        removed(stranded("c2"), 0),
+        "gone",
+        "it is in another cluster"
+    );
 }
 
-/// After an interruption, the next apply could not find the leftovers of a removed member.
+/// If the member were removed first and the apply interrupted, the next apply could not find the leftovers.
 #[test]
 fn token_and_certificate_are_removed_before_the_member() {
     let with_metrics = with(|spec| spec.metrics_certificate = Some(metrics()));
-    let keeps = |observation| {
-        changed(observation, |cluster| {
-            cluster.trusted.push(TrustedCertificate {
-                name: "b-metrics".to_owned(),
-                kind: TrustKind::Metrics,
-                fingerprint: metrics().fingerprint,
-            });
-        })
-    };
+    let keeps = |observation| trusting(observation, "b-metrics", TrustKind::Metrics);
     let dead = || b(|member| member.status = Status::Offline);
     let leaves = |observation: Observation| {
         changed(observation, |cluster| {
@@ -174,9 +109,7 @@ fn token_and_certificate_are_removed_before_the_member() {
     // The certificate stays trusted while earlier steps of the removal are pending.
     let whole = removal_text(&with_metrics, &keeps(three()), NOTHING);
     assert!(whole.starts_with("do: set storage"), "{whole}");
-    let token = changed(no_volumes(three()), |cluster| {
-        cluster.tokens.push(token("b"))
-    });
+    let token = with_token(no_volumes(three()), "b");
     assert_eq!(
         removal_text(&spec(), &token, NOTHING),
         "do: revoke a join token"

@@ -48,11 +48,11 @@ pub(super) fn removal_text_with(
     }
 }
 
-pub(super) fn check(table: Vec<(&str, Observation, OnDestroy, &str)>) {
-    for (case, observation, applied, expected) in table {
-        let said = removal_text(&spec(), &observation, applied);
-        assert!(said.starts_with(expected), "{case}: {said}");
-    }
+/// Asserts that the [`removal_text`] of member `b` starts with `expected`.
+#[track_caller]
+pub(super) fn check(observation: Observation, applied: OnDestroy, expected: &str) {
+    let said = removal_text(&spec(), &observation, applied);
+    assert!(said.starts_with(expected), "{said}");
 }
 
 /// Returns a cluster of three fully configured members.
@@ -67,87 +67,46 @@ pub(super) fn b(change: impl FnOnce(&mut Member)) -> Observation {
     changed(three(), |cluster| change(&mut cluster.members[1]))
 }
 
-pub(super) fn no_volumes(observation: Observation) -> Observation {
-    changed(observation, |cluster| {
-        cluster.volumes.retain(|volume| volume.member != "b");
-        if let Some(server) = &mut cluster.members[1].server {
-            server.config.retain(|key, _| !key.starts_with("storage."));
-        }
-    })
-}
-
-fn volume(pool: &str, project: &str, name: &str) -> Volume {
-    Volume {
+/// Adds a custom volume on member `b`.
+fn with_volume(observation: Observation, pool: &str, project: &str, name: &str) -> Observation {
+    let volume = Volume {
         pool: pool.to_owned(),
         project: project.to_owned(),
         name: name.to_owned(),
         member: "b".to_owned(),
-    }
+    };
+    changed(observation, |cluster| cluster.volumes.push(volume))
 }
 
 #[test]
 fn daemon_volumes_are_unset_and_deleted_before_the_member() {
-    let unset = |observation| {
-        changed(observation, |cluster| {
-            if let Some(server) = &mut cluster.members[1].server {
-                server.config.retain(|key, _| !key.starts_with("storage."));
-            }
-        })
-    };
-    let busy = || {
-        let only_logs = changed(unset(three()), |cluster| {
-            cluster
-                .volumes
-                .retain(|volume| volume.member != "b" || volume.name == "logs");
-        });
-        changed(only_logs, |cluster| {
-            cluster.members[1].busy_volumes = set(&["logs"])
-        })
-    };
-    check(vec![
-        (
-            "storage keys are set",
-            three(),
-            NOTHING,
-            "do: set storage.backups_volume, storage.images_volume, storage.logs_volume of b",
-        ),
-        (
-            "storage keys are unset",
-            unset(three()),
-            NOTHING,
-            "do: delete volume local/backups of b",
-        ),
-        (
-            "the last is in use",
-            busy(),
-            NOTHING,
-            "refuse: its daemon still uses the custom volumes local/logs: restart Incus on it",
-        ),
-        (
-            "the last is in use, and may be lost",
-            busy(),
-            FORCE,
-            "do: remove b by force",
-        ),
-        ("empty", no_volumes(three()), NOTHING, "do: remove b"),
-        (
-            "empty, and anything may be lost",
-            no_volumes(three()),
-            BOTH,
-            "do: remove b",
-        ),
-    ]);
-    assert_eq!(
-        removal_text(&spec(), &no_volumes(three()), BOTH),
-        "do: remove b"
+    let unset = "do: set storage.backups_volume, storage.images_volume, storage.logs_volume of b";
+    check(three(), NOTHING, unset);
+    check(
+        b(unset_storage_keys),
+        NOTHING,
+        "do: delete volume local/backups of b",
     );
-    let first_busy = changed(unset(three()), |cluster| {
-        cluster.members[1].busy_volumes = set(&["backups"])
+
+    let busy = |volume: &str| {
+        b(|member| {
+            unset_storage_keys(member);
+            member.busy_volumes = set(&[volume]);
+        })
+    };
+    let only_busy_logs = changed(busy("logs"), |cluster| {
+        let volumes = &mut cluster.volumes;
+        volumes.retain(|volume| volume.member != "b" || volume.name == "logs");
     });
-    assert_eq!(
-        removal_text(&spec(), &first_busy, NOTHING),
-        "do: delete volume local/images of b"
-    );
+    let in_use = "refuse: its daemon still uses the custom volumes local/logs: restart Incus on it";
+    check(only_busy_logs.clone(), NOTHING, in_use);
+    check(only_busy_logs, FORCE, "do: remove b by force");
+    let next = removal_text(&spec(), &busy("backups"), NOTHING);
+    assert_eq!(next, "do: delete volume local/images of b");
+
+    let empty = no_volumes(three());
+    assert_eq!(removal_text(&spec(), &empty, BOTH), "do: remove b");
+    check(empty, NOTHING, "do: remove b");
 }
 
 /// Data may be lost only if `force` was applied earlier.
@@ -159,117 +118,41 @@ fn possible_data_loss_blocks_the_removal() {
             member.status = status;
         })
     };
-    let holds = |extra: Volume| changed(three(), |cluster| cluster.volumes.push(extra.clone()));
-    let images = || no_volumes(b(|member| member.sole_images = set(&["f00"])));
-    let on_linux = || {
-        b(|member| {
-            if let Some(server) = &mut member.server {
-                server.incusos = false;
-            }
-        })
-    };
-    check(vec![
-        (
-            "instances",
-            hosts(Status::Online),
-            NOTHING,
-            "refuse: it hosts db, web: move or delete them, or apply on_destroy = { evacuate = true } first",
-        ),
-        (
-            "instances that may be moved",
-            hosts(Status::Online),
-            EVACUATE,
-            "do: evacuate b",
-        ),
-        (
-            "instances that may be moved or lost",
-            hosts(Status::Online),
-            BOTH,
-            "do: evacuate b",
-        ),
-        (
-            "instances that may be lost",
-            hosts(Status::Online),
-            FORCE,
-            "do: remove b by force",
-        ),
-        (
-            "instances that could not be moved",
-            hosts(Status::Evacuated),
-            EVACUATE,
-            "refuse: it was evacuated, and db, web could not be moved",
-        ),
-        (
-            "instances that could not be moved, and may be lost",
-            hosts(Status::Evacuated),
-            BOTH,
-            "do: remove b by force",
-        ),
-        (
-            "being evacuated",
-            hosts(Status::Evacuating),
-            BOTH,
-            "wait: the member is being evacuated",
-        ),
-        (
-            "a volume",
-            holds(volume("local", "default", "data")),
-            EVACUATE,
-            "refuse: it has the custom volumes local/data:",
-        ),
-        (
-            "a volume beside instances that may be moved",
-            changed(hosts(Status::Online), |cluster| {
-                cluster.volumes.push(volume("local", "default", "data"));
-            }),
-            EVACUATE,
-            "refuse: it has the custom volumes local/data:",
-        ),
-        (
-            "a volume and instances, with evacuate and force",
-            changed(hosts(Status::Online), |cluster| {
-                cluster.volumes.push(volume("local", "default", "data"));
-            }),
-            BOTH,
-            "do: evacuate b",
-        ),
-        (
-            "a volume of that name in a project",
-            holds(volume("local", "web", "logs")),
-            NOTHING,
-            "refuse: it has the custom volumes local/logs:",
-        ),
-        (
-            "a volume of that name in another pool",
-            holds(volume("tank", "default", "logs")),
-            NOTHING,
-            "refuse: it has the custom volumes tank/logs:",
-        ),
-        (
-            "a volume that may be lost",
-            holds(volume("tank", "default", "data")),
-            FORCE,
-            "do: remove b by force",
-        ),
-        (
-            "the only copy of an image",
-            images(),
-            NOTHING,
-            "refuse: it has the only copy of the images f00:",
-        ),
-        (
-            "the only copy of an image, and it may be lost",
-            images(),
-            FORCE,
-            "do: remove b by force",
-        ),
-        (
-            "on plain Linux no volume is ours",
-            on_linux(),
-            NOTHING,
-            "refuse: it has the custom volumes local/backups, local/images, local/logs:",
-        ),
-    ]);
+
+    let hosted = "refuse: it hosts db, web: move or delete them, or apply on_destroy = { evacuate = true } first";
+    check(hosts(Status::Online), NOTHING, hosted);
+    check(hosts(Status::Online), EVACUATE, "do: evacuate b");
+    check(hosts(Status::Online), BOTH, "do: evacuate b");
+    check(hosts(Status::Online), FORCE, "do: remove b by force");
+    let unmoved = "refuse: it was evacuated, and db, web could not be moved";
+    check(hosts(Status::Evacuated), EVACUATE, unmoved);
+    check(hosts(Status::Evacuated), BOTH, "do: remove b by force");
+    let evacuating = "wait: the member is being evacuated";
+    check(hosts(Status::Evacuating), BOTH, evacuating);
+
+    let holds = |pool, project, name| with_volume(three(), pool, project, name);
+    let refused = |volumes: &str| format!("refuse: it has the custom volumes {volumes}:");
+    let data = refused("local/data");
+    check(holds("local", "default", "data"), EVACUATE, &data);
+    let with_instances = with_volume(hosts(Status::Online), "local", "default", "data");
+    check(with_instances.clone(), EVACUATE, &data);
+    check(with_instances, BOTH, "do: evacuate b");
+    let tank_data = holds("tank", "default", "data");
+    check(tank_data, FORCE, "do: remove b by force");
+
+    // A volume named `logs` belongs to the daemon only on IncusOS, in the pool `local` of the default project.
+    let in_other_project = holds("local", "web", "logs");
+    check(in_other_project, NOTHING, &refused("local/logs"));
+    let in_other_pool = holds("tank", "default", "logs");
+    check(in_other_pool, NOTHING, &refused("tank/logs"));
+    let on_linux = b(|member| server_of(member).incusos = false);
+    let all = refused("local/backups, local/images, local/logs");
+    check(on_linux, NOTHING, &all);
+
+    let sole_image = no_volumes(b(|member| member.sole_images = set(&["f00"])));
+    let only_copy = "refuse: it has the only copy of the images f00:";
+    check(sole_image.clone(), NOTHING, only_copy);
+    check(sole_image, FORCE, "do: remove b by force");
 }
 
 /// Per-node workloads are deleted just before the member. Other instances still block the removal.
@@ -283,44 +166,14 @@ fn per_node_workloads_do_not_block_the_removal() {
         }))
     };
     let with_volumes = b(|member| member.workloads = set(&["agent-b-g0"]));
-    check(vec![
-        (
-            "first its daemon's volumes",
-            with_volumes,
-            NOTHING,
-            "do: set storage.backups_volume",
-        ),
-        (
-            "nothing else is there",
-            with(Status::Online, &[]),
-            NOTHING,
-            "do: delete workload agent-b-g0 of b",
-        ),
-        (
-            "other instances exist",
-            with(Status::Online, &["db"]),
-            NOTHING,
-            "refuse: it hosts db: move",
-        ),
-        (
-            "others that may be moved",
-            with(Status::Online, &["db"]),
-            EVACUATE,
-            "do: evacuate b",
-        ),
-        (
-            "others were moved",
-            with(Status::Evacuated, &[]),
-            EVACUATE,
-            "do: delete workload agent-b-g0 of b",
-        ),
-        (
-            "it is dead",
-            with(Status::Offline, &[]),
-            FORCE,
-            "do: remove b by force",
-        ),
-    ]);
+    check(with_volumes, NOTHING, "do: set storage.backups_volume");
+    let delete = "do: delete workload agent-b-g0 of b";
+    check(with(Status::Online, &[]), NOTHING, delete);
+    check(with(Status::Evacuated, &[]), EVACUATE, delete);
+    check(with(Status::Offline, &[]), FORCE, "do: remove b by force");
+    let with_db = with(Status::Online, &["db"]);
+    check(with_db.clone(), NOTHING, "refuse: it hosts db: move");
+    check(with_db, EVACUATE, "do: evacuate b");
 }
 
 #[test]
@@ -330,102 +183,44 @@ fn the_primary_and_the_last_member_stay() {
         cluster: Some(cluster_of(&["b"])),
         candidate: open(joined()),
     };
-    check(vec![
-        (
-            "the agent acts on it",
-            primary("b"),
-            BOTH,
-            "refuse: the acting agent runs on it",
-        ),
-        (
-            "the agent acts elsewhere",
-            primary("a"),
-            NOTHING,
-            "do: set storage",
-        ),
-        (
-            "the last",
-            alone(),
-            BOTH,
-            "goneb is the last member, and Incus cannot remove the last member",
-        ),
-        (
-            "the last, which is the primary",
-            changed(alone(), |cluster| cluster.primary = Some("b".to_owned())),
-            NOTHING,
-            "goneb is the last member",
-        ),
-        (
-            "nobody answers",
-            Observation {
-                cluster: None,
-                ..three()
-            },
-            BOTH,
-            "wait: no member of the cluster answers",
-        ),
-    ]);
+    check(primary("b"), BOTH, "refuse: the acting agent runs on it");
+    check(primary("a"), NOTHING, "do: set storage");
+    let last = "goneb is the last member, and Incus cannot remove the last member";
+    check(alone(), BOTH, last);
+    let last_and_primary = changed(alone(), |cluster| cluster.primary = Some("b".to_owned()));
+    check(last_and_primary, NOTHING, "goneb is the last member");
+    let no_cluster = Observation {
+        cluster: None,
+        ..three()
+    };
+    check(no_cluster, BOTH, "wait: no member of the cluster answers");
 }
 
 #[test]
 fn a_dead_member_is_removed_only_on_demand_and_with_enough_voters_left() {
-    let dead = |also: &[usize]| {
-        let also = also.to_vec();
-        changed(
-            b(|member| member.status = Status::Offline),
-            move |cluster| {
-                for index in also {
-                    cluster.members[index].status = Status::Offline;
-                }
-            },
-        )
-    };
-    let no_voter = changed(dead(&[0]), |cluster| cluster.members[1].votes = false);
-    check(vec![
-        (
-            "dead",
-            dead(&[]),
-            EVACUATE,
-            "refuse: it does not answer: start it, or apply on_destroy = { force = true }",
-        ),
-        (
-            "dead, and may be lost",
-            dead(&[]),
-            FORCE,
-            "do: remove b by force",
-        ),
-        (
-            "another is dead, too",
-            dead(&[0]),
-            FORCE,
-            "refuse: without it the cluster would lose its quorum",
-        ),
-        (
-            "cut off, and not offline yet",
-            b(|member| member.server = None),
-            BOTH,
-            "wait: the member does not answer the others",
-        ),
-        (
-            "outdated, and cut off",
-            b(|member| (member.server, member.status) = (None, Status::Blocked)),
-            NOTHING,
-            "refuse: it does not answer",
-        ),
-        (
-            "outdated",
-            b(|member| member.status = Status::Blocked),
-            NOTHING,
-            "do: set storage.backups_volume",
-        ),
-        ("it has no vote", no_voter, FORCE, "do: remove b by force"),
-        (
-            "dead with instances that may be lost",
-            changed(dead(&[]), |cluster| {
-                cluster.members[1].instances = set(&["web"])
-            }),
-            FORCE,
-            "do: remove b by force",
-        ),
-    ]);
+    let dead = || b(|member| member.status = Status::Offline);
+    let needs_force =
+        "refuse: it does not answer: start it, or apply on_destroy = { force = true }";
+    check(dead(), EVACUATE, needs_force);
+    check(dead(), FORCE, "do: remove b by force");
+    let with_instance = changed(dead(), |cluster| {
+        cluster.members[1].instances = set(&["web"])
+    });
+    check(with_instance, FORCE, "do: remove b by force");
+
+    let two_dead = changed(dead(), |cluster| {
+        cluster.members[0].status = Status::Offline
+    });
+    let no_quorum = "refuse: without it the cluster would lose its quorum";
+    check(two_dead.clone(), FORCE, no_quorum);
+    let no_voter = changed(two_dead, |cluster| cluster.members[1].votes = false);
+    check(no_voter, FORCE, "do: remove b by force");
+
+    let not_offline_yet = b(|member| member.server = None);
+    let unreachable = "wait: the member does not answer the others";
+    check(not_offline_yet, BOTH, unreachable);
+    let outdated = b(|member| member.status = Status::Blocked);
+    check(outdated.clone(), NOTHING, "do: set storage.backups_volume");
+    let also_unreachable = changed(outdated, |cluster| cluster.members[1].server = None);
+    check(also_unreachable, NOTHING, "refuse: it does not answer");
 }

@@ -9,26 +9,28 @@ use crate::member::observation::*;
 use crate::member::spec::{MemberSpec, State};
 use crate::member::step::Step;
 
-fn check(table: Vec<(&str, MemberSpec, Observation, &[&str], &str)>) {
-    for (case, spec, observation, lacks, expected) in table {
-        assert_eq!(missing(&spec, &observation), lacks, "{case}");
-        assert_eq!(decision_text(&spec, &observation), expected, "{case}");
-    }
+/// Asserts what the member lacks, and the whole text of the next decision.
+#[track_caller]
+fn check(spec: &MemberSpec, observation: Observation, lacks: &[&str], expected: &str) {
+    assert_eq!(missing(spec, &observation), lacks);
+    assert_eq!(decision_text(spec, &observation), expected);
+}
+
+#[track_caller]
+fn needs_no_repair(spec: &MemberSpec, observation: Observation) {
+    check(spec, observation, &[], "joined");
 }
 
 fn without_key(key: &str) -> Observation {
     as_member(|member| {
-        if let Some(server) = &mut member.server {
-            server.config.remove(key);
-        }
+        server_of(member).config.remove(key);
     })
 }
 
 fn set_key(observation: Observation, member: usize, key: &str, value: &str) -> Observation {
     changed(observation, |cluster| {
-        if let Some(server) = &mut cluster.members[member].server {
-            server.config.insert(key.to_owned(), value.to_owned());
-        }
+        let config = &mut server_of(&mut cluster.members[member]).config;
+        config.insert(key.to_owned(), value.to_owned());
     })
 }
 
@@ -36,23 +38,21 @@ fn on_linux() -> Observation {
     changed(complete(), |cluster| {
         remove_storage(cluster);
         for member in &mut cluster.members {
-            if let Some(server) = &mut member.server {
-                server.incusos = false;
-            }
+            server_of(member).incusos = false;
         }
     })
 }
 
-fn pool(change: impl FnOnce(&mut Pool)) -> Observation {
+/// Returns a cluster whose pool is defined on `members`, but not created yet.
+fn pending_on(members: &[&str]) -> Observation {
     changed(complete(), |cluster| {
         remove_storage(cluster);
-        let mut pool = Pool {
+        cluster.pools.push(Pool {
             name: "local".to_owned(),
             driver: "zfs".to_owned(),
+            members: set(members),
             ..Pool::default()
-        };
-        change(&mut pool);
-        cluster.pools.push(pool);
+        });
     })
 }
 
@@ -67,16 +67,9 @@ const EVERYTHING: [&str; 6] = [
 
 #[test]
 fn daemon_volumes_are_created_before_their_keys_are_set() {
-    let bare = changed(complete(), |cluster| {
-        cluster.volumes.retain(|volume| volume.member == "a");
-        if let Some(server) = &mut cluster.members[1].server {
-            server.config.retain(|key, _| !key.starts_with("storage."));
-        }
-    });
-    let old = changed(bare.clone(), |cluster| {
-        if let Some(server) = &mut cluster.members[1].server {
-            server.supports_logs_volume = false;
-        }
+    let bare = no_volumes(complete());
+    let without_logs_support = changed(bare.clone(), |cluster| {
+        server_of(&mut cluster.members[1]).supports_logs_volume = false;
     });
     let without_one = changed(complete(), |cluster| {
         cluster
@@ -90,63 +83,26 @@ fn daemon_volumes_are_created_before_their_keys_are_set() {
             }
         }
     });
-    check(vec![
-        ("complete", spec(), complete(), &[], "joined"),
-        (
-            "just joined",
-            spec(),
-            bare,
-            &EVERYTHING,
-            "fixing-up: create volume local/backups on b",
-        ),
-        (
-            "a version that keeps no logs",
-            spec(),
-            old,
-            &[EVERYTHING[0], EVERYTHING[1], EVERYTHING[3], EVERYTHING[4]],
-            "fixing-up: create volume local/backups on b",
-        ),
-        (
-            "one is gone",
-            spec(),
-            without_one.clone(),
-            &[EVERYTHING[1]],
-            "fixing-up: create volume local/images on b",
-        ),
-        (
-            "one is in another project",
-            spec(),
-            in_a_project,
-            &[EVERYTHING[2]],
-            "fixing-up: create volume local/logs on b",
-        ),
-        (
-            "a key is gone",
-            spec(),
-            without_key("storage.logs_volume"),
-            &[EVERYTHING[5]],
-            "fixing-up: set storage.logs_volume of b",
-        ),
-        (
-            "a key points somewhere else on purpose",
-            spec(),
-            set_key(
-                without_one.clone(),
-                1,
-                "storage.images_volume",
-                "fast/images",
-            ),
-            &[],
-            "joined",
-        ),
-        (
-            "nothing is seen of a machine that does not answer",
-            spec(),
-            as_member(|member| member.server = None),
-            &[],
-            "waiting-for-host: member b does not answer the other members",
-        ),
-    ]);
+    let spec = spec();
+    let create = |volume: &str| format!("fixing-up: create volume local/{volume} on b");
+    let [backups, images, logs, backups_key, images_key, logs_key] = EVERYTHING;
+    needs_no_repair(&spec, complete());
+    check(&spec, bare, &EVERYTHING, &create("backups"));
+    let lacks = [backups, images, backups_key, images_key];
+    check(&spec, without_logs_support, &lacks, &create("backups"));
+    check(&spec, without_one.clone(), &[images], &create("images"));
+    check(&spec, in_a_project, &[logs], &create("logs"));
+    let set_logs = "fixing-up: set storage.logs_volume of b";
+    check(
+        &spec,
+        without_key("storage.logs_volume"),
+        &[logs_key],
+        set_logs,
+    );
+    let moved_on_purpose = set_key(without_one, 1, "storage.images_volume", "fast/images");
+    needs_no_repair(&spec, moved_on_purpose);
+    let waits = "waiting-for-host: member b does not answer the other members";
+    check(&spec, as_member(|member| member.server = None), &[], waits);
 }
 
 /// IncusOS creates its pool after the cluster, and only if no pool exists by then.
@@ -161,89 +117,36 @@ fn nothing_is_created_while_the_first_member_applies_its_seed() {
         mark_initializing(cluster);
     };
     let waits = "initializing: the machine is still applying its seed";
-    let lacks: Vec<&str> = std::iter::once("storage pool local")
-        .chain(EVERYTHING)
-        .collect();
-    check(vec![
-        (
-            "without pool",
-            bootstrap(),
-            changed(first(), bare),
-            &lacks,
-            waits,
-        ),
-        (
-            "with everything",
-            bootstrap(),
-            changed(first(), mark_initializing),
-            &[],
-            waits,
-        ),
-        ("done", bootstrap(), first(), &[], "joined"),
-    ]);
+    let lacks = [&["storage pool local"][..], &EVERYTHING].concat();
+    check(&bootstrap(), changed(first(), bare), &lacks, waits);
+    let with_storage = changed(first(), mark_initializing);
+    check(&bootstrap(), with_storage, &[], waits);
+    needs_no_repair(&bootstrap(), first());
 }
 
 /// On plain Linux, a pool is created only if `storage` is declared.
 #[test]
 fn a_pool_is_defined_on_each_member_and_then_created() {
-    let declared = || with(|spec| spec.storage = Some(storage("dir")));
-    let lacks_pool: Vec<&str> = std::iter::once("storage pool local")
-        .chain(EVERYTHING)
-        .collect();
-    check(vec![
-        ("Linux without storage", spec(), on_linux(), &[], "joined"),
-        (
-            "Linux with storage",
-            declared(),
-            on_linux(),
-            &lacks_pool,
-            "fixing-up: define pool local on b",
-        ),
-        (
-            "IncusOS without pool",
-            spec(),
-            changed(complete(), remove_storage),
-            &lacks_pool,
-            "fixing-up: define pool local on b",
-        ),
-        (
-            "pending on the other member",
-            spec(),
-            pool(|pool| pool.members = set(&["a"])),
-            &lacks_pool,
-            "fixing-up: define pool local on b",
-        ),
-        (
-            "pending on all members",
-            spec(),
-            pool(|pool| pool.members = set(&["a", "b"])),
-            &lacks_pool,
-            "fixing-up: create pool local",
-        ),
-        (
-            "pending on this member only",
-            spec(),
-            pool(|pool| pool.members = set(&["b"])),
-            &lacks_pool,
-            "joined, without storage pool local, custom volume local/backups, custom volume local/images, custom volume \
-             local/logs, storage.backups_volume = local/backups, storage.images_volume = local/images, \
-             storage.logs_volume = local/logs",
-        ),
-        (
-            "another driver",
-            declared(),
-            complete(),
-            &["storage pool local with driver dir (it has zfs)"],
-            "joined, without storage pool local with driver dir (it has zfs)",
-        ),
-        (
-            "made everywhere but here",
-            spec(),
-            changed(complete(), |cluster| cluster.pools[0].members = set(&["a"])),
-            &["storage pool local"],
-            "joined, without storage pool local",
-        ),
-    ]);
+    let declared = with(|spec| spec.storage = Some(storage("dir")));
+    let lacks = [&["storage pool local"][..], &EVERYTHING].concat();
+    let define = "fixing-up: define pool local on b";
+    needs_no_repair(&spec(), on_linux());
+    check(&declared, on_linux(), &lacks, define);
+    check(&spec(), changed(complete(), remove_storage), &lacks, define);
+    check(&spec(), pending_on(&["a"]), &lacks, define);
+    let create = "fixing-up: create pool local";
+    check(&spec(), pending_on(&["a", "b"]), &lacks, create);
+
+    // The provider can't repair these differences, so it only reports them.
+    let reports = |spec: &MemberSpec, observation, lacks: &[&str]| {
+        let expected = format!("joined, without {}", lacks.join(", "));
+        check(spec, observation, lacks, &expected);
+    };
+    reports(&spec(), pending_on(&["b"]), &lacks);
+    let other_driver = "storage pool local with driver dir (it has zfs)";
+    reports(&declared, complete(), &[other_driver]);
+    let created_without_b = changed(complete(), |cluster| cluster.pools[0].members = set(&["a"]));
+    reports(&spec(), created_without_b, &["storage pool local"]);
 }
 
 /// The seed gives a joining machine a specific listen address, which is changed to a wildcard after the join.
@@ -252,37 +155,12 @@ fn a_joiner_listens_everywhere_where_others_do() {
     let core = "core.https_address";
     let wide = || set_key(complete(), 0, core, ":8443");
     let lacks: &[&str] = &["core.https_address = :8443"];
-    check(vec![
-        ("others have one address", spec(), complete(), &[], "joined"),
-        (
-            "another has all",
-            spec(),
-            wide(),
-            lacks,
-            "fixing-up: set core.https_address of b",
-        ),
-        (
-            "both have all",
-            spec(),
-            set_key(wide(), 1, core, ":8443"),
-            &[],
-            "joined",
-        ),
-        (
-            "its address was chosen",
-            spec(),
-            set_key(wide(), 1, core, "192.168.9.2:8443"),
-            &[],
-            "joined",
-        ),
-        (
-            "it has none",
-            spec(),
-            set_key(wide(), 1, core, ""),
-            &[],
-            "joined",
-        ),
-    ]);
+    needs_no_repair(&spec(), complete());
+    let widen = "fixing-up: set core.https_address of b";
+    check(&spec(), wide(), lacks, widen);
+    for own_address in [":8443", "192.168.9.2:8443", ""] {
+        needs_no_repair(&spec(), set_key(wide(), 1, core, own_address));
+    }
 }
 
 #[test]
@@ -312,49 +190,22 @@ fn member_settings_are_updated_in_one_step() {
         ]
         .into();
     }));
-    check(vec![
-        (
-            "no group of that name",
-            declared(),
-            complete(),
-            &[
-                "cluster group gpu",
-                "groups default, gpu",
-                "failure domain rack-2",
-                "config user.x = 1",
-            ],
-            "fixing-up: create cluster group gpu",
-        ),
-        (
-            "nothing is set",
-            declared(),
-            with_group(complete()),
-            &[
-                "groups default, gpu",
-                "failure domain rack-2",
-                "config user.x = 1",
-            ],
-            "fixing-up: change member b",
-        ),
-        (
-            "as declared, and more beside it",
-            declared(),
-            as_declared.clone(),
-            &[],
-            "joined",
-        ),
-        (
-            "a key that should be gone",
-            declared(),
-            changed(as_declared, |cluster| {
-                cluster.members[1]
-                    .config
-                    .insert("user.gone".to_owned(), "3".to_owned());
-            }),
-            &["config user.gone = "],
-            "fixing-up: change member b",
-        ),
-    ]);
+    let lacks = [
+        "cluster group gpu",
+        "groups default, gpu",
+        "failure domain rack-2",
+        "config user.x = 1",
+    ];
+    let create_group = "fixing-up: create cluster group gpu";
+    check(&declared(), complete(), &lacks, create_group);
+    let change = "fixing-up: change member b";
+    check(&declared(), with_group(complete()), &lacks[1..], change);
+    needs_no_repair(&declared(), as_declared.clone());
+    let stale_key = changed(as_declared, |cluster| {
+        let config = &mut cluster.members[1].config;
+        config.insert("user.gone".to_owned(), "3".to_owned());
+    });
+    check(&declared(), stale_key, &["config user.gone = "], change);
     let decision = decide(&declared(), &with_group(complete()), &History::default());
     let expected = Step::ChangeMember {
         name: "b".to_owned(),
@@ -368,77 +219,32 @@ fn member_settings_are_updated_in_one_step() {
 #[test]
 fn a_metrics_certificate_is_trusted_again_after_the_join() {
     let declared = || with(|spec| spec.metrics_certificate = Some(metrics()));
-    let trusts = |kind| {
-        changed(complete(), |cluster| {
-            cluster.trusted.push(TrustedCertificate {
-                name: "b-metrics".to_owned(),
-                kind,
-                fingerprint: metrics().fingerprint,
-            });
-        })
-    };
+
     let lacks: &[&str] = &["trust in the metrics certificate"];
-    check(vec![
-        (
-            "unknown",
-            declared(),
-            complete(),
-            lacks,
-            "fixing-up: trust the metrics certificate of b",
-        ),
-        (
-            "trusted",
-            declared(),
-            trusts(TrustKind::Metrics),
-            &[],
-            "joined",
-        ),
-        (
-            "trusted with everything",
-            declared(),
-            trusts(TrustKind::Client),
-            &[],
-            "joined",
-        ),
-    ]);
+    let trust = "fixing-up: trust the metrics certificate of b";
+    check(&declared(), complete(), lacks, trust);
+    for kind in [TrustKind::Metrics, TrustKind::Client] {
+        needs_no_repair(&declared(), trusting(complete(), "b-metrics", kind));
+    }
 }
 
 #[test]
 fn a_member_is_evacuated_and_restored_last() {
     let wants = |state| with(|spec| spec.state = Some(state));
     let evacuated = || as_member(|member| member.status = Status::Evacuated);
-    check(vec![
-        ("state is unmanaged", spec(), evacuated(), &[], "joined"),
-        (
-            "should be empty",
-            wants(State::Evacuated),
-            complete(),
-            &["state evacuated"],
-            "fixing-up: evacuate b",
-        ),
-        (
-            "is empty",
-            wants(State::Evacuated),
-            evacuated(),
-            &[],
-            "joined",
-        ),
-        (
-            "should be back",
-            wants(State::Online),
-            evacuated(),
-            &["state online"],
-            "fixing-up: restore b",
-        ),
-        ("is back", wants(State::Online), complete(), &[], "joined"),
-        (
-            "lacks something else first",
-            wants(State::Evacuated),
-            without_key("storage.logs_volume"),
-            &["storage.logs_volume = local/logs", "state evacuated"],
-            "fixing-up: set storage.logs_volume of b",
-        ),
-    ]);
+    let (empty, online) = (wants(State::Evacuated), wants(State::Online));
+    needs_no_repair(&spec(), evacuated());
+    needs_no_repair(&empty, evacuated());
+    needs_no_repair(&online, complete());
+    let (evacuate, restore) = ("fixing-up: evacuate b", "fixing-up: restore b");
+    check(&empty, complete(), &["state evacuated"], evacuate);
+    check(&online, evacuated(), &["state online"], restore);
+    check(
+        &empty,
+        without_key("storage.logs_volume"),
+        &["storage.logs_volume = local/logs", "state evacuated"],
+        "fixing-up: set storage.logs_volume of b",
+    );
 }
 
 #[test]

@@ -2,13 +2,13 @@
 
 use core::time::Duration;
 
-use super::removing::{BOTH, NOTHING, b, check, no_volumes, removal_text_with, three};
+use super::removing::{BOTH, NOTHING, b, check, removal_text_with, three};
 use crate::member::fixtures::*;
 use crate::member::history::History;
 use crate::member::observation::*;
 
-/// Incus reassigns a vote some seconds after a voter has left. An earlier second removal would leave the database without a
-/// quorum.
+/// Incus reassigns a vote some seconds after a voter has left. Removing a second member before then would leave the
+/// database without a quorum.
 #[test]
 fn no_member_leaves_while_votes_are_reassigned() {
     let without_vote =
@@ -36,30 +36,15 @@ fn no_member_leaves_while_votes_are_reassigned() {
         both_voted_for: Duration::from_secs(seconds),
         ..History::default()
     };
-    check(vec![
-        ("three votes", empty(), NOTHING, "do: remove b"),
-        ("two of three", without_vote(empty()), NOTHING, choosing),
-        ("both of two", two(), NOTHING, choosing),
-        ("one of two", one_vote, NOTHING, "do: remove b"),
-        (
-            "two, and one that never votes",
-            with_client(empty()),
-            NOTHING,
-            "do: remove b",
-        ),
-        (
-            "an offline member is not waited for",
-            c_is_dead(without_vote(empty())),
-            NOTHING,
-            "do: remove b",
-        ),
-        (
-            "an offline voter blocks the removal",
-            c_is_dead(empty()),
-            BOTH,
-            "refuse: without it the cluster would lose its quorum",
-        ),
-    ]);
+    check(empty(), NOTHING, "do: remove b");
+    check(without_vote(empty()), NOTHING, choosing);
+    check(two(), NOTHING, choosing);
+    check(one_vote, NOTHING, "do: remove b");
+    // The removal doesn't wait for a member that never votes, or for an offline member.
+    check(with_client(empty()), NOTHING, "do: remove b");
+    check(c_is_dead(without_vote(empty())), NOTHING, "do: remove b");
+    let no_quorum = "refuse: without it the cluster would lose its quorum";
+    check(c_is_dead(empty()), BOTH, no_quorum);
     // We measured that the database may still count a leader that has left, and then reassigns no votes.
     for (case, observation, seconds, expected) in [
         ("both of two, for a moment", two(), 29, choosing),

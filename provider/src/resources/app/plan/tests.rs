@@ -19,6 +19,16 @@ fn config(image: &str, replicas: &str) -> Value {
     ])
 }
 
+/// The attributes that an update leaves unknown if the image's digest is known.
+const UNKNOWN_IN_UPDATE: [&str; 4] = ["revision", "phase", "last_error", "workloads"];
+
+/// Returns the spec of `config` with its image resolved to `digest`.
+fn published_spec(config: &Value, digest: &str) -> domain::app::spec::AppSpec {
+    let mut spec = declared(config).spec().expect("a sound declaration");
+    spec.image.digest = Some(digest.to_owned());
+    spec
+}
+
 /// Returns the state and private state after applying one replica of `app/v1`.
 fn applied() -> (Value, Private) {
     let mut state = config("app/v1", "1");
@@ -34,8 +44,7 @@ fn applied() -> (Value, Private) {
     ] {
         state.set_attr(name, value);
     }
-    let mut spec = declared(&state).spec().expect("a sound declaration");
-    spec.image.digest = Some("d1".to_owned());
+    let spec = published_spec(&state, "d1");
     let workload = Workload {
         name: "web-g0".to_owned(),
         place: Place::FIRST,
@@ -53,7 +62,6 @@ fn applied() -> (Value, Private) {
         description: String::new(),
     };
     let seen = Private {
-        with_agent: false,
         revision: 1,
         applied_revision: 1,
         spec: Some(spec),
@@ -61,18 +69,8 @@ fn applied() -> (Value, Private) {
             workloads: vec![workload],
             ..Observation::default()
         },
-        work: RolloutRecord::default(),
         at: Moment(1_000_000),
-        failed_image: None,
-        followed: None,
-        remade: None,
-        changed_login: None,
-        machines_with_secrets: None,
-        adopts: Vec::new(),
-        replaced: false,
-        taken_up_by: None,
-        cluster: None,
-        cluster_host: None,
+        ..Private::default()
     };
     (state, seen)
 }
@@ -120,10 +118,7 @@ fn drift_plans_an_update_with_the_same_image() {
     let (state, mut seen) = applied();
     seen.observation.workloads.clear();
     let plan = planned(config("app/v1", "1"), &state, seen.write());
-    assert_eq!(
-        unknown(&plan),
-        ["revision", "phase", "last_error", "workloads"]
-    );
+    assert_eq!(unknown(&plan), UNKNOWN_IN_UPDATE);
     let steps = plan.attr("rollout_steps").as_list().map(<[Value]>::len);
     assert_eq!(steps, Some(1));
 }
@@ -137,10 +132,7 @@ fn reverting_a_failed_change_plans_an_update() {
         spec.replicas = domain::app::spec::Replicas::Count(3);
     }
     let plan = planned(config("app/v1", "1"), &state, seen.write());
-    assert_eq!(
-        unknown(&plan),
-        ["revision", "phase", "last_error", "workloads"]
-    );
+    assert_eq!(unknown(&plan), UNKNOWN_IN_UPDATE);
 }
 
 /// A new image must make the digest unknown even without private state. Otherwise the apply would run the old image
@@ -170,10 +162,7 @@ fn failed(place: u32, generation: u64) -> domain::store::rollout_record::Failure
 /// Like [`applied`], plus a healthy `app/v2` candidate from an interrupted apply.
 fn with_candidate() -> (Value, Private) {
     let (state, mut seen) = applied();
-    let mut spec = declared(&config("app/v2", "1"))
-        .spec()
-        .expect("a sound declaration");
-    spec.image.digest = Some("d2".to_owned());
+    let spec = published_spec(&config("app/v2", "1"), "d2");
     let candidate = Workload {
         name: "web-g1".to_owned(),
         generation: 1,
@@ -248,8 +237,7 @@ fn failure_triggers_a_new_lookup_of_an_unchanged_alias() {
     let mut changed = config("app/v1", "1");
     let environment = Value::object([("MODE", "new".into())]);
     changed.set_attr("workload", Value::object([("environment", environment)]));
-    let mut published = declared(&changed).spec().expect("a sound declaration");
-    published.image.digest = Some("d1".to_owned());
+    let published = published_spec(&changed, "d1");
     (seen.revision, seen.spec) = (2, Some(published));
     let digest = |config: &Value, seen: &Private| {
         let plan = planned(config.clone(), &state, seen.write());
@@ -269,8 +257,8 @@ fn failure_triggers_a_new_lookup_of_an_unchanged_alias() {
     assert_eq!(digest(&changed, &seen), None);
 }
 
-/// OpenTofu hides a tainted app from the plan of its replacement, and passes the plan's private state to the destroy. A
-/// replacement that the user asks for starts from nothing.
+/// OpenTofu plans the replacement of a tainted app without private state, and the create then resumes that app. A
+/// replacement that the user asks for has private state, and creates a new app.
 #[test]
 fn create_records_which_tainted_app_it_resumes() {
     let (state, seen) = applied();
@@ -321,10 +309,7 @@ fn tracked(track: &str, followed: Option<&str>) -> Value {
 #[test]
 fn followed_alias_plans_its_new_digest() {
     let plan = tracked("follow", Some("d2"));
-    assert_eq!(
-        unknown(&plan),
-        ["revision", "phase", "last_error", "workloads"]
-    );
+    assert_eq!(unknown(&plan), UNKNOWN_IN_UPDATE);
     assert_eq!(plan.attr("image_digest").as_str(), Some("d2"));
     let steps = plan.attr("rollout_steps").as_list().map(<[Value]>::len);
     assert!(steps > Some(1), "{steps:?}");
@@ -373,8 +358,7 @@ fn another_spelling_of_a_server_changes_nothing() {
     };
     let (state, mut seen) = applied();
     let state = with_server(state, "https://ghcr.io");
-    let mut spec = declared(&state).spec().expect("a sound declaration");
-    spec.image.digest = Some("d1".to_owned());
+    let spec = published_spec(&state, "d1");
     seen.observation.workloads[0].spec = spec.hash();
     seen.spec = Some(spec);
     let config = with_server(config("app/v1", "1"), "https://GHCR.io/");
@@ -390,8 +374,7 @@ fn secrets_for_a_new_machine_plan_an_update() {
     let (mut state, mut seen) = applied();
     state.set_attr("replicas", "per-node");
     state.set_attr("node_secrets_wo_version", 1_i64);
-    let mut spec = declared(&state).spec().expect("a sound declaration");
-    spec.image.digest = Some("d1".to_owned());
+    let spec = published_spec(&state, "d1");
     seen.observation.standalone = Some("a".to_owned());
     seen.observation.workloads[0].place = Place::Machine("a".to_owned());
     seen.observation.workloads[0].spec = spec.hash();

@@ -198,31 +198,17 @@ fn plan_warns_about_role_and_address_changes() {
     as_join.set_attr("role", "join");
     let role = "The role of member b has an effect only when it is created";
     let address = "The address of member b cannot change";
-    let none: [&str; 0] = [];
-    assert_eq!(
-        warning_summaries(with("role", "bootstrap"), as_join.clone()),
-        [role]
-    );
-    assert_eq!(
-        warning_summaries(with("role", Value::Null), as_join.clone()),
-        none
-    );
-    assert_eq!(
-        warning_summaries(with("role", Value::Unknown), as_join),
-        none
-    );
-    // An imported member has no role.
-    assert_eq!(
-        warning_summaries(with("role", "bootstrap"), applied()),
-        none
-    );
-    assert_eq!(
-        warning_summaries(with("address", "10.0.0.9"), applied()),
-        [address]
-    );
-    // A host name may resolve to any address.
-    assert_eq!(
-        warning_summaries(with("address", "b.example.net"), applied()),
-        none
-    );
+    for (name, value, prior, expected) in [
+        ("role", "bootstrap".into(), &as_join, &[role][..]),
+        ("role", Value::Null, &as_join, &[]),
+        ("role", Value::Unknown, &as_join, &[]),
+        // An imported member has no role.
+        ("role", "bootstrap".into(), &applied(), &[]),
+        ("address", "10.0.0.9".into(), &applied(), &[address]),
+        // A host name may resolve to any address.
+        ("address", "b.example.net".into(), &applied(), &[]),
+    ] {
+        let warnings = warning_summaries(with(name, value.clone()), prior.clone());
+        assert_eq!(warnings, expected, "{name} = {value:?}");
+    }
 }

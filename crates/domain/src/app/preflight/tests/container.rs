@@ -69,13 +69,7 @@ fn a_restricted_project_refuses_only_declared_settings_that_need_raw_lxc() {
         mode: Mode(0o644),
         owner: Owner::ROOT,
     };
-    let data = Volume {
-        class: VolumeClass::Local,
-        pool: None,
-        path: "/data".to_owned(),
-        size: None,
-        owner: None,
-    };
+    let data = Volume::local("/data");
     spec.volumes.insert("data".to_owned(), data);
     spec.files.insert("/run/key".to_owned(), file.clone());
     expect(&spec, &facts, &[]);

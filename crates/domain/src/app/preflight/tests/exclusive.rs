@@ -23,36 +23,24 @@ fn neighbour(name: &str, project: &str, member: &str, listen: &str) -> ClusterIn
 #[test]
 fn ports_of_the_host_must_be_free() {
     let port = "workload.devices[\"http\"][\"listen\"]: A port of the host is not free";
+    let any = "tcp:0.0.0.0:80";
+    // `taken` lists the listen address of another instance on n1, and then on n2.
     for (count, listen, taken, fits) in [
-        (2, "tcp:0.0.0.0:80", &[][..], true),
-        (3, "tcp:0.0.0.0:80", &[][..], false),
-        (1, "tcp:0.0.0.0:80", &[("n1", "tcp:0.0.0.0:80")][..], true),
-        (
-            2,
-            "tcp:0.0.0.0:80",
-            &[("n1", "tcp:10.0.0.1:70-90")][..],
-            false,
-        ),
-        (2, "tcp:0.0.0.0:80", &[("n1", "udp:0.0.0.0:80")][..], true),
-        (2, "tcp:10.0.0.2:80", &[("n1", "tcp:10.0.0.1:80")][..], true),
-        (
-            2,
-            "tcp:[::]:80,443",
-            &[("n1", "tcp:10.0.0.1:443")][..],
-            false,
-        ),
-        (
-            1,
-            "tcp:0.0.0.0:80",
-            &[("n1", "tcp:0.0.0.0:80"), ("n2", "tcp:0.0.0.0:80")][..],
-            false,
-        ),
+        (2, any, &[][..], true),
+        (3, any, &[], false),
+        (1, any, &[any], true),
+        (2, any, &["tcp:10.0.0.1:70-90"], false),
+        (2, any, &["udp:0.0.0.0:80"], true),
+        (2, "tcp:10.0.0.2:80", &["tcp:10.0.0.1:80"], true),
+        (2, "tcp:[::]:80,443", &["tcp:10.0.0.1:443"], false),
+        (1, any, &[any, any], false),
     ] {
         let mut there = facts();
-        let others = taken
-            .iter()
-            .map(|(member, listen)| neighbour("theirs", "lab", member, listen));
-        there.instances.extend(others);
+        for (member, listen) in ["n1", "n2"].into_iter().zip(taken) {
+            there
+                .instances
+                .push(neighbour("theirs", "lab", member, listen));
+        }
         let told: &[&str] = if fits { &[] } else { &[port] };
         expect(&listening(count, listen), &there, told);
     }

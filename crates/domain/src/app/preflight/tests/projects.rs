@@ -2,17 +2,12 @@
 
 use super::*;
 use crate::app::rollout::Inputs;
-use crate::app::spec::place::Place;
-
-fn texts(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
-    device(pairs)
-}
 
 /// Incus counts limits from profiles, and refuses an instance that lacks a key that the project limits.
 #[test]
 fn project_limit_requires_an_instance_limit_and_counts_profiles() {
     let mut there = Facts {
-        project_config: Some(texts(&[("limits.memory", "4GiB")])),
+        project_config: Some(device(&[("limits.memory", "4GiB")])),
         ..facts()
     };
     let missing = "workload.config: The project \"default\" demands `limits.memory`";
@@ -20,7 +15,7 @@ fn project_limit_requires_an_instance_limit_and_counts_profiles() {
     // An up-to-date workload needs no new instance.
     let same = workload("web-g0", &stateless(1).hash());
     assert_eq!(issue_texts(&stateless(1), &there, &[same]), [""; 0]);
-    let limits = texts(&[("limits.memory", "3GiB")]);
+    let limits = device(&[("limits.memory", "3GiB")]);
     there.profile_config.insert("default".to_owned(), limits);
     expect(&stateless(1), &there, &[]);
     let no_room = "replicas: The project \"default\" has no room for the app";
@@ -29,22 +24,14 @@ fn project_limit_requires_an_instance_limit_and_counts_profiles() {
 
 #[test]
 fn a_limit_of_disk_space_demands_sizes() {
-    let mut declared = exclusive(1);
-    let volume = Volume {
-        class: VolumeClass::Local,
-        pool: None,
-        path: "/data".to_owned(),
-        size: None,
-        owner: None,
-    };
-    declared.volumes.insert("data".to_owned(), volume);
+    let declared = with_data(Volume::local("/data"));
     for (limit, expected) in [
         ("limits.disk", 2),
         ("limits.disk.pool.local", 2),
         ("limits.disk.pool.shared", 0),
     ] {
         let there = Facts {
-            project_config: Some(texts(&[(limit, "10GiB")])),
+            project_config: Some(device(&[(limit, "10GiB")])),
             ..facts()
         };
         let told = issue_texts(&declared, &there, &[]);
@@ -52,7 +39,7 @@ fn a_limit_of_disk_space_demands_sizes() {
     }
 }
 
-/// Incus refuses a member outside these groups even for administrators.
+/// Incus refuses a member outside `restricted.cluster.groups`, even for administrators.
 #[test]
 fn members_that_the_project_may_not_use_are_left_out() {
     for (restricted, groups, forbidden) in [
@@ -61,7 +48,7 @@ fn members_that_the_project_may_not_use_are_left_out() {
         ("false", "apps", vec![]),
     ] {
         let there = Facts {
-            project_config: Some(texts(&[
+            project_config: Some(device(&[
                 ("restricted", restricted),
                 ("restricted.cluster.groups", groups),
             ])),
@@ -90,7 +77,7 @@ fn skips_names_that_another_project_uses_on_the_same_network() {
         ..ClusterInstance::default()
     };
     let mut there = facts();
-    there.networks = texts(&[("incusbr0", "bridge"), ("other", "bridge")]);
+    there.networks = device(&[("incusbr0", "bridge"), ("other", "bridge")]);
     there.profiles.insert("default".to_owned(), nic("incusbr0"));
     there.instances = vec![
         neighbour("web-g0", "staging", "incusbr0"),
@@ -111,15 +98,7 @@ fn skips_names_that_another_project_uses_on_the_same_network() {
 
 #[test]
 fn a_volume_of_another_project_is_never_attached() {
-    let mut declared = exclusive(1);
-    let volume = Volume {
-        class: VolumeClass::Local,
-        pool: None,
-        path: "/data".to_owned(),
-        size: None,
-        owner: None,
-    };
-    declared.volumes.insert("data".to_owned(), volume);
+    let declared = with_data(Volume::local("/data"));
     let other = |pool: &str| ForeignVolume {
         name: "web-data".to_owned(),
         pool: pool.to_owned(),
@@ -138,16 +117,7 @@ fn a_volume_of_another_project_is_never_attached() {
             .contains("web-data belongs to the project \"staging\"")
     );
     // If the app already has its volume, there is no conflict.
-    seen.volumes.push(ObservedVolume {
-        name: "web-data".to_owned(),
-        pool: "local".to_owned(),
-        member: Some("n1".to_owned()),
-        place: Place::FIRST,
-        volume: "data".to_owned(),
-        size: None,
-        owner: None,
-        is_new: false,
-    });
+    seen.volumes.push(data_volume("local", "n1"));
     assert_eq!(
         check_foreign_volumes(&declared, &facts(), &seen, &[other("local")]),
         []
@@ -158,14 +128,9 @@ fn a_volume_of_another_project_is_never_attached() {
 fn refuses_volume_names_that_are_too_long() {
     let mut declared = exclusive(1);
     declared.name = "a".repeat(40);
-    let volume = Volume {
-        class: VolumeClass::Local,
-        pool: None,
-        path: "/data".to_owned(),
-        size: None,
-        owner: None,
-    };
-    declared.volumes.insert("b".repeat(24), volume);
+    declared
+        .volumes
+        .insert("b".repeat(24), Volume::local("/data"));
     expect(&declared, &facts(), &[]);
     let limited = Facts {
         volume_name_length: Some(64),
@@ -193,15 +158,7 @@ fn an_ephemeral_workload_is_not_stopped_for_its_successor() {
 
 #[test]
 fn linstor_and_truenas_hold_replicated_volumes() {
-    let mut declared = exclusive(1);
-    let volume = Volume {
-        class: VolumeClass::Replicated,
-        pool: None,
-        path: "/data".to_owned(),
-        size: None,
-        owner: None,
-    };
-    declared.volumes.insert("data".to_owned(), volume);
+    let declared = with_data(volume(VolumeClass::Replicated, None));
     for (driver, refusals) in [("linstor", &[][..]), ("truenas", &[]), ("zfs", &["zfs"])] {
         let mut there = facts();
         there.pools.get_mut("shared").expect("a pool").driver = driver.to_owned();

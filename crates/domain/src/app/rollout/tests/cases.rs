@@ -2,7 +2,7 @@
 
 use super::placements::add_members;
 use super::*;
-use crate::app::observation::{self, ListedInstance, MemberStatus, Power};
+use crate::app::observation::{self, ListedInstance, MemberStatus};
 use crate::app::rollout::silence::SilentMembers;
 use crate::app::spec::key;
 use crate::store::rollout_record::truncate_error;
@@ -12,16 +12,10 @@ fn seen(declared: &AppSpec, generation: u64, keys: &[(&str, &str)]) -> ListedIns
     let mut config = declared.workload_keys(&Place::FIRST, generation);
     let keys = keys.iter();
     config.extend(keys.map(|(key, value)| ((*key).to_owned(), (*value).to_owned())));
+    let name = declared.workload_name(&Place::FIRST, generation);
     ListedInstance {
-        name: declared.workload_name(&Place::FIRST, generation),
-        member: None,
-        power: Power::Running,
-        config: Some(config),
         healthy_since: Some(Moment(0)),
-        started_at: String::new(),
-        ever_started: true,
-        ephemeral: false,
-        description: String::new(),
+        ..ListedInstance::running(&name, None, Some(config))
     }
 }
 
@@ -175,14 +169,11 @@ fn a_failed_rollout_is_a_failure_until_another_one_succeeds() {
         let phase = phase::of(&after.inputs(&spec(declared)));
         assert_eq!(phase.as_str(), word);
     }
-    assert_eq!(
-        summarize(&decide_on("v2 x1", &after)),
-        "failed, web-0-g0 serves"
-    );
+    assert_eq!(outcome("v2 x1", &after), "failed, web-0-g0 serves");
     // The next apply of the same spec retries with the next generation.
     after.work.revision += 1;
     assert_eq!(
-        summarize(&decide_on("v2 x1", &after)),
+        outcome("v2 x1", &after),
         "replica 0: create generation 2; again"
     );
     assert!(decide_on("v1 x1", &after).work.failure.is_none());
@@ -225,7 +216,7 @@ fn a_member_that_is_silent_for_a_moment_is_waited_for() {
     ] {
         let mut there = fixture(state);
         add_members(&mut there, who);
-        assert_eq!(summarize(&decide_on("v1 x1", &there)), expected, "{who}");
+        assert_eq!(outcome("v1 x1", &there), expected, "{who}");
     }
     let spec = spec("v1 x1");
     let made = decide_on("v1 x1", &fixture(""));
@@ -243,13 +234,7 @@ fn a_member_that_is_silent_for_a_moment_is_waited_for() {
             "replica 0: create generation 1; again",
         ),
     ] {
-        let member = |name: &str, status| observation::Member {
-            name: name.to_owned(),
-            status,
-            architecture: "x86_64".to_owned(),
-            schedulable: true,
-            groups: Vec::new(),
-        };
+        let member = Member::with_status;
         let members = [member("m1", status), member("m2", MemberStatus::Online)];
         let seen = [silent.clone()];
         let observation = observation::of_app("web", &seen, &members, &made.work);
@@ -259,7 +244,7 @@ fn a_member_that_is_silent_for_a_moment_is_waited_for() {
 }
 
 /// Incus reports an evacuated member as Evacuated even if it is switched off. The rollout waits a minute and then
-/// treats it as Offline. This doesn't apply to a blocked member, which is alive.
+/// treats the member as Offline. A blocked member is alive, so it never counts as Offline.
 #[test]
 fn an_evacuated_member_that_stays_silent_is_offline_in_the_end() {
     let made_anew = "replica 0: create generation 1; again";
@@ -285,7 +270,7 @@ fn an_evacuated_member_that_stays_silent_is_offline_in_the_end() {
             silence.observe(&there.observation, now);
             there.memory.silent_members = silence.clone();
             let spec = format!("v1 x1{kind}");
-            last = summarize(&decide_on(&spec, &there));
+            last = outcome(&spec, &there);
             if second < 60 && is == "unknown" {
                 assert_eq!(last, "wait 1s", "{status} after {second} s");
             }
@@ -379,37 +364,19 @@ fn edge_cases_of_a_reconciler() {
         # A name conflict leaves the old workloads running.
         v2 x2 | 0 g0 v1 running healthy, 1 g0 v1 running healthy, foreign web-0-g1 | web-0-g1 is somebody's
     ";
-    let lines = table.lines().map(str::trim);
-    let lines = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));
-    for line in lines {
-        let columns: Vec<&str> = line.split(" | ").map(str::trim).collect();
-        let [declared, state, expected] = columns.as_slice() else {
-            panic!("three columns: {line}");
-        };
-        let beside = declared.splitn(3, ' ').nth(2).unwrap_or_default();
-        let decision = decide_on(declared, &fixture_with(beside, state));
-        assert_eq!(summarize(&decision), *expected, "{line}");
-    }
+    check(table);
 }
 
 /// An instance with invalid keys belongs to no app, and blocks only its own name.
 #[test]
 fn an_instance_with_invalid_keys_is_foreign() {
     let spec = spec("v1 x1");
+    let create = "replica 0: create generation 0; again";
     for (keys, expected) in [
         (&[][..], "converged"),
-        (
-            &[(key::GENERATION, "two")][..],
-            "replica 0: create generation 0; again",
-        ),
-        (
-            &[(key::GENERATION, "-2")],
-            "replica 0: create generation 0; again",
-        ),
-        (
-            &[(key::NODE, "m9")],
-            "replica 0: create generation 0; again",
-        ),
+        (&[(key::GENERATION, "two")], create),
+        (&[(key::GENERATION, "-2")], create),
+        (&[(key::NODE, "m9")], create),
     ] {
         let one = seen(&spec, 2, keys);
         assert_eq!(decide_on_instances(&spec, &[one]), expected, "{keys:?}");

@@ -232,15 +232,7 @@ fn a_workload_goes_where_its_volume_is() {
         ",
     );
     let mut there = fixture_with("alone data", "volume 0 data @m2");
-    for (name, status) in [("m1", MemberStatus::Online), ("m2", MemberStatus::Online)] {
-        there.observation.members.push(Member {
-            name: name.to_owned(),
-            status,
-            architecture: "x86_64".to_owned(),
-            schedulable: true,
-            groups: Vec::new(),
-        });
-    }
+    super::placements::add_members(&mut there, "m1 online, m2 online");
     let decision = decide_on("v1 x1 alone data", &there);
     let [
         Step::Create {
@@ -259,10 +251,7 @@ fn a_workload_goes_where_its_volume_is() {
     };
     assert_eq!(*volumes, [attached]);
     there.observation.members[1].status = MemberStatus::Offline;
-    assert_eq!(
-        summarize(&decide_on("v1 x1 alone data", &there)),
-        "no member"
-    );
+    assert_eq!(outcome("v1 x1 alone data", &there), "no member");
 }
 
 /// A volume that is smaller than declared grows before the workload is replaced.

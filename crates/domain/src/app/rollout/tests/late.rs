@@ -58,7 +58,7 @@ fn volumes_are_detached_from_stopped_workloads_before_a_start() {
     let old = "0 g0 v1 unfinished healthy @m1";
     let there = fixture_with("alone data", &format!("{volume}, {old}"));
     assert_eq!(
-        summarize(&decide_on("v2 x1 alone data", &there)),
+        outcome("v2 x1 alone data", &there),
         "replica 0: detach the volumes of generation 0; replica 0: create generation 1; again"
     );
     // A rollback while the candidate still exists.
@@ -74,7 +74,7 @@ fn volumes_are_detached_from_stopped_workloads_before_a_start() {
     );
 }
 
-/// Providers up to 0d270e4 reattach a volume by merging the saved settings into the existing device.
+/// Older providers reattach a volume by merging the saved settings into the existing device.
 #[test]
 fn an_older_provider_attaches_the_volume_again() {
     let device = |settings: &[(&str, &str)]| -> BTreeMap<String, String> {

@@ -14,21 +14,11 @@ fn fixture_on(declared: &str, who: &str, state: &str) -> Fixture {
     there
 }
 
-/// Checks a table with rows of `spec | members | observed state | expected decision`. Lines that start with # are
-/// comments.
+/// Checks a table with rows of `spec | members | observed state | expected decision`.
 fn check(table: &str) {
-    let lines = table.lines().map(str::trim);
-    let lines: Vec<&str> = lines
-        .filter(|line| !line.is_empty() && !line.starts_with('#'))
-        .collect();
-    assert!(!lines.is_empty(), "an empty table");
-    for line in lines {
-        let columns: Vec<&str> = line.split('|').map(str::trim).collect();
-        let [declared, who, state, expected] = columns.as_slice() else {
-            panic!("four columns: {line}");
-        };
-        let decision = decide_on(declared, &fixture_on(declared, who, state));
-        assert_eq!(summarize(&decision), *expected, "{line}");
+    for row @ [declared, who, state, expected] in rows(table) {
+        let there = fixture_on(declared, who, state);
+        assert_eq!(outcome(declared, &there), expected, "{row:?}");
     }
 }
 

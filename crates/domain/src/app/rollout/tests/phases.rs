@@ -29,24 +29,11 @@ fn phases_tell_where_a_rollout_is() {
         v2 x1 | 0 g0 v1 running healthy, 0 g2 v2 running            | v2 | starting
         v1 x1 | 0 g0 v1 running healthy                             | v2 | serving
         ";
-    let lines = table.lines().map(str::trim);
-    for line in lines.filter(|line| !line.is_empty() && !line.starts_with('#')) {
-        let columns: Vec<&str> = line.split('|').map(str::trim).collect();
-        let [declared, state, failed, expected] = columns.as_slice() else {
-            panic!("four columns: {line}");
-        };
+    for row @ [declared, state, failed, expected] in rows(table) {
         let mut there = fixture(state);
-        there.work.failure = (!failed.is_empty()).then(|| FailureRecord {
-            place: Place::FIRST,
-            revision: 0,
-            candidate: String::new(),
-            generation: 1,
-            image: (*failed).to_owned(),
-            error: String::new(),
-            at: NOW,
-        });
+        there.work.failure = (!failed.is_empty()).then(|| earlier_failure(failed));
         let phase = phase::of(&there.inputs(&spec(declared)));
-        assert_eq!(phase.as_str(), *expected, "{line}");
+        assert_eq!(phase.as_str(), expected, "{row:?}");
     }
 }
 

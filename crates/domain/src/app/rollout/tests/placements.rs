@@ -100,8 +100,8 @@ fn an_unknown_architecture_excludes_no_member() {
 fn without_a_member_nothing_is_created() {
     let mut there = fixture("0 g0 v1 running healthy");
     add_members(&mut there, "m1 offline, m2 held");
-    assert_eq!(summarize(&decide_on("v1 x2", &there)), "no member");
-    assert_eq!(summarize(&decide_on("v2 x1", &there)), "no member");
+    assert_eq!(outcome("v1 x2", &there), "no member");
+    assert_eq!(outcome("v2 x1", &there), "no member");
     let decision = decide_on("v2 x1", &there);
     assert_eq!(decision.work, there.work, "nothing was decided");
     let Next::NoMember(why) = decision.next else {

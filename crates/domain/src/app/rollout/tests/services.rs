@@ -40,13 +40,8 @@ fn service_fixture(declared: &str, workloads: &str, targets: &str) -> Fixture {
         network
             .hosts
             .insert(Some(name.clone()), Ipv4Addr::new(192, 0, 2, number));
-        observation.members.push(Member {
-            name,
-            status: MemberStatus::Online,
-            architecture: String::new(),
-            schedulable: true,
-            groups: Vec::new(),
-        });
+        let member = Member::with_status(&name, MemberStatus::Online);
+        observation.members.push(member);
     }
     let nic = Nic {
         name: "eth0".to_owned(),
@@ -140,51 +135,23 @@ const SERVES: &str = "0 g0 v1 running healthy @m2";
 
 #[test]
 fn traffic_goes_to_a_proven_workload_if_there_is_one() {
-    for (declared, beside, targets, expected) in [
-        ("v1 x1", "", "", "m2 to web-0-g0:80"),
-        ("v1 x1", "", "web-0-g0", ""),
-        ("v2 x1", "", "web-0-g0", "create on m2"),
-        ("v2 x1", "0 g1 v2 running soaking well @m2", "web-0-g0", ""),
-        (
-            "v2 x1",
-            "0 g1 v2 running healthy well @m2",
-            "web-0-g0",
-            "m2 to web-0-g1:80",
-        ),
-        (
-            "v2 x1",
-            "0 g1 v2 stopped kept @m2",
-            "web-0-g1",
-            "m2 to web-0-g0:80",
-        ),
-        ("v1 x2", "1 g0 v1 running soaking well @m1", "web-0-g0", ""),
-        (
-            "v1 x2",
-            "1 g0 v1 running healthy @m1",
-            "web-0-g0",
-            "m1 to web-1-g0:80",
-        ),
-        ("v1 x2", "1 g0 v1 running healthy @m2", "web-1-g0", ""),
-        (
-            "v1 x1",
-            "1 g0 v1 running healthy @m2",
-            "web-1-g0",
-            "m2 to web-0-g0:80",
-        ),
-        (
-            "v1 x1",
-            "1 g0 v1 running healthy @m1",
-            "web-0-g0 web-1-g0",
-            "m1 to",
-        ),
-        ("v1 x1", "1 g0 v1 lost @m1", "web-0-g0 web-1-g0", ""),
-        (
-            "v2 x1 alone",
-            "",
-            "web-0-g0",
-            "replica 0: stop generation 0",
-        ),
-    ] {
+    let table = "
+        # spec      | workload next to SERVES          | current targets   | expected steps
+        v1 x1       |                                  |                   | m2 to web-0-g0:80
+        v1 x1       |                                  | web-0-g0          |
+        v2 x1       |                                  | web-0-g0          | create on m2
+        v2 x1       | 0 g1 v2 running soaking well @m2 | web-0-g0          |
+        v2 x1       | 0 g1 v2 running healthy well @m2 | web-0-g0          | m2 to web-0-g1:80
+        v2 x1       | 0 g1 v2 stopped kept @m2         | web-0-g1          | m2 to web-0-g0:80
+        v1 x2       | 1 g0 v1 running soaking well @m1 | web-0-g0          |
+        v1 x2       | 1 g0 v1 running healthy @m1      | web-0-g0          | m1 to web-1-g0:80
+        v1 x2       | 1 g0 v1 running healthy @m2      | web-1-g0          |
+        v1 x1       | 1 g0 v1 running healthy @m2      | web-1-g0          | m2 to web-0-g0:80
+        v1 x1       | 1 g0 v1 running healthy @m1      | web-0-g0 web-1-g0 | m1 to
+        v1 x1       | 1 g0 v1 lost @m1                 | web-0-g0 web-1-g0 |
+        v2 x1 alone |                                  | web-0-g0          | replica 0: stop generation 0
+        ";
+    for [declared, beside, targets, expected] in rows(table) {
         let there = service_fixture(declared, &format!("{SERVES}, {beside}"), targets);
         assert_eq!(
             steps(&spec_with_service(declared, "80"), &there),

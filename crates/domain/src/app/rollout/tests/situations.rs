@@ -262,7 +262,7 @@ fn names_follow_the_count_and_keys_decide() {
     let mut renamed = fixture("0 g0 v1 running healthy");
     renamed.observation.workloads[0].name = "web-g1".to_owned();
     assert_eq!(
-        summarize(&decide_on("v2 x1", &renamed)),
+        outcome("v2 x1", &renamed),
         "replica 0: create generation 2; again"
     );
 }

@@ -44,14 +44,10 @@ fn a_suspend_neither_promotes_nor_fails_a_candidate() {
         let mut there = fixture(&format!(
             "{serving}, 0 g1 v2 running {candidate}, trial 0 g1 1h"
         ));
-        assert_eq!(
-            summarize(&decide_on("v2 x1", &there)),
-            before,
-            "{candidate}"
-        );
+        assert_eq!(outcome("v2 x1", &there), before, "{candidate}");
         there.work.restart_trials();
         there.memory.health.has_gap = true;
-        assert_eq!(summarize(&decide_on("v2 x1", &there)), after, "{candidate}");
+        assert_eq!(outcome("v2 x1", &there), after, "{candidate}");
     }
 }
 
@@ -78,7 +74,7 @@ fn an_old_stamp_does_not_promote_an_unchecked_candidate() {
     let mut slept = fixture(state);
     slept.work.restart_trials();
     slept.memory.health.has_gap = true;
-    let told = summarize(&decide_on("v1 x1", &slept));
+    let told = outcome("v1 x1", &slept);
     assert_eq!(told, "web-0-g0: healthy; wait 1s");
 }
 
@@ -149,8 +145,8 @@ fn a_candidate_that_ends_has_failed() {
     );
 }
 
-/// The rollout records a failure before it deletes the candidate. It then starts the old workload and reports the failure. Only
-/// a later revision tries again.
+/// The rollout records a failure before it deletes the candidate. It then starts the old workload and reports the
+/// failure. Only a later revision tries again.
 #[test]
 fn a_failure_is_not_forgotten() {
     check(
@@ -386,15 +382,7 @@ fn the_record_is_rebuilt_and_tidied() {
     );
 
     let mut healed = fixture("0 g0 v1 running healthy");
-    healed.work.failure = Some(FailureRecord {
-        place: Place::FIRST,
-        revision: 0,
-        candidate: String::new(),
-        generation: 1,
-        image: "v2".to_owned(),
-        error: String::new(),
-        at: NOW,
-    });
+    healed.work.failure = Some(earlier_failure("v2"));
     assert_eq!(decide_on("v1 x1", &healed).work.failure, None);
     assert!(decide_on("v2 x1", &healed).work.failure.is_some());
 }

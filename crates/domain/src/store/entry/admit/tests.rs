@@ -1,7 +1,7 @@
 //! Tests who may write the next revision of an app.
 
 use super::*;
-use crate::app::observation::Status;
+
 use crate::app::spec::place::Place;
 use crate::value::moment::Moment;
 
@@ -66,31 +66,12 @@ fn adoption_resumes_its_own_entry_or_takes_over_an_unfinished_one() {
     }
 }
 
-fn workload(name: &str, place: Place, member: Option<&str>) -> Workload {
-    Workload {
-        name: name.to_owned(),
-        place,
-        generation: 0,
-        member: member.map(str::to_owned),
-        image: String::new(),
-        spec: String::new(),
-        status: Status::Running,
-        healthy_since: None,
-        started_at: String::new(),
-        restarted: false,
-        ever_started: true,
-        released: false,
-        unsized_spec: String::new(),
-        description: String::new(),
-    }
-}
-
-/// An apply doesn't take over workloads whose fleet project is elsewhere or lost.
+/// An apply doesn't take over workloads whose entry is lost, or is in another fleet project.
 #[test]
 fn refuses_workloads_without_an_entry() {
-    let alone = workload("web-g0", Place::FIRST, None);
-    let second = workload("web-1-g4", Place::Ordinal(1), Some("m2"));
-    let machine = workload("web-m1-g2", Place::Machine("m1".to_owned()), Some("m1"));
+    let alone = Workload::running("web-g0", Place::FIRST, None);
+    let second = Workload::running("web-1-g4", Place::Ordinal(1), Some("m2"));
+    let machine = Workload::running("web-m1-g2", Place::Machine("m1".to_owned()), Some("m1"));
     let by_hand = "web-g0".to_owned();
     let (never_finished, buried) = (entry(1, "a", false, false), entry(2, "a", true, true));
     let (one, three) = (vec![alone.clone()], vec![alone, second, machine]);
@@ -129,7 +110,9 @@ fn refuses_workloads_without_an_entry() {
 fn a_destroy_does_not_begin_with_protected_workloads() {
     let names = ["web-0-g0", "web-1-g0"];
     let mut observation = Observation {
-        workloads: names.map(|name| workload(name, Place::FIRST, None)).into(),
+        workloads: names
+            .map(|name| Workload::running(name, Place::FIRST, None))
+            .into(),
         ..Observation::default()
     };
     assert_eq!(check_protected(&observation), Ok(()));

@@ -2,6 +2,23 @@
 
 use super::*;
 
+fn of_type(r#type: &str, replicas: &str) -> Declared {
+    Declared {
+        r#type: known(r#type),
+        replicas: known(replicas),
+        ..valid_app()
+    }
+}
+
+/// Returns a collector with one destination, named `cloud`.
+fn collector(destination: DeclaredDestination) -> Declared {
+    let destinations = Given::Known([("cloud".to_owned(), Given::Known(destination))].into());
+    Declared {
+        alloy: Given::Known(DeclaredAlloy { destinations }),
+        ..of_type("alloy", "per-node")
+    }
+}
+
 #[test]
 fn per_node_excludes_placement() {
     let mut declared = valid_app();
@@ -40,36 +57,26 @@ fn volumes_need_an_exclusive_app_and_valid_settings() {
         ..valid_app()
     };
     let data = || volume("local", "/data");
-    for (declared, expected) in [
-        (with("generic-exclusive", &[("data", data())]), &[][..]),
+    let stateless = with("generic-stateless", &[("data", data())]);
+    assert_eq!(issue_paths(&stateless), [".volumes"]);
+    for (volumes, expected) in [
+        (&[("data", data())][..], &[][..]),
+        (&[("root", data())], &[".volumes[root]"]),
         (
-            with("generic-stateless", &[("data", data())]),
-            &[".volumes"],
-        ),
-        (
-            with("generic-exclusive", &[("root", data())]),
-            &[".volumes[root]"],
-        ),
-        (
-            with("generic-exclusive", &[("data", volume("fast", "/data"))]),
+            &[("data", volume("fast", "/data"))],
             &[".volumes[data].class"],
         ),
         (
-            with("generic-exclusive", &[("data", volume("local", "data"))]),
+            &[("data", volume("local", "data"))],
             &[".volumes[data].path"],
         ),
+        (&[("a", data()), ("b", data())], &[".volumes[b].path"]),
         (
-            with("generic-exclusive", &[("a", data()), ("b", data())]),
-            &[".volumes[b].path"],
-        ),
-        (
-            with(
-                "generic-exclusive",
-                &[("a", data()), ("b", volume("replicated", "/b"))],
-            ),
+            &[("a", data()), ("b", volume("replicated", "/b"))],
             &[".volumes[a]"],
         ),
     ] {
+        let declared = with("generic-exclusive", volumes);
         assert_eq!(issue_paths(&declared), expected, "{declared:?}");
     }
     let mut sized = with("generic-exclusive", &[("data", data())]);
@@ -115,11 +122,6 @@ fn secrets_need_a_version_and_valid_names() {
 
 #[test]
 fn type_specific_attributes_must_match_the_type() {
-    let of_type = |r#type: &str, replicas: &str| Declared {
-        r#type: known(r#type),
-        replicas: known(replicas),
-        ..valid_app()
-    };
     assert_eq!(issue_paths(&of_type("agent", "3")), [".replicas"]);
     assert_eq!(issue_paths(&of_type("alloy", "per-node")), [".alloy"]);
     let mut led = of_type("generic-stateless", "1");
@@ -128,21 +130,17 @@ fn type_specific_attributes_must_match_the_type() {
     led.r#type = known("agent");
     led.replicas = known("per-node");
     assert_eq!(issue_paths(&led), [""; 0]);
-    let mut collector = of_type("alloy", "per-node");
+
     let destination = DeclaredDestination {
         loki_url: known("ftp://x"),
         username: known("me"),
         ..DeclaredDestination::default()
     };
-    let destinations = BTreeMap::from([("cloud".to_owned(), Given::Known(destination))]);
-    collector.alloy = Given::Known(DeclaredAlloy {
-        destinations: Given::Known(destinations),
-    });
     let expected = [
         ".alloy.destinations[cloud].loki_url",
         ".alloy.destinations[cloud]",
     ];
-    assert_eq!(issue_paths(&collector), expected);
+    assert_eq!(issue_paths(&collector(destination)), expected);
 }
 
 /// A URL may contain a token, and OpenTofu doesn't redact diagnostics.
@@ -161,15 +159,7 @@ fn issue_omits_the_invalid_destination_url() {
             loki_url: known(url),
             ..DeclaredDestination::default()
         };
-        let destinations = BTreeMap::from([("cloud".to_owned(), Given::Known(destination))]);
-        let declared = Declared {
-            r#type: known("alloy"),
-            replicas: known("per-node"),
-            alloy: Given::Known(DeclaredAlloy {
-                destinations: Given::Known(destinations),
-            }),
-            ..valid_app()
-        };
+        let declared = collector(destination);
         let told: String = declared.check().iter().map(ToString::to_string).collect();
         assert!(told.contains(fault), "{told}");
         assert!(!told.contains("glc_token"), "{told}");
@@ -181,8 +171,6 @@ fn collector_needs_a_container_and_both_certificate_and_key() {
     let with = |r#type: &str, names: &[&str], kind: Given<String>| {
         let names = names.iter().map(|name| (*name).to_owned()).collect();
         let declared = Declared {
-            r#type: known(r#type),
-            replicas: known("per-node"),
             alloy: Given::Unknown,
             node_secrets: Given::Known(BTreeMap::from([("a".to_owned(), Given::Known(names))])),
             node_secrets_version: Given::Known(1),
@@ -190,7 +178,7 @@ fn collector_needs_a_container_and_both_certificate_and_key() {
                 kind,
                 ..DeclaredWorkload::default()
             }),
-            ..valid_app()
+            ..of_type(r#type, "per-node")
         };
         issue_paths(&declared)
     };
@@ -278,13 +266,11 @@ fn refuses_exclusive_devices_if_two_workloads_would_share_them() {
         let device: GivenMap = settings.iter().map(setting).collect();
         let devices = BTreeMap::from([("x".to_owned(), Given::Known(device))]);
         Declared {
-            r#type: known(r#type),
-            replicas: known(replicas),
             workload: Given::Known(DeclaredWorkload {
                 devices: Given::Known(devices),
                 ..DeclaredWorkload::default()
             }),
-            ..valid_app()
+            ..of_type(r#type, replicas)
         }
     };
     let host = &[("type", "proxy"), ("listen", "tcp:0.0.0.0:80")][..];

@@ -3,14 +3,13 @@
 #![allow(clippy::print_stdout, reason = "the results go to stdout")]
 
 mod agent;
-mod decide;
+mod domain;
 mod join;
 mod many;
 mod media;
 mod plan;
 mod rollout;
 mod scale;
-mod seeds;
 mod service;
 mod size;
 mod start;
@@ -57,8 +56,8 @@ type Benchmark = fn(&Context) -> Result<()>;
 const BENCHMARKS: &[(&str, Benchmark)] = &[
     ("start", start::run),
     ("size", size::run),
-    ("seeds", |_| seeds::run()),
-    ("decide", |_| decide::run()),
+    ("seeds", |_| domain::seeds()),
+    ("decide", |_| domain::decide()),
     ("media", media::run),
     ("join", join::run),
     ("service", service::run),

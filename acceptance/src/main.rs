@@ -23,10 +23,13 @@ const USAGE: &str = "usage:
   acceptance scenarios [--describe] [--strict] [--allow-skip TAG] [FILTER] [--list] [--test-threads N]
   acceptance test                                 all checks, unit tests and scenarios, with one count
   acceptance demo                                 examples/quickstart, step by step
-  acceptance soak [create|roll|replace|scale|destroy|bootstrap|join|join-newer|remove|remove-newer|collect|adopt]...
-                                                  kill the provider around every request
-  acceptance bench [start|size|seeds|decide|media|join|rollout|upgrade|plan|scale|create]...
-                                                  ratios to peers, in one run
+  acceptance soak [NAME]...                       kill the provider around every request, and run the long scenarios;
+                                                  names: create roll replace scale destroy bootstrap join join-newer
+                                                  remove remove-newer collect adopt agent service service-kills
+                                                  service-shared service-load service-moves
+  acceptance bench [NAME]...                      measure the product against baselines from the same run;
+                                                  names: start size seeds decide media join service rollout upgrade
+                                                  plan scale create agent agent-scale
 ";
 
 fn main() -> ExitCode {

@@ -10,6 +10,7 @@ use anyhow::{Context, Result, bail, ensure};
 use serde_json::{Value, json};
 
 use crate::http;
+use crate::lab::POOL;
 use crate::process;
 
 /// The read timeout. It is long, because a dead member slows down some responses.
@@ -127,6 +128,16 @@ impl Observer {
             .with_context(|| format!("finishing {method} {path}"))
     }
 
+    /// Sends a POST, and waits for its operation.
+    pub fn post(&self, path: &str, body: &Value) -> Result<()> {
+        self.request_and_wait("POST", path, Some(body)).map(drop)
+    }
+
+    /// Sends a DELETE, and waits for its operation.
+    pub fn remove(&self, path: &str) -> Result<()> {
+        self.request_and_wait("DELETE", path, None).map(drop)
+    }
+
     /// Waits for the operation of an envelope, and returns the operation's final state. Fails if the operation failed.
     pub fn wait_for_operation(&self, envelope: Value) -> Result<Value> {
         let Some(operation) = envelope["operation"]
@@ -150,6 +161,69 @@ impl Observer {
         Ok(ended)
     }
 
+    pub fn instance(&self, name: &str) -> Result<Value> {
+        self.get(&format!("/1.0/instances/{name}"))
+    }
+
+    pub fn instance_state(&self, name: &str) -> Result<Value> {
+        self.get(&format!("/1.0/instances/{name}/state"))
+    }
+
+    /// Returns the pid of a running instance's init process.
+    pub fn pid(&self, name: &str) -> Result<u32> {
+        let state = self.instance_state(name)?;
+        let pid = state["pid"].as_u64().filter(|pid| *pid > 0);
+        let pid = pid.with_context(|| format!("{name} does not run"))?;
+        Ok(pid.try_into()?)
+    }
+
+    pub fn read_file(&self, instance: &str, file: &str) -> Result<String> {
+        let path = format!("/1.0/instances/{instance}/files?path={file}");
+        let (status, content) = self.exchange("GET", &path, &[], &[])?;
+        ensure!(status == 200, "GET {path}: status {status}");
+        Ok(String::from_utf8(content)?)
+    }
+
+    /// Returns a string from the `environment` of `GET /1.0`, such as `certificate_fingerprint`.
+    pub fn server_info(&self, key: &str) -> Result<String> {
+        let server = self.get("/1.0")?;
+        let value = server["environment"][key].as_str().map(str::to_owned);
+        value.with_context(|| format!("the server reports no {key}"))
+    }
+
+    /// Checks that an app has exactly one workload and that it runs. Returns that workload.
+    pub fn only_workload(&self, app: &str) -> Result<Workload> {
+        match &self.workloads(app)?[..] {
+            [only] if only.is_running() => Ok(only.clone()),
+            others => bail!("{app} should have one running workload: {others:#?}"),
+        }
+    }
+
+    /// Creates a stopped container without an image. `query` is the query string of the request, with its `?`.
+    pub fn create_empty(&self, name: &str, query: &str) -> Result<()> {
+        let instance = json!({
+            "name": name, "type": "container", "source": { "type": "none" },
+            "devices": { "root": { "type": "disk", "path": "/", "pool": POOL } },
+        });
+        self.post(&format!("/1.0/instances{query}"), &instance)
+    }
+
+    /// Sends a state change, such as a start or a stop, and waits for it.
+    pub fn change_state(&self, name: &str, change: &Value) -> Result<()> {
+        let path = format!("/1.0/instances/{name}/state");
+        self.request_and_wait("PUT", &path, Some(change)).map(drop)
+    }
+
+    /// Returns the highest revision of an entry in a fleet project, such as `app.web`, and its config keys.
+    pub fn latest_entry(&self, fleet: &str, entry: &str) -> Result<(u64, Value)> {
+        let prefix = format!("{entry}.r");
+        let revision = |name: &String| name.strip_prefix(&prefix)?.parse::<u64>().ok();
+        let highest = self.profile_names(fleet)?.iter().filter_map(revision).max();
+        let highest = highest.with_context(|| format!("{fleet} has no entry {entry}"))?;
+        let mut profile = self.get(&format!("/1.0/profiles/{prefix}{highest}?project={fleet}"))?;
+        Ok((highest, profile["config"].take()))
+    }
+
     /// Lists the instances of a project with their config.
     pub fn instances(&self, project: &str) -> Result<Vec<Value>> {
         self.list(&format!("/1.0/instances?recursion=1&project={project}"))
@@ -169,18 +243,14 @@ impl Observer {
 
     /// Whether the init process of an instance exists. Also returns `false` if the request fails.
     pub fn has_process(&self, instance: &str) -> bool {
-        let state = self.get(&format!("/1.0/instances/{instance}/state"));
+        let state = self.instance_state(instance);
         let pid = state.ok().and_then(|state| state["pid"].as_u64());
         pid.is_some_and(|pid| pid > 0 && Path::new(&format!("/proc/{pid}")).exists())
     }
 
     /// Fetches `path` from the web server of a running workload, from inside its network namespace.
     pub fn http_get(&self, workload: &str, path: &str) -> Result<String> {
-        let state = self.get(&format!("/1.0/instances/{workload}/state"))?;
-        let pid = state["pid"]
-            .as_u64()
-            .filter(|pid| *pid > 0)
-            .with_context(|| format!("{workload} does not run"))?;
+        let pid = self.pid(workload)?;
         let network = PathBuf::from(format!("/proc/{pid}/ns/net"));
         let text = process::in_network(&network, || ask_here(path))
             .with_context(|| format!("asking {workload}"))?;
@@ -210,17 +280,15 @@ impl Observer {
     /// Force-stops an instance.
     pub fn stop(&self, name: &str) -> Result<()> {
         let body = json!({ "action": "stop", "force": true, "timeout": 30 });
-        self.request_and_wait("PUT", &format!("/1.0/instances/{name}/state"), Some(&body))
-            .map(drop)
+        self.change_state(name, &body)
     }
 
     /// Stops and deletes an instance.
     pub fn delete(&self, name: &str) -> Result<()> {
-        if self.get(&format!("/1.0/instances/{name}"))?["status"] != "Stopped" {
+        if self.instance(name)?["status"] != "Stopped" {
             self.stop(name)?;
         }
-        self.request_and_wait("DELETE", &format!("/1.0/instances/{name}"), None)
-            .map(drop)
+        self.remove(&format!("/1.0/instances/{name}"))
     }
 }
 
@@ -230,7 +298,7 @@ pub struct Workload {
     pub name: String,
     /// `Running`, `Stopped`, …
     pub status: String,
-    /// The member that hosts it, or `none` on a standalone server.
+    /// The member that hosts the workload, or `none` on a standalone server.
     pub location: String,
     /// The generation from its config keys.
     pub generation: u64,
@@ -240,7 +308,7 @@ pub struct Workload {
     pub machine: String,
     /// The image as the user wrote it.
     pub image: String,
-    /// The time at which it became healthy, or empty before that.
+    /// The time at which the workload became healthy. The string is empty until then.
     pub healthy_since: String,
 }
 

@@ -5,8 +5,9 @@ use std::fs;
 use std::fs::File;
 use std::io::Write as _;
 use std::os::fd::AsFd as _;
+use std::os::unix::process::CommandExt as _;
 use std::path::Path;
-use std::process::{Command, Output, Stdio};
+use std::process::{Child, Command, Output, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -58,6 +59,13 @@ fn succeeded(command: &Command, output: std::io::Result<Output>) -> Result<Strin
         );
     }
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
+/// Starts a background process that writes its stdout and stderr to `log`. The process gets its own process group, so
+/// that the terminal's Ctrl-C doesn't reach it.
+pub fn spawn_logged(command: &mut Command, log: File) -> std::io::Result<Child> {
+    command.stdin(Stdio::null()).stdout(log.try_clone()?);
+    command.stderr(log).process_group(0).spawn()
 }
 
 /// Runs `work` on a temporary thread in another network namespace. `network` is a file in `/run/netns`, or

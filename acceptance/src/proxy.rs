@@ -90,6 +90,27 @@ pub struct Trap {
     pub deed: Fault,
 }
 
+impl Trap {
+    pub fn new(counted: RequestFilter, nth: usize, moment: TrapTiming, deed: Fault) -> Trap {
+        Trap {
+            counted,
+            nth,
+            moment,
+            deed,
+        }
+    }
+
+    /// Kills the provider at its `nth` write.
+    pub fn kill_at_write(nth: usize, moment: TrapTiming) -> Trap {
+        Trap::new(RequestFilter::Mutating, nth, moment, Fault::KillClient)
+    }
+
+    /// Injects a fault at the first write whose path starts with `prefix`.
+    pub fn first_write(prefix: &'static str, moment: TrapTiming, deed: Fault) -> Trap {
+        Trap::new(RequestFilter::Below(prefix), 1, moment, deed)
+    }
+}
+
 #[derive(Debug, Default)]
 struct Record {
     seen: Vec<RecordedRequest>,
@@ -164,6 +185,13 @@ impl Proxy {
     /// Returns the request that triggered the trap, if any.
     pub fn fired(&self) -> Option<RecordedRequest> {
         self.shared.record().fired.clone()
+    }
+
+    /// Calls [`Proxy::clear`], and returns the request that had triggered the trap, if any.
+    pub fn disarm(&self) -> Option<RecordedRequest> {
+        let fired = self.fired();
+        self.clear();
+        fired
     }
 
     /// Returns every request since the last [`Proxy::arm`] or [`Proxy::clear`].

@@ -10,6 +10,7 @@ use libtest_mimic::{Arguments, Failed, Trial};
 
 use crate::lab::{self, Incus, Lab, Mirror, Registry, Tunnel};
 use crate::proxy::Proxy;
+use crate::scenarios::{provider, provider_for};
 use crate::timings::timed;
 use crate::tofu::{self, Build, Programs};
 use crate::workspace::Workspace;
@@ -121,6 +122,24 @@ impl Context {
     /// Creates an OpenTofu working directory for a scenario.
     pub fn workspace(&self, name: &str) -> Result<Workspace> {
         Workspace::new(&self.programs, name)
+    }
+
+    /// Creates a workspace whose provider uses the socket of the lab's first member, and the fleet project `fleet`.
+    pub fn workspace_on(&self, lab: &Lab, name: &str, fleet: &str) -> Result<Workspace> {
+        let block = provider_for(lab, fleet);
+        Ok(self.workspace(name)?.with_provider_block(block))
+    }
+
+    /// Like [`Context::workspace_on`], but the provider connects through `proxy`.
+    pub fn workspace_via(&self, proxy: &Proxy, name: &str, fleet: &str) -> Result<Workspace> {
+        let block = provider(&[proxy.endpoint()], fleet);
+        Ok(self.workspace(name)?.with_provider_block(block))
+    }
+
+    /// Returns the programs under test, with Terraform in place of OpenTofu.
+    pub fn with_terraform(&self) -> Result<Programs> {
+        let terraform = tofu::on_path("terraform").context("terraform is not on the PATH")?;
+        self.programs.with_host(&terraform)
     }
 
     /// Starts a proxy in front of the first member of a lab.

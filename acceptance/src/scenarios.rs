@@ -50,10 +50,12 @@ use std::fmt::Write as _;
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
 
+use crate::lab::Lab;
 use crate::observer::{Observer, Workload};
+use crate::process::wait_until;
 use crate::scenario::Scenario;
 
 pub use kills::{AppOperation, KillOutcome, sweep};
@@ -115,6 +117,11 @@ pub fn provider(endpoints: &[String], fleet: &str) -> String {
     )
 }
 
+/// Returns a provider block that uses the socket of the lab's first member.
+pub fn provider_for(lab: &Lab, fleet: &str) -> String {
+    provider(&[endpoint(&lab.first().socket())], fleet)
+}
+
 pub fn endpoint(socket: &Path) -> String {
     format!("unix://{}", socket.display())
 }
@@ -163,6 +170,11 @@ impl App {
         format!("homelab_app.{}", self.name)
     }
 
+    /// Renders the resource block with the type `generic-exclusive`.
+    pub fn exclusive_hcl(&self) -> String {
+        self.hcl().replace("generic-stateless", "generic-exclusive")
+    }
+
     /// Renders the resource block.
     pub fn hcl(&self) -> String {
         let App {
@@ -196,6 +208,36 @@ fn exec_in(observer: &Observer, workload: &str, command: &str) -> Result<()> {
     let code = &ended["metadata"]["return"];
     ensure!(*code == 0, "{command} in {workload} ended with {code}");
     Ok(())
+}
+
+/// The timeout for a new instance to print its first line, or to answer over HTTP.
+const LONGEST_START: Duration = Duration::from_secs(10);
+
+/// Waits until an instance prints `line`. Call this only once per instance, because reading the console empties it.
+fn wait_for_line(observer: &Observer, name: &str, line: &str) -> Result<()> {
+    let console = format!("/1.0/instances/{name}/console");
+    let mut printed = String::new();
+    let waited = wait_until(&format!("{name} prints {line:?}"), LONGEST_START, || {
+        let (_, more) = observer.exchange("GET", &console, &[], &[])?;
+        printed.push_str(&String::from_utf8_lossy(&more));
+        Ok(printed.lines().any(|printed| printed.trim() == line))
+    });
+    waited.with_context(|| format!("{name} printed {printed:?}"))
+}
+
+/// Waits until the web server of an instance answers with `version`.
+fn wait_for_version(observer: &Observer, name: &str, version: &str) -> Result<()> {
+    wait_until(&format!("{name} serves {version}"), LONGEST_START, || {
+        let answer = observer.http_get(name, "/version");
+        Ok(answer.is_ok_and(|answer| answer == version))
+    })
+}
+
+/// Returns the HCL of a stateless app with a health window of one second.
+fn quick_app(name: &str, replicas: u32, image: &'static str) -> String {
+    let mut app = App::new(name, replicas, image);
+    app.min_healthy_time = "1s";
+    app.hcl()
 }
 
 /// Checks that the app has one running workload per replica, and that each serves `image`. Returns the workloads.

@@ -32,7 +32,7 @@ const TEST_BUILD: &[&str] = &["test", "--workspace", "--no-run", "--quiet"];
 
 const TESTS: &[&str] = &["test", "--workspace", "--no-fail-fast", "--quiet"];
 
-/// Duplicate versions of crates are warnings, which would hide the errors.
+/// The arguments of cargo-deny. They omit the warnings about duplicate crate versions, which would hide errors.
 const DENY: &[&str] = &[
     "--log-level",
     "error",
@@ -75,8 +75,8 @@ pub fn run() -> Result<u8> {
     Ok(tally.exit_code(options.strict))
 }
 
-/// Compilers run with low priority, so that they don't slow down the scenarios. Unit tests have deadlines, so they keep the
-/// normal priority.
+/// Compilers run with low priority, so that they don't slow down the scenarios. Unit tests have deadlines, so they keep
+/// the normal priority.
 fn check(cargo_deny: &Path) -> Result<Tally> {
     let mut tally = Tally::default();
     for (what, arguments, niceness) in [

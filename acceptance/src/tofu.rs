@@ -103,7 +103,7 @@ impl Programs {
         self.on_demand(HOMELABCTL, || build_program(self.build, HOMELABCTL))
     }
 
-    /// Puts the image of the agent where the provider looks for it. It is built when the first scenario asks for it.
+    /// Builds the agent's image on first use, and puts the image in the folder that the provider searches.
     pub fn agent(&self) -> Result<()> {
         let images = self.folder.path().join("agent");
         let build = || {

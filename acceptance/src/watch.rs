@@ -1,5 +1,5 @@
 //! Polls an app's workloads during a change, so that a scenario can check the intermediate states. It measures how long
-//! each workload ran, and doesn't trust the health stamps that the product writes.
+//! each workload ran, and doesn't trust the product's `healthy-since` keys.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -25,7 +25,7 @@ struct Sample {
     /// The start and end of the sample, relative to the start of the watch.
     from: Duration,
     to: Duration,
-    /// The running workloads, as a map from name to place.
+    /// The running workloads by name, each with its place: the machine name and the replica's ordinal.
     running: BTreeMap<String, String>,
     /// The name and status of every listed workload, for error messages.
     listed: Vec<String>,
@@ -94,6 +94,16 @@ impl Samples {
     pub fn most(&self) -> usize {
         let running = self.looks.iter().map(|look| look.running.len());
         running.max().unwrap_or_default()
+    }
+
+    /// Checks that the highest number of running workloads in any sample is exactly `expected`.
+    pub fn expect_most(&self, expected: usize) -> Result<()> {
+        let most = self.most();
+        ensure!(
+            most == expected,
+            "{most} workloads ran at once, not {expected}"
+        );
+        Ok(())
     }
 
     /// Checks that in every sample at least `places` places had a workload that had run for `min_healthy_time`, or

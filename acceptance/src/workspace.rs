@@ -1,6 +1,8 @@
 //! The OpenTofu working directory of one scenario, and the commands that run in it. Each has its own home, CLI
 //! configuration and state.
 
+mod run;
+
 use std::fs::{self, File};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
@@ -14,6 +16,8 @@ use serde_json::Value;
 use crate::interrupt::Running;
 use crate::process::{self, wait_until};
 use crate::tofu::{Build, Programs};
+
+pub use run::Run;
 
 /// The timeout of a command. It is longer than any rollout with its health deadline.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(240);
@@ -38,20 +42,11 @@ pub struct Workspace {
     folder: PathBuf,
     /// Name and source of the provider that `main.tf` requires.
     provider: (&'static str, &'static str),
+    /// The provider block that [`Workspace::main`] writes. If empty, the caller supplies the block.
+    provider_block: String,
     environment: Vec<(String, String)>,
     /// A program and its argument that wrap each command, to run it inside a lab.
     wrapper: Option<(&'static str, String)>,
-}
-
-/// The result of a finished command.
-#[derive(Debug)]
-pub struct Run {
-    pub command_line: String,
-    /// The exit code, or `None` if a signal ended the command.
-    pub code: Option<i32>,
-    /// The combined stdout and stderr.
-    pub output: String,
-    pub took: Duration,
 }
 
 #[derive(Debug)]
@@ -73,6 +68,7 @@ impl Workspace {
             tofu: programs.tofu.clone(),
             folder,
             provider: ("homelab", HOMELAB),
+            provider_block: String::new(),
             environment: Vec::new(),
             wrapper: None,
         };
@@ -107,6 +103,12 @@ impl Workspace {
         })
     }
 
+    /// Makes [`Workspace::main`] write this provider block before its text.
+    pub fn with_provider_block(mut self, block: String) -> Workspace {
+        self.provider_block = block;
+        self
+    }
+
     pub fn folder(&self) -> &Path {
         &self.folder
     }
@@ -130,13 +132,14 @@ impl Workspace {
         }
     }
 
-    /// Writes `main.tf` with the `required_providers` block followed by `text`.
+    /// Writes `main.tf` with the `required_providers` block, the provider block if one is set, and `text`.
     pub fn main(&self, text: &str) -> Result<()> {
         let (name, source) = self.provider;
         let requirement = format!(
             "terraform {{\n  required_providers {{\n    {name} = {{ source = \"{source}\" }}\n  }}\n}}\n"
         );
-        self.write("main.tf", &format!("{requirement}\n{text}"))
+        let block = &self.provider_block;
+        self.write("main.tf", &format!("{requirement}\n{block}{text}"))
     }
 
     pub fn write(&self, name: &str, text: &str) -> Result<()> {
@@ -226,6 +229,56 @@ impl Workspace {
 
     pub fn import(&self, address: &str, id: &str) -> Result<Run> {
         self.run(&["import", "-no-color", "-input=false", address, id])
+    }
+
+    /// Removes a resource from the state, and leaves the real object alone.
+    pub fn forget(&self, address: &str) -> Result<Run> {
+        self.run(&["state", "rm", address])?.succeeded()
+    }
+
+    /// Writes `main.tf` and applies it. The apply must succeed.
+    pub fn deploy(&self, text: &str) -> Result<Run> {
+        self.main(text)?;
+        self.apply()?.succeeded()
+    }
+
+    /// Checks that an apply succeeds, and that the next plan is empty. Returns that plan.
+    pub fn apply_to_empty_plan(&self) -> Result<Run> {
+        self.apply()?.succeeded()?;
+        self.expect_empty_plan()
+    }
+
+    /// Checks that a plan has changes, and that an apply succeeds.
+    pub fn apply_changes(&self) -> Result<Run> {
+        self.expect_changes()?;
+        self.apply()?.succeeded()
+    }
+
+    /// Checks that a plan is empty, and that a destroy succeeds. Most scenarios end with this.
+    pub fn destroy_after_empty_plan(&self) -> Result<()> {
+        self.expect_empty_plan()?;
+        self.destroy()?.succeeded().map(drop)
+    }
+
+    /// Runs `apply` or `destroy` with `-target`, for only one resource.
+    pub fn run_targeted(&self, command: &str, address: &str) -> Result<Run> {
+        let target = format!("-target={address}");
+        self.run(&[command, "-auto-approve", "-no-color", &target])
+    }
+
+    /// Checks that a plan fails and prints `text`.
+    pub fn plan_fails_with(&self, text: &str) -> Result<Run> {
+        self.plan()?.failed()?.says(text)
+    }
+
+    /// Checks that an apply succeeds and prints `text`.
+    pub fn apply_succeeds_with(&self, text: &str) -> Result<Run> {
+        self.apply()?.succeeded()?.says(text)
+    }
+
+    /// Checks that an apply fails and prints `text`.
+    pub fn apply_fails_with(&self, text: &str) -> Result<Run> {
+        self.apply()?.failed()?.says(text)
     }
 
     pub fn expect_empty_plan(&self) -> Result<Run> {
@@ -388,100 +441,5 @@ impl RunningCommand {
             command_line: self.command_line,
             code,
         })
-    }
-}
-
-impl Run {
-    /// Checks that the command exited with 0.
-    pub fn succeeded(self) -> Result<Run> {
-        ensure!(
-            self.code == Some(0),
-            "expected success: {}",
-            self.describe()
-        );
-        Ok(self)
-    }
-
-    /// Checks that the command exited with 1, as it does after an error diagnostic.
-    pub fn failed(self) -> Result<Run> {
-        ensure!(
-            self.code == Some(1),
-            "expected an error: {}",
-            self.describe()
-        );
-        Ok(self)
-    }
-
-    /// Checks that the output contains `text`, ignoring line wrapping.
-    pub fn says(self, text: &str) -> Result<Run> {
-        ensure!(
-            unwrap_lines(&self.output).contains(&unwrap_lines(text)),
-            "expected {text:?}: {}",
-            self.describe()
-        );
-        Ok(self)
-    }
-
-    /// Checks that the output doesn't contain `text`, ignoring line wrapping.
-    pub fn says_not(self, text: &str) -> Result<Run> {
-        ensure!(
-            !unwrap_lines(&self.output).contains(&unwrap_lines(text)),
-            "did not expect {text:?}: {}",
-            self.describe()
-        );
-        Ok(self)
-    }
-
-    /// Returns the output from the first error on, or all of it if there is no error.
-    pub fn error(&self) -> &str {
-        let start = self.output.find("Error: ").unwrap_or(0);
-        self.output[start..].trim_end()
-    }
-
-    /// Describes the command, its exit code and the relevant output.
-    pub fn describe(&self) -> String {
-        let code = self
-            .code
-            .map_or("a signal".to_owned(), |code| code.to_string());
-        let output = if self.code == Some(1) {
-            self.error()
-        } else {
-            &self.output
-        };
-        format!(
-            "{} ended with {code} after {:.1?}:\n{output}",
-            self.command_line, self.took
-        )
-    }
-}
-
-/// Removes the line breaks and box-drawing characters that OpenTofu adds to diagnostics.
-fn unwrap_lines(text: &str) -> String {
-    let words = text
-        .split_whitespace()
-        .filter(|word| !matches!(*word, "│" | "╷" | "╵"));
-    words.collect::<Vec<_>>().join(" ")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn words_are_found_wherever_the_lines_break() {
-        let output = "╷\n│ Error: a range that\n│ holds nobody\n╵\n".to_owned();
-        let run = || Run {
-            command_line: "tofu".into(),
-            code: Some(1),
-            output: output.clone(),
-            took: Duration::ZERO,
-        };
-        run().says("a range that holds nobody").expect("said");
-        run()
-            .says("a range that holds somebody")
-            .expect_err("not said");
-        run().says_not("holds nobody").expect_err("said after all");
-        run().failed().expect("failed");
-        run().succeeded().expect_err("did not succeed");
     }
 }

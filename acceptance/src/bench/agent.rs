@@ -25,9 +25,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
     let web = App::new("web", 1, VERSION_1).hcl();
     let site = Site::new(context, lab, &web)?;
     let alone = written_in_a_minute(&site)?;
-    site.declare(&(agent("  socket = \"/var/lib/incus/count.socket\"\n") + &web))?
-        .apply()?
-        .succeeded()?;
+    site.deploy(&(agent("  socket = \"/var/lib/incus/count.socket\"\n") + &web))?;
     idle(&site, &proxies, alone)?;
     successor(&site)
 }
@@ -36,7 +34,7 @@ fn idle(site: &Site, proxies: &[Proxy], alone: u64) -> Result<()> {
     let agents = site.observer.workloads("agent")?;
     let pids: Vec<u32> = agents
         .iter()
-        .map(|one| site.pid(&one.name))
+        .map(|one| site.observer.pid(&one.name))
         .collect::<Result<_>>()?;
     let before: Vec<Duration> = pids.iter().map(|pid| cpu(*pid)).collect::<Result<_>>()?;
     proxies.iter().for_each(Proxy::clear);

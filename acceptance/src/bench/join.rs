@@ -20,9 +20,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
     for _ in 0..ROUNDS {
         ours.push(site.workspace.apply()?.succeeded()?.took);
         floor.push(site.workspace.expect_empty_plan()?.took);
-        site.workspace
-            .run(&["state", "rm", &resource("m2")])?
-            .succeeded()?;
+        site.workspace.forget(&resource("m2"))?;
         site.start_over(joiner)?;
         let since = Instant::now();
         site.lab.join(joiner)?;

@@ -132,7 +132,7 @@ impl Bench<'_> {
                 "devices": { "root": { "type": "disk", "path": "/", "pool": POOL } },
             });
             let path = format!("/1.0/instances?target={member}");
-            observer.request_and_wait("POST", &path, Some(&post)).map(drop)
+            observer.post(&path, &post)
         })?;
         Ok(since.elapsed())
     }

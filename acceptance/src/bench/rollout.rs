@@ -9,7 +9,7 @@ use super::{median, ratio};
 use crate::lab::{Lab, POOL, VERSION_1, VERSION_2};
 use crate::observer::Observer;
 use crate::scenario::Context;
-use crate::scenarios::{App, endpoint, provider};
+use crate::scenarios::App;
 
 /// An odd number, so that the median is a measured value. Each round switches to the other image.
 const ROUNDS: usize = 5;
@@ -19,23 +19,16 @@ const MIN_HEALTHY_TIME: Duration = Duration::from_secs(2);
 
 pub(super) fn run(context: &Context, lab: &Lab) -> Result<()> {
     let observer = lab.observer();
-    let workspace = context.workspace("bench-rollout")?;
-    let block = provider(&[endpoint(&lab.first().socket())], "bench-rollout");
-    let write = |image| {
-        workspace.main(&format!(
-            "{block}{}",
-            App::new("bench", REPLICAS, image).hcl()
-        ))
-    };
-    write(VERSION_1)?;
-    workspace.apply()?.succeeded()?;
+    let workspace = context.workspace_on(lab, "bench-rollout", "bench-rollout")?;
+    let hcl = |image| App::new("bench", REPLICAS, image).hcl();
+    workspace.deploy(&hcl(VERSION_1))?;
     for old in 0..REPLICAS {
         create_and_start(&observer, &raw(old, 0), VERSION_1)?;
     }
     let (mut ours, mut by_hand, mut floor) = (Vec::new(), Vec::new(), Vec::new());
     for round in 1..=ROUNDS {
         let image = if round % 2 == 1 { VERSION_2 } else { VERSION_1 };
-        write(image)?;
+        workspace.main(&hcl(image))?;
         ours.push(
             workspace
                 .apply()?
@@ -79,17 +72,13 @@ fn create_and_start(observer: &Observer, name: &str, image: &str) -> Result<()> 
         "name": name, "type": "container", "source": { "type": "image", "alias": image },
         "devices": { "root": { "type": "disk", "path": "/", "pool": POOL } },
     });
-    observer.request_and_wait("POST", "/1.0/instances", Some(&instance))?;
+    observer.post("/1.0/instances", &instance)?;
     let start = json!({ "action": "start", "timeout": 30 });
-    observer
-        .request_and_wait("PUT", &format!("/1.0/instances/{name}/state"), Some(&start))
-        .map(drop)
+    observer.change_state(name, &start)
 }
 
 fn stop_and_delete(observer: &Observer, name: &str) -> Result<()> {
     let stop = json!({ "action": "stop", "timeout": 30 });
-    observer.request_and_wait("PUT", &format!("/1.0/instances/{name}/state"), Some(&stop))?;
-    observer
-        .request_and_wait("DELETE", &format!("/1.0/instances/{name}"), None)
-        .map(drop)
+    observer.change_state(name, &stop)?;
+    observer.remove(&format!("/1.0/instances/{name}"))
 }

@@ -1,5 +1,5 @@
 //! Compares the time to plan 300 apps or 10,000 workloads with the time of the same raw list requests. No lab holds
-//! that many, so this uses a debug build of the simulator, whose own time is part of both figures.
+//! that many, so this uses a debug build of the simulator. Both figures include the simulator's response time.
 
 use std::thread;
 use std::time::{Duration, Instant};
@@ -107,8 +107,7 @@ impl<'a> PlanBench<'a> {
     /// Times empty plans and prints the result. Returns the number of requests of one plan.
     fn measure(&self, what: &str, apps: usize, replicas: usize) -> Result<usize> {
         let built_in = self.context.workspace("bench-scale-built-in")?;
-        built_in.main(&many_built_in(apps, &as_large(replicas)))?;
-        built_in.apply()?.succeeded()?;
+        built_in.deploy(&many_built_in(apps, &as_large(replicas)))?;
         let (mut ours, mut raw, mut floor) = (Vec::new(), Vec::new(), Vec::new());
         let (mut requests, mut bytes) = (0, 0);
         for _ in 0..ROUNDS {
@@ -160,8 +159,8 @@ fn as_large(replicas: usize) -> String {
     )
 }
 
-/// Creates the remaining replicas of these apps, running and with the keys of the first replica, which mark them
-/// healthy.
+/// Creates and starts the remaining replicas of these apps. Each new replica gets the config keys of the app's first
+/// replica, so the provider treats it as healthy.
 fn copy(observer: &Observer, firsts: &[Value], replicas: usize) -> Result<()> {
     for first in firsts {
         let keys = first["config"].as_object().context("configuration")?;

@@ -40,8 +40,7 @@ resource "homelab_app" "db" {
 
 pub(super) fn run(context: &Context) -> Result<()> {
     let site = Site::up(&context.programs, "bench", 1)?;
-    site.workspace.main(APP)?;
-    site.workspace.apply()?.succeeded()?;
+    site.workspace.deploy(APP)?;
     let (app, peer) = (site.client("db")?, launch_peer(&site)?);
     let (mut upgrades, mut restarts) = (Vec::new(), Vec::new());
     for round in 0..ROUNDS {
@@ -72,7 +71,7 @@ fn launch_peer(site: &Site) -> Result<Client> {
         "config": { "environment.POSTGRES_PASSWORD": "bench" },
         "devices": { "root": { "type": "disk", "path": "/", "pool": POOL } },
     });
-    observer.request_and_wait("POST", "/1.0/instances", Some(&instance))?;
+    observer.post("/1.0/instances", &instance)?;
     let state = observer.get("/1.0/instances/peer/state")?;
     let address = state["network"]["eth0"]["addresses"][0]["address"].as_str();
     let address = address.context("the peer has no address")?;
@@ -84,9 +83,7 @@ fn launch_peer(site: &Site) -> Result<Client> {
 
 fn set_state(site: &Site, action: &str) -> Result<()> {
     let state = json!({ "action": action, "timeout": -1 });
-    let observer = site.lab.observer();
-    observer.request_and_wait("PUT", "/1.0/instances/peer/state", Some(&state))?;
-    Ok(())
+    site.lab.observer().change_state("peer", &state)
 }
 
 /// Returns the longest gap between successful probes, from before `change` until PostgreSQL is ready again.

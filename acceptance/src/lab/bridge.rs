@@ -41,7 +41,7 @@ impl SocketForwarder {
 
 /// Binds a free port at the member's address, in its network namespace.
 pub(super) fn listen(member: &Member) -> Result<TcpListener> {
-    let network = Path::new("/run/netns").join(member.namespace());
+    let network = member.network();
     let host = member.address().to_owned();
     process::in_network(&network, || Ok(TcpListener::bind((&*host, 0))?))
         .context("listening beside a member")

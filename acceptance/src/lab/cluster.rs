@@ -2,11 +2,11 @@
 //! server.
 
 use anyhow::{Context, Result};
-use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
 use super::{Member, NETWORK, POOL};
+use base64::Engine;
 
 /// The lowest `cluster.offline_threshold` that Incus accepts, in seconds.
 const OFFLINE_THRESHOLD: &str = "11";
@@ -98,16 +98,10 @@ fn create_on_all_members(
     let observer = members[0].observer();
     if members.len() > 1 {
         for member in members {
-            observer.request_and_wait(
-                "POST",
-                &format!("{path}?target={}", member.name()),
-                Some(object),
-            )?;
+            observer.post(&format!("{path}?target={}", member.name()), object)?;
         }
     }
     let mut whole = object.clone();
     whole["config"] = config.clone();
-    observer
-        .request_and_wait("POST", path, Some(&whole))
-        .map(drop)
+    observer.post(path, &whole)
 }

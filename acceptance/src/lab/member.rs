@@ -1,9 +1,8 @@
 //! Starts, stops and kills one member of a lab: an Incus daemon with its own folder and network namespace.
 
 use std::fs::File;
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Child, Command, ExitStatus};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
@@ -15,7 +14,7 @@ use super::enter;
 use super::record::Host;
 use super::version::Incus;
 use crate::observer::Observer;
-use crate::process::{self, wait_until};
+use crate::process::{self, spawn_logged, wait_until};
 
 #[derive(Debug)]
 pub struct Member {
@@ -115,14 +114,7 @@ impl Member {
         let mut command = enter::daemon(&self.place, self.incus);
         let environment = self.environment.lock();
         let environment = environment.unwrap_or_else(PoisonError::into_inner).clone();
-        command
-            .envs(environment)
-            .stdin(Stdio::null())
-            .stdout(output.try_clone().with_context(launching)?)
-            .stderr(output)
-            // A separate process group keeps the terminal's Ctrl-C from reaching this child.
-            .process_group(0);
-        let daemon = command.spawn().with_context(launching)?;
+        let daemon = spawn_logged(command.envs(environment), output).with_context(launching)?;
         *self.daemon() = Some(daemon);
         Ok(())
     }
@@ -222,7 +214,7 @@ impl Member {
         Ok(())
     }
 
-    /// Waits until the member behind `through` lists this member with `status`.
+    /// Waits until the daemon that `through` connects to lists this member with `status`.
     pub fn wait_listed(&self, through: &Observer, status: &str) -> Result<()> {
         let path = format!("/1.0/cluster/members/{}", self.name());
         // Incus needs at least 11 s to mark a member Offline, and twice that when it is busy.

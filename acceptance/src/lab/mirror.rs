@@ -3,9 +3,8 @@
 
 use std::fs::{self, File};
 use std::net::TcpStream;
-use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Stdio};
+use std::process::Child;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
@@ -15,7 +14,7 @@ use serde_json::json;
 use super::record::Host;
 use super::registry::ADDRESS;
 use super::{Lab, enter};
-use crate::process::{self, Missing, wait_until};
+use crate::process::{self, Missing, spawn_logged, wait_until};
 use crate::tofu::repository;
 
 /// The host names that resolve to the mirror.
@@ -67,7 +66,7 @@ impl Lab {
         Ok(Mirror { _server: server })
     }
 
-    /// Returns the path of a script that runs its arguments, or a shell, on the lab's network. Commands run that way
+    /// Returns the path of a script that runs its arguments, or a shell, on the lab's network. Those commands can
     /// reach the first member's Incus and the [`Mirror`].
     pub fn enter_script(&self) -> PathBuf {
         self.directory().join("enter")
@@ -78,8 +77,8 @@ impl Lab {
         self.directory().join("public").join(name)
     }
 
-    /// Writes the hosts file, the certificates and the [`Lab::enter_script`] script. Members read the first two when they
-    /// start.
+    /// Writes the hosts file, the certificates and the [`Lab::enter_script`] script. Members read the hosts file and
+    /// the certificates when they start.
     pub(super) fn prepare_names(&self) -> Result<()> {
         fs::create_dir_all(self.public(""))?;
         let hosts = format!("127.0.0.1 localhost\n{ADDRESS} {}\n", NAMES.join(" "));
@@ -122,17 +121,12 @@ exec unshare --mount sh -ec 'mount --bind "$0" /etc/hosts; exec nsenter "$@"' '{
         let place = place.context("this lab has no namespace for helper servers")?;
         let log = self.public(&format!("{program}.out"));
         let output = File::create(&log)?;
-        let child = enter::enter(place, None)
+        let mut command = enter::enter(place, None);
+        command
             .arg(images().join("bin").join(program))
             .args(arguments)
-            .envs(environment.iter().copied())
-            .stdin(Stdio::null())
-            .stdout(output.try_clone()?)
-            .stderr(output)
-            // A separate process group keeps the terminal's Ctrl-C from reaching this child.
-            .process_group(0)
-            .spawn()?;
-        let mut server = Server(child);
+            .envs(environment.iter().copied());
+        let mut server = Server(spawn_logged(&mut command, output)?);
         let listens = format!("{program} listens");
         wait_until(&listens, Duration::from_secs(60), || {
             if let Some(status) = server.0.try_wait()? {

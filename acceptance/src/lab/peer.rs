@@ -2,16 +2,15 @@
 //! may lack WireGuard.
 
 use std::fs::File;
-use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 
 use super::network::ip;
 use super::record::Host;
-use crate::process::{run, run_with_input, tool, wait_until};
+use crate::process::{run, run_with_input, spawn_logged, tool, wait_until};
 
 pub(super) const DAEMON: &str = "wireguard-go";
 
@@ -63,15 +62,9 @@ impl Peer {
         let output = File::create(self.place.directory.with_extension("out"));
         let output = output.with_context(starting)?;
         let mut command = Command::new("unshare");
-        command
-            .args(["-m", "sh", "-ec", ENTER, "sh"])
-            .args([self.place.namespace.as_str(), DAEMON, INTERFACE])
-            .stdin(Stdio::null())
-            .stdout(output.try_clone().with_context(starting)?)
-            .stderr(output)
-            // A separate process group keeps the terminal's Ctrl-C from reaching this child.
-            .process_group(0);
-        let mut daemon = command.spawn().with_context(starting)?;
+        command.args(["-m", "sh", "-ec", ENTER, "sh"]);
+        command.args([self.place.namespace.as_str(), DAEMON, INTERFACE]);
+        let mut daemon = spawn_logged(&mut command, output).with_context(starting)?;
         let socket = format!("/proc/{}/root/run/wireguard/{INTERFACE}.sock", daemon.id());
         let waited = wait_until(
             "WireGuard has created its socket",

@@ -1,5 +1,5 @@
-//! The file that lists the parts of a lab, so that any process can take the lab down. It is written before those parts
-//! exist.
+//! The file that lists the parts of a lab, so that any process can take the lab down. The runner writes the file
+//! before it creates those parts.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -3,9 +3,8 @@
 
 use std::fs::{self, File};
 use std::net::TcpStream;
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Stdio};
+use std::process::Child;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
@@ -18,7 +17,7 @@ use super::oci::{self, Blob, INDEX, Image, Kind, MANIFEST};
 use super::record::Host;
 use super::{Incus, Lab};
 use crate::http::{self, Head};
-use crate::process::{self, Missing, wait_until};
+use crate::process::{self, Missing, spawn_logged, wait_until};
 
 /// The registry's address in every lab. The script that builds the root file system of Incus 7.0 repeats it.
 pub(super) const ADDRESS: &str = "10.99.0.254";
@@ -125,14 +124,8 @@ impl Registry {
         let output = folder.with_extension("out");
         let output = File::options().create(true).append(true).open(output)?;
         let mut command = enter::enter(&self.place, Some(self.tree.clone()));
-        command
-            .args([Path::new(PROGRAM), Path::new("serve"), &file])
-            .stdin(Stdio::null())
-            .stdout(output.try_clone()?)
-            .stderr(output)
-            // A separate process group keeps the terminal's Ctrl-C from reaching this child.
-            .process_group(0);
-        Ok(command.spawn()?)
+        command.args([Path::new(PROGRAM), Path::new("serve"), &file]);
+        Ok(spawn_logged(&mut command, output)?)
     }
 
     fn wait_ready(&mut self) -> Result<()> {

@@ -41,7 +41,7 @@ pub(super) fn take_down(record: &Record) -> Result<()> {
 /// Kills every process of a member, with its descendants.
 ///
 /// A process belongs to the member if it is in the member's network namespace, or is an Incus process with the member's
-/// folder. So does one whose root is below that folder, such as the init of a container whose daemon has died.
+/// folder. A process whose root is below that folder also counts, such as a container's init after its daemon died.
 pub(super) fn power_off(place: &Host) -> Result<()> {
     for _ in 0..ROUNDS {
         let processes = processes(place);

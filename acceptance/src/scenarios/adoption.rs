@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::{App, endpoint, expect_serving, provider};
 use crate::lab::{Lab, POOL, VERSION_1, VERSION_2};
 use crate::observer::Observer;
-use crate::proxy::{Fault, Proxy, RequestFilter, Trap, TrapTiming};
+use crate::proxy::{Proxy, Trap, TrapTiming};
 use crate::scenario::{Context, Scenario};
 use crate::workspace::Workspace;
 
@@ -142,8 +142,7 @@ fn existing_cluster(context: &Context) -> Result<()> {
     let rolled = program
         .replace(VERSION_1, VERSION_2)
         .replace("\"3m\"", "\"1s\"");
-    workspace.main(&rolled)?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&rolled)?;
     let names: Vec<String> = expect_serving(&observer, "web", 2, VERSION_2)?
         .into_iter()
         .map(|workload| workload.name)
@@ -160,21 +159,11 @@ fn existing_cluster(context: &Context) -> Result<()> {
 fn refused(context: &Context) -> Result<()> {
     let lab = context.single()?;
     let observer = lab.observer();
-    let workspace = context.workspace("adoption-refused")?;
-    let block = provider(&[endpoint(&lab.first().socket())], "validate-unfit");
+    let workspace = context.workspace_on(&lab, "adoption-refused", "validate-unfit")?;
     let app = |name, replicas| App::new(name, replicas, VERSION_1);
-    workspace.main(&format!(
-        "{block}{}{}",
-        app("unfit", 1).hcl(),
-        app("fit", 1).hcl()
-    ))?;
+    workspace.main(&format!("{}{}", app("unfit", 1).hcl(), app("fit", 1).hcl()))?;
     workspace
-        .run(&[
-            "apply",
-            "-auto-approve",
-            "-no-color",
-            "-target=homelab_app.fit",
-        ])?
+        .run_targeted("apply", "homelab_app.fit")?
         .succeeded()?;
     launch(&observer, "unfit-a", None)?;
     launch(&observer, "unfit-b", None)?;
@@ -190,21 +179,13 @@ fn refused(context: &Context) -> Result<()> {
             &["no instance unfit-none", "unfit-halted does not run"][..],
         ),
     ] {
-        let mut run = workspace.import("homelab_app.unfit", id)?.failed()?;
-        for part in parts {
-            run = run.says(part)?;
-        }
+        let refused = workspace.import("homelab_app.unfit", id)?.failed()?;
+        refused.says_all(parts)?;
     }
     workspace
         .import("homelab_app.unfit", "unfit=unfit-a,unfit-b")?
         .succeeded()?;
-    let plan = workspace.plan()?;
-    ensure!(
-        plan.code == Some(1),
-        "the plan should refuse two instances for one replica: {}",
-        plan.describe()
-    );
-    plan.says("no place for unfit-b")?;
+    workspace.plan_fails_with("no place for unfit-b")?;
     workspace.apply()?.failed()?;
     before.is_untouched(&observer)?;
     ensure!(
@@ -212,18 +193,9 @@ fn refused(context: &Context) -> Result<()> {
         "the refused apply wrote the app's keys to an instance"
     );
     // A destroy before the first apply only removes the imported instances from the state.
-    workspace.main(&format!(
-        "{block}{}{}",
-        app("unfit", 2).hcl(),
-        app("fit", 1).hcl()
-    ))?;
+    workspace.main(&format!("{}{}", app("unfit", 2).hcl(), app("fit", 1).hcl()))?;
     workspace
-        .run(&[
-            "destroy",
-            "-auto-approve",
-            "-no-color",
-            "-target=homelab_app.unfit",
-        ])?
+        .run_targeted("destroy", "homelab_app.unfit")?
         .succeeded()?;
     before.is_untouched(&observer)?;
     for name in ["unfit-a", "unfit-b", "unfit-halted"] {
@@ -271,15 +243,9 @@ fn kill(
     let block = provider(&[proxy.endpoint()], &format!("validate-{name}"));
     workspace.main(&format!("{block}{}", app.hcl()))?;
     workspace.import(&app.address(), &id)?.succeeded()?;
-    proxy.arm(Trap {
-        counted: RequestFilter::Mutating,
-        nth,
-        moment: TrapTiming::After,
-        deed: Fault::KillClient,
-    });
+    proxy.arm(Trap::kill_at_write(nth, TrapTiming::After));
     let run = workspace.apply()?;
-    let fired = proxy.fired();
-    proxy.clear();
+    let fired = proxy.disarm();
     match &fired {
         None => drop(run.succeeded()?),
         Some(_) if loses_state => reimport(&workspace, &app, &id)?,
@@ -291,8 +257,7 @@ fn kill(
         adopted.iter().all(|one| names.contains(&one.name)),
         "{adopted:#?}"
     );
-    workspace.expect_empty_plan()?;
-    workspace.destroy()?.succeeded()?;
+    workspace.destroy_after_empty_plan()?;
     Ok(fired.is_some())
 }
 
@@ -322,9 +287,7 @@ fn launch(observer: &Observer, name: &str, member: Option<&str>) -> Result<()> {
         "config": { "user.note": "made by hand" },
     });
     let target = member.map_or(String::new(), |member| format!("?target={member}"));
-    observer
-        .request_and_wait("POST", &format!("/1.0/instances{target}"), Some(&post))
-        .map(drop)
+    observer.post(&format!("/1.0/instances{target}"), &post)
 }
 
 /// A snapshot of instances that must not change: their process and all settings except the provider's keys.
@@ -348,12 +311,12 @@ impl InstanceSnapshot {
 }
 
 fn read_instance(observer: &Observer, name: &str) -> Result<Value> {
-    let mut instance = observer.get(&format!("/1.0/instances/{name}"))?;
+    let mut instance = observer.instance(name)?;
     for keys in ["config", "expanded_config"] {
         if let Some(keys) = instance[keys].as_object_mut() {
             keys.retain(|key, _| !key.starts_with("user.homelab-ops."));
         }
     }
-    let state = observer.get(&format!("/1.0/instances/{name}/state"))?;
+    let state = observer.instance_state(name)?;
     Ok(json!({ "instance": instance, "pid": state["pid"], "started": state["started_at"] }))
 }

@@ -1,13 +1,10 @@
 //! Tests creating, scaling and destroying apps.
 
-use anyhow::{Context as _, Result, ensure};
-use serde_json::Value;
+use anyhow::{Result, ensure};
 
-use super::{App, endpoint, expect_serving, provider};
-use crate::lab::{Lab, NETWORK, VERSION_1, VERSION_2};
-use crate::observer::Observer;
+use super::{App, endpoint, expect_serving, provider, provider_for};
+use crate::lab::{NETWORK, VERSION_1, VERSION_2};
 use crate::scenario::{Context, Need, Scenario};
-use crate::tofu;
 use crate::workspace::Workspace;
 
 pub(super) const SCENARIOS: &[Scenario] = &[
@@ -79,19 +76,15 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
 ];
 
-fn block(lab: &Lab, fleet: &str) -> String {
-    provider(&[endpoint(&lab.first().socket())], fleet)
-}
-
 fn comes_up(context: &Context) -> Result<()> {
     let lab = context.single()?;
-    let workspace = context.workspace("app-up")?;
+    let workspace = context.workspace_on(&lab, "app-up", "validate-up")?;
     let mut app = App::new("up", 2, VERSION_1);
     app.more = format!(
         "  workload = {{\n    environment = {{ GREETING = \"hello\" }}\n    \
          devices     = {{ eth0 = {{ type = \"nic\", network = \"{NETWORK}\" }} }}\n  }}\n"
     );
-    workspace.main(&format!("{}{}", block(&lab, "validate-up"), app.hcl()))?;
+    workspace.main(&app.hcl())?;
     workspace.expect_changes()?;
     let planned = workspace.planned_change(&app.address())?;
     ensure!(
@@ -130,27 +123,22 @@ fn comes_up(context: &Context) -> Result<()> {
             "{told}"
         );
     }
-    let instance = lab
-        .observer()
-        .get(&format!("/1.0/instances/{}", workloads[0].name))?;
+    let instance = lab.observer().instance(&workloads[0].name)?;
     ensure!(
         instance["config"]["environment.GREETING"] == "hello",
         "{}",
         instance["config"]
     );
-    workspace.expect_empty_plan()?;
-    workspace.destroy()?.succeeded().map(drop)
+    workspace.destroy_after_empty_plan()
 }
 
 fn terraform(context: &Context) -> Result<()> {
-    let terraform = tofu::on_path("terraform").context("terraform is no longer on the PATH")?;
     let lab = context.single()?;
-    let programs = context.programs.with_host(&terraform)?;
+    let programs = context.with_terraform()?;
     let workspace = Workspace::new(&programs, "app-terraform")?;
     for image in [VERSION_1, VERSION_2] {
         let app = App::new("hosted", 2, image).hcl();
-        workspace.main(&format!("{}{app}", block(&lab, "validate-hosted")))?;
-        workspace.apply()?.succeeded()?;
+        workspace.deploy(&format!("{}{app}", provider_for(&lab, "validate-hosted")))?;
         expect_serving(&lab.observer(), "hosted", 2, image)?;
         workspace.expect_empty_plan()?;
     }
@@ -162,10 +150,9 @@ fn terraform(context: &Context) -> Result<()> {
 
 fn spreads(context: &Context) -> Result<()> {
     let lab = context.cluster()?;
-    let workspace = context.workspace("app-spread")?;
+    let workspace = context.workspace_on(&lab, "app-spread", "validate-spread")?;
     let app = App::new("spread", 3, VERSION_1);
-    workspace.main(&format!("{}{}", block(&lab, "validate-spread"), app.hcl()))?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&app.hcl())?;
     let workloads = lab.observer().workloads("spread")?;
     let mut members: Vec<&str> = workloads
         .iter()
@@ -173,25 +160,16 @@ fn spreads(context: &Context) -> Result<()> {
         .collect();
     members.sort_unstable();
     ensure!(members == ["m1", "m2", "m3"], "{workloads:#?}");
-    workspace.expect_empty_plan()?;
-    workspace.destroy()?.succeeded().map(drop)
+    workspace.destroy_after_empty_plan()
 }
 
 fn scales(context: &Context) -> Result<()> {
     let lab = context.single()?;
-    let workspace = context.workspace("app-scale")?;
-    let scale = |replicas| {
-        workspace.main(&format!(
-            "{}{}",
-            block(&lab, "validate-scale"),
-            App::new("scale", replicas, VERSION_1).hcl()
-        ))
-    };
-    scale(1)?;
-    workspace.apply()?.succeeded()?;
+    let workspace = context.workspace_on(&lab, "app-scale", "validate-scale")?;
+    let hcl = |replicas| App::new("scale", replicas, VERSION_1).hcl();
+    workspace.deploy(&hcl(1))?;
     let first = expect_serving(&lab.observer(), "scale", 1, VERSION_1)?.remove(0);
-    scale(3)?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&hcl(3))?;
     let three = expect_serving(&lab.observer(), "scale", 3, VERSION_1)?;
     ensure!(
         three.iter().any(|workload| workload.name == first.name),
@@ -199,39 +177,33 @@ fn scales(context: &Context) -> Result<()> {
         first.name
     );
     workspace.expect_empty_plan()?;
-    scale(1)?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&hcl(1))?;
     let last = expect_serving(&lab.observer(), "scale", 1, VERSION_1)?;
     ensure!(
         last[0].name == first.name,
         "{} did not survive: {last:#?}",
         first.name
     );
-    workspace.expect_empty_plan()?;
-    workspace.destroy()?.succeeded().map(drop)
+    workspace.destroy_after_empty_plan()
 }
 
 fn exec_check(context: &Context) -> Result<()> {
     let lab = context.single()?;
     let observer = lab.observer();
-    let workspace = context.workspace("app-exec")?;
+    let workspace = context.workspace_on(&lab, "app-exec", "validate-exec")?;
     let mut app = App::new("exec", 1, VERSION_1);
     // Shorten the deadline, because the unhealthy candidate uses all of it.
-    let write = |app: &App| {
-        let app = app.hcl().replace("\"30s\"", "\"10s\"");
-        workspace.main(&format!("{}{app}", block(&lab, "validate-exec")))
-    };
+    let hcl = |app: &App| app.hcl().replace("\"30s\"", "\"10s\"");
     app.check = r#"exec = { command = ["sh", "-c", "[ $(cat /www/version) = v1 ]"] }"#;
-    write(&app)?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&hcl(&app))?;
     let healthy = expect_serving(&observer, "exec", 1, VERSION_1)?.remove(0);
     let logs = observer.list(&format!("/1.0/instances/{}/logs/exec-output", healthy.name))?;
     ensure!(logs.is_empty(), "log files of checks remain: {logs:?}");
     // With a check that always fails, the candidate is deleted and the healthy workload stays.
     app.check = r#"exec = { command = ["false"], timeout = "1s" }"#;
     app.min_healthy_time = "1s";
-    write(&app)?;
-    workspace.apply()?.failed()?.says("exec-g1")?;
+    workspace.main(&hcl(&app))?;
+    workspace.apply_fails_with("exec-g1")?;
     let left = expect_serving(&observer, "exec", 1, VERSION_1)?;
     ensure!(left[0].name == healthy.name, "{left:#?}");
     workspace.destroy()?.succeeded().map(drop)
@@ -240,15 +212,11 @@ fn exec_check(context: &Context) -> Result<()> {
 fn shared_reads(context: &Context) -> Result<()> {
     let lab = context.single()?;
     let proxy = context.proxy("app-reads", &lab)?;
-    let workspace = context.workspace("app-reads")?;
+    let workspace = context.workspace_via(&proxy, "app-reads", "validate-reads")?;
     let apps: String = ["one", "two", "three"]
         .map(|name| App::new(&format!("reads-{name}"), 1, VERSION_1).hcl())
         .concat();
-    workspace.main(&format!(
-        "{}{apps}",
-        provider(&[proxy.endpoint()], "validate-reads")
-    ))?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&apps)?;
     proxy.clear();
     workspace.expect_empty_plan()?;
     let seen = proxy.seen();
@@ -275,22 +243,15 @@ fn shared_reads(context: &Context) -> Result<()> {
 fn destroy(context: &Context) -> Result<()> {
     let lab = context.single()?;
     let observer = lab.observer();
-    let workspace = context.workspace("app-destroy")?;
     let fleet = "validate-destroy";
+    let workspace = context.workspace_on(&lab, "app-destroy", fleet)?;
     let (gone, stays) = (
         App::new("gone", 2, VERSION_1),
         App::new("stays", 1, VERSION_1),
     );
-    workspace.main(&format!(
-        "{}{}{}",
-        block(&lab, fleet),
-        gone.hcl(),
-        stays.hcl()
-    ))?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&format!("{}{}", gone.hcl(), stays.hcl()))?;
     let before = expect_serving(&observer, "stays", 1, VERSION_1)?;
-    workspace.main(&format!("{}{}", block(&lab, fleet), stays.hcl()))?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&stays.hcl())?;
     ensure!(
         observer.workloads("gone")?.is_empty(),
         "{:#?}",
@@ -300,11 +261,8 @@ fn destroy(context: &Context) -> Result<()> {
         expect_serving(&observer, "stays", 1, VERSION_1)? == before,
         "the other app was touched"
     );
-    let entry = tombstone(&observer, fleet, "gone")?;
-    ensure!(
-        entry["config"]["user.homelab-ops.deleted"].is_string(),
-        "{entry}"
-    );
+    let (_, entry) = observer.latest_entry(fleet, "app.gone")?;
+    ensure!(entry["user.homelab-ops.deleted"].is_string(), "{entry}");
     workspace.destroy()?.succeeded()?;
     let profiles = observer.profile_names(fleet)?;
     let works: Vec<&String> = profiles
@@ -314,25 +272,9 @@ fn destroy(context: &Context) -> Result<()> {
     ensure!(works.is_empty(), "rollout records remain: {works:?}");
     ensure!(observer.workloads("stays")?.is_empty(), "workloads remain");
     // The app can be created again after its destroy.
-    workspace.main(&format!("{}{}", block(&lab, fleet), gone.hcl()))?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&gone.hcl())?;
     expect_serving(&observer, "gone", 2, VERSION_1)?;
     workspace.destroy()?.succeeded().map(drop)
-}
-
-/// Returns the highest revision of an app's entry in the fleet project.
-fn tombstone(observer: &Observer, fleet: &str, app: &str) -> Result<Value> {
-    let prefix = format!("app.{app}.r");
-    let names: Vec<String> = observer
-        .profile_names(fleet)?
-        .into_iter()
-        .filter(|name| name.starts_with(&prefix))
-        .collect();
-    let highest = names
-        .iter()
-        .max_by_key(|name| name[prefix.len()..].parse::<u64>().unwrap_or(0));
-    let name = highest.with_context(|| format!("no entry of {app} is left in {fleet}"))?;
-    observer.get(&format!("/1.0/profiles/{name}?project={fleet}"))
 }
 
 fn unreachable(context: &Context) -> Result<()> {
@@ -345,7 +287,7 @@ fn unreachable(context: &Context) -> Result<()> {
         app.hcl()
     ))?;
     workspace.expect_changes()?;
-    workspace.apply()?.failed()?.says("nowhere.socket")?;
+    workspace.apply_fails_with("nowhere.socket")?;
     ensure!(
         workspace.state_of(&app.address())?.is_none(),
         "the state has an app that was never created"

@@ -11,13 +11,13 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 
 use super::secrets::machines;
-use super::{endpoint, provider};
+use super::{provider, provider_for};
 use crate::http;
 use crate::lab::COLLECTOR;
 use crate::observer::Observer;
 use crate::pair::ClientCertificate;
 use crate::process::in_network;
-use crate::proxy::{Fault, RequestFilter, Trap, TrapTiming};
+use crate::proxy::{Trap, TrapTiming};
 use crate::scenario::{Context, Scenario};
 
 pub(super) const SCENARIOS: &[Scenario] = &[
@@ -83,15 +83,14 @@ fn reads_metrics(context: &Context) -> Result<()> {
     let lab = context.cluster()?;
     let observer = lab.observer();
     let workspace = context.workspace("collector")?;
-    let block = provider(&[endpoint(&lab.first().socket())], "validate-collector");
+    let block = provider_for(&lab, "validate-collector");
     let mut pairs = Vec::new();
     for machine in machines(&observer)? {
         let pair = ClientCertificate::new(2200)?;
         pair.add_as(&observer, "metrics", &format!("{machine}-metrics"))?;
         pairs.push((machine, pair));
     }
-    workspace.main(&(block.clone() + &collector("collector", &pairs, CLOUD)))?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&(block.clone() + &collector("collector", &pairs, CLOUD)))?;
     for (machine, pair) in &pairs {
         let workload = format!("collector-{machine}-g0");
         let config = observer.http_get(&workload, "/config")?;
@@ -117,7 +116,7 @@ fn reads_metrics(context: &Context) -> Result<()> {
                 .all(|line| !line.starts_with('-') || line.contains(" 0        0 ")),
             "{files}"
         );
-        let keys = observer.get(&format!("/1.0/instances/{workload}"))?["config"].take();
+        let keys = observer.instance(&workload)?["config"].take();
         ensure!(keys["environment.cloud"] == PASSWORD, "{keys}");
         ensure!(
             !keys.to_string().contains("PRIVATE KEY"),
@@ -129,26 +128,24 @@ fn reads_metrics(context: &Context) -> Result<()> {
             metrics.contains(&workload),
             "the metrics are not those of {machine}"
         );
-        let key = file(&observer, &workload, "/etc/alloy/metrics.key")?;
+        let key = observer.read_file(&workload, "/etc/alloy/metrics.key")?;
         ensure!(key == pair.key, "{workload} has the key of another machine");
     }
     workspace.expect_empty_plan()?;
 
-    workspace.main(&(block + &collector("collector", &pairs, "")))?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&(block + &collector("collector", &pairs, "")))?;
     for (machine, _) in &pairs {
         let config = observer.http_get(&format!("collector-{machine}-g1"), "/config")?;
         ensure!(!config.contains("cloud"), "{config}");
     }
-    workspace.expect_empty_plan()?;
-    workspace.destroy()?.succeeded().map(drop)
+    workspace.destroy_after_empty_plan()
 }
 
 /// Reads the metrics as Alloy would: from inside the workload, with the certificate files in `/etc/alloy`.
 fn metrics(observer: &Observer, workload: &str) -> Result<String> {
-    let state = observer.get(&format!("/1.0/instances/{workload}/state"))?;
+    let state = observer.instance_state(workload)?;
     let network = PathBuf::from(format!("/proc/{}/ns/net", state["pid"]));
-    let read = |name: &str| file(observer, workload, &format!("/etc/alloy/{name}"));
+    let read = |name: &str| observer.read_file(workload, &format!("/etc/alloy/{name}"));
     let mut roots = RootCertStore::empty();
     roots.add(CertificateDer::from_pem_slice(
         read("incus.crt")?.as_bytes(),
@@ -173,13 +170,6 @@ fn metrics(observer: &Observer, workload: &str) -> Result<String> {
     .with_context(|| format!("reading metrics from {workload}"))
 }
 
-fn file(observer: &Observer, workload: &str, path: &str) -> Result<String> {
-    let path = format!("/1.0/instances/{workload}/files?path={path}");
-    let (status, content) = observer.exchange("GET", &path, &[], &[])?;
-    ensure!(status == 200, "{path}: {status}");
-    Ok(String::from_utf8(content)?)
-}
-
 fn killed(context: &Context) -> Result<()> {
     let lab = context.single()?;
     let observer = lab.observer();
@@ -191,16 +181,9 @@ fn killed(context: &Context) -> Result<()> {
         provider(&[proxy.endpoint()], "validate-collector-kills") + &collector("ck", &pairs, CLOUD);
     workspace.main(&text)?;
     for nth in (1..=MOST_WRITES).step_by(context.kill_every) {
-        proxy.arm(Trap {
-            counted: RequestFilter::Mutating,
-            nth,
-            moment: TrapTiming::After,
-            deed: Fault::KillClient,
-        });
+        proxy.arm(Trap::kill_at_write(nth, TrapTiming::After));
         let killed = workspace.apply()?;
-        let fired = proxy.fired();
-        proxy.clear();
-        let Some(at) = fired else {
+        let Some(at) = proxy.disarm() else {
             killed.succeeded()?;
             ensure!(nth > 5, "the create sent too few writes through the proxy");
             return workspace.destroy()?.succeeded().map(drop);

@@ -42,10 +42,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
 
 /// Checks that an app has exactly one workload and that it runs. Returns its name.
 fn only_workload(observer: &Observer, app: &str) -> Result<String> {
-    match &observer.workloads(app)?[..] {
-        [only] if only.is_running() => Ok(only.name.clone()),
-        others => anyhow::bail!("{app} should have one running workload: {others:#?}"),
-    }
+    Ok(observer.only_workload(app)?.name)
 }
 
 /// Runs a command as root in a workload, and compares what it prints.

@@ -33,7 +33,7 @@ fn volumes(context: &Context) -> Result<()> {
     let lab = Lab::up_bare("default-pool", 1, Incus::V6)?;
     let observer = lab.observer();
     let pool = json!({ "name": "default", "driver": "dir" });
-    observer.request_and_wait("POST", "/1.0/storage-pools", Some(&pool))?;
+    observer.post("/1.0/storage-pools", &pool)?;
     let root = json!({ "devices": { "root": { "type": "disk", "path": "/", "pool": "default" } } });
     observer.request_and_wait("PATCH", "/1.0/profiles/default", Some(&root))?;
     lab::give_images(&observer, lab.directory())?;
@@ -44,8 +44,7 @@ fn volumes(context: &Context) -> Result<()> {
 
     workspace.apply()?.succeeded()?.says_not("storage pool")?;
     ensure!(volumes()?.len() == 1, "{:?}", volumes()?);
-    workspace.expect_empty_plan()?;
-    workspace.destroy()?.succeeded()?;
+    workspace.destroy_after_empty_plan()?;
     ensure!(volumes()?.is_empty(), "{:?}", volumes()?);
     lab.down()
 }

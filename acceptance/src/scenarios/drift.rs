@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 
-use super::{App, endpoint, expect_serving, provider};
+use super::{App, expect_serving};
 use crate::lab::{POOL, VERSION_1, VERSION_2};
 use crate::observer::{APP_KEY, GENERATION_KEY};
 use crate::scenario::{Context, Scenario};
@@ -39,18 +39,12 @@ pub(super) const SCENARIOS: &[Scenario] = &[
 fn deleted(context: &Context) -> Result<()> {
     let lab = context.single()?;
     let observer = lab.observer();
-    let workspace = context.workspace("drift-deleted")?;
+    let workspace = context.workspace_on(&lab, "drift-deleted", "validate-lost")?;
     let app = App::new("lost", 2, VERSION_1);
-    workspace.main(&format!(
-        "{}{}",
-        provider(&[endpoint(&lab.first().socket())], "validate-lost"),
-        app.hcl()
-    ))?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&app.hcl())?;
     let before = expect_serving(&observer, "lost", 2, VERSION_1)?;
     observer.delete(&before[1].name)?;
-    workspace.expect_changes()?;
-    workspace.apply()?.succeeded()?;
+    workspace.apply_changes()?;
     let after = expect_serving(&observer, "lost", 2, VERSION_1)?;
     ensure!(
         after.contains(&before[0]),
@@ -61,8 +55,7 @@ fn deleted(context: &Context) -> Result<()> {
     for workload in &after {
         observer.delete(&workload.name)?;
     }
-    workspace.expect_changes()?;
-    workspace.apply()?.succeeded()?;
+    workspace.apply_changes()?;
     expect_serving(&observer, "lost", 2, VERSION_1)?;
     workspace.destroy()?.succeeded().map(drop)
 }
@@ -70,18 +63,12 @@ fn deleted(context: &Context) -> Result<()> {
 fn stopped(context: &Context) -> Result<()> {
     let lab = context.single()?;
     let observer = lab.observer();
-    let workspace = context.workspace("drift-stopped")?;
+    let workspace = context.workspace_on(&lab, "drift-stopped", "validate-halted")?;
     let app = App::new("halted", 2, VERSION_1);
-    workspace.main(&format!(
-        "{}{}",
-        provider(&[endpoint(&lab.first().socket())], "validate-halted"),
-        app.hcl()
-    ))?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&app.hcl())?;
     let before = expect_serving(&observer, "halted", 2, VERSION_1)?;
     observer.stop(&before[0].name)?;
-    workspace.expect_changes()?;
-    workspace.apply()?.succeeded()?;
+    workspace.apply_changes()?;
     let after = expect_serving(&observer, "halted", 2, VERSION_1)?;
     let names = |workloads: &[crate::observer::Workload]| -> Vec<String> {
         workloads
@@ -93,31 +80,26 @@ fn stopped(context: &Context) -> Result<()> {
         names(&before) == names(&after),
         "the workload was recreated: {before:#?} {after:#?}"
     );
-    workspace.expect_empty_plan()?;
-    workspace.destroy()?.succeeded().map(drop)
+    workspace.destroy_after_empty_plan()
 }
 
 fn name_taken(context: &Context) -> Result<()> {
     let lab = context.single()?;
     let observer = lab.observer();
-    let workspace = context.workspace("drift-taken")?;
-    let write = |image| {
-        let block = provider(&[endpoint(&lab.first().socket())], "validate-taken");
-        workspace.main(&format!("{block}{}", App::new("taken", 1, image).hcl()))
-    };
+    let workspace = context.workspace_on(&lab, "drift-taken", "validate-taken")?;
+    let hcl = |image| App::new("taken", 1, image).hcl();
     let squat = |name: &str, config: Value| {
         let squatter = json!({
             "name": name, "type": "container", "source": { "type": "none" }, "config": config,
             "devices": { "root": { "type": "disk", "path": "/", "pool": POOL } },
         });
-        observer.request_and_wait("POST", "/1.0/instances", Some(&squatter))?;
-        observer.get(&format!("/1.0/instances/{name}"))
+        observer.post("/1.0/instances", &squatter)?;
+        observer.instance(name)
     };
     let before = squat("taken-g0", json!({ "user.note": "somebody else's" }))?;
-    write(VERSION_1)?;
-    let refused = workspace.apply()?.failed()?;
-    refused
-        .says("taken-g0")?
+    workspace.main(&hcl(VERSION_1))?;
+    workspace
+        .apply_fails_with("taken-g0")?
         .says("was not made by this provider")?;
     ensure!(
         observer.get("/1.0/instances/taken-g0")? == before,
@@ -127,10 +109,9 @@ fn name_taken(context: &Context) -> Result<()> {
     workspace.apply()?.succeeded()?;
     let serving = expect_serving(&observer, "taken", 1, VERSION_1)?;
     let before = squat("taken-g1", json!({ APP_KEY: "shop", GENERATION_KEY: "1" }))?;
-    write(VERSION_2)?;
-    let refused = workspace.apply()?.failed()?;
-    refused
-        .says("taken-g1")?
+    workspace.main(&hcl(VERSION_2))?;
+    workspace
+        .apply_fails_with("taken-g1")?
         .says("carries the keys of app \"shop\"")?;
     ensure!(
         observer.get("/1.0/instances/taken-g1")? == before,

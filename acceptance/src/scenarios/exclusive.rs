@@ -9,8 +9,8 @@ use std::fs;
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 
-use super::{App, MIN_HEALTHY_TIME, endpoint, exec_in, expect_serving, provider};
-use crate::lab::{BROKEN, Lab, POOL, VERSION_1, VERSION_2};
+use super::{App, MIN_HEALTHY_TIME, exec_in, expect_serving};
+use crate::lab::{BROKEN, POOL, VERSION_1, VERSION_2};
 use crate::observer::Observer;
 use crate::scenario::{Context, Scenario};
 use crate::watch::watch;
@@ -75,17 +75,15 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
 ];
 
+const DELETE_VOLUMES: &str = "  on_destroy = { delete_volumes = true }\n";
+
 /// Returns the HCL of an exclusive app with a volume inside its web root.
 pub(super) fn app(name: &str, replicas: u32, image: &'static str, more: &str) -> String {
     let mut app = App::new(name, replicas, image);
     app.more = format!(
         "  volumes = {{\n    data = {{ class = \"local\", path = \"/www/data\", size = \"64MiB\" }}\n  }}\n{more}"
     );
-    app.hcl().replace("generic-stateless", "generic-exclusive")
-}
-
-fn block(lab: &Lab, fleet: &str) -> String {
-    provider(&[endpoint(&lab.first().socket())], fleet)
+    app.exclusive_hcl()
 }
 
 /// Writes a marker file into the volume, from inside the workload.
@@ -103,11 +101,8 @@ fn volumes(observer: &Observer, app: &str) -> Result<Vec<Value>> {
 fn in_place(context: &Context) -> Result<()> {
     let lab = context.single()?;
     let observer = lab.observer();
-    let workspace = context.workspace("exclusive-volume")?;
-    let write = |image, more: &str| {
-        let app = app("data", 1, image, more);
-        workspace.main(&format!("{}{app}", block(&lab, "validate-exclusive")))
-    };
+    let workspace = context.workspace_on(&lab, "exclusive-volume", "validate-exclusive")?;
+    let write = |image, more: &str| workspace.main(&app("data", 1, image, more));
     write(VERSION_1, "")?;
     workspace.apply()?.succeeded()?;
     let first = expect_serving(&observer, "data", 1, VERSION_1)?;
@@ -126,14 +121,14 @@ fn in_place(context: &Context) -> Result<()> {
     ensure!(planned == expected, "{planned}");
     let (apply, seen) = watch(&observer, "data", || workspace.apply())?;
     apply.succeeded()?;
-    ensure!(seen.most() == 1, "{} workloads ran at once", seen.most());
+    seen.expect_most(1)?;
     expect_marker(&observer, VERSION_2)?;
     workspace.expect_empty_plan()?;
 
     write(BROKEN, "")?;
     let (apply, seen) = watch(&observer, "data", || workspace.apply())?;
     apply.failed()?.says("cannot open /etc/app.conf")?;
-    ensure!(seen.most() == 1, "{} workloads ran at once", seen.most());
+    seen.expect_most(1)?;
     expect_marker(&observer, VERSION_2)?;
     workspace.expect_changes()?;
     write(VERSION_2, "")?;
@@ -148,7 +143,7 @@ fn in_place(context: &Context) -> Result<()> {
         "source": { "type": "copy", "pool": POOL, "name": "data-data" },
     });
     let in_pool = format!("/1.0/storage-pools/{POOL}/volumes/custom");
-    observer.request_and_wait("POST", &in_pool, Some(&copy))?;
+    observer.post(&in_pool, &copy)?;
     write(VERSION_1, "")?;
     workspace.apply()?.succeeded()?;
     let serving = expect_serving(&observer, "data", 1, VERSION_1)?;
@@ -162,9 +157,7 @@ fn in_place(context: &Context) -> Result<()> {
     ensure!(volumes(&observer, "data")?.len() == 2, "the data is gone");
     workspace.apply()?.succeeded()?;
     expect_marker(&observer, VERSION_2)?;
-    destroy_with_volumes(&workspace, &observer, || {
-        write(VERSION_2, "  on_destroy = { delete_volumes = true }\n")
-    })
+    destroy_with_volumes(&workspace, &observer, || write(VERSION_2, DELETE_VOLUMES))
 }
 
 /// Checks that the app serves `image` and that the marker file is still in its volume.
@@ -190,13 +183,13 @@ fn destroy_with_volumes(
     expect_marker(observer, VERSION_2)?;
     // The destroy must keep a backup with the same name in another pool.
     let other = json!({ "name": "vault", "driver": "dir" });
-    observer.request_and_wait("POST", "/1.0/storage-pools", Some(&other))?;
+    observer.post("/1.0/storage-pools", &other)?;
     let copy = json!({
         "name": "data-data", "type": "custom", "content_type": "filesystem",
         "source": { "type": "copy", "pool": POOL, "name": "data-data" },
     });
     let vault = "/1.0/storage-pools/vault";
-    observer.request_and_wait("POST", &format!("{vault}/volumes/custom"), Some(&copy))?;
+    observer.post(&format!("{vault}/volumes/custom"), &copy)?;
     workspace
         .destroy()?
         .succeeded()?
@@ -209,7 +202,7 @@ fn destroy_with_volumes(
         vault.to_owned(),
     ];
     for path in backups {
-        observer.request_and_wait("DELETE", &path, None)?;
+        observer.remove(&path)?;
     }
     Ok(())
 }
@@ -221,7 +214,7 @@ fn stays_in_its_pool(
     write: impl Fn(&'static str, &str) -> Result<()>,
 ) -> Result<()> {
     let other = json!({ "name": "spare", "driver": "dir" });
-    observer.request_and_wait("POST", "/1.0/storage-pools", Some(&other))?;
+    observer.post("/1.0/storage-pools", &other)?;
     write(VERSION_2, "")?;
     let text = fs::read_to_string(workspace.folder().join("main.tf"))?;
     let moved = text.replace(
@@ -229,33 +222,21 @@ fn stays_in_its_pool(
         "pool = \"spare\", path = \"/www/data\"",
     );
     workspace.write("main.tf", &moved)?;
-    let apply = workspace.apply()?.failed()?;
-    apply.says("The volume data-data is in the pool local")?;
+    workspace.apply_fails_with("The volume data-data is in the pool local")?;
     expect_marker(observer, VERSION_2)?;
     let spare = observer.list("/1.0/storage-pools/spare/volumes/custom")?;
     ensure!(spare.is_empty(), "{spare:?}");
     write(VERSION_2, "")?;
     workspace.expect_empty_plan()?;
-    observer
-        .request_and_wait("DELETE", "/1.0/storage-pools/spare", None)
-        .map(drop)
+    observer.remove("/1.0/storage-pools/spare")
 }
 
 fn pinned(context: &Context) -> Result<()> {
     let lab = context.cluster()?;
     let observer = lab.observer();
-    let workspace = context.workspace("exclusive-pinned")?;
-    let write = |image| {
-        let app = app(
-            "pinned",
-            2,
-            image,
-            "  on_destroy = { delete_volumes = true }\n",
-        );
-        workspace.main(&format!("{}{app}", block(&lab, "validate-pinned")))
-    };
-    write(VERSION_1)?;
-    workspace.apply()?.succeeded()?;
+    let workspace = context.workspace_on(&lab, "exclusive-pinned", "validate-pinned")?;
+    let hcl = |image| app("pinned", 2, image, DELETE_VOLUMES);
+    workspace.deploy(&hcl(VERSION_1))?;
     let first = expect_serving(&observer, "pinned", 2, VERSION_1)?;
     let volumes_before = volumes(&observer, "pinned")?;
     for workload in &first {
@@ -271,7 +252,7 @@ fn pinned(context: &Context) -> Result<()> {
             workload.location
         );
     }
-    write(VERSION_2)?;
+    workspace.main(&hcl(VERSION_2))?;
     let (apply, seen) = watch(&observer, "pinned", || workspace.apply())?;
     apply.succeeded()?;
     seen.expect_served(1, MIN_HEALTHY_TIME)?;
@@ -285,8 +266,7 @@ fn pinned(context: &Context) -> Result<()> {
         volumes(&observer, "pinned")?.len() == 2,
         "expected exactly one volume per replica"
     );
-    workspace.expect_empty_plan()?;
-    workspace.destroy()?.succeeded()?;
+    workspace.destroy_after_empty_plan()?;
     let left = volumes(&observer, "pinned")?;
     ensure!(left.is_empty(), "{left:#?}");
     Ok(())

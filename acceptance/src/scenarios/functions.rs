@@ -110,8 +110,7 @@ output "machine" { value = provider::homelab::workload_name("agent", 0, "node-a"
     });
     let planned = outputs(&workspace)?;
     ensure!(planned == expected, "planned: {planned:#}");
-    workspace.apply()?.succeeded()?;
-    workspace.expect_empty_plan().map(drop)
+    workspace.apply_to_empty_plan().map(drop)
 }
 
 fn refuse_at_the_argument(context: &Context) -> Result<()> {
@@ -153,10 +152,7 @@ fn refuse_at_the_argument(context: &Context) -> Result<()> {
         workspace.main(&format!(
             "output \"x\" {{ value = provider::homelab::{call} }}"
         ))?;
-        let mut run = workspace.plan()?.failed()?;
-        for text in says {
-            run = run.says(text)?;
-        }
+        workspace.plan()?.failed()?.says_all(&says)?;
     }
     Ok(())
 }
@@ -204,9 +200,7 @@ locals {{
                 error_message = join(\"\\n\", local.issues)\n  }\n}\n";
     workspace.main(&fleet(stop, "api"))?;
     workspace
-        .plan()?
-        .failed()?
-        .says("networks[\"b\"].name: Two networks")?
+        .plan_fails_with("networks[\"b\"].name: Two networks")?
         .says("Rename one of the two")
         .map(drop)
 }
@@ -295,13 +289,12 @@ output "opened" {{ value = "yes" }}
         )
     };
     workspace.main(&kinds("wireguard"))?;
-    workspace.expect_changes()?;
-    workspace.apply()?.succeeded()?;
+    workspace.apply_changes()?;
     // Prove that OpenTofu evaluates the conditions above: they fail for another kind.
     workspace.main(&kinds("client-certificate"))?;
-    workspace.plan()?.failed()?.says("no pair for WireGuard")?;
+    workspace.plan_fails_with("no pair for WireGuard")?;
     workspace.main(&kinds("ssh"))?;
-    workspace.plan()?.failed()?.says("Expected \"wireguard\"")?;
+    workspace.plan_fails_with("Expected \"wireguard\"")?;
     for file in ["log", "terraform.tfstate", "plan"] {
         let text = fs::read(workspace.folder().join(file))?;
         let text = String::from_utf8_lossy(&text);

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 
-use super::{App, endpoint, exec_in, expect_serving, provider};
+use super::{App, exec_in, expect_serving, provider_for};
 use crate::lab::{NETWORK, VERSION_1, VERSION_2};
 use crate::observer::Workload;
 use crate::process::{is_alive, wait_until};
@@ -19,7 +19,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "rollout",
         needs: &[],
         seconds: 35,
-        run: http,
+        run: |context| promote_and_revert(context, &HTTP),
     },
     Scenario {
         name: "a_port_says_whether_it_is_healthy",
@@ -28,7 +28,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "rollout",
         needs: &[],
         seconds: 25,
-        run: tcp,
+        run: |context| promote_and_revert(context, &TCP),
     },
     Scenario {
         name: "a_heartbeat_file_says_whether_it_is_healthy",
@@ -37,7 +37,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "rollout",
         needs: &[],
         seconds: 25,
-        run: heartbeat_file,
+        run: |context| promote_and_revert(context, &HEARTBEAT_FILE),
     },
     Scenario {
         name: "a_candidate_takes_over_after_its_health_window",
@@ -61,45 +61,30 @@ struct CheckCase {
     from_elsewhere: bool,
 }
 
-fn http(context: &Context) -> Result<()> {
-    promote_and_revert(
-        context,
-        &CheckCase {
-            name: "hhttp",
-            healthy: r#"http = { port = 80, path = "/version" }"#,
-            sick: r#"http = { port = 80, path = "/none?x=1" }"#,
-            told: &["GET http://10.", ":80/none?x=1 of hhttp-g2 answered 404"],
-            from_elsewhere: true,
-        },
-    )
-}
+const HTTP: CheckCase = CheckCase {
+    name: "hhttp",
+    healthy: r#"http = { port = 80, path = "/version" }"#,
+    sick: r#"http = { port = 80, path = "/none?x=1" }"#,
+    told: &["GET http://10.", ":80/none?x=1 of hhttp-g2 answered 404"],
+    from_elsewhere: true,
+};
 
-fn tcp(context: &Context) -> Result<()> {
-    promote_and_revert(
-        context,
-        &CheckCase {
-            name: "htcp",
-            healthy: "tcp = { port = 80 }",
-            sick: "tcp = { port = 81 }",
-            told: &["connecting to 10.", ":81 of htcp-g2", "refused"],
-            from_elsewhere: false,
-        },
-    )
-}
+const TCP: CheckCase = CheckCase {
+    name: "htcp",
+    healthy: "tcp = { port = 80 }",
+    sick: "tcp = { port = 81 }",
+    told: &["connecting to 10.", ":81 of htcp-g2", "refused"],
+    from_elsewhere: false,
+};
 
-fn heartbeat_file(context: &Context) -> Result<()> {
-    promote_and_revert(
-        context,
-        &CheckCase {
-            name: "hbeat",
-            healthy: r#"heartbeat_file = { path = "/run/heartbeat" }"#,
-            // Every file of the image is from 2023.
-            sick: r#"heartbeat_file = { path = "/www/version" }"#,
-            told: &["the file /www/version of hbeat-g2 was written", "ago"],
-            from_elsewhere: false,
-        },
-    )
-}
+const HEARTBEAT_FILE: CheckCase = CheckCase {
+    name: "hbeat",
+    healthy: r#"heartbeat_file = { path = "/run/heartbeat" }"#,
+    // Every file of the image is from 2023.
+    sick: r#"heartbeat_file = { path = "/www/version" }"#,
+    told: &["the file /www/version of hbeat-g2 was written", "ago"],
+    from_elsewhere: false,
+};
 
 fn promote_and_revert(context: &Context, kind: &CheckCase) -> Result<()> {
     let lab = context.single()?;
@@ -107,10 +92,7 @@ fn promote_and_revert(context: &Context, kind: &CheckCase) -> Result<()> {
     let name = kind.name;
     let mut workspace = context.workspace(&format!("health-{name}"))?;
     workspace.inside(lab.first().namespace());
-    let block = provider(
-        &[endpoint(&lab.first().socket())],
-        &format!("validate-{name}"),
-    );
+    let block = provider_for(&lab, &format!("validate-{name}"));
     let program = |image, check: &'static str| {
         let app = App {
             check,
@@ -119,7 +101,7 @@ fn promote_and_revert(context: &Context, kind: &CheckCase) -> Result<()> {
             ),
             ..App::new(name, 1, image)
         };
-        // Only the failing check waits for its whole deadline, so keep that one short.
+        // Only the failing check waits for its whole deadline, so that deadline is short.
         let deadline = if check == kind.sick {
             "\"12s\""
         } else {
@@ -127,18 +109,13 @@ fn promote_and_revert(context: &Context, kind: &CheckCase) -> Result<()> {
         };
         format!("{block}{}", app.hcl()).replace("\"30s\"", deadline)
     };
-    workspace.main(&program(VERSION_1, kind.healthy))?;
-    workspace.apply()?.succeeded()?;
-    workspace.main(&program(VERSION_2, kind.healthy))?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&program(VERSION_1, kind.healthy))?;
+    workspace.deploy(&program(VERSION_2, kind.healthy))?;
     let serving = expect_serving(&observer, name, 1, VERSION_2)?;
     workspace.expect_empty_plan()?;
 
     workspace.main(&program(VERSION_2, kind.sick))?;
-    let mut failed = workspace.apply()?.failed()?;
-    for words in kind.told {
-        failed = failed.says(words)?;
-    }
+    workspace.apply()?.failed()?.says_all(kind.told)?;
     let untouched = |after: &str| {
         let left = expect_serving(&observer, name, 1, VERSION_2)?;
         ensure!(left == serving, "{after}: {serving:#?} {left:#?}");
@@ -148,8 +125,7 @@ fn promote_and_revert(context: &Context, kind: &CheckCase) -> Result<()> {
 
     if kind.from_elsewhere {
         workspace.inside(lab.operator()?);
-        workspace.main(&program(VERSION_1, kind.healthy))?;
-        workspace.apply()?.succeeded()?;
+        workspace.deploy(&program(VERSION_1, kind.healthy))?;
         expect_serving(&observer, name, 1, VERSION_1)?;
         let forwards = observer.get(&format!("/1.0/networks/{NETWORK}/forwards?recursion=1"))?;
         ensure!(
@@ -167,20 +143,18 @@ const WINDOW: Duration = Duration::from_secs(4);
 fn window(context: &Context) -> Result<()> {
     let lab = context.single()?;
     let observer = lab.observer();
-    let workspace = context.workspace("health-window")?;
-    let declare = |image, time| {
+    let workspace = context.workspace_on(&lab, "health-window", "validate-window")?;
+    let hcl = |image, time| {
         let app = App {
             check: r#"exec = { command = ["sh", "-c", "[ $(cat /www/version) = v1 ] || [ -s /run/well ]"] }"#,
             min_healthy_time: time,
             ..App::new("window", 1, image)
         };
-        let block = provider(&[endpoint(&lab.first().socket())], "validate-window");
-        workspace.main(&format!("{block}{}", app.hcl()))
+        app.hcl()
     };
-    declare(VERSION_1, "0s")?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&hcl(VERSION_1, "0s"))?;
     let old = expect_serving(&observer, "window", 1, VERSION_1)?.remove(0);
-    declare(VERSION_2, "4s")?;
+    workspace.main(&hcl(VERSION_2, "4s"))?;
     let apply = workspace.start_apply()?;
     let candidate = || -> Result<Option<Workload>> {
         let mut workloads = observer.workloads("window")?.into_iter();
@@ -203,8 +177,7 @@ fn window(context: &Context) -> Result<()> {
     until("the candidate is marked unhealthy", &|one| {
         one.healthy_since.is_empty()
     })?;
-    let state = observer.get(&format!("/1.0/instances/{}/state", old.name))?;
-    let serving = state["pid"].as_u64().context("its process")?.try_into()?;
+    let serving = observer.pid(&old.name)?;
     let well = Instant::now();
     exec_in(&observer, &name, "echo yes >/run/well")?;
     wait_until("the candidate takes over", Duration::from_secs(30), || {
@@ -217,6 +190,5 @@ fn window(context: &Context) -> Result<()> {
     );
     apply.wait()?.succeeded()?;
     expect_serving(&observer, "window", 1, VERSION_2)?;
-    workspace.expect_empty_plan()?;
-    workspace.destroy()?.succeeded().map(drop)
+    workspace.destroy_after_empty_plan()
 }

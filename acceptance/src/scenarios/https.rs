@@ -33,6 +33,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
 ];
 
+const CLUSTER: &str = "data \"homelab_cluster\" \"this\" {}\noutput \"cluster\" {\n  value = data.homelab_cluster.this\n}\n";
+
 fn write(pair: &ClientCertificate, workspace: &Workspace) -> Result<()> {
     workspace.write("client.crt", &pair.certificate)?;
     workspace.write("client.key", &pair.key)
@@ -43,12 +45,6 @@ fn block(endpoints: &[String], more: &str) -> String {
         "provider \"homelab\" {{\n  endpoints          = {endpoints:?}\n  client_certificate = file(\"client.crt\")\n  client_key \
          = file(\"client.key\")\n{more}}}\n"
     )
-}
-
-fn fingerprint(observer: &Observer) -> Result<String> {
-    let server = observer.get("/1.0")?;
-    let fingerprint = server["environment"]["certificate_fingerprint"].as_str();
-    Ok(fingerprint.context("a fingerprint")?.to_owned())
 }
 
 fn over_https(context: &Context) -> Result<()> {
@@ -63,11 +59,9 @@ fn over_https(context: &Context) -> Result<()> {
 
     let members = [lab.first().https(), lab.member("m2")?.https()];
     let app = App::new("web", 1, VERSION_1).hcl();
-    let seen = fingerprint(&lab.observer())?;
-    workspace.main(&format!("{}{app}", block(&members, "")))?;
+    let seen = lab.observer().server_info("certificate_fingerprint")?;
     workspace
-        .apply()?
-        .succeeded()?
+        .deploy(&format!("{}{app}", block(&members, "")))?
         .says("was trusted on first use")?
         .says(&seen)?;
     expect_serving(&lab.observer(), "web", 1, VERSION_1)?;
@@ -86,11 +80,10 @@ fn over_https(context: &Context) -> Result<()> {
     wrong_certificates(&lab, &workspace, &members, &pair, &app)?;
     other_ways(&lab, &mut workspace, &pair, &members, &app)?;
 
-    workspace.main(&block(
-        &members,
-        &format!("  server_fingerprints = [\"{seen}\"]\n"),
-    ))?;
-    workspace.apply()?.succeeded()?.says_not("first use")?;
+    let pin = format!("  server_fingerprints = [\"{seen}\"]\n");
+    workspace
+        .deploy(&block(&members, &pin))?
+        .says_not("first use")?;
     ensure!(
         lab.observer().workloads("web")?.is_empty(),
         "the app is still there"
@@ -102,8 +95,8 @@ fn over_https(context: &Context) -> Result<()> {
 fn another_cluster(lab: &Lab, workspace: &Workspace, app: &str) -> Result<()> {
     let stranger = lab.member("m3")?;
     let (own, other) = (
-        fingerprint(&lab.observer())?,
-        fingerprint(&stranger.observer())?,
+        lab.observer().server_info("certificate_fingerprint")?,
+        stranger.observer().server_info("certificate_fingerprint")?,
     );
     workspace.main(&format!(
         "{}{app}",
@@ -112,18 +105,14 @@ fn another_cluster(lab: &Lab, workspace: &Workspace, app: &str) -> Result<()> {
     workspace.expect_empty_plan()?;
     let more = App::new("web", 2, VERSION_1).hcl();
     let list = block(&[stranger.https(), lab.first().https()], "");
-    workspace.main(&format!("{list}{more}"))?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&format!("{list}{more}"))?;
     expect_serving(&lab.observer(), "web", 2, VERSION_1)?;
-    workspace.main(&format!("{list}{app}"))?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&format!("{list}{app}"))?;
     expect_serving(&lab.observer(), "web", 1, VERSION_1)?;
     workspace.main(&format!("{}{app}", block(&[stranger.https()], "")))?;
     let before = fs::read(workspace.folder().join("terraform.tfstate"))?;
     workspace
-        .plan()?
-        .failed()?
-        .says("another cluster")?
+        .plan_fails_with("another cluster")?
         .says(&other)?
         .says(&own)?
         .says("server_fingerprints")?;
@@ -131,7 +120,7 @@ fn another_cluster(lab: &Lab, workspace: &Workspace, app: &str) -> Result<()> {
     ensure!(before == after, "the state was changed");
     let pins = format!("  server_fingerprints = [\"{own}\"]\n");
     workspace.main(&format!("{}{app}", block(&[stranger.https()], &pins)))?;
-    workspace.plan()?.failed()?.says(&other)?.says(&own)?;
+    workspace.plan_fails_with(&other)?.says(&own)?;
     let projects = stranger.observer().list("/1.0/projects")?;
     ensure!(
         projects == ["/1.0/projects/default"],
@@ -150,25 +139,23 @@ fn wrong_certificates(
     let unknown = ClientCertificate::new(2200)?;
     workspace.main(&format!("{}{app}", block(members, "")))?;
     write(&unknown, workspace)?;
-    let plan = workspace.plan()?.failed()?;
-    plan.says("does not trust this client")?
+    workspace
+        .plan_fails_with("does not trust this client")?
         .says("incus config trust add-certificate")?;
     let expired = ClientCertificate::new(2021)?;
     expired.add_to(&lab.observer()).ok();
     write(&expired, workspace)?;
-    workspace.plan()?.failed()?.says("expired")?;
+    workspace.plan_fails_with("expired")?;
     workspace.write("client.crt", &pair.certificate)?;
-    let plan = workspace.plan()?.failed()?;
-    plan.says("does not fit")?
+    workspace
+        .plan_fails_with("does not fit")?
         .says_not(unknown.key.lines().nth(1).context("a key")?)?;
     let alone = format!(
         "provider \"homelab\" {{\n  endpoints          = {members:?}\n  client_certificate = file(\"client.crt\")\n}}\n{app}"
     );
     workspace.main(&alone)?;
     workspace
-        .plan()?
-        .failed()?
-        .says("without its private key")?
+        .plan_fails_with("without its private key")?
         .says("client_key")?;
     write(pair, workspace)
 }
@@ -184,11 +171,7 @@ fn other_ways(
 ) -> Result<()> {
     let incus = workspace.folder().join("home/.config/incus");
     fs::create_dir_all(incus.join("servercerts"))?;
-    let certificate = |observer: Observer| -> Result<String> {
-        let server = observer.get("/1.0")?;
-        let certificate = server["environment"]["certificate"].as_str();
-        Ok(certificate.context("a certificate")?.to_owned())
-    };
+    let certificate = |observer: Observer| observer.server_info("certificate");
     let stranger = lab.member("m3")?;
     for (file, text) in [
         ("client.crt", pair.certificate.as_str()),
@@ -206,19 +189,15 @@ fn other_ways(
     ] {
         fs::write(incus.join(file), text)?;
     }
-    let shown = "data \"homelab_cluster\" \"this\" {}\noutput \"cluster\" {\n  value = data.homelab_cluster.this\n}\n";
     let remote = |name: &str| format!("provider \"homelab\" {{\n  remote = \"{name}\"\n}}\n");
     workspace.main(&format!("{}{app}", remote("lab")))?;
     workspace.expect_empty_plan()?;
     // The user has accepted this remote's certificate, but the state belongs to another cluster.
     workspace.main(&format!("{}{app}", remote("other")))?;
-    let plan = workspace.plan()?.failed()?;
-    plan.says("The provider's settings name two clusters")?;
+    workspace.plan_fails_with("The provider's settings name two clusters")?;
     workspace.main(&format!("{}{app}", remote("elsewhere")))?;
     workspace
-        .plan()?
-        .failed()?
-        .says("has no remote \"elsewhere\"")?
+        .plan_fails_with("has no remote \"elsewhere\"")?
         .says("lab")?;
 
     let healing = |value: &str| {
@@ -229,7 +208,7 @@ fn other_ways(
     };
     healing("600")?;
     workspace.set("HOMELAB_REMOTE", "lab");
-    workspace.main(&format!("{app}{shown}"))?;
+    workspace.main(&format!("{app}{CLUSTER}"))?;
     let plan = workspace.expect_changes()?;
     plan.says("has two members")?
         .says("cluster.healing_threshold is 600")?;
@@ -246,11 +225,8 @@ fn other_ways(
 
 fn shown(context: &Context) -> Result<()> {
     let lab = context.cluster()?;
-    let workspace = context.workspace("cluster-shown")?;
-    let block = super::provider(&[super::endpoint(&lab.first().socket())], "homelab");
-    workspace.main(&format!(
-        "{block}data \"homelab_cluster\" \"this\" {{}}\noutput \"cluster\" {{\n  value = data.homelab_cluster.this\n}}\n"
-    ))?;
+    let workspace = context.workspace_on(&lab, "cluster-shown", "homelab")?;
+    workspace.main(CLUSTER)?;
     workspace
         .expect_changes()?
         .says_not("Warning: The cluster")?;

@@ -1,13 +1,11 @@
 //! Tests how Incus itself handles OCI images from the lab's registry, without the provider.
 
-use std::time::Duration;
-
 use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::{Value, json};
 
+use super::{wait_for_line, wait_for_version};
 use crate::lab::{Incus, Lab, POOL, Registry};
 use crate::observer::Observer;
-use crate::process::wait_until;
 use crate::scenario::{Context, Need, Scenario};
 
 pub(super) const SCENARIOS: &[Scenario] = &[
@@ -43,9 +41,6 @@ const REPOSITORY: &str = "app";
 const TAG: &str = "stable";
 const BY_TAG: &str = "app:stable";
 
-/// The timeout for a new instance to print its line and serve.
-const LONGEST_START: Duration = Duration::from_secs(10);
-
 fn moved_tag(_: &Context) -> Result<()> {
     let lab = Lab::up_with("oci", 1, Incus::V7)?;
     let mut registry = lab.registry()?;
@@ -65,7 +60,7 @@ fn moved_tag(_: &Context) -> Result<()> {
     observer.request("PATCH", "/1.0", Some(&looks_up))?;
     create(&observer, &registry, "moved", BY_TAG)?;
     expect(&observer, "moved", "v2", "app v2")?;
-    expect_serving(&observer, "first", "v1")?;
+    wait_for_version(&observer, "first", "v1")?;
     ensure!(registry.digest(REPOSITORY, &older)? == older);
 
     registry.stop()?;
@@ -92,7 +87,7 @@ fn same_layers(_: &Context) -> Result<()> {
     if fingerprint(&observer, "newer")? == kept {
         // The digest doesn't help: Incus maps it to the fingerprint of the cached image.
         expect(&observer, "newer", "v1", "as it was")?;
-        observer.request_and_wait("DELETE", &format!("/1.0/images/{kept}"), None)?;
+        observer.remove(&format!("/1.0/images/{kept}"))?;
         create(&observer, &registry, "right", &by_digest(&newer))?;
         expect(&observer, "right", "v1", "as it is now")?;
         ensure!(fingerprint(&observer, "right")? == kept);
@@ -161,7 +156,7 @@ fn refusal(observer: &Observer, registry: &Registry) -> Result<String> {
 
 /// Returns the fingerprint of the image that an instance was created from.
 fn fingerprint(observer: &Observer, name: &str) -> Result<String> {
-    let instance = observer.get(&format!("/1.0/instances/{name}"))?;
+    let instance = observer.instance(name)?;
     let base = instance["config"]["volatile.base_image"].as_str();
     Ok(base.context("an image")?.to_owned())
 }
@@ -169,20 +164,6 @@ fn fingerprint(observer: &Observer, name: &str) -> Result<String> {
 /// Checks that a new instance prints `line` and serves `version`. Call it only once, because reading the console
 /// empties it.
 fn expect(observer: &Observer, name: &str, version: &str, line: &str) -> Result<()> {
-    let console = format!("/1.0/instances/{name}/console");
-    let mut printed = String::new();
-    let waited = wait_until(&format!("{name} prints {line:?}"), LONGEST_START, || {
-        let (_, more) = observer.exchange("GET", &console, &[], &[])?;
-        printed.push_str(&String::from_utf8_lossy(&more));
-        Ok(printed.lines().any(|printed| printed.trim() == line))
-    });
-    waited.with_context(|| format!("{name} printed {printed:?}"))?;
-    expect_serving(observer, name, version)
-}
-
-fn expect_serving(observer: &Observer, name: &str, version: &str) -> Result<()> {
-    wait_until(&format!("{name} serves {version}"), LONGEST_START, || {
-        let answer = observer.http_get(name, "/version");
-        Ok(answer.is_ok_and(|answer| answer == version))
-    })
+    wait_for_line(observer, name, line)?;
+    wait_for_version(observer, name, version)
 }

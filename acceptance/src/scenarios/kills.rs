@@ -19,17 +19,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "kills",
         needs: &[],
         seconds: 50,
-        run: |context| {
-            sweep(
-                context,
-                "kc",
-                AppOperation::Create,
-                RequestFilter::Mutating,
-                TrapTiming::After,
-                Fault::KillClient,
-            )
-            .map(drop)
-        },
+        run: |context| kill_at_writes(context, "kc", AppOperation::Create, TrapTiming::After),
     },
     Scenario {
         name: "a_rollout_survives_kills_after_its_writes",
@@ -38,17 +28,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "kills",
         needs: &[],
         seconds: 60,
-        run: |context| {
-            sweep(
-                context,
-                "kr",
-                AppOperation::Roll,
-                RequestFilter::Mutating,
-                TrapTiming::After,
-                Fault::KillClient,
-            )
-            .map(drop)
-        },
+        run: |context| kill_at_writes(context, "kr", AppOperation::Roll, TrapTiming::After),
     },
     Scenario {
         name: "a_replacement_in_place_survives_kills_before_its_writes",
@@ -57,17 +37,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "kills",
         needs: &[],
         seconds: 25,
-        run: |context| {
-            sweep(
-                context,
-                "kx",
-                AppOperation::Replace,
-                RequestFilter::Mutating,
-                TrapTiming::Before,
-                Fault::KillClient,
-            )
-            .map(drop)
-        },
+        run: |context| kill_at_writes(context, "kx", AppOperation::Replace, TrapTiming::Before),
     },
 ];
 
@@ -98,6 +68,16 @@ pub struct KillOutcome {
     pub imported: bool,
 }
 
+fn kill_at_writes(
+    context: &Context,
+    name: &str,
+    act: AppOperation,
+    moment: TrapTiming,
+) -> Result<()> {
+    let writes = RequestFilter::Mutating;
+    sweep(context, name, act, writes, moment, Fault::KillClient).map(drop)
+}
+
 /// Repeats an operation and interrupts it at a later request each time, until it completes uninterrupted. After each
 /// interruption, an ordinary apply must recover.
 pub fn sweep(
@@ -121,12 +101,7 @@ pub fn sweep(
     }
     for nth in (1..=MOST_REQUESTS).step_by(context.kill_every) {
         let wanted = act.next(state);
-        proxy.arm(Trap {
-            counted,
-            nth,
-            moment,
-            deed,
-        });
+        proxy.arm(Trap::new(counted, nth, moment, deed));
         let told = || format!("{act:?}, to be killed {moment:?} request {nth}");
         let Some(step) = stage
             .watched(|| interrupt(&stage, &proxy, wanted))
@@ -150,9 +125,7 @@ fn interrupt(
     wanted: Declared,
 ) -> Result<Option<KillOutcome>> {
     let interrupted = stage.perform(wanted)?;
-    let fired = proxy.fired();
-    proxy.clear();
-    let Some(at) = fired else {
+    let Some(at) = proxy.disarm() else {
         let undisturbed = interrupted.succeeded();
         undisturbed.context("the uninterrupted run failed")?;
         stage.check(wanted)?;

@@ -9,11 +9,11 @@ use anyhow::{Context as _, Result, ensure};
 use rustix::process::Signal;
 
 use super::joins::Site;
-use super::{App, endpoint, expect_serving, provider};
+use super::{App, expect_serving};
 use crate::lab::{Incus, Lab, Member, Record, VERSION_1, VERSION_2};
 use crate::observer::Observer;
 use crate::process::{self, THIS_PROGRAM, run, tool, wait_until};
-use crate::proxy::{Fault, Proxy, RequestFilter, Trap, TrapTiming};
+use crate::proxy::{Fault, RequestFilter, Trap, TrapTiming};
 use crate::scenario::{Context, Need, Scenario};
 
 pub(super) const SCENARIOS: &[Scenario] = &[
@@ -161,8 +161,7 @@ fn cut_and_watched(context: &Context) -> Result<()> {
     lab.reconnect(second)?;
     second.wait_listed(&lab.observer(), "Online")?;
 
-    lab.divert(second)?;
-    let proxy = Proxy::start_https(lab, &[second], &site.operator)?;
+    let proxy = site.intercept(&[second])?;
     let data = "data \"homelab_cluster\" \"this\" {}\n";
     site.declare_beside(&["m2"], &[], data)?;
     site.workspace.apply()?.succeeded()?;
@@ -176,12 +175,7 @@ fn cut_and_watched(context: &Context) -> Result<()> {
         (TrapTiming::Before, Fault::KillClient),
         (TrapTiming::After, Fault::KillHost),
     ] {
-        proxy.arm(Trap {
-            counted: RequestFilter::All,
-            nth: 2,
-            moment,
-            deed,
-        });
+        proxy.arm(Trap::new(RequestFilter::All, 2, moment, deed));
         let killed = site.workspace.apply()?;
         ensure!(
             proxy.fired().is_some() && killed.code != Some(0),
@@ -199,11 +193,9 @@ fn power_cut(context: &Context) -> Result<()> {
     let release = observer.get("/1.0")?["environment"]["server_version"].take();
     let is_newer = |release: &str| release.starts_with("7.0.");
     ensure!(release.as_str().is_some_and(is_newer), "{release}");
-    let workspace = context.workspace("lab-newer")?;
-    let block = provider(&[endpoint(&lab.first().socket())], "homelab");
+    let workspace = context.workspace_on(&lab, "lab-newer", "homelab")?;
     let app = |image| {
-        workspace.main(&format!("{block}{}", App::new("wide", 3, image).hcl()))?;
-        workspace.apply()?.succeeded()?;
+        workspace.deploy(&App::new("wide", 3, image).hcl())?;
         expect_serving(&observer, "wide", 3, image)
     };
     app(VERSION_1)?;
@@ -214,7 +206,7 @@ fn power_cut(context: &Context) -> Result<()> {
     let mut on_it = before.iter().filter(|workload| workload.location == "m2");
     let kept = on_it.next().context("m2 has no replica of the app")?;
     let process = |observer: &Observer| {
-        let state = observer.get(&format!("/1.0/instances/{}/state", kept.name));
+        let state = observer.instance_state(&kept.name);
         Ok::<_, anyhow::Error>(state?["pid"].as_u64())
     };
     let running = process(&observer)?;

@@ -78,8 +78,7 @@ fn one_more(context: &Context) -> Result<()> {
             && after["hostname"] == "b",
         "{after}"
     );
-    workspace.apply()?.succeeded()?;
-    workspace.expect_empty_plan()?;
+    workspace.apply_to_empty_plan()?;
 
     write(
         &workspace,
@@ -113,13 +112,11 @@ resource "homelab_instance" "wrong" {
 "#,
     )?;
     workspace
-        .plan()?
-        .failed()?
-        .says("mac")?
+        .plan_fails_with("mac")?
         .says("leader")?
         .says("neither a TPM nor Secure Boot")?
         .says("/dev/disk/by-id")?;
-    workspace.main(
+    let applied = workspace.deploy(
         r#"
 resource "homelab_instance" "unwise" {
   name     = "unwise"
@@ -129,16 +126,12 @@ resource "homelab_instance" "unwise" {
 }
 "#,
     )?;
-    workspace
-        .apply()?
-        .succeeded()?
+    applied
         .says("Machine unwise has a role and no address")?
         .says("Machine unwise has no TPM")?;
     workspace.expect_empty_plan()?.says_not("Machine unwise")?;
     // An import sets only the name. The next plan fills in the rest with an update, not a replacement.
-    workspace
-        .run(&["state", "rm", "homelab_instance.unwise"])?
-        .succeeded()?;
+    workspace.forget("homelab_instance.unwise")?;
     workspace
         .import("homelab_instance.unwise", "unwise")?
         .succeeded()?;
@@ -149,6 +142,5 @@ resource "homelab_instance" "unwise" {
         "{:?}",
         changes(&workspace)?
     );
-    workspace.apply()?.succeeded()?;
-    workspace.expect_empty_plan().map(drop)
+    workspace.apply_to_empty_plan().map(drop)
 }

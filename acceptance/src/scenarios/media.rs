@@ -60,8 +60,7 @@ resource "homelab_seed" "a" {
 pub(crate) fn seed(context: &Context, name: &str) -> Result<(Workspace, PathBuf)> {
     let workspace = context.workspace(name)?;
     let identity = prepare(context, &workspace)?;
-    workspace.main(MACHINE)?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(MACHINE)?;
     Ok((workspace, identity))
 }
 

@@ -32,17 +32,15 @@ pub(super) const SCENARIOS: &[Scenario] = &[
 fn dead_member(context: &Context) -> Result<()> {
     let lab = Lab::up("dead", 3)?;
     let observer = lab.observer();
-    let workspace = context.workspace("members-dead")?;
-    let block = provider(&[endpoint(&lab.first().socket())], "homelab");
-    let write = |image| {
-        workspace.main(&format!(
-            "{block}{}{}",
+    let workspace = context.workspace_on(&lab, "members-dead", "homelab")?;
+    let hcl = |image| {
+        format!(
+            "{}{}",
             App::new("wide", 3, VERSION_1).hcl(),
             App::new("other", 1, image).hcl()
-        ))
+        )
     };
-    write(VERSION_1)?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&hcl(VERSION_1))?;
     let before = expect_serving(&observer, "wide", 3, VERSION_1)?;
     let lost = before
         .iter()
@@ -51,16 +49,11 @@ fn dead_member(context: &Context) -> Result<()> {
 
     let dead = lab.member("m3")?;
     dead.power_off()?;
-    let plan = workspace.plan()?;
-    ensure!(
-        plan.code != Some(1),
-        "a plan fails for one dead member: {}",
-        plan.describe()
-    );
+    let plan = workspace.plan()?.did_not_fail()?;
     plan.says("Warning")?.says("m3")?;
 
     dead.wait_listed(&observer, "Offline")?;
-    write(VERSION_2)?;
+    workspace.main(&hcl(VERSION_2))?;
     workspace.expect_changes()?.says("m3")?;
     workspace.apply()?.succeeded()?;
     expect_serving(&observer, "other", 1, VERSION_2)?;
@@ -81,7 +74,7 @@ fn dead_member(context: &Context) -> Result<()> {
     // A member is listed Online before its daemon accepts forwarded requests.
     let answers = "the returned member answers for its workload";
     wait_until(answers, Duration::from_secs(90), || {
-        let state = observer.get(&format!("/1.0/instances/{}/state", lost.name));
+        let state = observer.instance_state(&lost.name);
         let mut workloads = observer.workloads("wide")?.into_iter();
         Ok(state.is_ok() && workloads.any(|workload| workload.name == lost.name))
     })?;
@@ -104,28 +97,21 @@ fn next_endpoint(context: &Context) -> Result<()> {
         .map(|member| endpoint(&member.socket()))
         .collect();
     let block = provider(&endpoints, "homelab");
-    workspace.main(&format!("{block}{}", App::new("early", 3, VERSION_1).hcl()))?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&format!("{block}{}", App::new("early", 3, VERSION_1).hcl()))?;
 
     lab.first().power_off()?;
-    let plan = workspace.plan()?;
-    ensure!(
-        plan.code != Some(1),
-        "a plan fails although two members live: {}",
-        plan.describe()
-    );
+    workspace.plan()?.did_not_fail()?;
     let through = lab.member("m2")?.observer();
     lab.first().wait_listed(&through, "Offline")?;
     // A new leader may list live members as Offline until their next heartbeat.
     for living in ["m2", "m3"] {
         lab.member(living)?.wait_listed(&through, "Online")?;
     }
-    workspace.main(&format!(
+    workspace.deploy(&format!(
         "{block}{}{}",
         App::new("early", 3, VERSION_1).hcl(),
         App::new("late", 1, VERSION_1).hcl()
     ))?;
-    workspace.apply()?.succeeded()?;
     expect_serving(&through, "late", 1, VERSION_1)?;
     expect_serving(&through, "early", 3, VERSION_1)?;
     workspace.expect_empty_plan()?.says("m1")?;

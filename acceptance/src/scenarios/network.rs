@@ -1,10 +1,9 @@
 //! Tests that `homelab_network` assigns final, stable addresses at plan time. These scenarios need no lab.
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 
 use crate::scenario::{Context, Need, Scenario};
-use crate::tofu;
 use crate::workspace::Workspace;
 
 pub(super) const SCENARIOS: &[Scenario] = &[
@@ -75,8 +74,10 @@ output "addresses" {{ value = homelab_network.lan.assignments }}
     )
 }
 
-fn assignments(workspace: &Workspace) -> Result<Value> {
-    Ok(workspace.attributes("homelab_network.lan")?["assignments"].take())
+fn expect_assignments(workspace: &Workspace, expected: &Value) -> Result<()> {
+    let found = workspace.attributes("homelab_network.lan")?["assignments"].take();
+    ensure!(found == *expected, "the state has {found}, not {expected}");
+    Ok(())
 }
 
 fn plan_shows_final_addresses(context: &Context) -> Result<()> {
@@ -91,11 +92,7 @@ fn plan_shows_final_addresses(context: &Context) -> Result<()> {
         "planned: {planned}"
     );
     workspace.apply()?.succeeded()?;
-    ensure!(
-        assignments(&workspace)? == addresses,
-        "{}",
-        assignments(&workspace)?
-    );
+    expect_assignments(&workspace, &addresses)?;
     workspace.expect_empty_plan().map(drop)
 }
 
@@ -123,13 +120,8 @@ fn adding_and_removing_moves_nobody(context: &Context) -> Result<()> {
             json!({ "a": "10.20.0.12", "c": "10.20.0.10", "d": "10.20.0.11" }),
         ),
     ] {
-        workspace.main(&lan(claims))?;
-        workspace.apply()?.succeeded()?;
-        ensure!(
-            assignments(&workspace)? == addresses,
-            "{claims}: {}",
-            assignments(&workspace)?
-        );
+        workspace.deploy(&lan(claims))?;
+        expect_assignments(&workspace, &addresses).context(claims)?;
         workspace.expect_empty_plan()?;
     }
     Ok(())
@@ -137,7 +129,7 @@ fn adding_and_removing_moves_nobody(context: &Context) -> Result<()> {
 
 fn overlay(context: &Context) -> Result<()> {
     let workspace = context.workspace("network-overlay")?;
-    workspace.main(
+    workspace.deploy(
         r#"
 resource "homelab_network" "lan" {
   name   = "wg"
@@ -147,14 +139,9 @@ resource "homelab_network" "lan" {
 }
 "#,
     )?;
-    workspace.apply()?.succeeded()?;
     let addresses =
         json!({ "a": "10.10.0.2", "b": "10.10.0.3", "c": "10.10.0.4", "d": "10.10.0.5" });
-    ensure!(
-        assignments(&workspace)? == addresses,
-        "{}",
-        assignments(&workspace)?
-    );
+    expect_assignments(&workspace, &addresses)?;
     ensure!(
         workspace.attributes("homelab_network.lan")?["free"] == 0,
         "the full overlay should have no free address"
@@ -174,25 +161,16 @@ fn import_is_refused(context: &Context) -> Result<()> {
 
 fn pin_of_a_holder(context: &Context) -> Result<()> {
     let workspace = context.workspace("network-holder")?;
-    workspace.main(&lan("{ holder = null }"))?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&lan("{ holder = null }"))?;
     workspace.main(&lan(r#"{ holder = null, late = "10.20.0.10" }"#))?;
-    workspace
-        .plan()?
-        .failed()?
-        .says("holder")?
-        .says("10.20.0.10")?;
+    workspace.plan_fails_with("holder")?.says("10.20.0.10")?;
     // Once the configuration is corrected, the earlier plan error must not block a destroy.
     workspace.main(&lan("{ holder = null }"))?;
-    workspace.expect_empty_plan()?;
-    workspace.destroy()?.succeeded().map(drop)
+    workspace.destroy_after_empty_plan()
 }
 
 fn terraform(context: &Context) -> Result<()> {
-    let Some(terraform) = tofu::on_path("terraform") else {
-        anyhow::bail!("terraform is no longer on the PATH")
-    };
-    let programs = context.programs.with_host(&terraform)?;
+    let programs = context.with_terraform()?;
     let workspace = Workspace::new(&programs, "terraform")?;
     workspace.main(&lan(r#"{ b = null, a = null }"#))?;
     workspace.expect_changes()?;
@@ -201,7 +179,6 @@ fn terraform(context: &Context) -> Result<()> {
         planned["assignments"] == json!({ "a": "10.20.0.10", "b": "10.20.0.11" }),
         "planned: {planned}"
     );
-    workspace.apply()?.succeeded()?;
-    workspace.expect_empty_plan()?;
+    workspace.apply_to_empty_plan()?;
     workspace.destroy()?.succeeded().map(drop)
 }

@@ -1,12 +1,11 @@
 //! Tests that the first plan reveals the typical mistakes of a new user.
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Result, ensure};
 
 use super::preflight::nothing_changed;
 use super::{App, endpoint, provider};
 use crate::lab::VERSION_1;
 use crate::scenario::{Context, Need, Scenario};
-use crate::tofu;
 use crate::workspace::Workspace;
 
 pub(super) const SCENARIOS: &[Scenario] = &[
@@ -57,11 +56,10 @@ const MISTAKES: &str = r#"workload = {
 
 fn checked(context: &Context) -> Result<()> {
     let proxy = context.proxy("newcomer", &*context.single()?)?;
-    let workspace = context.workspace("newcomer-checked")?;
-    let block = provider(&[proxy.endpoint()], "validate-newcomer");
+    let workspace = context.workspace_via(&proxy, "newcomer-checked", "validate-newcomer")?;
     let mut wrong = App::new("wrong", 1, "docker.io/nginx:latest");
     wrong.more = MISTAKES.to_owned();
-    workspace.main(&format!("{block}{}", wrong.hcl()))?;
+    workspace.main(&wrong.hcl())?;
     workspace
         .expect_changes()?
         .says(r#"image = { reference = "docker.io/nginx:latest" }"#)?
@@ -76,7 +74,7 @@ fn checked(context: &Context) -> Result<()> {
     let apps: String = (0..12)
         .map(|n| App::new(&format!("right{n}"), 1, VERSION_1).hcl())
         .collect();
-    workspace.main(&format!("{block}{apps}"))?;
+    workspace.main(&apps)?;
     workspace.expect_changes()?.says_not("with homelab_app")?;
     let for_twelve = proxy.seen().len();
     ensure!(
@@ -117,18 +115,15 @@ fn offline(workspace: &Workspace) -> Result<()> {
 
 fn without_timeout(context: &Context) -> Result<()> {
     let proxy = context.proxy("newcomer-timeout", &*context.single()?)?;
-    let workspace = context.workspace("newcomer-timeout")?;
-    let block = provider(&[proxy.endpoint()], "validate-newcomer");
+    let workspace = context.workspace_via(&proxy, "newcomer-timeout", "validate-newcomer")?;
     let mut app = App::new("notimeout", 1, VERSION_1);
     // The first check deletes `timeout`, and the following ones must pass without it.
     app.check = r#"exec = { command = ["busybox", "rm", "-f", "/bin/timeout"] }"#;
-    workspace.main(&format!("{block}{}", app.hcl()))?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&app.hcl())?;
     workspace.destroy()?.succeeded().map(drop)
 }
 
 fn terraform(context: &Context) -> Result<()> {
-    let terraform = tofu::on_path("terraform").context("terraform is not on the PATH")?;
-    let programs = context.programs.with_host(&terraform)?;
+    let programs = context.with_terraform()?;
     offline(&Workspace::new(&programs, "newcomer")?)
 }

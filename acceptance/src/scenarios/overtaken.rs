@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, bail, ensure};
 use rustix::process::Signal;
 
-use super::{App, endpoint, exclusive, expect_serving, provider};
+use super::{App, exclusive, expect_serving, provider_for};
 use crate::lab::{VERSION_1, VERSION_2};
 use crate::process;
 use crate::scenario::{Context, Scenario};
@@ -84,8 +84,7 @@ fn creates(context: &Context) -> Result<()> {
             slow.state_of(&address)?.is_none(),
             "{name} is in both states"
         );
-        fast.expect_empty_plan()?;
-        fast.destroy()?.succeeded()?;
+        fast.destroy_after_empty_plan()?;
     }
     Ok(())
 }
@@ -108,9 +107,8 @@ fn within_a_stop(context: &Context) -> Result<()> {
         ensure!(before == after, "{after:#?}");
         Ok(())
     })?;
-    ensure!(seen.most() == 1, "{} workloads ran at once", seen.most());
-    fast.expect_empty_plan()?;
-    fast.destroy()?.succeeded().map(drop)
+    seen.expect_most(1)?;
+    fast.destroy_after_empty_plan()
 }
 
 /// Creates two workspaces that declare the same app.
@@ -142,10 +140,7 @@ fn declare(
         Kind::Stateless => App::new(name, 1, image).hcl(),
         Kind::Exclusive => exclusive::app(name, 1, image, ""),
     };
-    let block = provider(
-        &[endpoint(&lab.first().socket())],
-        &format!("validate-{name}"),
-    );
+    let block = provider_for(&lab, &format!("validate-{name}"));
     workspace.main(&format!("{block}{app}"))
 }
 

@@ -3,12 +3,10 @@
 mod limits;
 mod races;
 
-use anyhow::{Context as _, Result, ensure};
-use serde_json::Value;
+use anyhow::{Result, ensure};
 
-use super::{App, endpoint, expect_serving, provider};
+use super::{App, expect_serving, provider, provider_for, quick_app};
 use crate::lab::{VERSION_1, VERSION_2};
-use crate::observer::Observer;
 use crate::proxy::Proxy;
 use crate::scenario::{Context, Scenario};
 use crate::workspace::Workspace;
@@ -113,21 +111,14 @@ pub(super) const SCENARIOS: &[Scenario] = &[
 
 fn import(context: &Context) -> Result<()> {
     let lab = context.single()?;
-    let workspace = context.workspace("ownership-import")?;
+    let workspace = context.workspace_on(&lab, "ownership-import", "validate-known")?;
     let mut app = App::new("known", 2, VERSION_1);
     app.more =
         "  workload = { environment = { A = \"1\" }, config = { \"limits.cpu\" = \"1\" } }\n"
             .to_owned();
-    workspace.main(&format!(
-        "{}{}",
-        provider(&[endpoint(&lab.first().socket())], "validate-known"),
-        app.hcl()
-    ))?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&app.hcl())?;
     let before = expect_serving(&lab.observer(), "known", 2, VERSION_1)?;
-    workspace
-        .run(&["state", "rm", &app.address()])?
-        .succeeded()?;
+    workspace.forget(&app.address())?;
     workspace
         .import(&app.address(), "unheard-of")?
         .failed()?
@@ -148,12 +139,11 @@ fn two_states(context: &Context) -> Result<()> {
         context.workspace("ownership-first")?,
         context.workspace("ownership-second")?,
     );
-    let block = provider(&[endpoint(&lab.first().socket())], "validate-twice");
-    first.main(&format!("{block}{}", App::new("twice", 1, VERSION_1).hcl()))?;
-    first.apply()?.succeeded()?;
+    let block = provider_for(&lab, "validate-twice");
+    first.deploy(&format!("{block}{}", App::new("twice", 1, VERSION_1).hcl()))?;
     let before = expect_serving(&observer, "twice", 1, VERSION_1)?;
     second.main(&format!("{block}{}", App::new("twice", 1, VERSION_2).hcl()))?;
-    second.apply()?.failed()?.says("import")?;
+    second.apply_fails_with("import")?;
     ensure!(
         second.state_of("homelab_app.twice")?.is_none(),
         "the refused app is in the second state"
@@ -167,8 +157,7 @@ fn two_states(context: &Context) -> Result<()> {
     second.import("homelab_app.twice", "twice")?.succeeded()?;
     second.apply()?.succeeded()?;
     expect_serving(&observer, "twice", 1, VERSION_2)?;
-    second.expect_empty_plan()?;
-    second.destroy()?.succeeded()?;
+    second.destroy_after_empty_plan()?;
     first.destroy()?.succeeded().map(drop)
 }
 
@@ -191,13 +180,9 @@ fn parallel(context: &Context) -> Result<()> {
         .collect::<Result<_>>()?;
     for image in [VERSION_1, VERSION_2] {
         for (index, workspace) in workspaces.iter().enumerate() {
-            let apps = names[index].each_ref().map(|name| {
-                App {
-                    min_healthy_time: "1s",
-                    ..App::new(name, 1, image)
-                }
-                .hcl()
-            });
+            let apps = names[index]
+                .each_ref()
+                .map(|name| quick_app(name, 1, image));
             workspace.main(&format!(
                 "{}{}",
                 provider(&[proxies[index].endpoint()], fleet),
@@ -226,7 +211,7 @@ fn parallel(context: &Context) -> Result<()> {
             .flat_map(|(index, pair)| pair.iter().map(move |name| (index, name)))
         {
             expect_serving(&observer, name, 1, image)?;
-            let (revision, entry) = entry(&observer, fleet, name)?;
+            let (revision, entry) = observer.latest_entry(fleet, &format!("app.{name}"))?;
             let state = workspaces[index].attributes(&format!("homelab_app.{name}"))?;
             ensure!(
                 state["revision"] == revision,
@@ -252,18 +237,4 @@ fn parallel(context: &Context) -> Result<()> {
         workspace.destroy()?.succeeded()?;
     }
     Ok(())
-}
-
-/// Returns the highest revision of an app's entry, and its config keys.
-fn entry(observer: &Observer, fleet: &str, app: &str) -> Result<(u64, Value)> {
-    let prefix = format!("app.{app}.r");
-    let names = observer.profile_names(fleet)?;
-    let revisions = names
-        .iter()
-        .filter_map(|name| name.strip_prefix(&prefix)?.parse::<u64>().ok());
-    let highest = revisions
-        .max()
-        .with_context(|| format!("no entry of {app} in {fleet}"))?;
-    let mut profile = observer.get(&format!("/1.0/profiles/{prefix}{highest}?project={fleet}"))?;
-    Ok((highest, profile["config"].take()))
 }

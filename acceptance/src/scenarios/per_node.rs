@@ -6,8 +6,8 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
 
 use super::joins::{MemberConfig, Site};
-use super::{App, endpoint, expect_serving, provider};
-use crate::lab::{Incus, Lab, POOL, VERSION_1, VERSION_2};
+use super::{App, expect_serving};
+use crate::lab::{Incus, Lab, VERSION_1, VERSION_2};
 use crate::observer::{Observer, Workload};
 use crate::process::wait_until;
 use crate::scenario::{Context, Need, Scenario};
@@ -71,16 +71,6 @@ fn expect_on(
     Ok(workloads)
 }
 
-/// Creates an unrelated instance that occupies a workload's name.
-fn squat(observer: &Observer, name: &str) -> Result<()> {
-    let squatter = json!({
-        "name": name, "type": "container", "source": { "type": "none" },
-        "devices": { "root": { "type": "disk", "path": "/", "pool": POOL } },
-    });
-    let made = observer.request_and_wait("POST", "/1.0/instances", Some(&squatter));
-    made.map(drop)
-}
-
 fn joins(context: &Context) -> Result<()> {
     let site = Site::with_spare_machine(context, "arrives", 3, Incus::V7)?;
     let observer = site.observer();
@@ -136,12 +126,11 @@ fn joins(context: &Context) -> Result<()> {
         wait_until("m4 is a standalone server", Duration::from_secs(90), alone)?;
         left.open_to(&site.operator)
     };
-    squat(&observer, "every-m4-g1")?;
+    observer.create_empty("every-m4-g1", "")?;
     open()?;
     declare(&fourth(), VERSION_1)?;
-    let warned = site.workspace.apply()?.succeeded()?;
-    warned
-        .says("App every is not on member m4 yet")?
+    site.workspace
+        .apply_succeeds_with("App every is not on member m4 yet")?
         .says("every-m4-g1")?;
     site.workspace.expect_changes()?;
     observer.delete("every-m4-g1")?;
@@ -195,21 +184,19 @@ fn leaves_evacuated(site: &Site) -> Result<()> {
 fn side_by_side(context: &Context) -> Result<()> {
     let lab = context.cluster()?;
     let observer = lab.observer();
-    let workspace = context.workspace("per-node-roll")?;
+    let workspace = context.workspace_on(&lab, "per-node-roll", "validate-each")?;
     let all = ["m1", "m2", "m3"];
-    let write = |image| {
+    let hcl = |image| {
         let app = App {
             min_healthy_time: "6s",
             ..App::per_node("each", image)
         };
-        let block = provider(&[endpoint(&lab.first().socket())], "validate-each");
-        workspace.main(&format!("{block}{}", app.hcl()))
+        app.hcl()
     };
-    squat(&observer, "each-m2-g0")?;
-    write(VERSION_1)?;
-    let refused = workspace.apply()?.failed()?;
-    refused
-        .says("each-m2-g0")?
+    observer.create_empty("each-m2-g0", "")?;
+    workspace.main(&hcl(VERSION_1))?;
+    workspace
+        .apply_fails_with("each-m2-g0")?
         .says("was not made by this provider")?;
     let made = observer.workloads("each")?;
     ensure!(made.is_empty(), "a refused app has workloads: {made:#?}");
@@ -218,7 +205,7 @@ fn side_by_side(context: &Context) -> Result<()> {
     expect_on(&observer, "each", &all, VERSION_1)?;
     workspace.expect_empty_plan()?;
 
-    write(VERSION_2)?;
+    workspace.main(&hcl(VERSION_2))?;
     workspace.expect_changes()?;
     let planned = workspace.planned_change("homelab_app.each")?["after"]["rollout_steps"].take();
     let steps: Vec<&str> = planned
@@ -235,14 +222,9 @@ fn side_by_side(context: &Context) -> Result<()> {
     apply.succeeded()?;
     seen.expect_served(3, Duration::from_secs(6))?;
     // A sequential rollout would run at most four at once.
-    ensure!(
-        seen.most() == 6,
-        "{} workloads ran at the same time, not 6",
-        seen.most()
-    );
+    seen.expect_most(6)?;
     expect_on(&observer, "each", &all, VERSION_2)?;
-    workspace.expect_empty_plan()?;
-    workspace.destroy()?.succeeded()?;
+    workspace.destroy_after_empty_plan()?;
     ensure!(observer.workloads("each")?.is_empty(), "workloads remain");
     Ok(())
 }
@@ -250,17 +232,13 @@ fn side_by_side(context: &Context) -> Result<()> {
 fn evacuated(context: &Context) -> Result<()> {
     let lab = Lab::up_with("evacuated", 3, Incus::V7)?;
     let observer = lab.observer();
-    let workspace = context.workspace("per-node-evacuated")?;
-    let write = |image| {
-        let block = provider(&[endpoint(&lab.first().socket())], "homelab");
-        workspace.main(&format!("{block}{}", App::per_node("stay", image).hcl()))
-    };
+    let workspace = context.workspace_on(&lab, "per-node-evacuated", "homelab")?;
+    let hcl = |image| App::per_node("stay", image).hcl();
     let tell = |action: &str| {
         let path = "/1.0/cluster/members/m3/state";
         observer.request_and_wait("POST", path, Some(&json!({ "action": action })))
     };
-    write(VERSION_1)?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&hcl(VERSION_1))?;
     let before = expect_on(&observer, "stay", &["m1", "m2", "m3"], VERSION_1)?;
     tell("evacuate")?;
     let stays = || -> Result<Vec<Workload>> {
@@ -277,8 +255,7 @@ fn evacuated(context: &Context) -> Result<()> {
     workspace.apply()?.succeeded()?;
     stays()?;
 
-    write(VERSION_2)?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&hcl(VERSION_2))?;
     let rolled = stays()?;
     let others = rolled.iter().filter(|one| one.machine != "m3");
     ensure!(
@@ -299,8 +276,7 @@ fn evacuated(context: &Context) -> Result<()> {
     let same = same.context("m3 has no workload")?;
     ensure!(same.name == before[2].name, "{same:#?}");
     // The restored member missed the update, so the next apply updates it.
-    workspace.expect_changes()?;
-    workspace.apply()?.succeeded()?;
+    workspace.apply_changes()?;
     expect_on(&observer, "stay", &["m1", "m2", "m3"], VERSION_2)?;
     workspace.expect_empty_plan()?;
     lab.down()

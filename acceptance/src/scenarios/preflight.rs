@@ -3,7 +3,7 @@
 use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
 
-use super::{App, endpoint, expect_serving, provider};
+use super::{App, expect_serving, provider};
 use crate::lab::{POOL, VERSION_1, VERSION_2};
 use crate::proxy::Proxy;
 use crate::scenario::{Context, Scenario};
@@ -67,13 +67,8 @@ fn all_at_once(context: &Context) -> Result<()> {
     let block = provider(&[proxy.endpoint()], "validate-preflight")
         .replace("\n}", "\n  project       = \"tight\"\n}");
     let good = App::new("narrow", 1, VERSION_1);
-    workspace.main(&format!("{block}{}", good.hcl()))?;
-    workspace.apply()?.succeeded()?;
-    let taken = json!({
-        "name": "narrow-1-g0", "type": "container", "source": { "type": "none" },
-        "devices": { "root": { "type": "disk", "path": "/", "pool": POOL } },
-    });
-    observer.request_and_wait("POST", "/1.0/instances?project=tight", Some(&taken))?;
+    workspace.deploy(&format!("{block}{}", good.hcl()))?;
+    observer.create_empty("narrow-1-g0", "?project=tight")?;
     let before = observer.instances("tight")?;
     let bad = App {
         more: "  workload = {\n    profiles = [\"default\", \"nope\"]\n    devices = { data = { type = \"disk\", pool = \"none\", \
@@ -83,25 +78,21 @@ fn all_at_once(context: &Context) -> Result<()> {
     };
     workspace.main(&format!("{block}{}", bad.hcl()))?;
     proxy.clear();
-    let mut run = workspace.apply()?.failed()?;
-    for part in [
+    workspace.apply()?.failed()?.says_all(&[
         "The profile \"nope\" does not exist",
         "The storage pool \"none\" does not exist",
         "The cluster group \"edge\" does not exist",
         "The project \"tight\" has no room for the app",
         "The instance name narrow-1-g0 is taken",
-    ] {
-        run = run.says(part)?;
-    }
+    ])?;
     nothing_changed(&proxy)?;
     ensure!(
         observer.instances("tight")? == before,
         "an instance was changed"
     );
     workspace.main(&format!("{block}{}", good.hcl()))?;
-    workspace.expect_empty_plan()?;
-    workspace.destroy()?.succeeded()?;
-    observer.request_and_wait("DELETE", "/1.0/instances/narrow-1-g0?project=tight", None)?;
+    workspace.destroy_after_empty_plan()?;
+    observer.remove("/1.0/instances/narrow-1-g0?project=tight")?;
     observer
         .request("DELETE", "/1.0/projects/tight", None)
         .map(drop)
@@ -110,15 +101,13 @@ fn all_at_once(context: &Context) -> Result<()> {
 fn typos(context: &Context) -> Result<()> {
     let lab = context.single()?;
     let observer = lab.observer();
-    let workspace = context.workspace("preflight-typos")?;
-    let block = provider(&[endpoint(&lab.first().socket())], "validate-typos");
+    let workspace = context.workspace_on(&lab, "preflight-typos", "validate-typos")?;
     let write = |workload: &str| {
         let app = App {
             more: format!("  workload = {{{workload}}}\n"),
             ..App::new("typos", 1, VERSION_1)
         };
-        let app = app.hcl().replace("generic-stateless", "generic-exclusive");
-        workspace.main(&format!("{block}{app}"))
+        workspace.main(&app.exclusive_hcl())
     };
     write(" environment = { MOTD = \"hello\" } ")?;
     workspace.apply()?.succeeded()?;
@@ -135,15 +124,12 @@ fn typos(context: &Context) -> Result<()> {
          environment = { MOTD = \"two\\nlines\" }\n    \
          devices     = { eth0 = { type = \"nic\", network = \"nowhere\" } }\n  ",
     )?;
-    let mut run = workspace.apply()?.failed()?;
-    for part in [
+    workspace.apply()?.failed()?.says_all(&[
         "Incus doesn't know limits.memoryy",
         "Incus refuses the value of limits.memory",
         "Incus refuses the environment variable MOTD",
         "Incus refuses the device eth0",
-    ] {
-        run = run.says(part)?;
-    }
+    ])?;
     ensure!(own()? == before, "an instance was changed");
     let profiles = observer.request("GET", "/1.0/profiles", None)?.to_string();
     ensure!(!profiles.contains("homelab-trial-typos"), "{profiles}");
@@ -163,28 +149,25 @@ fn protected(context: &Context) -> Result<()> {
     let lab = context.single()?;
     let observer = lab.observer();
     let proxy = context.proxy("preflight-protected", &lab)?;
-    let workspace = context.workspace("preflight-protected")?;
+    let workspace = context.workspace_via(&proxy, "preflight-protected", "validate-guarded")?;
     let protection = |says: &str| json!({ "security.protection.delete": says });
     let pets = json!({ "name": "pets", "config": protection("true") });
     observer.request("POST", "/1.0/profiles", Some(&pets))?;
-    let write = |image| {
+    let hcl = |image| {
         let app = App {
             more: "  workload = { profiles = [\"default\", \"pets\"] }\n".to_owned(),
             ..App::new("guarded", 1, image)
         };
-        let block = provider(&[proxy.endpoint()], "validate-guarded");
-        workspace.main(&format!("{block}{}", app.hcl()))
+        app.hcl()
     };
-    write(VERSION_1)?;
-    workspace.apply()?.succeeded()?;
-    write(VERSION_2)?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&hcl(VERSION_1))?;
+    workspace.deploy(&hcl(VERSION_2))?;
     let serving = expect_serving(&observer, "guarded", 1, VERSION_2)?;
 
     let name = &serving[0].name;
     observer.set_instance_keys(name, &protection("true"))?;
     workspace.expect_empty_plan()?;
-    write(VERSION_1)?;
+    workspace.main(&hcl(VERSION_1))?;
     proxy.clear();
     for refused in [workspace.apply()?, workspace.destroy()?] {
         refused.failed()?.says(&format!(
@@ -206,31 +189,20 @@ fn ports(context: &Context) -> Result<()> {
     let lab = context.single()?;
     let observer = lab.observer();
     let proxy = context.proxy("preflight-ports", &lab)?;
-    let workspace = context.workspace("preflight-ports")?;
-    let block = provider(&[proxy.endpoint()], "validate-ports");
+    let workspace = context.workspace_via(&proxy, "preflight-ports", "validate-ports")?;
     let http = |port: u16| json!({ "type": "proxy", "listen": format!("tcp:0.0.0.0:{port}"), "connect": "tcp:127.0.0.1:80" });
     let holder = json!({
         "name": "holder", "type": "container", "source": { "type": "image", "alias": VERSION_1 }, "start": true,
         "devices": { "root": { "type": "disk", "path": "/", "pool": POOL }, "http": http(8099) },
     });
-    observer.request_and_wait("POST", "/1.0/instances", Some(&holder))?;
+    observer.post("/1.0/instances", &holder)?;
     let mut app = App::new("portly", 1, VERSION_1);
     app.more = "  workload = { devices = { http = { type = \"proxy\", listen = \"tcp:127.0.0.1:8090-8100\", connect = \"tcp:127.0.0.1:80\" } } }\n"
         .to_owned();
-    workspace.main(&format!("{block}{}", app.hcl()))?;
-    let plan = workspace.plan()?;
-    ensure!(
-        plan.code == Some(1),
-        "the plan should refuse a host port for a stateless app: {}",
-        plan.describe()
-    );
-    plan.says("generic-exclusive")?;
-    let exclusive = app.hcl().replace("generic-stateless", "generic-exclusive");
-    workspace.main(&format!("{block}{exclusive}"))?;
-    workspace
-        .apply()?
-        .failed()?
-        .says("holder (project default)")?;
+    workspace.main(&app.hcl())?;
+    workspace.plan_fails_with("generic-exclusive")?;
+    workspace.main(&app.exclusive_hcl())?;
+    workspace.apply_fails_with("holder (project default)")?;
     nothing_changed(&proxy)?;
     // Stopping the holder is enough to free the port. A user may keep it as a fallback.
     observer.stop("holder")?;

@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::net::{Ipv4Addr, TcpStream};
-use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
@@ -57,7 +56,7 @@ fn cluster_of_one(_: &Context) -> Result<()> {
         "{certificates:#?}"
     );
     // The preseed doesn't name the loopback address, so this proves that the daemon listens on all addresses.
-    let network = Path::new("/run/netns").join(first.namespace());
+    let network = first.network();
     in_network(&network, || {
         TcpStream::connect((Ipv4Addr::LOCALHOST, 8443)).context("connecting to any address")
     })?;
@@ -79,12 +78,9 @@ fn trust(client: &Member, server: &Member, pair: &ClientCertificate) -> Result<V
         "addr": server.https(), "auth_type": "tls", "protocol": "incus",
     } } });
     fs::write(folder.join("config.yml"), remote.to_string())?;
-    let known = server.observer().get("/1.0")?["environment"]["certificate"].take();
+    let known = server.observer().server_info("certificate")?;
     fs::create_dir_all(folder.join("servercerts"))?;
-    fs::write(
-        folder.join("servercerts/server.crt"),
-        known.as_str().context("the server's certificate")?,
-    )?;
+    fs::write(folder.join("servercerts/server.crt"), known)?;
     let told = run(&mut client.tool("incus", &["query", "server:/1.0"])?)?;
     let mut told: Value =
         serde_json::from_str(&told).context("parsing the output of incus query")?;

@@ -77,7 +77,7 @@ fn program(context: &Context) -> Result<()> {
     write(&text)?;
     let (apply, seen) = watch(&site.observer, "postgres", || site.workspace.apply())?;
     apply.succeeded()?;
-    ensure!(seen.most() == 1, "{} workloads ran at once", seen.most());
+    seen.expect_most(1)?;
     site.expect_data(&database.location)?;
     site.workspace.expect_empty_plan()?;
     site.expect_no_stored_secret()?;
@@ -89,8 +89,7 @@ fn program(context: &Context) -> Result<()> {
     write(&text.replace("delete_volumes = false", "delete_volumes = true"))?;
     site.workspace.apply()?.succeeded()?;
     site.expect_data(&database.location)?;
-    site.workspace.expect_empty_plan()?;
-    site.workspace.destroy()?.succeeded()?;
+    site.workspace.destroy_after_empty_plan()?;
     site.expect_gone(&database.location, 0)?;
     let Site {
         lab, lan, registry, ..
@@ -241,13 +240,8 @@ impl Site {
     fn expect_data(&self, location: &str) -> Result<()> {
         let database = self.expect("postgres", 1, "postgres:18")?.remove(0);
         ensure!(database.location == location, "{database:#?}");
-        let path = format!("/1.0/instances/{}/files?path={LEFT}", database.name);
-        let (status, content) = self.observer.exchange("GET", &path, &[], &[])?;
-        ensure!(
-            status == 200 && content == b"kept\n",
-            "the data is gone: {status} {}",
-            String::from_utf8_lossy(&content)
-        );
+        let marker = self.observer.read_file(&database.name, LEFT)?;
+        ensure!(marker == "kept\n", "the data is gone: {marker:?}");
         self.expect_port(location, true)
     }
 

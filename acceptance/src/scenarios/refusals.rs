@@ -35,8 +35,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
 ];
 
-/// The cases in which two attributes conflict, with the attribute that gets the diagnostic. That is the one that is
-/// easier to change.
+/// The cases in which two attributes conflict, each with the attribute that gets the diagnostic. The provider
+/// reports the attribute that is easier to change.
 const ELSEWHERE: &[(&str, &str)] = &[
     ("gateway = \"10.20.0.12\"", "claims"),
     (

@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use serde_json::json;
 
-use super::{App, MIN_HEALTHY_TIME, endpoint, expect_serving, provider};
+use super::{App, MIN_HEALTHY_TIME, expect_serving};
 use crate::lab::{Incus, Lab, VERSION_1, VERSION_2};
 use crate::process::wait_until;
 use crate::scenario::{Context, Need, Scenario};
@@ -43,15 +43,11 @@ pub(super) const SCENARIOS: &[Scenario] = &[
 fn one_at_a_time(context: &Context) -> Result<()> {
     let lab = context.cluster()?;
     let observer = lab.observer();
-    let workspace = context.workspace("replicas-roll")?;
-    let write = |image| {
-        let block = provider(&[endpoint(&lab.first().socket())], "validate-trio");
-        workspace.main(&format!("{block}{}", App::new("trio", 3, image).hcl()))
-    };
-    write(VERSION_1)?;
-    workspace.apply()?.succeeded()?;
+    let workspace = context.workspace_on(&lab, "replicas-roll", "validate-trio")?;
+    let hcl = |image| App::new("trio", 3, image).hcl();
+    workspace.deploy(&hcl(VERSION_1))?;
     let old = expect_serving(&observer, "trio", 3, VERSION_1)?;
-    write(VERSION_2)?;
+    workspace.main(&hcl(VERSION_2))?;
     let (apply, seen) = watch(&observer, "trio", || workspace.apply())?;
     apply.succeeded()?;
     ensure!(
@@ -60,11 +56,7 @@ fn one_at_a_time(context: &Context) -> Result<()> {
         seen.looks()
     );
     seen.expect_served(3, MIN_HEALTHY_TIME)?;
-    ensure!(
-        seen.most() == 4,
-        "{} workloads ran at once, not 4",
-        seen.most()
-    );
+    seen.expect_most(4)?;
     let new = expect_serving(&observer, "trio", 3, VERSION_2)?;
     let rolled = |old: &crate::observer::Workload| {
         let same = |new: &&crate::observer::Workload| new.ordinal == old.ordinal;
@@ -73,29 +65,27 @@ fn one_at_a_time(context: &Context) -> Result<()> {
             .is_some_and(|new| new.generation == old.generation + 1)
     };
     ensure!(old.iter().all(rolled), "{old:#?}\n{new:#?}");
-    workspace.expect_empty_plan()?;
-    workspace.destroy()?.succeeded().map(drop)
+    workspace.destroy_after_empty_plan()
 }
 
 fn group(context: &Context) -> Result<()> {
     let lab = Lab::up_with("grouped", 3, Incus::V7)?;
     let observer = lab.observer();
-    let workspace = context.workspace("replicas-group")?;
+    let workspace = context.workspace_on(&lab, "replicas-group", "homelab")?;
     for (group, members) in [
         ("fast", vec!["m2", "m3"]),
         ("slow", vec!["m1"]),
         ("none", vec![]),
     ] {
         let body = json!({ "name": group, "members": members });
-        observer.request_and_wait("POST", "/1.0/cluster/groups", Some(&body))?;
+        observer.post("/1.0/cluster/groups", &body)?;
     }
-    let write = |replicas, group: &str| {
-        let block = provider(&[endpoint(&lab.first().socket())], "homelab");
+    let hcl = |replicas, group: &str| {
         let app = App {
             more: format!("  placement = {{ group = \"{group}\" }}\n"),
             ..App::new("bound", replicas, VERSION_1)
         };
-        workspace.main(&format!("{block}{}", app.hcl()))
+        app.hcl()
     };
     let on = |members: &[&str], replicas| -> Result<()> {
         let workloads = expect_serving(&observer, "bound", replicas, VERSION_1)?;
@@ -106,27 +96,21 @@ fn group(context: &Context) -> Result<()> {
         );
         Ok(())
     };
-    write(4, "fast")?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&hcl(4, "fast"))?;
     on(&["m2", "m3"], 4)?;
     workspace.expect_empty_plan()?;
-    write(2, "slow")?;
-    workspace.expect_changes()?;
-    workspace.apply()?.succeeded()?;
+    workspace.main(&hcl(2, "slow"))?;
+    workspace.apply_changes()?;
     on(&["m1"], 2)?;
     workspace.expect_empty_plan()?;
     let before = observer.workloads("bound")?;
-    write(2, "none")?;
-    workspace
-        .apply()?
-        .failed()?
-        .says("in the cluster group none")?;
+    workspace.main(&hcl(2, "none"))?;
+    workspace.apply_fails_with("in the cluster group none")?;
     ensure!(
         observer.workloads("bound")? == before,
         "a refused change touched something"
     );
-    write(2, "slow")?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&hcl(2, "slow"))?;
     ensure!(
         observer.workloads("bound")? == before,
         "reverting the change replaced the serving workloads"
@@ -138,15 +122,11 @@ fn group(context: &Context) -> Result<()> {
 fn killed(context: &Context) -> Result<()> {
     let lab = Lab::up_with("struck", 3, Incus::V7)?;
     let observer = lab.observer();
-    let workspace = context.workspace("replicas-killed")?;
-    let write = |image| {
-        let block = provider(&[endpoint(&lab.first().socket())], "homelab");
-        workspace.main(&format!("{block}{}", App::new("hardy", 3, image).hcl()))
-    };
-    write(VERSION_1)?;
-    workspace.apply()?.succeeded()?;
+    let workspace = context.workspace_on(&lab, "replicas-killed", "homelab")?;
+    let hcl = |image| App::new("hardy", 3, image).hcl();
+    workspace.deploy(&hcl(VERSION_1))?;
     expect_serving(&observer, "hardy", 3, VERSION_1)?;
-    write(VERSION_2)?;
+    workspace.main(&hcl(VERSION_2))?;
     let dead = lab.member("m3")?;
     let strike = || {
         let apply = workspace.start_apply()?;
@@ -177,15 +157,10 @@ fn killed(context: &Context) -> Result<()> {
     wait_until(answers, Duration::from_secs(90), || {
         let left = observer.workloads("hardy")?;
         let on_it = left.iter().filter(|one| one.location == "m3");
-        let state = |name: &str| {
-            observer
-                .get(&format!("/1.0/instances/{name}/state"))
-                .is_ok()
-        };
+        let state = |name: &str| observer.instance_state(name).is_ok();
         Ok(on_it.clone().count() > 0 && on_it.clone().all(|one| state(&one.name)))
     })?;
-    workspace.expect_changes()?;
-    workspace.apply()?.succeeded()?;
+    workspace.apply_changes()?;
     let after = expect_serving(&observer, "hardy", 3, VERSION_2)?;
     ensure!(after == moved, "{moved:#?}\n{after:#?}");
     workspace.expect_empty_plan()?;

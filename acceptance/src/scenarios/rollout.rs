@@ -4,8 +4,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 
-use super::{App, MIN_HEALTHY_TIME, endpoint, expect_serving, provider};
-use crate::lab::{BROKEN, Lab, VERSION_1, VERSION_2};
+use super::{App, MIN_HEALTHY_TIME, expect_serving};
+use crate::lab::{BROKEN, VERSION_1, VERSION_2};
 use crate::observer::Workload;
 use crate::process::wait_until;
 use crate::scenario::{Context, Scenario};
@@ -58,26 +58,21 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
 ];
 
-fn block(lab: &Lab, fleet: &str) -> String {
-    provider(&[endpoint(&lab.first().socket())], fleet)
-}
-
 fn blue_green(context: &Context) -> Result<()> {
     let lab = context.single()?;
     let observer = lab.observer();
-    let workspace = context.workspace("rollout-blue-green")?;
-    let write = |image, min_healthy_time| {
+    let workspace = context.workspace_on(&lab, "rollout-blue-green", "validate-roll")?;
+    let hcl = |image, min_healthy_time| {
         let app = App {
             min_healthy_time,
             ..App::new("roll", 2, image)
         };
-        workspace.main(&format!("{}{}", block(&lab, "validate-roll"), app.hcl()))
+        app.hcl()
     };
-    write(VERSION_1, "0s")?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&hcl(VERSION_1, "0s"))?;
     let old = expect_serving(&observer, "roll", 2, VERSION_1)?;
     // The window must be long compared with sampling, starting and stopping, even on a busy machine.
-    write(VERSION_2, "6s")?;
+    workspace.main(&hcl(VERSION_2, "6s"))?;
     workspace.expect_changes()?;
     let planned = workspace.planned_change("homelab_app.roll")?;
     ensure!(
@@ -100,11 +95,8 @@ fn blue_green(context: &Context) -> Result<()> {
         seen.looks()
     );
     seen.expect_served(2, Duration::from_secs(6))?;
-    ensure!(
-        seen.most() == 3,
-        "one replica at a time means three workloads at most, not {}",
-        seen.most()
-    );
+    // Replicas roll one at a time, so only one candidate runs beside the two replicas.
+    seen.expect_most(3)?;
     let new = expect_serving(&observer, "roll", 2, VERSION_2)?;
     let oldest =
         |workloads: &[Workload]| workloads.iter().map(|workload| workload.generation).max();
@@ -112,26 +104,18 @@ fn blue_green(context: &Context) -> Result<()> {
         oldest(&new) > oldest(&old),
         "generations went down: {old:#?} {new:#?}"
     );
-    workspace.expect_empty_plan()?;
-    workspace.destroy()?.succeeded().map(drop)
+    workspace.destroy_after_empty_plan()
 }
 
 fn broken_reverts(context: &Context) -> Result<()> {
     let lab = context.single()?;
     let observer = lab.observer();
-    let workspace = context.workspace("rollout-broken")?;
-    let write = |image| {
-        workspace.main(&format!(
-            "{}{}",
-            block(&lab, "validate-revert"),
-            App::new("revert", 2, image).hcl()
-        ))
-    };
-    write(VERSION_1)?;
-    workspace.apply()?.succeeded()?;
+    let workspace = context.workspace_on(&lab, "rollout-broken", "validate-revert")?;
+    let hcl = |image| App::new("revert", 2, image).hcl();
+    workspace.deploy(&hcl(VERSION_1))?;
     let old = expect_serving(&observer, "revert", 2, VERSION_1)?;
     let state = workspace.attributes("homelab_app.revert")?;
-    write(BROKEN)?;
+    workspace.main(&hcl(BROKEN))?;
     let (apply, seen) = watch(&observer, "revert", || workspace.apply())?;
     apply
         .failed()?
@@ -150,16 +134,14 @@ fn broken_reverts(context: &Context) -> Result<()> {
         after["image"]
     );
     workspace.expect_changes()?;
-    write(VERSION_1)?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&hcl(VERSION_1))?;
     let back = expect_serving(&observer, "revert", 2, VERSION_1)?;
     ensure!(
         back == old,
         "reverting the image replaced the serving workloads: {old:#?} {back:#?}"
     );
     workspace.expect_empty_plan()?;
-    write(VERSION_2)?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&hcl(VERSION_2))?;
     let next = expect_serving(&observer, "revert", 2, VERSION_2)?;
     ensure!(
         next.iter()
@@ -171,46 +153,33 @@ fn broken_reverts(context: &Context) -> Result<()> {
 
 fn broken_first(context: &Context) -> Result<()> {
     let lab = context.single()?;
-    let workspace = context.workspace("rollout-first")?;
-    let write = |image| {
-        workspace.main(&format!(
-            "{}{}",
-            block(&lab, "validate-first"),
-            App::new("first", 1, image).hcl()
-        ))
-    };
-    write(BROKEN)?;
-    workspace
-        .apply()?
-        .failed()?
-        .says("cannot open /etc/app.conf")?;
+    let workspace = context.workspace_on(&lab, "rollout-first", "validate-first")?;
+    let hcl = |image| App::new("first", 1, image).hcl();
+    workspace.main(&hcl(BROKEN))?;
+    workspace.apply_fails_with("cannot open /etc/app.conf")?;
     ensure!(
         workspace.state_of("homelab_app.first")?.is_some(),
         "the failed app is missing from the state, although its entry exists"
     );
-    write(VERSION_1)?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&hcl(VERSION_1))?;
     expect_serving(&lab.observer(), "first", 1, VERSION_1)?;
-    workspace.expect_empty_plan()?;
-    workspace.destroy()?.succeeded().map(drop)
+    workspace.destroy_after_empty_plan()
 }
 
 fn ctrl_c(context: &Context) -> Result<()> {
     let lab = context.single()?;
     let observer = lab.observer();
-    let workspace = context.workspace("rollout-ctrl-c")?;
-    let write = |image, time| {
+    let workspace = context.workspace_on(&lab, "rollout-ctrl-c", "validate-stop")?;
+    let hcl = |image, time| {
         let app = App {
             min_healthy_time: time,
             ..App::new("stop", 1, image)
         };
-        let app = app.hcl().replace("\"30s\"", "\"5m\"");
-        workspace.main(&format!("{}{app}", block(&lab, "validate-stop")))
+        app.hcl().replace("\"30s\"", "\"5m\"")
     };
-    write(VERSION_1, "2s")?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&hcl(VERSION_1, "2s"))?;
     let old = expect_serving(&observer, "stop", 1, VERSION_1)?;
-    write(VERSION_2, "3m")?;
+    workspace.main(&hcl(VERSION_2, "3m"))?;
     let apply = workspace.start_apply()?;
     wait_until("the candidate runs", Duration::from_secs(90), || {
         Ok(observer
@@ -234,29 +203,23 @@ fn ctrl_c(context: &Context) -> Result<()> {
         "the old generation is gone or changed: {workloads:#?}"
     );
     workspace.expect_changes()?;
-    write(VERSION_2, "2s")?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&hcl(VERSION_2, "2s"))?;
     expect_serving(&observer, "stop", 1, VERSION_2)?;
-    workspace.expect_empty_plan()?;
-    workspace.destroy()?.succeeded().map(drop)
+    workspace.destroy_after_empty_plan()
 }
 
 fn no_consequence(context: &Context) -> Result<()> {
     let lab = context.single()?;
     let observer = lab.observer();
-    let workspace = context.workspace("rollout-none")?;
+    let workspace = context.workspace_on(&lab, "rollout-none", "validate-calm")?;
     let mut app = App::new("calm", 1, VERSION_1);
-    let write =
-        |app: &App| workspace.main(&format!("{}{}", block(&lab, "validate-calm"), app.hcl()));
-    write(&app)?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&app.hcl())?;
     let before = expect_serving(&observer, "calm", 1, VERSION_1)?;
     app.min_healthy_time = "2000ms";
-    write(&app)?;
+    workspace.main(&app.hcl())?;
     workspace.expect_empty_plan()?;
     app.more = "  timeouts = { update = \"7m\" }\n".to_owned();
-    write(&app)?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&app.hcl())?;
     ensure!(
         expect_serving(&observer, "calm", 1, VERSION_1)? == before,
         "a timeout rolled the app"

@@ -5,7 +5,7 @@ use std::fs;
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 
-use super::{endpoint, provider};
+use super::provider_for;
 use crate::lab::{Lab, VERSION_1};
 use crate::observer::Observer;
 use crate::scenario::{Context, Scenario};
@@ -75,7 +75,7 @@ fn nowhere_else(context: &Context) -> Result<()> {
     let observer = lab.observer();
     let fleet = "validate-secret";
     let mut workspace = context.workspace("secret")?;
-    let block = provider(&[endpoint(&lab.first().socket())], fleet) + VARIABLE;
+    let block = provider_for(&lab, fleet) + VARIABLE;
     let program = |number: u32| block.clone() + &app("secret", "1", &version(number), HEALTHY);
     let trace = workspace.folder().join("trace.log");
     workspace.set("TF_LOG", "trace");
@@ -99,8 +99,7 @@ fn nowhere_else(context: &Context) -> Result<()> {
     workspace.set("TF_VAR_token", SECOND);
     workspace.expect_empty_plan()?;
 
-    workspace.main(&program(2))?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&program(2))?;
     ensure!(
         token(&observer, "secret-g1")? == SECOND,
         "the workload lacks the second secret"
@@ -117,23 +116,20 @@ fn nowhere_else(context: &Context) -> Result<()> {
     // An unrelated change uses the stored secret, not the current value of the variable.
     workspace.set("TF_VAR_token", FIRST);
     let labelled = format!("{HEALTHY}\n  workload = {{ environment = {{ LEVEL = \"info\" }} }}");
-    workspace.main(&(block.clone() + &app("secret", "1", &version(2), &labelled)))?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&(block.clone() + &app("secret", "1", &version(2), &labelled)))?;
     ensure!(
         token(&observer, "secret-g2")? == SECOND,
         "the workload lacks the stored secret"
     );
     expect_stored_secrets(&observer, fleet, &[("secret.secret.r2", SECOND)])?;
 
-    workspace.main(&(block + &app("secret", "1", "", HEALTHY)))?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&(block + &app("secret", "1", "", HEALTHY)))?;
     let without = observer.get("/1.0/instances/secret-g3")?;
     ensure!(
         without["config"]["environment.TOKEN"].is_null(),
         "{without}"
     );
-    workspace.expect_empty_plan()?;
-    workspace.destroy()?.succeeded()?;
+    workspace.destroy_after_empty_plan()?;
     expect_no_stored_secret(&workspace)?;
     expect_stored_secrets(&observer, fleet, &[])
 }
@@ -143,7 +139,7 @@ fn printed(context: &Context) -> Result<()> {
     let observer = lab.observer();
     let fleet = "validate-printed";
     let mut workspace = context.workspace("printed")?;
-    let block = provider(&[endpoint(&lab.first().socket())], fleet) + VARIABLE;
+    let block = provider_for(&lab, fleet) + VARIABLE;
     // This check prints the secret, and passes only if it has the length of the first value.
     let check = format!(
         "health = {{ check = {{ exec = {{ command = [\"/bin/sh\", \"-c\", \"echo got $TOKEN; test $${{#TOKEN}} = {}\"] }} }}, \
@@ -152,14 +148,11 @@ fn printed(context: &Context) -> Result<()> {
     );
     let program = |number: u32| block.clone() + &app("printed", "1", &version(number), &check);
     workspace.set("TF_VAR_token", FIRST);
-    workspace.main(&program(1))?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&program(1))?;
     workspace.set("TF_VAR_token", SECOND);
     workspace.main(&program(2))?;
     workspace
-        .apply()?
-        .failed()?
-        .says("the health command ended with 1: got (secret)")?
+        .apply_fails_with("the health command ended with 1: got (secret)")?
         .says_not(SECOND)?;
     // The error reaches the state with the next refresh.
     workspace.run(&["refresh", "-no-color"])?.succeeded()?;
@@ -178,11 +171,9 @@ fn printed(context: &Context) -> Result<()> {
 
     // The same version uses the stored value again, although the variable's current value would pass the check.
     workspace.set("TF_VAR_token", FIRST);
-    workspace.apply()?.failed()?.says("got (secret)")?;
-    workspace.main(&program(3))?;
-    workspace.apply()?.succeeded()?;
-    workspace.expect_empty_plan()?;
-    workspace.destroy()?.succeeded()?;
+    workspace.apply_fails_with("got (secret)")?;
+    workspace.deploy(&program(3))?;
+    workspace.destroy_after_empty_plan()?;
     expect_stored_secrets(&observer, fleet, &[])
 }
 
@@ -201,7 +192,7 @@ fn on_each(context: &Context, name: &str, lab: &Lab) -> Result<()> {
     let machines = machines(&observer)?;
     let workspace = context.workspace(name)?;
     let fleet = format!("validate-{name}");
-    let block = provider(&[endpoint(&lab.first().socket())], &fleet);
+    let block = provider_for(lab, &fleet);
     let program = |number: u32| {
         let each: Vec<String> = machines
             .iter()
@@ -215,14 +206,13 @@ fn on_each(context: &Context, name: &str, lab: &Lab) -> Result<()> {
         block.clone() + &app(name, "per-node", &secrets, HEALTHY)
     };
     for number in [1, 2] {
-        workspace.main(&program(number))?;
-        workspace.apply()?.succeeded()?;
+        workspace.deploy(&program(number))?;
         for machine in &machines {
             let workload = format!("{name}-{machine}-g{}", number - 1);
             let expected = format!("of-{machine}-{number}");
             let found = token(&observer, &workload)?;
             ensure!(found == expected, "{workload} has {found}");
-            let keys = observer.get(&format!("/1.0/instances/{workload}"))?["config"].take();
+            let keys = observer.instance(&workload)?["config"].take();
             ensure!(keys["environment.SHARED"] == "shared", "{keys}");
             ensure!(keys["cluster.evacuate"] == "stop", "{keys}");
         }
@@ -248,7 +238,7 @@ pub(super) fn machines(observer: &Observer) -> Result<Vec<String>> {
 
 /// Returns the value of `TOKEN` in the environment of a workload's init process.
 fn token(observer: &Observer, workload: &str) -> Result<String> {
-    let state = observer.get(&format!("/1.0/instances/{workload}/state"))?;
+    let state = observer.instance_state(workload)?;
     let pid = state["pid"].as_u64().unwrap_or_default();
     let path = format!("/proc/{pid}/environ");
     let environment = fs::read(&path).with_context(|| format!("{path} of {workload}"))?;

@@ -57,22 +57,23 @@ fn slow_start(context: &Context) -> Result<()> {
     let observer = simulator.observer();
     let workspace = context.workspace("simulator-slow")?;
     let block = provider(&[endpoint(&simulator.socket())], "validate-slow");
-    let declare = |create: &str| {
+    let hcl = |create: &str| {
         let app = App {
             min_healthy_time: "8s",
             more: format!("  timeouts = {{ create = \"{create}\" }}\n"),
             ..App::new("slow", 2, VERSION_1)
         };
-        workspace.main(&format!("{block}{}", app.hcl()))
+        format!("{block}{}", app.hcl())
     };
     let made = || -> Result<Vec<Value>> {
         let instances = observer.instances("default")?;
         let known = |one: &Value| json!([one["name"], one["config"]["volatile.uuid"]]);
         Ok(instances.iter().map(known).collect())
     };
-    declare("5s")?;
-    let late = workspace.apply()?.failed()?;
-    late.says("took too long")?.says("goes on from here")?;
+    workspace.main(&hcl("5s"))?;
+    workspace
+        .apply_fails_with("took too long")?
+        .says("goes on from here")?;
     let before = made()?;
     ensure!(!before.is_empty(), "the timed-out create left no instance");
     workspace.expect_changes()?.says("must be replaced")?;
@@ -105,10 +106,7 @@ fn twenty(context: &Context) -> Result<()> {
     let observer = simulator.observer();
     let proxy = Proxy::start(&context.file("twenty-proxy.socket"), &simulator.socket())?;
     let workspace = context.workspace("simulator-twenty")?;
-    let write = |count, image| {
-        let block = provider(&[proxy.endpoint()], "validate-twenty");
-        workspace.main(&(block + &apps(count, image)))
-    };
+    let hcl = |count, image| provider(&[proxy.endpoint()], "validate-twenty") + &apps(count, image);
     let requests_of_a_plan = || -> Result<Vec<String>> {
         proxy.clear();
         workspace.expect_empty_plan()?;
@@ -116,12 +114,10 @@ fn twenty(context: &Context) -> Result<()> {
         seen.sort();
         Ok(seen)
     };
-    write(1, VERSION_1)?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&hcl(1, VERSION_1))?;
     let for_one = requests_of_a_plan()?;
     for image in [VERSION_1, VERSION_2] {
-        write(20, image)?;
-        workspace.apply()?.succeeded()?;
+        workspace.deploy(&hcl(20, image))?;
         expect_spread(&observer, image)?;
         let for_twenty = requests_of_a_plan()?;
         ensure!(
@@ -184,8 +180,7 @@ fn machines(context: &Context) -> Result<()> {
                     .to_owned(),
             ..App::new("desk", 2, image)
         };
-        workspace.main(&format!("{block}{}", app.hcl()))?;
-        workspace.apply()?.succeeded()?;
+        workspace.deploy(&format!("{block}{}", app.hcl()))?;
         let instances = observer.instances("default")?;
         ensure!(instances.len() == 2, "{instances:#?}");
         for machine in &instances {
@@ -208,7 +203,7 @@ fn machines(context: &Context) -> Result<()> {
     let target = elsewhere.next().context("a member without one")?;
     let path = format!("/1.0/instances/{}?target={target}", moved.name);
     let live = json!({ "migration": true, "live": true });
-    observer.request_and_wait("POST", &path, Some(&live))?;
+    observer.post(&path, &live)?;
     workspace.expect_empty_plan()?;
     workspace.apply()?.succeeded()?;
     let after = observer.workloads("desk")?;
@@ -243,9 +238,8 @@ fn exclusive_machine(context: &Context) -> Result<()> {
             more: more.to_owned(),
             ..App::new("desk", 1, image)
         };
-        let app = app.hcl().replace("generic-stateless", "generic-exclusive");
-        workspace.main(&format!("{block}{app}"))?;
-        workspace.apply()?.succeeded()?;
+        let app = app.exclusive_hcl();
+        workspace.deploy(&format!("{block}{app}"))?;
         workspace.expect_empty_plan()?;
         only(&observer)
     };
@@ -258,7 +252,7 @@ fn exclusive_machine(context: &Context) -> Result<()> {
     };
     let path = format!("/1.0/instances/desk-g0?target={target}");
     let live = json!({ "migration": true, "live": true });
-    observer.request_and_wait("POST", &path, Some(&live))?;
+    observer.post(&path, &live)?;
     workspace.expect_empty_plan()?;
     ensure!(
         only(&observer)?["location"] == *target,

@@ -4,11 +4,11 @@ mod names;
 mod resource;
 mod shared;
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use serde_json::Value;
 
 use crate::lab::POOL;
-use crate::observer::{Observer, Workload};
+use crate::observer::Observer;
 use crate::scenario::{Need, Scenario};
 
 pub(super) const SCENARIOS: &[Scenario] = &[
@@ -75,14 +75,4 @@ fn app(name: &str, r#type: &str, more: &str) -> String {
 }}
 "#
     )
-}
-
-/// Checks that an app has exactly one workload and that it runs. Returns it.
-fn running(observer: &Observer, app: &str) -> Result<Workload> {
-    let mut workloads = observer.workloads(app)?;
-    ensure!(
-        workloads.len() == 1 && workloads[0].is_running(),
-        "{app}: {workloads:#?}"
-    );
-    Ok(workloads.remove(0))
 }

@@ -1,6 +1,6 @@
 //! Tests each protocol feature of `tfplugin` with its toy provider under real OpenTofu. These scenarios need no lab.
 //!
-//! The toy provider manages "boxes", which are files in a folder (its "world"). A scenario can read and change them
+//! The toy provider manages "boxes", which are files in a folder. A scenario can read and change these files
 //! directly.
 
 mod functions;
@@ -187,18 +187,14 @@ impl ToyFixture {
 
     /// Runs a plan, which may have changes but must not fail.
     fn plan(&self) -> Result<Run> {
-        let plan = self.workspace.plan()?;
-        ensure!(plan.code != Some(1), "{}", plan.describe());
-        Ok(plan)
+        self.workspace.plan()?.did_not_fail()
     }
 
     /// Plans with `-refresh=false`, so that a refresh can't hide errors in the state.
     fn plan_from_state(&self) -> Result<Run> {
         let options = ["-no-color", "-detailed-exitcode", "-refresh=false"];
         let arguments = [&["plan", "-out=plan"], &options[..]].concat();
-        let plan = self.workspace.run(&arguments)?;
-        ensure!(plan.code != Some(1), "{}", plan.describe());
-        Ok(plan)
+        self.workspace.run(&arguments)?.did_not_fail()
     }
 
     fn names(&self) -> Result<BTreeSet<String>> {
@@ -207,6 +203,13 @@ impl ToyFixture {
             names.insert(entry?.file_name().to_string_lossy().into_owned());
         }
         Ok(names)
+    }
+
+    /// Checks that the folder has exactly these boxes, given in alphabetical order.
+    fn expect_boxes(&self, expected: &[&str]) -> Result<()> {
+        let names = self.names()?;
+        ensure!(names.iter().eq(expected), "unexpected boxes: {names:?}");
+        Ok(())
     }
 
     fn read_box(&self, name: &str) -> Result<Value> {

@@ -20,7 +20,7 @@ pub(super) fn limits(context: &Context) -> Result<()> {
         &(quick_agent() + &app),
     )?;
     let first = site.acting()?;
-    let process = format!("/proc/{}", site.pid(&first)?);
+    let process = format!("/proc/{}", site.observer.pid(&first)?);
     let written = || read_number(&format!("{process}/io"), "write_bytes:");
     let before = written()?;
     site.incus("delete --force web-g0")?;
@@ -42,9 +42,7 @@ pub(super) fn limits(context: &Context) -> Result<()> {
         "  socket = \"/var/lib/incus/none\"\n  health = { min_healthy_time = \"2s\", healthy_deadline = \"10s\" }\n",
     );
     site.declare(&(deaf + &app))?
-        .apply()?
-        .failed()?
-        .says("check `socket`")?
+        .apply_fails_with("check `socket`")?
         .says("/homelab/var.sock")?;
     ensure!(site.acting()? == first, "{}", site.logs());
     Ok(())
@@ -68,7 +66,7 @@ pub(super) fn removed_member(context: &Context) -> Result<()> {
     let lab = Lab::up_with("agent-removed", 3, Incus::V6)?;
     let site = Site::new(context, lab, &(quick_agent() + &web(3, VERSION_1, "")))?;
     let (member, agent) = (site.lab.member("m3")?, "agent-m3-g0");
-    let process = format!("/proc/{}", site.pid(agent)?);
+    let process = format!("/proc/{}", site.observer.pid(agent)?);
     site.lab.cut(member)?;
     member.wait_listed(&site.observer, "Offline")?;
     site.incus("cluster remove m3 --force --yes")?;

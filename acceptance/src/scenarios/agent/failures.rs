@@ -113,9 +113,7 @@ fn lose_member(
 
 fn restarts(site: &Site) -> Result<()> {
     let member = member_of(&site.lab, &site.acting()?);
-    site.declare(&fleet(VERSION_2, "  wait = false\n"))?
-        .apply()?
-        .succeeded()?;
+    site.deploy(&fleet(VERSION_2, "  wait = false\n"))?;
     for round in 0..20 {
         sleep(Duration::from_millis(500 + 150 * round));
         member.kill_daemon()?;
@@ -123,7 +121,7 @@ fn restarts(site: &Site) -> Result<()> {
     }
     site.wait_until_settled()?;
     expect_serving(&site.observer, "web", 3, VERSION_2)?;
-    let files = super::socket::open_files(&site.pid(&site.acting()?)?.to_string())?;
+    let files = super::socket::open_files(&site.observer.pid(&site.acting()?)?.to_string())?;
     ensure!(
         files < 30,
         "the agent keeps broken connections: {files} open files"

@@ -33,10 +33,10 @@ pub(super) fn by_hand(context: &Context, lab: Lab) -> Result<()> {
     }
 
     site.incus("delete --force web-g0")?;
-    let crashed = site.pid("db-g0")?;
+    let crashed = site.observer.pid("db-g0")?;
     process::signal(crashed, Signal::KILL);
     site.until("the database runs again", || {
-        Ok(site.pid("db-g0")? != crashed)
+        Ok(site.observer.pid("db-g0")? != crashed)
     })?;
     site.wait_until_settled()?;
     expect_serving(observer, "web", 1, VERSION_1)?;
@@ -68,7 +68,7 @@ pub(super) fn by_hand(context: &Context, lab: Lab) -> Result<()> {
         "tcp = { port = 80 }",
     );
     let text = with(over_tcp) + "data \"homelab_agents\" \"all\" {}\n";
-    site.declare(&text)?.apply()?.succeeded()?;
+    site.deploy(&text)?;
     site.workspace.expect_empty_plan()?;
     site.wait_until_settled()?;
     expect_serving(observer, "web", 1, VERSION_2)?;
@@ -100,10 +100,7 @@ pub(super) fn of_the_agent(context: &Context) -> Result<()> {
         Ok(())
     };
     let second = agent("").replacen("\"agent\"", "\"second\"", 2);
-    declare(quick_agent() + &second)?
-        .apply()?
-        .failed()?
-        .says("The fleet has an agent app already")?;
+    declare(quick_agent() + &second)?.apply_fails_with("The fleet has an agent app already")?;
 
     declare(agent(&format!("  image = {{ alias = \"{BROKEN}\" }}\n")))?
         .apply()?
@@ -114,12 +111,10 @@ pub(super) fn of_the_agent(context: &Context) -> Result<()> {
     site.until("the new agent has the role", || {
         Ok(site.acting()? == "agent-m1-g2")
     })?;
-    process::signal(site.pid("agent-m1-g2")?, Signal::KILL);
+    process::signal(site.observer.pid("agent-m1-g2")?, Signal::KILL);
     apply.wait()?.failed()?;
     only("agent-m1-g0")?;
-    declare(quick_agent().replace("2s", "3s"))?
-        .apply()?
-        .succeeded()?;
+    site.deploy(&(quick_agent().replace("2s", "3s") + &web))?;
     only("agent-m1-g3")?;
 
     site.incus("delete --force agent-m1-g3")?;
@@ -132,10 +127,7 @@ pub(super) fn of_the_agent(context: &Context) -> Result<()> {
     site.wait_until_settled()?;
     site.workspace.expect_empty_plan()?;
 
-    declare(String::new())?
-        .apply()?
-        .succeeded()?
-        .says("Without the agent")?;
+    site.deploy(&web)?.says("Without the agent")?;
     ensure!(site.observer.workloads("agent")?.is_empty() && site.find_acting()?.is_none());
     expect_serving(&site.observer, "web", 1, VERSION_1).map(drop)
 }

@@ -12,7 +12,7 @@ use crate::observer::Observer;
 use crate::process::{combined_output, run, tool, wait_until};
 use crate::scenario::Context;
 use crate::scenarios::{App, endpoint, provider};
-use crate::workspace::Workspace;
+use crate::workspace::{Run, Workspace};
 
 /// The timeout for anything that the agent has to do.
 pub(crate) const AGENT_TIMEOUT: Duration = Duration::from_secs(300);
@@ -64,10 +64,7 @@ impl Site {
             workspace,
             lab,
         };
-        site.declare(text)?
-            .apply()?
-            .succeeded()
-            .with_context(|| site.logs())?;
+        site.deploy(text).with_context(|| site.logs())?;
         site.wait_until_settled()?;
         Ok(site)
     }
@@ -86,6 +83,11 @@ impl Site {
     pub(crate) fn declare(&self, text: &str) -> Result<&Workspace> {
         self.workspace.main(&format!("{}{text}", self.block()))?;
         Ok(&self.workspace)
+    }
+
+    /// Declares these resources and applies them. The apply must succeed.
+    pub(crate) fn deploy(&self, text: &str) -> Result<Run> {
+        self.declare(text)?.apply()?.succeeded()
     }
 
     /// Runs the `incus` client with these space-separated arguments.
@@ -162,17 +164,6 @@ impl Site {
         let instance = lead["instance"].as_str();
         let instance = instance.context("the lead record names no instance")?;
         Ok(Some(instance.to_owned()))
-    }
-
-    /// Returns the pid of an instance's init process.
-    pub(crate) fn pid(&self, instance: &str) -> Result<u32> {
-        let state = self
-            .observer
-            .get(&format!("/1.0/instances/{instance}/state"))?;
-        let pid = state["pid"].as_u64().filter(|pid| *pid > 0);
-        Ok(pid
-            .with_context(|| format!("{instance} does not run"))?
-            .try_into()?)
     }
 
     pub(crate) fn log(&self, instance: &str) -> Result<String> {

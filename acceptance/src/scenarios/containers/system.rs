@@ -8,7 +8,7 @@ use anyhow::{Result, ensure};
 use super::{expect_output, only_workload};
 use crate::lab::VERSION_1;
 use crate::scenario::Context;
-use crate::scenarios::{App, endpoint, provider};
+use crate::scenarios::App;
 
 fn app(source: &Path, member: &str, owner: &str) -> String {
     let mut app = App::new("gallery", 1, VERSION_1);
@@ -24,7 +24,7 @@ fn app(source: &Path, member: &str, owner: &str) -> String {
   }}
 "#
     );
-    app.hcl().replace("generic-stateless", "generic-exclusive")
+    app.exclusive_hcl()
 }
 
 /// Invalid settings with their expected errors. Validation finds the first set, and only the server can reveal the
@@ -61,22 +61,15 @@ pub(super) fn settings(context: &Context) -> Result<()> {
     let (observer, photos) = (lab.observer(), lab.directory().join("photos"));
     fs::create_dir(&photos)?;
     fs::write(photos.join("cat"), "a cat")?;
-    let workspace = context.workspace("system-container")?;
-    let block = provider(&[endpoint(&lab.first().socket())], "validate-containers");
-    let declare = |app: String| workspace.main(&format!("{block}{app}"));
+    let workspace = context.workspace_on(&lab, "system-container", "validate-containers")?;
     for (settings, messages) in BAD_APPS {
         let mut bad = App::new("bad", 1, VERSION_1);
         bad.more = settings.to_owned();
-        declare(bad.hcl())?;
-        messages
-            .iter()
-            .try_fold(workspace.plan()?.failed()?, |run, message| {
-                run.says(message)
-            })?;
+        workspace.main(&bad.hcl())?;
+        workspace.plan()?.failed()?.says_all(messages)?;
     }
 
-    declare(app(&photos, "m3", "472:473"))?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&app(&photos, "m3", "472:473"))?;
     let first = only_workload(&observer, "gallery")?;
     ensure!(observer.workloads("gallery")?[0].location == "m3");
     let show = "cat /www/version /www/data/banner /photos/cat; touch /photos/cat 2>/dev/null || stat -c ' %u:%g' /www/data";
@@ -87,16 +80,10 @@ pub(super) fn settings(context: &Context) -> Result<()> {
         "from filesin a volumea cat 472:473",
     )?;
 
-    declare(app(&photos, "m2", "472:473"))?;
-    workspace
-        .plan()?
-        .failed()?
-        .says("An app with volumes can't change its member")?;
-    declare(app(&photos.join("missing"), "m3", "472:473"))?;
-    workspace
-        .apply()?
-        .failed()?
-        .says("missing does not exist on m3")?;
+    workspace.main(&app(&photos, "m2", "472:473"))?;
+    workspace.plan_fails_with("An app with volumes can't change its member")?;
+    workspace.main(&app(&photos.join("missing"), "m3", "472:473"))?;
+    workspace.apply_fails_with("missing does not exist on m3")?;
     ensure!(
         only_workload(&observer, "gallery")? == first,
         "a refused apply replaced the workload"
@@ -107,15 +94,13 @@ pub(super) fn settings(context: &Context) -> Result<()> {
         "a probe is left: {names:?}"
     );
 
-    declare(app(&photos, "m3", "33:34"))?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&app(&photos, "m3", "33:34"))?;
     let second = only_workload(&observer, "gallery")?;
     expect_output(&observer, &second, show, "from filesin a volumea cat 33:34")?;
 
     let process = || observer.get(&format!("/1.0/instances/{second}/state"));
     let before = process()?["pid"].clone();
-    declare(app(&photos, "m3", "33:34").replace("64MiB", "96MiB"))?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&app(&photos, "m3", "33:34").replace("64MiB", "96MiB"))?;
     ensure!(
         process()?["pid"] == before,
         "a larger volume restarted the app"
@@ -126,7 +111,6 @@ pub(super) fn settings(context: &Context) -> Result<()> {
         *size == (96 << 20).to_string(),
         "the volume has size {size}"
     );
-    workspace.expect_empty_plan()?;
-    workspace.destroy()?.succeeded()?;
+    workspace.destroy_after_empty_plan()?;
     Ok(())
 }

@@ -3,7 +3,7 @@
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 
-use super::super::{App, endpoint, expect_serving, provider};
+use super::super::{App, expect_serving};
 use crate::lab::{BROKEN, VERSION_1, VERSION_2};
 use crate::observer::Observer;
 use crate::scenario::Context;
@@ -16,7 +16,7 @@ const HWADDR: &str = "10:66:6a:77:77:77";
 pub(super) fn follow(context: &Context) -> Result<()> {
     let lab = context.single()?;
     let observer = lab.observer();
-    let workspace = context.workspace("exclusive-addresses")?;
+    let workspace = context.workspace_on(&lab, "exclusive-addresses", "validate-settled")?;
     let write = |image| {
         let nic = format!(
             "type = \"nic\", network = \"lab0\", name = \"eth0\", \"ipv4.address\" = \"{ADDRESS}\", hwaddr = \"{HWADDR}\""
@@ -25,9 +25,7 @@ pub(super) fn follow(context: &Context) -> Result<()> {
             more: format!("  workload = {{ devices = {{ eth0 = {{ {nic} }} }} }}\n"),
             ..App::new("settled", 1, image)
         };
-        let app = app.hcl().replace("generic-stateless", "generic-exclusive");
-        let block = provider(&[endpoint(&lab.first().socket())], "validate-settled");
-        workspace.main(&format!("{block}{app}"))
+        workspace.main(&app.exclusive_hcl())
     };
     write(VERSION_1)?;
     workspace.apply()?.succeeded()?;
@@ -49,14 +47,10 @@ pub(super) fn follow(context: &Context) -> Result<()> {
 
     // A rollback must return the address to the old generation.
     write(BROKEN)?;
-    workspace
-        .apply()?
-        .failed()?
-        .says("cannot open /etc/app.conf")?;
+    workspace.apply_fails_with("cannot open /etc/app.conf")?;
     expect_address(&observer, VERSION_2)?;
     write(VERSION_2)?;
-    workspace.apply()?.succeeded()?;
-    workspace.expect_empty_plan()?;
+    workspace.apply_to_empty_plan()?;
     workspace.destroy()?.succeeded().map(drop)
 }
 
@@ -69,12 +63,10 @@ fn copied(
 ) -> Result<()> {
     let serving = expect_serving(observer, "settled", 1, VERSION_1)?;
     let copy = json!({ "name": "backup", "source": { "type": "copy", "source": serving[0].name } });
-    observer.request_and_wait("POST", "/1.0/instances", Some(&copy))?;
+    observer.post("/1.0/instances", &copy)?;
     upgrade()?;
     workspace
-        .apply()?
-        .failed()?
-        .says("backup (project default) has 10.77.0.77, too")?
+        .apply_fails_with("backup (project default) has 10.77.0.77, too")?
         .says("backup (project default) has 10:66:6a:77:77:77, too")?;
     observer.delete("backup")?;
     let still = expect_serving(observer, "settled", 1, VERSION_1)?;
@@ -86,7 +78,7 @@ fn copied(
 fn expect_address(observer: &Observer, image: &str) -> Result<()> {
     let serving = expect_serving(observer, "settled", 1, image)?;
     let serving = serving.first().context("a workload")?;
-    let instance: Value = observer.get(&format!("/1.0/instances/{}", serving.name))?;
+    let instance: Value = observer.instance(&serving.name)?;
     let eth0 = &instance["devices"]["eth0"];
     ensure!(
         eth0["ipv4.address"] == ADDRESS

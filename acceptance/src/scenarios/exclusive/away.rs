@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 
 use super::super::expect_serving;
-use super::{app, block, write_marker};
+use super::{app, write_marker};
 use crate::lab::{Lab, VERSION_1, VERSION_2};
 use crate::process::wait_until;
 use crate::scenario::Context;
@@ -13,13 +13,9 @@ use crate::scenario::Context;
 pub(super) fn waits(context: &Context) -> Result<()> {
     let lab = Lab::up("away", 3)?;
     let observer = lab.observer();
-    let workspace = context.workspace("exclusive-away")?;
-    let write = |image| {
-        let app = app("sole", 3, image, "");
-        workspace.main(&format!("{}{app}", block(&lab, "homelab")))
-    };
-    write(VERSION_1)?;
-    workspace.apply()?.succeeded()?;
+    let workspace = context.workspace_on(&lab, "exclusive-away", "homelab")?;
+    let hcl = |image| app("sole", 3, image, "");
+    workspace.deploy(&hcl(VERSION_1))?;
     let before = expect_serving(&observer, "sole", 3, VERSION_1)?;
     let there = before.iter().rfind(|workload| workload.location != "m1");
     let there = there.context("all replicas are on m1")?;
@@ -30,10 +26,9 @@ pub(super) fn waits(context: &Context) -> Result<()> {
     away.power_off()?;
     away.wait_listed(&observer, "Offline")?;
     workspace.expect_empty_plan()?.says(member)?;
-    write(VERSION_2)?;
-    let apply = workspace.apply()?.failed()?;
-    apply
-        .says("two copies must never run at once")?
+    workspace.main(&hcl(VERSION_2))?;
+    workspace
+        .apply_fails_with("two copies must never run at once")?
         .says(member)?;
     // The offline replica was not replaced, and the update stopped no other replica.
     let meanwhile = observer.workloads("sole")?;

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 
-use super::super::{App, endpoint, expect_serving, provider};
+use super::super::{App, expect_serving};
 use crate::lab::{Lab, VERSION_1, VERSION_2};
 use crate::process::wait_until;
-use crate::proxy::{Fault, RequestFilter, Trap, TrapTiming};
+use crate::proxy::{Fault, Trap, TrapTiming};
 use crate::scenario::Context;
 
 /// The time for which the proxy delays the response to the stop request, so that Ctrl-C arrives first.
@@ -19,33 +19,19 @@ const AWAY: Duration = Duration::from_secs(3);
 
 const MINUTE: Duration = Duration::from_secs(60);
 
-fn exclusive(app: &App) -> String {
-    app.hcl().replace("generic-stateless", "generic-exclusive")
-}
-
 pub(super) fn ctrl_c(context: &Context) -> Result<()> {
     let lab = context.single()?;
     let observer = lab.observer();
     let proxy = context.proxy("exclusive-ctrl-c", &lab)?;
-    let workspace = context.workspace("exclusive-ctrl-c")?;
-    let block = provider(&[proxy.endpoint()], "validate-halt");
-    let write = |image| {
-        let app = exclusive(&App::new("halt", 1, image));
-        workspace.main(&format!("{block}{app}"))
-    };
-    write(VERSION_1)?;
-    workspace.apply()?.succeeded()?;
-    write(VERSION_2)?;
-    workspace.apply()?.succeeded()?;
+    let workspace = context.workspace_via(&proxy, "exclusive-ctrl-c", "validate-halt")?;
+    let hcl = |image| App::new("halt", 1, image).exclusive_hcl();
+    workspace.deploy(&hcl(VERSION_1))?;
+    workspace.deploy(&hcl(VERSION_2))?;
     let old = expect_serving(&observer, "halt", 1, VERSION_2)?;
 
-    write(VERSION_1)?;
-    proxy.arm(Trap {
-        counted: RequestFilter::Below("/1.0/instances/halt-g1/state"),
-        nth: 1,
-        moment: TrapTiming::After,
-        deed: Fault::Delay(STOPPING),
-    });
+    workspace.main(&hcl(VERSION_1))?;
+    let (stop, delay) = ("/1.0/instances/halt-g1/state", Fault::Delay(STOPPING));
+    proxy.arm(Trap::first_write(stop, TrapTiming::After, delay));
     let apply = workspace.start_apply()?;
     wait_until("the provider stops the old workload", MINUTE, || {
         Ok(proxy.fired().is_some())
@@ -60,25 +46,22 @@ pub(super) fn ctrl_c(context: &Context) -> Result<()> {
     let left = expect_serving(&observer, "halt", 1, VERSION_2)?;
     ensure!(left[0].name == old[0].name, "{old:#?} {left:#?}");
     proxy.clear();
-    workspace.expect_changes()?;
-    workspace.apply()?.succeeded()?;
+    workspace.apply_changes()?;
     expect_serving(&observer, "halt", 1, VERSION_1)?;
-    workspace.expect_empty_plan()?;
-    workspace.destroy()?.succeeded().map(drop)
+    workspace.destroy_after_empty_plan()
 }
 
 pub(super) fn restarted(context: &Context) -> Result<()> {
     let lab = Lab::up("restart", 1)?;
     let observer = lab.observer();
-    let workspace = context.workspace("exclusive-restart")?;
-    let block = provider(&[endpoint(&lab.first().socket())], "homelab");
-    let write = |image, check| {
+    let workspace = context.workspace_on(&lab, "exclusive-restart", "homelab")?;
+    let hcl = |image, check| {
         let app = App {
             check,
             min_healthy_time: "10s",
             ..App::new("brief", 1, image)
         };
-        workspace.main(&format!("{block}{}", exclusive(&app)))
+        app.exclusive_hcl()
     };
     // Runs an apply, and restarts the daemon as soon as a workload of this image runs.
     let apply = |image: &str| {
@@ -92,12 +75,12 @@ pub(super) fn restarted(context: &Context) -> Result<()> {
         lab.first().start()?;
         apply.wait()
     };
-    write(VERSION_1, "running = {}")?;
+    workspace.main(&hcl(VERSION_1, "running = {}"))?;
     apply(VERSION_1)?.succeeded()?;
     let old = expect_serving(&observer, "brief", 1, VERSION_1)?;
     workspace.expect_empty_plan()?;
 
-    write(VERSION_2, "exec = { command = [\"false\"] }")?;
+    workspace.main(&hcl(VERSION_2, "exec = { command = [\"false\"] }"))?;
     apply(VERSION_2)?.failed()?.says("was not healthy")?;
     let back = expect_serving(&observer, "brief", 1, VERSION_1)?;
     ensure!(back[0].name == old[0].name, "{old:#?} {back:#?}");

@@ -7,7 +7,6 @@ use anyhow::{Result, ensure};
 use super::site::{MemberConfig, Site, expect_tidy, resource};
 use crate::lab::Incus;
 use crate::process::wait_until;
-use crate::proxy::Proxy;
 use crate::scenario::Context;
 
 /// The time limit of a plan while Incus still lists an unreachable member as Online. The provider waits 20 s for such a
@@ -28,8 +27,7 @@ pub(super) fn goes(context: &Context) -> Result<()> {
     };
     let third = || MemberConfig::join("m3");
     declare("1", &[third()])?;
-    site.workspace.apply()?.succeeded()?;
-    site.workspace.expect_empty_plan()?;
+    site.workspace.apply_to_empty_plan()?;
 
     let silent = site.lab.member("m3")?;
     site.lab.cut(silent)?;
@@ -62,9 +60,7 @@ pub(super) fn goes(context: &Context) -> Result<()> {
 
     declare("2", &[])?;
     site.workspace
-        .apply()?
-        .failed()?
-        .says("does not answer")?
+        .apply_fails_with("does not answer")?
         .says("force")?;
     let kept = site.workspace.state_of(&resource("m3"))?;
     ensure!(
@@ -74,13 +70,11 @@ pub(super) fn goes(context: &Context) -> Result<()> {
     // A failed update of the dead member must not block its removal.
     let changed = third().with("failure_domain = \"rack-3\"");
     declare("2", &[changed.with("timeouts = { update = \"4s\" }")])?;
-    site.workspace.apply()?.failed()?.says("m3")?;
+    site.workspace.apply_fails_with("m3")?;
     declare("2", &[third().with("on_destroy = { force = true }")])?;
     site.workspace.apply()?.succeeded()?;
     declare("2", &[])?;
-    site.workspace.apply()?.succeeded()?;
-    site.expect_members(site.lab.first(), &["m1", "m2"])?;
-    site.workspace.expect_empty_plan()?;
+    site.apply_to_members(&["m1", "m2"])?;
     site.down()
 }
 
@@ -92,18 +86,9 @@ pub(super) fn contacted(context: &Context) -> Result<()> {
         site.lab.member("m2")?,
         site.lab.member("m4")?,
     );
-    site.lab.divert(joiner)?;
-    let proxy = Proxy::start_https(&site.lab, &[joiner], &site.operator)?;
+    let proxy = site.intercept(&[joiner])?;
     site.declare(&["m1", "m2", "m3"], &[MemberConfig::join("m4")])?;
-    let mut apply = site.workspace.start_apply()?;
-    wait_until(
-        "the provider sends the join request",
-        Duration::from_secs(90),
-        || {
-            let seen = proxy.mutations();
-            Ok(apply.has_ended()? || seen.iter().any(|seen| seen.target == "/1.0/cluster"))
-        },
-    )?;
+    let apply = site.start_join(&proxy)?;
     first.power_off()?;
     let cut_short = apply.wait()?;
     first.wait_listed(&second.observer(), "Offline")?;

@@ -43,8 +43,7 @@ pub(super) fn adopted_and_evacuated(context: &Context) -> Result<()> {
         let actions = site.workspace.planned_change(&address(name))?["actions"].take();
         ensure!(actions == serde_json::json!(["no-op"]), "{name}: {actions}");
     }
-    site.workspace.apply()?.succeeded()?;
-    site.workspace.expect_empty_plan()?;
+    site.workspace.apply_to_empty_plan()?;
     let before = expect_serving(&site.observer(), "wide", 3, VERSION_1)?;
     let moved = before.iter().find(|workload| workload.location == "m3");
     let moved = moved.context("m3 has no replica of the app")?;
@@ -90,9 +89,8 @@ pub(super) fn adopted_and_evacuated(context: &Context) -> Result<()> {
 /// Checks that a member with workloads is removed only after `evacuate = true` has been applied.
 fn leaves(site: &Site, app: &App) -> Result<()> {
     declare(site, &ALL[..2], "", app)?;
-    let refused = site.workspace.apply()?.failed()?;
-    refused
-        .says("It hosts wide-")?
+    site.workspace
+        .apply_fails_with("It hosts wide-")?
         .says("on_destroy = { evacuate = true }")?;
     declare(site, &ALL, "  on_destroy = { evacuate = true }\n", app)?;
     site.workspace.apply()?.succeeded()?;

@@ -24,9 +24,8 @@ pub(super) fn not_told(context: &Context) -> Result<()> {
     site.lab.cut(member)?;
     member.wait_listed(&site.observer(), "Offline")?;
     declare(&[])?;
-    let removed = site.workspace.apply()?.succeeded()?;
-    removed
-        .says("Warning: Member m3 was removed, but may still run as a member")?
+    site.workspace
+        .apply_succeeds_with("Warning: Member m3 was removed, but may still run as a member")?
         .says("it can read and write the cluster's database")?
         .says("Switch it off, and reset or reinstall it")?;
     site.expect_members(site.lab.first(), &["m1", "m2"])?;
@@ -54,17 +53,13 @@ pub(super) fn not_told(context: &Context) -> Result<()> {
 
     // Declaring the machine again fails without changing it.
     declare(&[third()])?;
-    let refused = site.workspace.apply()?.failed()?;
-    refused
-        .says("behaves like a member of this cluster")?
+    site.workspace
+        .apply_fails_with("behaves like a member of this cluster")?
         .says("Switch it off and reset it")?;
     site.expect_members(site.lab.first(), &["m1", "m2"])?;
 
     // After the reinstall that the warning recommends, the machine can join again.
-    member.reinstall()?;
-    member.open_to(&site.operator)?;
-    site.workspace.apply()?.succeeded()?;
-    site.expect_members(site.lab.first(), &["m1", "m2", "m3"])?;
-    site.workspace.expect_empty_plan()?;
+    site.reinstall(member)?;
+    site.apply_to_members(&["m1", "m2", "m3"])?;
     site.down()
 }

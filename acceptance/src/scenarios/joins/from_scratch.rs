@@ -82,9 +82,7 @@ impl Site {
 pub(super) fn one(context: &Context) -> Result<()> {
     let site = Site::fresh(context, "one", &[Incus::V6])?;
     site.declare_fleet(FROM_PLAN, &["m1"])?;
-    site.workspace.apply()?.succeeded()?;
-    site.expect_members(site.lab.first(), &["m1"])?;
-    site.workspace.expect_empty_plan()?;
+    site.apply_to_members(&["m1"])?;
     // The last member can't leave, so the destroy only removes it from the state.
     site.workspace.destroy()?.succeeded()?.says("last member")?;
     let state = site
@@ -93,8 +91,7 @@ pub(super) fn one(context: &Context) -> Result<()> {
     ensure!(state.is_none(), "m1 is still in the state: {state:?}");
     site.expect_members(site.lab.first(), &["m1"])?;
     // The next apply adopts the member again.
-    site.workspace.apply()?.succeeded()?;
-    site.workspace.expect_empty_plan()?;
+    site.workspace.apply_to_empty_plan()?;
     site.down()
 }
 
@@ -103,17 +100,13 @@ pub(super) fn three(context: &Context) -> Result<()> {
     let site = Site::fresh(context, "three", &[Incus::V7; 3])?;
     let all = ["m1", "m2", "m3"];
     site.declare_fleet(FROM_PLAN, &all)?;
-    site.workspace.apply()?.succeeded()?;
-    site.expect_members(site.lab.first(), &all)?;
-    site.workspace.expect_empty_plan()?;
+    site.apply_to_members(&all)?;
     let domain = site.observer().get("/1.0/cluster/members/m3")?["failure_domain"].take();
     ensure!(domain == "rack-m3", "{domain}");
 
     site.declare_fleet(FROM_PINS, &all[..2])?;
     site.workspace.expect_changes()?.says("two members")?;
-    site.workspace.apply()?.succeeded()?;
-    site.expect_members(site.lab.first(), &all[..2])?;
-    site.workspace.expect_empty_plan()?;
+    site.apply_to_members(&all[..2])?;
     let left = site.lab.member("m3")?;
     let cluster = left.observer().get("/1.0/cluster")?;
     ensure!(cluster["enabled"] == false, "{cluster:#}");
@@ -121,9 +114,7 @@ pub(super) fn three(context: &Context) -> Result<()> {
     // A removal clears the machine's trust store.
     left.open_to(&site.operator)?;
     site.declare_fleet(FROM_PINS, &all)?;
-    site.workspace.apply()?.succeeded()?;
-    site.expect_members(site.lab.first(), &all)?;
-    site.workspace.expect_empty_plan()?;
+    site.apply_to_members(&all)?;
     site.down()
 }
 
@@ -132,9 +123,7 @@ pub(super) fn five(context: &Context) -> Result<()> {
     let site = Site::fresh(context, "five", &[Incus::V6; 5])?;
     let all = ["m1", "m2", "m3", "m4", "m5"];
     site.declare_fleet(FROM_PLAN, &all)?;
-    site.workspace.apply()?.succeeded()?;
-    site.expect_members(site.lab.first(), &all)?;
-    site.workspace.expect_empty_plan()?;
+    site.apply_to_members(&all)?;
     site.workspace.destroy()?.succeeded()?.says("last member")?;
     let mut remaining = Vec::new();
     for member in site.lab.members() {

@@ -115,10 +115,7 @@ impl KillFixture {
     ) -> Result<KillFixture> {
         let site = act.site(context, slug, incus)?;
         let members: Vec<_> = site.lab.members().iter().collect();
-        members
-            .iter()
-            .try_for_each(|member| site.lab.divert(member))?;
-        let proxy = Proxy::start_https(&site.lab, &members, &site.operator)?;
+        let proxy = site.intercept(&members)?;
         let metrics = ClientCertificate::new(2200)?.certificate;
         site.workspace.write("metrics.crt", &metrics)?;
         act.prepare(&site)?;
@@ -155,16 +152,10 @@ impl KillFixture {
     fn kill(&self, moment: TrapTiming, place: KillPoint, deed: Fault) -> Result<bool> {
         let (act, site) = (self.act, &self.site);
         let nth = self.number(place)?;
-        self.proxy.arm(Trap {
-            counted: RequestFilter::Mutating,
-            nth,
-            moment,
-            deed,
-        });
+        self.proxy
+            .arm(Trap::new(RequestFilter::Mutating, nth, moment, deed));
         let killed = act.perform(site)?;
-        let fired = self.proxy.fired();
-        self.proxy.clear();
-        let Some(at) = fired else {
+        let Some(at) = self.proxy.disarm() else {
             bail!(
                 "nothing was killed at request {nth} of {:?}: {}",
                 self.requests,

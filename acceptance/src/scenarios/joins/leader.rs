@@ -1,4 +1,4 @@
-//! Tests that a change survives the death of the database leader, when it goes through another member.
+//! Tests that a change survives the death of the database leader, if the provider talks to another member.
 
 use std::time::Duration;
 
@@ -19,15 +19,12 @@ const VOTERS: [&str; 3] = ["m1", "m2", "m3"];
 pub(super) fn dies(context: &Context) -> Result<()> {
     let site = Site::clustered(context, "leader", &[Incus::V6; 4], 4)?;
     let members: Vec<&Member> = site.lab.members().iter().collect();
-    members
-        .iter()
-        .try_for_each(|member| site.lab.divert(member))?;
-    let proxy = Proxy::start_https(&site.lab, &members, &site.operator)?;
+    let proxy = site.intercept(&members)?;
     site.declare(&VOTERS, &[MemberConfig::join("m4")])?;
     site.workspace.apply()?.succeeded()?;
     let removal = ("DELETE", "/1.0/cluster/members/m4");
     let removed = apply_while_leader_dies(&site, &proxy, &[], removal).context("a removal")?;
-    // The leader notifies a removed member, so this one may not know that it was removed.
+    // Only the leader notifies a removed member. The leader died, so m4 may not know that it was removed.
     let left = site.lab.member("m4")?;
     let mut cluster = Value::Null;
     // The daemon of a removed member restarts.
@@ -44,8 +41,7 @@ pub(super) fn dies(context: &Context) -> Result<()> {
     if cluster["enabled"] != false {
         removed.says("Member m4 was removed, but still runs as a member")?;
     }
-    left.reinstall()?;
-    left.open_to(&site.operator)?;
+    site.reinstall(left)?;
     let join = ("PUT", "/1.0/cluster");
     apply_while_leader_dies(&site, &proxy, &[MemberConfig::join("m4")], join).context("a join")?;
     drop(proxy);
@@ -95,8 +91,7 @@ fn apply_while_leader_dies(
     } else if first.output.contains("remove-raft-node") {
         // The join stopped half-way, and the error says to reset the machine.
         let joiner = site.lab.member("m4")?;
-        joiner.reinstall()?;
-        joiner.open_to(&site.operator)?;
+        site.reinstall(joiner)?;
     }
     site.workspace.apply()?.succeeded().with_context(told)?;
     let mut names = VOTERS.to_vec();

@@ -14,18 +14,14 @@ use crate::workspace::Workspace;
 pub(super) fn one(context: &Context) -> Result<()> {
     let site = Site::clustered(context, "owned", &[Incus::V6; 2], 1)?;
     let (first, second) = (&site.workspace, site.another(context, "owned-second")?);
-    let declare = |workspace: &Workspace, more: &str| {
-        let members = [MemberConfig::join("m2").with(more)];
-        workspace.main(&site.text(&["m1"], &members)?)
-    };
-    declare(first, "")?;
-    first.apply()?.succeeded()?;
+    let hcl = |more: &str| site.text(&["m1"], &[MemberConfig::join("m2").with(more)]);
+    first.deploy(&hcl("")?)?;
     let owner = owner(first)?;
     ensure!(entry(&site)? == (1, owner.clone()), "{:?}", entry(&site)?);
 
     // The second configuration's apply changes nothing, and suggests an import.
-    declare(&second, "failure_domain = \"rack-2\"")?;
-    second.apply()?.failed()?.says("tofu import ADDRESS m2")?;
+    second.main(&hcl("failure_domain = \"rack-2\"")?)?;
+    second.apply_fails_with("tofu import ADDRESS m2")?;
     let state = second.state_of(&resource("m2"))?;
     ensure!(state.is_none(), "the refused member is in the second state");
     first.expect_empty_plan()?;
@@ -48,11 +44,12 @@ pub(super) fn one(context: &Context) -> Result<()> {
         entry(&site)?
     );
     let foreign = "belongs to another";
-    declare(first, "failure_domain = \"rack-1\"")?;
+    first.main(&hcl("failure_domain = \"rack-1\"")?)?;
     first.expect_changes()?.says(foreign)?;
-    first.apply()?.failed()?.says(foreign)?;
-    first.main(&site.text(&["m1"], &[])?)?;
-    first.apply()?.succeeded()?.says("was not removed")?;
+    first.apply_fails_with(foreign)?;
+    first
+        .deploy(&site.text(&["m1"], &[])?)?
+        .says("was not removed")?;
     site.expect_members(site.lab.first(), &["m1", "m2"])?;
     second.expect_empty_plan()?;
     site.down()
@@ -65,15 +62,9 @@ fn owner(workspace: &Workspace) -> Result<String> {
 
 /// Returns the highest revision of the member's entry, and its owner.
 fn entry(site: &Site) -> Result<(u64, String)> {
-    let (observer, prefix) = (site.observer(), "member.m2.r");
-    let names = observer.profile_names(FLEET)?;
-    let numbers = names
-        .iter()
-        .filter_map(|name| name.strip_prefix(prefix)?.parse().ok());
-    let highest: u64 = numbers.max().context("there is no entry")?;
-    let mut profile = observer.get(&format!("/1.0/profiles/{prefix}{highest}?project={FLEET}"))?;
-    match profile["config"]["user.homelab-ops.owner"].take() {
+    let (highest, mut keys) = site.observer().latest_entry(FLEET, "member.m2")?;
+    match keys["user.homelab-ops.owner"].take() {
         Value::String(owner) => Ok((highest, owner)),
-        _ => anyhow::bail!("no owner in {profile:#}"),
+        _ => anyhow::bail!("no owner in {keys:#}"),
     }
 }

@@ -74,8 +74,7 @@ fn with(context: &Context, slug: &str, incus: Incus) -> Result<()> {
     site.workspace.expect_empty_plan()?;
 
     // Replace a dead member with a reinstalled machine.
-    first.reinstall()?;
-    first.open_to(&site.operator)?;
+    site.reinstall(first)?;
     declare(&[joiner(first)])?;
     site.workspace.apply()?.succeeded()?;
     let mut three = [chosen, first, other].map(Member::name);
@@ -85,8 +84,8 @@ fn with(context: &Context, slug: &str, incus: Incus) -> Result<()> {
     site.down()
 }
 
-/// Returns the two joiners that vote, and the one that doesn't. Incus chooses them depending on the timing of the
-/// joins.
+/// Returns the two joiners that vote, and the one that doesn't. Incus chooses the voters depending on the timing of
+/// the joins.
 fn by_vote(site: &Site) -> Result<([&Member; 2], &Member)> {
     let mut found = None;
     wait_until("three members vote", Duration::from_secs(120), || {

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 
 use super::site::{MemberConfig, Site, resource, tokens};
@@ -43,10 +43,7 @@ impl Site {
         let machine = self.lab.member(machine)?;
         let before = snapshot(self, machine)?;
         self.declare(&["m1"], &[member])?;
-        let mut refused = self.workspace.apply()?.failed()?;
-        for word in words {
-            refused = refused.says(word)?;
-        }
+        self.workspace.apply()?.failed()?.says_all(words)?;
         let after = snapshot(self, machine)?;
         ensure!(
             before == after,
@@ -95,47 +92,30 @@ pub(super) fn all(context: &Context) -> Result<()> {
 
     let pool = json!({ "name": "mine", "driver": "dir" });
     let observer = fresh.observer();
-    observer.request_and_wait("POST", "/1.0/storage-pools", Some(&pool))?;
+    observer.post("/1.0/storage-pools", &pool)?;
     let volume = json!({ "name": "precious", "type": "custom", "content_type": "filesystem" });
-    observer.request_and_wait(
-        "POST",
-        "/1.0/storage-pools/mine/volumes/custom",
-        Some(&volume),
-    )?;
+    observer.post("/1.0/storage-pools/mine/volumes/custom", &volume)?;
     site.refuses(
         MemberConfig::join("m3"),
         "m3",
         &["is not empty", "mine/precious", "storage pool mine"],
     )?;
-    observer.request_and_wait(
-        "DELETE",
-        "/1.0/storage-pools/mine/volumes/custom/precious",
-        None,
-    )?;
-    observer.request_and_wait("DELETE", "/1.0/storage-pools/mine", None)?;
+    observer.remove("/1.0/storage-pools/mine/volumes/custom/precious")?;
+    observer.remove("/1.0/storage-pools/mine")?;
 
     elsewhere(&site)?;
     unreachable(&site, fresh)?;
 
     // With the correct fingerprint, the machine joins.
     fresh.start()?;
-    let server = fresh.observer().get("/1.0")?;
-    let seen = server["environment"]["certificate_fingerprint"].as_str();
-    let pinned = format!(
-        "server_fingerprint = \"{}\"",
-        seen.context("a fingerprint")?
-    );
+    let seen = fresh.observer().server_info("certificate_fingerprint")?;
+    let pinned = format!("server_fingerprint = \"{seen}\"");
     site.declare(&["m1"], &[MemberConfig::join("m3").with(&pinned)])?;
-    site.workspace.apply()?.succeeded()?;
-    site.expect_members(site.lab.first(), &["m1", "m2", "m3"])?;
-    site.workspace.expect_empty_plan()?;
+    site.apply_to_members(&["m1", "m2", "m3"])?;
 
     // Reinstall the machine while the cluster still lists a member of its name.
-    site.workspace
-        .run(&["state", "rm", &resource("m3")])?
-        .succeeded()?;
-    fresh.reinstall()?;
-    fresh.open_to(&site.operator)?;
+    site.workspace.forget(&resource("m3"))?;
+    site.reinstall(fresh)?;
     fresh.wait_listed(&site.observer(), "Offline")?;
     site.refuses(
         MemberConfig::join("m3"),
@@ -166,8 +146,10 @@ fn unreachable(site: &Site, machine: &Member) -> Result<()> {
     let member = MemberConfig::join("m3").with("timeouts = { create = \"5s\" }");
     site.declare(&["m1"], &[member])?;
     let since = Instant::now();
-    let run = site.workspace.apply()?.failed()?;
-    run.says("does not answer")?.says("5s")?.says("m3")?;
+    site.workspace
+        .apply_fails_with("does not answer")?
+        .says("5s")?
+        .says("m3")?;
     let took = since.elapsed();
     ensure!(
         took < Duration::from_secs(20),

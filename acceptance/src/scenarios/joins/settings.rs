@@ -25,18 +25,16 @@ pub(super) fn restored(context: &Context) -> Result<()> {
         &["m1", "m2"],
         &[MemberConfig::first("m1").with(POOL), second],
     )?;
-    site.workspace.apply()?.succeeded()?;
-    site.expect_members(site.lab.first(), &["m1", "m2"])?;
-    site.workspace.expect_empty_plan()?;
+    site.apply_to_members(&["m1", "m2"])?;
     expect_whole(&site)?;
 
     let observer = site.observer();
     let unset = json!({ "config": { "storage.backups_volume": "", "storage.images_volume": "" } });
     observer.request("PATCH", "/1.0?target=m2", Some(&unset))?;
     let volume = "/1.0/storage-pools/local/volumes/custom/backups?target=m2";
-    observer.request_and_wait("DELETE", volume, None)?;
+    observer.remove(volume)?;
     let metrics = only_metrics(&site)?;
-    observer.request_and_wait("DELETE", &format!("/1.0/certificates/{metrics}"), None)?;
+    observer.remove(&format!("/1.0/certificates/{metrics}"))?;
     site.workspace.expect_changes()?;
     let missing = site.workspace.planned_change(&resource("m2"))?["before"]["missing"].to_string();
     for part in ["backups", "storage.images_volume", "metrics"] {

@@ -2,6 +2,7 @@
 //! cluster.
 
 use std::fmt::Write as _;
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
@@ -9,8 +10,10 @@ use serde_json::{Value, json};
 use crate::lab::{Incus, Lab, Member};
 use crate::observer::Observer;
 use crate::pair::ClientCertificate;
+use crate::process::wait_until;
+use crate::proxy::Proxy;
 use crate::scenario::Context;
-use crate::workspace::Workspace;
+use crate::workspace::{RunningCommand, Workspace};
 
 /// The default name of the fleet project.
 pub(super) const FLEET: &str = "homelab";
@@ -65,16 +68,12 @@ impl MemberConfig {
 impl Site {
     /// Starts unconfigured machines that trust the operator.
     pub(crate) fn fresh(context: &Context, name: &str, releases: &[Incus]) -> Result<Site> {
-        let site = Site {
-            lab: Lab::up_mixed(name, releases)?,
-            workspace: context.workspace(&format!("joins-{name}"))?,
-            operator: ClientCertificate::new(2200)?,
-        };
+        let site = Site::on(context, name, Lab::up_mixed(name, releases)?)?;
         let members = site.lab.members();
         members
             .iter()
             .try_for_each(|member| member.open_to(&site.operator))?;
-        site.enter()
+        Ok(site)
     }
 
     /// Like [`Site::fresh`], and clusters the first `members` machines through the raw API.
@@ -91,13 +90,9 @@ impl Site {
 
     /// Starts a cluster with pool, network and images that trusts the operator.
     pub(crate) fn provisioned(context: &Context, name: &str, members: usize) -> Result<Site> {
-        let site = Site {
-            lab: Lab::up(name, members)?,
-            workspace: context.workspace(&format!("joins-{name}"))?,
-            operator: ClientCertificate::new(2200)?,
-        };
+        let site = Site::on(context, name, Lab::up(name, members)?)?;
         site.operator.add_to(&site.observer())?;
-        site.enter()
+        Ok(site)
     }
 
     /// Like [`Site::provisioned`], with one more machine that is not a member.
@@ -107,21 +102,23 @@ impl Site {
         members: usize,
         incus: Incus,
     ) -> Result<Site> {
-        let site = Site {
-            lab: Lab::up_with_spare_machine(name, members, incus)?,
-            workspace: context.workspace(&format!("joins-{name}"))?,
-            operator: ClientCertificate::new(2200)?,
-        };
+        let lab = Lab::up_with_spare_machine(name, members, incus)?;
+        let site = Site::on(context, name, lab)?;
         site.operator.add_to(&site.observer())?;
         let last = site.lab.members().last();
         last.map_or(Ok(()), |last| last.open_to(&site.operator))?;
-        site.enter()
+        Ok(site)
     }
 
-    fn enter(mut self) -> Result<Site> {
-        let operator = self.lab.operator()?.to_owned();
-        configure_workspace(&mut self.workspace, &operator, &self.operator)?;
-        Ok(self)
+    fn on(context: &Context, name: &str, lab: Lab) -> Result<Site> {
+        let mut workspace = context.workspace(&format!("joins-{name}"))?;
+        let operator = ClientCertificate::new(2200)?;
+        configure_workspace(&mut workspace, lab.operator()?, &operator)?;
+        Ok(Site {
+            lab,
+            workspace,
+            operator,
+        })
     }
 
     /// Creates a second workspace for the operator, with its own state.
@@ -191,13 +188,42 @@ impl Site {
         expect_tidy(&observer, names)
     }
 
+    /// Checks that an apply succeeds, that the cluster then has exactly these members, and that the next plan is empty.
+    pub(crate) fn apply_to_members(&self, names: &[&str]) -> Result<()> {
+        self.workspace.apply()?.succeeded()?;
+        self.expect_members(self.lab.first(), names)?;
+        self.workspace.expect_empty_plan().map(drop)
+    }
+
+    /// Starts a proxy that intercepts the operator's requests to these members.
+    pub(crate) fn intercept(&self, members: &[&Member]) -> Result<Proxy> {
+        members.iter().try_for_each(|one| self.lab.divert(one))?;
+        Proxy::start_https(&self.lab, members, &self.operator)
+    }
+
+    /// Starts an apply, and waits until it has sent a join request through `proxy` or has exited.
+    pub(crate) fn start_join(&self, proxy: &Proxy) -> Result<RunningCommand> {
+        let mut apply = self.workspace.start_apply()?;
+        let what = "the provider sends the join request";
+        wait_until(what, Duration::from_secs(90), || {
+            let seen = proxy.mutations();
+            Ok(apply.has_ended()? || seen.iter().any(|seen| seen.target == "/1.0/cluster"))
+        })?;
+        Ok(apply)
+    }
+
+    /// Reinstalls a machine, and makes it trust the operator again.
+    pub(crate) fn reinstall(&self, machine: &Member) -> Result<()> {
+        machine.reinstall()?;
+        machine.open_to(&self.operator)
+    }
+
     /// Removes a member from the cluster by force, and reinstalls its machine.
     pub(crate) fn start_over(&self, member: &Member) -> Result<()> {
         member.power_off()?;
         let path = format!("/1.0/cluster/members/{}?force=1", member.name());
-        self.observer().request_and_wait("DELETE", &path, None)?;
-        member.reinstall()?;
-        member.open_to(&self.operator)
+        self.observer().remove(&path)?;
+        self.reinstall(member)
     }
 
     /// Deletes a member's entries from the fleet project.

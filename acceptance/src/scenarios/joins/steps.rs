@@ -1,15 +1,11 @@
 //! Tests the guide's two applies for a new fleet, with Ctrl-C during the second one.
 
-use std::time::Duration;
-
 use anyhow::{Result, ensure};
 
 use super::from_scratch::FROM_PLAN;
 use super::guide;
 use super::site::Site;
 use crate::lab::{Incus, Member};
-use crate::process::wait_until;
-use crate::proxy::Proxy;
 use crate::scenario::Context;
 
 const BOTH: [&str; 2] = ["m1", "m2"];
@@ -43,26 +39,15 @@ pub(super) fn two_and_stopped(context: &Context) -> Result<()> {
 
     ensure!(second.join(" ") == "tofu apply", "{second:?}");
     stopped(&site)?;
-    site.workspace.apply()?.succeeded()?;
-    site.expect_members(site.lab.first(), &BOTH)?;
-    site.workspace.expect_empty_plan()?;
+    site.apply_to_members(&BOTH)?;
     site.down()
 }
 
 /// Sends Ctrl-C while the second machine joins.
 fn stopped(site: &Site) -> Result<()> {
     let joiner = site.lab.member("m2")?;
-    site.lab.divert(joiner)?;
-    let proxy = Proxy::start_https(&site.lab, &[joiner], &site.operator)?;
-    let mut apply = site.workspace.start_apply()?;
-    wait_until(
-        "the provider sends the join request",
-        Duration::from_secs(90),
-        || {
-            let seen = proxy.mutations();
-            Ok(apply.has_ended()? || seen.iter().any(|seen| seen.target == "/1.0/cluster"))
-        },
-    )?;
+    let proxy = site.intercept(&[joiner])?;
+    let apply = site.start_join(&proxy)?;
     apply.interrupt()?;
     let run = apply.wait()?.failed()?;
     run.says("Warning: Member m2 has joined, but is not complete yet")?

@@ -3,11 +3,10 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use serde_json::{Value, json};
+use serde_json::Value;
 
-use super::super::{App, exclusive, expect_serving, provider};
+use super::super::{exclusive, expect_serving, provider, quick_app};
 use super::{AppOperation, Declared};
-use crate::lab::POOL;
 use crate::observer::Observer;
 use crate::proxy::Proxy;
 use crate::scenario::Context;
@@ -34,11 +33,7 @@ impl<'a> KillFixture<'a> {
         proxy: &'a Proxy,
         (name, act): (&str, AppOperation),
     ) -> Result<KillFixture<'a>> {
-        let foreign = json!({
-            "name": format!("{name}-foreign"), "type": "container", "source": { "type": "none" },
-            "devices": { "root": { "type": "disk", "path": "/", "pool": POOL } },
-        });
-        observer.request_and_wait("POST", "/1.0/instances", Some(&foreign))?;
+        observer.create_empty(&format!("{name}-foreign"), "")?;
         let mut stage = KillFixture {
             workspace: context.workspace(name)?,
             observer: observer.clone(),
@@ -87,11 +82,7 @@ impl<'a> KillFixture<'a> {
             exclusive::app(&self.name, declared.replicas, declared.image, with_it)
                 .replace("\"2s\"", "\"0s\"")
         } else {
-            App {
-                min_healthy_time: "1s",
-                ..App::new(&self.name, declared.replicas, declared.image)
-            }
-            .hcl()
+            quick_app(&self.name, declared.replicas, declared.image)
         };
         let fleet = format!("validate-{}", self.name);
         let block = provider(&[self.proxy.endpoint()], &fleet);

@@ -4,19 +4,10 @@
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 
-use super::entry;
 use crate::lab::{VERSION_1, VERSION_2};
 use crate::observer::Observer;
 use crate::scenario::Context;
-use crate::scenarios::{App, endpoint, expect_serving, provider};
-
-fn quick(name: &str, image: &'static str) -> String {
-    let app = App {
-        min_healthy_time: "1s",
-        ..App::new(name, 1, image)
-    };
-    app.hcl()
-}
+use crate::scenarios::{expect_serving, provider_for, quick_app};
 
 /// Declares the same app in a second fleet project. Then deletes the records of the first one.
 pub(super) fn strays(context: &Context) -> Result<()> {
@@ -26,17 +17,16 @@ pub(super) fn strays(context: &Context) -> Result<()> {
         context.workspace("ownership-strays-1")?,
         context.workspace("ownership-strays-2")?,
     );
-    let declare = |fleet| provider(&[endpoint(&lab.first().socket())], fleet);
+    let declare = |fleet| provider_for(&lab, fleet);
     let (ours, theirs) = (declare("validate-strays-1"), declare("validate-strays-2"));
-    first.main(&format!("{ours}{}", quick("stray", VERSION_1)))?;
-    first.apply()?.succeeded()?;
+    first.deploy(&format!("{ours}{}", quick_app("stray", 1, VERSION_1)))?;
     let before = expect_serving(&observer, "stray", 1, VERSION_1)?;
     let untouched = || -> Result<()> {
         let now = expect_serving(&observer, "stray", 1, VERSION_1)?;
         ensure!(now == before, "the refused apply changed {now:#?}");
         Ok(())
     };
-    second.main(&format!("{theirs}{}", quick("stray", VERSION_2)))?;
+    second.main(&format!("{theirs}{}", quick_app("stray", 1, VERSION_2)))?;
     let refused = second.apply()?.failed()?;
     let place = format!("carry its keys: {}", before[0].name);
     refused.says(&place)?.says("tofu import ADDRESS stray=")?;
@@ -53,17 +43,15 @@ pub(super) fn strays(context: &Context) -> Result<()> {
     for name in observer.profile_names("validate-strays-1")? {
         if name != "default" {
             let path = format!("/1.0/profiles/{name}?project=validate-strays-1");
-            observer.request_and_wait("DELETE", &path, None)?;
+            observer.remove(&path)?;
         }
     }
-    first.plan()?.failed()?.says(&before[0].name)?;
-    first
-        .run(&["state", "rm", "homelab_app.stray"])?
-        .succeeded()?;
-    first.apply()?.failed()?.says(&place)?;
+    first.plan_fails_with(&before[0].name)?;
+    first.forget("homelab_app.stray")?;
+    first.apply_fails_with(&place)?;
     untouched()?;
     // Follow the error's advice: remove the keys, then import the running instance.
-    let keys = observer.get(&format!("/1.0/instances/{}", before[0].name))?;
+    let keys = observer.instance(&before[0].name)?;
     let keys = keys["config"].as_object().context("no keys")?.keys();
     let ours = keys.filter(|key| key.starts_with("user.homelab-ops."));
     let removed: serde_json::Map<String, Value> =
@@ -73,22 +61,19 @@ pub(super) fn strays(context: &Context) -> Result<()> {
     first.import("homelab_app.stray", &id)?.succeeded()?;
     first.apply()?.succeeded()?;
     expect_serving(&observer, "stray", 1, VERSION_1)?;
-    first.expect_empty_plan()?;
-    first.destroy()?.succeeded().map(drop)
+    first.destroy_after_empty_plan()
 }
 
 /// Checks that the provider leaves an entry alone if a later version wrote it, or if agents manage it.
 pub(super) fn not_understood(context: &Context) -> Result<()> {
     let lab = context.single()?;
     let observer = lab.observer();
-    let workspace = context.workspace("ownership-later")?;
     let fleet = "validate-later";
-    let block = provider(&[endpoint(&lab.first().socket())], fleet);
-    let declare = |image| workspace.main(&format!("{block}{}", quick("later", image)));
-    declare(VERSION_1)?;
-    workspace.apply()?.succeeded()?;
+    let workspace = context.workspace_on(&lab, "ownership-later", fleet)?;
+    let hcl = |image| quick_app("later", 1, image);
+    workspace.deploy(&hcl(VERSION_1))?;
     let before = expect_serving(&observer, "later", 1, VERSION_1)?;
-    let (revision, written) = entry(&observer, fleet, "later")?;
+    let (revision, written) = observer.latest_entry(fleet, "app.later")?;
     let spec = written["user.homelab-ops.spec"].as_str();
     let spec = spec.context("no document")?;
     let later = spec.replacen('{', "{\"later\":true,", 1);
@@ -104,20 +89,20 @@ pub(super) fn not_understood(context: &Context) -> Result<()> {
     ] {
         let key = format!("user.homelab-ops.{key}");
         set(&observer, fleet, &named, &key, value)?;
-        declare(VERSION_1)?;
+        workspace.main(&hcl(VERSION_1))?;
         let plan = workspace.expect_empty_plan()?;
         if let Some(warned) = warned {
             plan.says(warned)?.says("later")?;
         }
-        declare(VERSION_2)?;
-        workspace.apply()?.failed()?.says(told)?;
+        workspace.main(&hcl(VERSION_2))?;
+        workspace.apply_fails_with(told)?;
         workspace.destroy()?.failed()?.says(told)?;
         let now = expect_serving(&observer, "later", 1, VERSION_1)?;
         ensure!(
             now == before,
             "{key}: a refused change has changed {now:#?}"
         );
-        let (highest, _) = entry(&observer, fleet, "later")?;
+        let (highest, _) = observer.latest_entry(fleet, "app.later")?;
         ensure!(highest == revision, "{key}: r{highest} was published");
         let was = written[&key].as_str().context("no such key")?;
         set(&observer, fleet, &named, &key, was)?;
@@ -141,20 +126,21 @@ pub(super) fn other_project(context: &Context) -> Result<()> {
     let observer = lab.observer();
     let workspace = context.workspace("ownership-project")?;
     let fleet = "validate-project";
-    let block = provider(&[endpoint(&lab.first().socket())], fleet);
+    let block = provider_for(&lab, fleet);
     let other = "validate-elsewhere";
     let moved = block.replacen('{', &format!("{{\n  project       = \"{other}\""), 1);
     let features = ["images", "networks", "profiles", "storage.volumes"];
     let off = features.map(|feature| (format!("features.{feature}"), json!("false")));
     let project = json!({ "name": other, "config": serde_json::Map::from_iter(off) });
-    observer.request_and_wait("POST", "/1.0/projects", Some(&project))?;
-    let declare = |block: &str, image| workspace.main(&format!("{block}{}", quick("moved", image)));
+    observer.post("/1.0/projects", &project)?;
+    let declare =
+        |block: &str, image| workspace.main(&format!("{block}{}", quick_app("moved", 1, image)));
     declare(&block, VERSION_1)?;
     workspace.apply()?.succeeded()?;
     let before = expect_serving(&observer, "moved", 1, VERSION_1)?;
     let told = "are in the project default";
     declare(&moved, VERSION_2)?;
-    workspace.plan()?.failed()?.says(told)?;
+    workspace.plan_fails_with(told)?;
     let blind = ["apply", "-no-color", "-auto-approve", "-refresh=false"];
     workspace.run(&blind)?.failed()?.says(told)?;
     let blind = ["destroy", "-no-color", "-auto-approve", "-refresh=false"];
@@ -163,8 +149,7 @@ pub(super) fn other_project(context: &Context) -> Result<()> {
     ensure!(now == before, "a refused change has changed {now:#?}");
     // Follow the error's advice: destroy with the old project, then apply with the new one.
     declare(&block, VERSION_1)?;
-    workspace.expect_empty_plan()?;
-    workspace.destroy()?.succeeded()?;
+    workspace.destroy_after_empty_plan()?;
     declare(&moved, VERSION_1)?;
     workspace.apply()?.succeeded()?;
     ensure!(
@@ -173,5 +158,5 @@ pub(super) fn other_project(context: &Context) -> Result<()> {
     );
     workspace.destroy()?.succeeded()?;
     let path = format!("/1.0/projects/{other}");
-    observer.request_and_wait("DELETE", &path, None).map(drop)
+    observer.remove(&path)
 }

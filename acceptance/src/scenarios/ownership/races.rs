@@ -8,9 +8,9 @@ use serde_json::json;
 use crate::lab::{VERSION_1, VERSION_2};
 use crate::observer::{APP_KEY, Observer};
 use crate::process::wait_until;
-use crate::proxy::{Fault, Proxy, RecordedRequest, RequestFilter, Trap, TrapTiming};
+use crate::proxy::{Fault, Proxy, RecordedRequest, Trap, TrapTiming};
 use crate::scenario::Context;
-use crate::scenarios::{App, endpoint, expect_serving, provider};
+use crate::scenarios::{endpoint, expect_serving, provider, quick_app};
 use crate::workspace::{Run, RunningCommand, Workspace};
 
 /// The delay of the late create. The destroy has found no workload by then, but is still polling for stragglers.
@@ -23,37 +23,16 @@ pub(super) const PROFILES: &str = "/1.0/profiles";
 /// An upper bound on the writes of a destroy.
 const MOST_WRITES: usize = 40;
 
-fn kill_after(nth: usize) -> Trap {
-    Trap {
-        counted: RequestFilter::Mutating,
-        nth,
-        moment: TrapTiming::After,
-        deed: Fault::KillClient,
-    }
-}
-
-fn quick(name: &str, replicas: u32) -> String {
-    let app = App {
-        min_healthy_time: "1s",
-        ..App::new(name, replicas, VERSION_1)
-    };
-    app.hcl()
-}
-
 /// Checks that an apply restores the app after a destroy was killed at any write.
 pub(super) fn taken_back(context: &Context) -> Result<()> {
     let lab = context.single()?;
     let proxy = context.proxy("ownership-back", &lab)?;
-    let workspace = context.workspace("ownership-back")?;
-    let block = provider(&[proxy.endpoint()], "validate-back");
-    workspace.main(&format!("{block}{}", quick("back", 2)))?;
-    workspace.apply()?.succeeded()?;
+    let workspace = context.workspace_via(&proxy, "ownership-back", "validate-back")?;
+    workspace.deploy(&quick_app("back", 2, VERSION_1))?;
     for nth in 1..MOST_WRITES {
-        proxy.arm(kill_after(nth));
+        proxy.arm(Trap::kill_at_write(nth, TrapTiming::After));
         let destroy = workspace.destroy()?;
-        let fired = proxy.fired();
-        proxy.clear();
-        let Some(at) = fired else {
+        let Some(at) = proxy.disarm() else {
             destroy.succeeded()?;
             ensure!(nth > 1, "the destroy wrote nothing through the proxy");
             let left = lab.observer().workloads("back")?;
@@ -77,22 +56,17 @@ pub(super) fn destroyed_under_way(context: &Context) -> Result<()> {
         context.workspace("ownership-way-1")?,
         context.workspace("ownership-way-2")?,
     );
-    let declare = |workspace: &Workspace, endpoint: String, replicas| {
+    let hcl = |endpoint: String, replicas| {
         let block = provider(&[endpoint], "validate-way");
-        workspace.main(&format!("{block}{}", quick("way", replicas)))
+        format!("{block}{}", quick_app("way", replicas, VERSION_1))
     };
-    declare(&one, proxy.endpoint(), 1)?;
-    one.apply()?.succeeded()?;
+    one.deploy(&hcl(proxy.endpoint(), 1))?;
     observer.delete(&observer.workloads("way")?[0].name)?;
     let state = one.folder().join("terraform.tfstate");
     std::fs::copy(&state, other.folder().join("terraform.tfstate"))?;
-    declare(&other, endpoint(&lab.first().socket()), 1)?;
-    proxy.arm(Trap {
-        counted: RequestFilter::Below(INSTANCES),
-        nth: 1,
-        moment: TrapTiming::Before,
-        deed: Fault::Delay(LATE),
-    });
+    other.main(&hcl(endpoint(&lab.first().socket()), 1))?;
+    let trap = Trap::first_write(INSTANCES, TrapTiming::Before, Fault::Delay(LATE));
+    proxy.arm(trap);
     let mut late = one.start_apply()?;
     expect_caught(&proxy, &mut late)?;
     other.destroy()?.succeeded()?;
@@ -119,12 +93,7 @@ pub(super) fn expect_caught(proxy: &Proxy, apply: &mut RunningCommand) -> Result
 
 /// Returns a trap that holds the first write below `path`.
 pub(super) fn hold_at(path: &'static str) -> Trap {
-    Trap {
-        counted: RequestFilter::Below(path),
-        nth: 1,
-        moment: TrapTiming::Before,
-        deed: Fault::Hold,
-    }
+    Trap::first_write(path, TrapTiming::Before, Fault::Hold)
 }
 
 /// A workspace with its own proxy, which can hold its requests.
@@ -144,7 +113,7 @@ impl Writer {
 
     fn declare(&self, image: &str, time: &str) -> Result<()> {
         let block = provider(&[self.proxy.endpoint()], "validate-race");
-        let app = quick("race", 2).replace(VERSION_1, image);
+        let app = quick_app("race", 2, VERSION_1).replace(VERSION_1, image);
         self.workspace
             .main(&format!("{block}{}", app.replace("1s", time)))
     }
@@ -211,13 +180,11 @@ pub(super) fn two_at_once(context: &Context) -> Result<()> {
 pub(super) fn copies_are_theirs(context: &Context) -> Result<()> {
     let lab = context.single()?;
     let observer = lab.observer();
-    let workspace = context.workspace("ownership-copy")?;
     let fleet = "validate-copy";
-    let block = provider(&[endpoint(&lab.first().socket())], fleet);
-    workspace.main(&format!("{block}{}", quick("orig", 1)))?;
-    workspace.apply()?.succeeded()?;
+    let workspace = context.workspace_on(&lab, "ownership-copy", fleet)?;
+    workspace.deploy(&quick_app("orig", 1, VERSION_1))?;
     let copy = json!({ "name": "mine", "type": "container", "source": { "type": "copy", "source": "orig-g0", "instance_only": true } });
-    observer.request_and_wait("POST", "/1.0/instances", Some(&copy))?;
+    observer.post("/1.0/instances", &copy)?;
     let before = observer.get("/1.0/instances/mine")?;
     ensure!(
         before["config"][APP_KEY] == "orig",
@@ -227,8 +194,7 @@ pub(super) fn copies_are_theirs(context: &Context) -> Result<()> {
     // Delete the original and the rollout record, so that only the name identifies the copy.
     observer.delete("orig-g0")?;
     lose_records(&observer, fleet)?;
-    workspace.expect_changes()?;
-    workspace.apply()?.succeeded()?;
+    workspace.apply_changes()?;
     let standing = |observer: &Observer| -> Result<()> {
         let now = observer.get("/1.0/instances/mine")?;
         ensure!(now == before, "the copy was touched: {now}");
@@ -240,8 +206,7 @@ pub(super) fn copies_are_theirs(context: &Context) -> Result<()> {
         serving.len() == 2,
         "expected the copy and one new workload: {serving:#?}"
     );
-    workspace.expect_empty_plan()?;
-    workspace.destroy()?.succeeded()?;
+    workspace.destroy_after_empty_plan()?;
     standing(&observer)?;
     let left = observer.workloads("orig")?;
     ensure!(left.len() == 1, "only the copy should remain: {left:#?}");
@@ -255,11 +220,7 @@ pub(super) fn copies_are_theirs(context: &Context) -> Result<()> {
 fn lose_records(observer: &Observer, fleet: &str) -> Result<()> {
     for name in observer.profile_names(fleet)? {
         if name.starts_with("work.") {
-            observer.request_and_wait(
-                "DELETE",
-                &format!("/1.0/profiles/{name}?project={fleet}"),
-                None,
-            )?;
+            observer.remove(&format!("/1.0/profiles/{name}?project={fleet}"))?;
         }
     }
     Ok(())
@@ -269,9 +230,8 @@ fn lose_records(observer: &Observer, fleet: &str) -> Result<()> {
 pub(super) fn status(context: &Context) -> Result<()> {
     let lab = context.single()?;
     let observer = lab.observer();
-    let workspace = context.workspace("ownership-status")?;
     let fleet = "validate-status";
-    let block = provider(&[endpoint(&lab.first().socket())], fleet);
+    let workspace = context.workspace_on(&lab, "ownership-status", fleet)?;
     let path = format!("/1.0/profiles/status.told?project={fleet}");
     let told = || -> Result<serde_json::Value> {
         let profile = observer.get(&path)?;
@@ -280,27 +240,25 @@ pub(super) fn status(context: &Context) -> Result<()> {
             text.context("the profile has no status key")?,
         )?)
     };
-    workspace.main(&format!("{block}{}", quick("told", 1)))?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&quick_app("told", 1, VERSION_1))?;
     ensure!(
         !observer.exists(&path)?,
         "the app has a status although its apply succeeded"
     );
-    let broken = quick("told", 1).replace(VERSION_1, crate::lab::BROKEN);
-    workspace.main(&format!("{block}{broken}"))?;
+    let broken = quick_app("told", 1, crate::lab::BROKEN);
+    workspace.main(&broken)?;
     workspace.apply()?.failed()?;
     let bad = told()?;
     ensure!(
         bad["phase"] == "reverted" && bad["revision"] == 2 && bad["last_error"].is_string(),
         "{bad}"
     );
-    workspace.main(&format!("{block}{}", quick("told", 1)))?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&quick_app("told", 1, VERSION_1))?;
     ensure!(
         !observer.exists(&path)?,
         "the successful apply did not delete the status"
     );
-    workspace.main(&format!("{block}{broken}"))?;
+    workspace.main(&broken)?;
     workspace.apply()?.failed()?;
     ensure!(
         told()?["heartbeat"].as_i64() > bad["heartbeat"].as_i64(),

@@ -5,7 +5,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use super::super::provider;
 use super::site::{FLEET, Site, app};
 use crate::lab::{Incus, Registry};
-use crate::proxy::{Fault, Proxy, RequestFilter, Trap, TrapTiming};
+use crate::proxy::{Proxy, Trap, TrapTiming};
 use crate::scenario::Context;
 
 const IMAGES: &str = "/1.0/images";
@@ -49,14 +49,7 @@ pub(super) fn pull(context: &Context) -> Result<()> {
     );
 
     let killed = |nth, moment, by: &dyn Fn() -> Result<()>| {
-        let counted = RequestFilter::Mutating;
-        let deed = Fault::KillClient;
-        proxy.arm(Trap {
-            counted,
-            nth,
-            moment,
-            deed,
-        });
+        proxy.arm(Trap::kill_at_write(nth, moment));
         by()?;
         proxy
             .fired()

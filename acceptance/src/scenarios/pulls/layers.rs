@@ -5,8 +5,8 @@ use serde_json::{Value, json};
 
 use super::site::{Site, app};
 use crate::lab::{Incus, POOL, Registry};
-use crate::process::wait_until;
 use crate::scenario::Context;
+use crate::scenarios::wait_for_line;
 
 const REPOSITORY: &str = "app";
 
@@ -22,16 +22,7 @@ fn exact(registry: &Registry, name: &str, digest: &str) -> String {
 /// because reading the console empties it.
 fn expect_line(site: &Site, app: &str, line: &str) -> Result<()> {
     let workloads = site.expect(app, 1, "v1")?;
-    let name = &workloads[0].name;
-    let console = format!("/1.0/instances/{name}/console");
-    let mut printed = String::new();
-    let limit = std::time::Duration::from_secs(10);
-    let waited = wait_until(&format!("{name} prints {line:?}"), limit, || {
-        let (_, more) = site.observer.exchange("GET", &console, &[], &[])?;
-        printed.push_str(&String::from_utf8_lossy(&more));
-        Ok(printed.lines().any(|printed| printed.trim() == line))
-    });
-    waited.with_context(|| format!("{name} printed {printed:?}"))
+    wait_for_line(&site.observer, &workloads[0].name, line)
 }
 
 pub(super) fn apart(context: &Context) -> Result<()> {
@@ -43,8 +34,7 @@ pub(super) fn apart(context: &Context) -> Result<()> {
         exact(&registry, "red", &red),
         exact(&registry, "blue", &blue),
     ];
-    site.declare(&apps)?;
-    site.workspace.apply()?.succeeded()?;
+    site.deploy(&apps)?;
     expect_line(&site, "red", "as red")?;
     expect_line(&site, "blue", "as blue")?;
     site.workspace.expect_empty_plan()?;
@@ -52,13 +42,11 @@ pub(super) fn apart(context: &Context) -> Result<()> {
     ensure!((1..=2).contains(&kept), "{:?}", site.pulled()?);
     for (name, digest, line) in [("later", &red, "as red"), ("last", &blue, "as blue")] {
         apps.push(exact(&registry, name, digest));
-        site.declare(&apps)?;
-        site.workspace.apply()?.succeeded()?;
+        site.deploy(&apps)?;
         expect_line(&site, name, line)?;
         ensure!(site.pulled()?.len() == kept, "{:?}", site.pulled()?);
     }
-    site.workspace.expect_empty_plan()?;
-    site.workspace.destroy()?.succeeded()?;
+    site.workspace.destroy_after_empty_plan()?;
     site.expect_pulled(&[])?;
     drop(registry);
     site.lab.down()
@@ -103,15 +91,13 @@ pub(super) fn foreign(context: &Context) -> Result<()> {
     );
 
     // Now let Incus merely cache the other image, by creating an instance from it.
-    site.observer.request_and_wait("DELETE", &path, None)?;
+    site.observer.remove(&path)?;
     source["alias"] = "app:theirs".into();
     let instance = json!({
         "name": "theirs", "type": "container", "source": source,
         "devices": { "root": { "type": "disk", "path": "/", "pool": POOL } },
     });
-    let made = site
-        .observer
-        .request_and_wait("POST", "/1.0/instances", Some(&instance));
+    let made = site.observer.post("/1.0/instances", &instance);
     made.context("creating an instance through the raw API")?;
     ensure!(
         site.observer.get(&path)?["cached"] == true,

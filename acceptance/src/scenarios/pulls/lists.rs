@@ -58,8 +58,7 @@ pub(super) fn newest(context: &Context) -> Result<()> {
         );
         [app("web", 1, &image)]
     };
-    site.declare(&web("pinned"))?;
-    site.workspace.apply()?.succeeded()?;
+    site.deploy(&web("pinned"))?;
     let made = site.expect("web", 1, "v8")?;
     site.expect_digest("web", &older.fingerprint)?;
     site.expect_pulled(&[&older.fingerprint])?;
@@ -71,8 +70,7 @@ pub(super) fn newest(context: &Context) -> Result<()> {
     );
     site.workspace.expect_empty_plan()?;
     // Switching to `follow` is a change of its own. Only the next plan shows the newer image.
-    site.declare(&web("follow"))?;
-    site.workspace.apply()?.succeeded()?;
+    site.deploy(&web("follow"))?;
     ensure!(
         site.expect("web", 1, "v8")? == made,
         "the workload was replaced"
@@ -82,8 +80,7 @@ pub(super) fn newest(context: &Context) -> Result<()> {
     let digest = &planned["after"]["image_digest"];
     ensure!(*digest == newer.fingerprint, "{planned}");
     // Incus caches the index for an hour, so it doesn't know the newer image yet.
-    let apply = site.workspace.apply()?;
-    apply.failed()?.says("for an hour")?;
+    site.workspace.apply_fails_with("for an hour")?;
     ensure!(
         site.expect("web", 1, "v8")? == made,
         "the serving workload was changed"

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 
-use super::super::{endpoint, provider};
+use super::super::provider_for;
 use super::site::{FLEET, Site, app};
 use crate::lab::{Incus, Login};
 use crate::process::wait_until;
@@ -39,7 +39,7 @@ fn declare(site: &mut Site, host: &str, password: &str, tag: &str) -> Result<()>
     let login = format!(
         "  registries    = {{ \"{host}\" = {{ username = \"reader\", password = var.password }} }}\n}}\n"
     );
-    let block = provider(&[endpoint(&site.lab.first().socket())], FLEET).replace("}\n", &login);
+    let block = provider_for(&site.lab, FLEET).replace("}\n", &login);
     let variable = "variable \"password\" {\n  type      = string\n  ephemeral = true\n}\n";
     let image = format!(r#"server = "http://{host}", protocol = "oci", alias = "app:{tag}""#);
     site.workspace.set("TF_VAR_password", password);
@@ -65,9 +65,8 @@ pub(super) fn private(context: &Context) -> Result<()> {
     // Tag 1 is already pinned and needs no lookup, while tag 2 does. Both must fail.
     for tag in ["1", "2"] {
         declare(&mut site, &host, "not-sesame", tag)?;
-        let apply = site.workspace.apply()?.failed()?;
-        apply
-            .says("refused the user name or the password")?
+        site.workspace
+            .apply_fails_with("refused the user name or the password")?
             .says_not(WORD)?;
     }
     ensure!(
@@ -121,7 +120,7 @@ fn agent_pulls_again(site: &Site, workload: &str) -> Result<()> {
         "/1.0/images/{}",
         fingerprint.context("no image was pulled")?
     );
-    site.observer.request_and_wait("DELETE", &path, None)?;
+    site.observer.remove(&path)?;
     site.observer.delete(workload)?;
     wait_until(
         "the agent has replaced the workload",

@@ -23,8 +23,7 @@ pub(super) fn followed(context: &Context) -> Result<()> {
     let images = site.observer.list("/1.0/images")?.len();
 
     let follow = app("follow", 1, r#"alias = "moving", track = "follow""#);
-    site.declare(&[follow, app("pinned", 1, r#"alias = "moving""#)])?;
-    site.workspace.apply()?.succeeded()?;
+    site.deploy(&[follow, app("pinned", 1, r#"alias = "moving""#)])?;
     let before = site.expect("pinned", 1, "v1")?;
     site.expect("follow", 1, "v1")?;
     site.workspace.expect_empty_plan()?;
@@ -44,10 +43,10 @@ pub(super) fn followed(context: &Context) -> Result<()> {
         "the pinned app's workload was replaced"
     );
 
-    // Rebuilding an image under the same alias deletes the old one. That matters only when a workload must be
-    // recreated.
+    // Rebuilding an image under the same alias deletes the old image. The missing image matters only when a
+    // workload must be recreated.
     let gone = format!("/1.0/images/{}", older.as_str().unwrap_or_default());
-    site.observer.request_and_wait("DELETE", &gone, None)?;
+    site.observer.remove(&gone)?;
     site.workspace.expect_empty_plan()?;
     site.observer.delete(&before[0].name)?;
     let plan = site.workspace.expect_changes()?;

@@ -32,9 +32,8 @@ pub(super) fn lookups(context: &Context) -> Result<()> {
     // The registry speaks no TLS, so only the proxy can answer for this address. Incus falls back to plain HTTP.
     site.declare(&web("https"))?;
     site.workspace.set("HTTPS_PROXY", &with("not-sesame"));
-    let refused = site.workspace.apply()?.failed()?;
-    refused
-        .says("the proxy of HTTPS_PROXY answered with 407")?
+    site.workspace
+        .apply_fails_with("the proxy of HTTPS_PROXY answered with 407")?
         .says_not("sesame")?;
 
     site.workspace.set("HTTPS_PROXY", &with("open%20sesame"));
@@ -56,8 +55,7 @@ pub(super) fn lookups(context: &Context) -> Result<()> {
 
     site.workspace.set("NO_PROXY", "");
     site.workspace.set("http_proxy", &with("open%20sesame"));
-    site.declare(&web("http"))?;
-    site.workspace.apply()?.succeeded()?;
+    site.deploy(&web("http"))?;
     let passed = proxy.take_requests();
     let lookup = format!("HEAD http://{host}/v2/app/manifests/stable");
     ensure!(passed.contains(&lookup), "{passed:?}");

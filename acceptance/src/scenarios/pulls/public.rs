@@ -43,29 +43,25 @@ pub(super) fn incus(context: &Context) -> Result<()> {
         [app("web", 1, &image)]
     };
     let followed = web(r#"alias = "shelf/app", track = "follow""#);
-    site.declare(&followed)?;
-    site.workspace.apply()?.succeeded()?;
+    site.deploy(&followed)?;
     site.expect("web", 1, "v7")?;
     site.expect_digest("web", &older.fingerprint)?;
     site.expect_pulled(&[&older.fingerprint])?;
     site.workspace.expect_empty_plan()?;
 
     publish(&shelf, "shelf/app", &newer)?;
-    site.workspace.expect_changes()?;
-    site.workspace.apply()?.succeeded()?;
+    site.workspace.apply_changes()?;
     site.expect("web", 1, "v8")?;
     site.expect_pulled(&[&newer.fingerprint])?;
     site.workspace.expect_empty_plan()?;
 
     // Use a fingerprint prefix, and then an alias that doesn't exist.
     let beginning = older.fingerprint.get(..12).context("a fingerprint")?;
-    site.declare(&web(&format!(r#"fingerprint = "{beginning}""#)))?;
-    site.workspace.apply()?.succeeded()?;
+    site.deploy(&web(&format!(r#"fingerprint = "{beginning}""#)))?;
     let back = site.expect("web", 1, "v7")?;
     site.expect_digest("web", &older.fingerprint)?;
     site.declare(&web(r#"alias = "shelf/none""#))?;
-    let apply = site.workspace.apply()?;
-    apply.failed()?.says("there is no image")?;
+    site.workspace.apply_fails_with("there is no image")?;
     ensure!(
         site.expect("web", 1, "v7")? == back,
         "the serving workload was changed"

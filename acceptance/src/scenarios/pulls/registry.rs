@@ -29,8 +29,7 @@ pub(super) fn pinned(context: &Context) -> Result<()> {
     let mut registry = site.lab.registry()?;
     // Push a multi-architecture index, as most public images have.
     let first = registry.push_list(REPOSITORY, TAG, "v1", "app v1")?;
-    site.declare(&web(&registry, 1, ""))?;
-    site.workspace.apply()?.succeeded()?;
+    site.deploy(&web(&registry, 1, ""))?;
     let made = site.expect("web", 1, "v1")?;
     ensure!(made[0].image == "app:stable", "{made:#?}");
     site.expect_digest("web", &first)?;
@@ -41,8 +40,7 @@ pub(super) fn pinned(context: &Context) -> Result<()> {
     site.workspace.expect_empty_plan()?;
     registry.stop()?;
     site.workspace.expect_empty_plan()?;
-    site.declare(&web(&registry, 2, ""))?;
-    site.workspace.apply()?.succeeded()?;
+    site.deploy(&web(&registry, 2, ""))?;
     let both = site.expect("web", 2, "v1")?;
     ensure!(both.contains(&made[0]), "{made:#?} {both:#?}");
     site.expect_digest("web", &first)?;
@@ -64,15 +62,13 @@ fn without_image(site: &Site, registry: &mut Registry) -> Result<()> {
     for image in pulled {
         let fingerprint = image["fingerprint"].as_str().unwrap_or_default();
         let path = format!("/1.0/images/{fingerprint}");
-        site.observer.request_and_wait("DELETE", &path, None)?;
+        site.observer.remove(&path)?;
     }
     site.expect_pulled(&[])?;
-    site.declare(&web(registry, 1, ""))?;
-    site.workspace.apply()?.succeeded()?;
+    site.deploy(&web(registry, 1, ""))?;
     let one = site.expect("web", 1, "v1")?;
     site.declare(&web(registry, 2, ""))?;
-    let apply = site.workspace.apply()?;
-    apply.failed()?.says("could not pull image")?;
+    site.workspace.apply_fails_with("could not pull image")?;
     ensure!(
         site.expect("web", 1, "v1")? == one,
         "the serving workload was changed"
@@ -88,8 +84,7 @@ pub(super) fn follow(context: &Context) -> Result<()> {
     let mut registry = site.lab.registry()?;
     let follow = r#", track = "follow""#;
     registry.push(REPOSITORY, TAG, "v1", "app v1")?;
-    site.declare(&web(&registry, 1, follow))?;
-    site.workspace.apply()?.succeeded()?;
+    site.deploy(&web(&registry, 1, follow))?;
     let mut before = site.expect("web", 1, "v1")?;
     site.workspace.expect_empty_plan()?;
     // The last image has the same layers as the one before, and differs only in its configuration.
@@ -110,12 +105,10 @@ pub(super) fn follow(context: &Context) -> Result<()> {
     registry.stop()?;
     let plan = site.workspace.expect_empty_plan()?;
     plan.says("could not be looked up")?;
-    site.declare(&web(&registry, 2, follow))?;
-    site.workspace.apply()?.succeeded()?;
+    site.deploy(&web(&registry, 2, follow))?;
     let both = site.expect("web", 2, "v2")?;
     ensure!(both.contains(&before[0]), "{before:#?} {both:#?}");
-    site.workspace.expect_empty_plan()?;
-    site.workspace.destroy()?.succeeded()?;
+    site.workspace.destroy_after_empty_plan()?;
     site.expect_pulled(&[])?;
     drop(registry);
     site.lab.down()
@@ -130,8 +123,7 @@ pub(super) fn cluster(context: &Context) -> Result<()> {
     let server = registry.server();
     let image = format!(r#"server = "{server}", protocol = "oci", alias = "app:stable""#);
     let (one, two) = (app("one", 3, &image), app("two", 3, &image));
-    site.workspace.main(&format!("{provider}{one}{two}"))?;
-    site.workspace.apply()?.succeeded()?;
+    site.workspace.deploy(&format!("{provider}{one}{two}"))?;
     for name in ["one", "two"] {
         let workloads = site.expect(name, 3, "v1")?;
         let members: BTreeSet<&str> = workloads.iter().map(|one| one.location.as_str()).collect();
@@ -142,8 +134,7 @@ pub(super) fn cluster(context: &Context) -> Result<()> {
     let mutations = proxy.mutations();
     let pulls: Vec<&RecordedRequest> = mutations.iter().filter(is_pull).collect();
     ensure!(pulls.len() == 1, "{pulls:?}");
-    site.workspace.expect_empty_plan()?;
-    site.workspace.destroy()?.succeeded()?;
+    site.workspace.destroy_after_empty_plan()?;
     site.expect_pulled(&[])?;
     drop(registry);
     site.lab.down()
@@ -154,8 +145,7 @@ pub(super) fn too_old(context: &Context) -> Result<()> {
     let registry = site.lab.registry()?;
     registry.push(REPOSITORY, TAG, "v1", "app v1")?;
     site.declare(&web(&registry, 1, ""))?;
-    let apply = site.workspace.apply()?;
-    apply.failed()?.says("6.0.4")?.says("6.3")?;
+    site.workspace.apply_fails_with("6.0.4")?.says("6.3")?;
     let state = site.workspace.state_of(ADDRESS)?;
     ensure!(state.is_none(), "the refused app is in the state");
     let project = format!("/1.0/projects/{FLEET}");

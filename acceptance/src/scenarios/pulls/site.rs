@@ -1,22 +1,16 @@
 //! The fixture of the image scenarios. It runs `tofu` in the first member's network, from where the image servers are
 //! reachable.
 
-use std::time::Duration;
-
 use anyhow::{Result, ensure};
 use serde_json::Value;
 
-use super::super::{endpoint, provider};
+use super::super::{provider_for, wait_for_version};
 use crate::lab::{Incus, Lab};
 use crate::observer::{Observer, Workload};
-use crate::process::wait_until;
 use crate::scenario::Context;
 use crate::workspace::Workspace;
 
-/// The timeout for a new workload to serve.
-const LONGEST_START: Duration = Duration::from_secs(10);
-
-/// The image property that marks the images that the provider pulled.
+/// The image property that the provider sets on each image that it pulls.
 const MARK: &str = "homelab-ops.source";
 
 pub(super) const FLEET: &str = "validate-pulls";
@@ -51,8 +45,14 @@ impl Site {
 
     /// Writes a configuration with these apps.
     pub(super) fn declare(&self, apps: &[String]) -> Result<()> {
-        let provider = provider(&[endpoint(&self.lab.first().socket())], FLEET);
+        let provider = provider_for(&self.lab, FLEET);
         self.workspace.main(&format!("{provider}{}", apps.concat()))
+    }
+
+    /// Declares these apps and applies them. The apply must succeed.
+    pub(super) fn deploy(&self, apps: &[String]) -> Result<()> {
+        self.declare(apps)?;
+        self.workspace.apply()?.succeeded().map(drop)
     }
 
     /// Checks that all replicas of an app run and serve `version`.
@@ -66,11 +66,7 @@ impl Site {
         ensure!(workloads.len() == replicas, "{workloads:#?}");
         for workload in &workloads {
             ensure!(workload.is_running(), "{workload:#?}");
-            let serves = format!("{} serves {version}", workload.name);
-            wait_until(&serves, LONGEST_START, || {
-                let answer = self.observer.http_get(&workload.name, "/version");
-                Ok(answer.is_ok_and(|answer| answer == version))
-            })?;
+            wait_for_version(&self.observer, &workload.name, version)?;
         }
         Ok(workloads)
     }

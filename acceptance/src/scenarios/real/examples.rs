@@ -40,14 +40,13 @@ fn apply(context: &Context, lab: &Lab, number: usize, text: &str) -> Result<()> 
         workspace.set(&format!("TF_VAR_{name}"), "correct-horse");
     }
     workspace.run(&["get", "-no-color"])?.succeeded()?;
-    workspace.apply()?.succeeded()?;
-    workspace.expect_empty_plan()?;
+    workspace.apply_to_empty_plan()?;
     workspace.destroy()?.succeeded()?;
 
     // The next example may use the same names, and must start without data.
     let observer = lab.observer();
     for volume in observer.list(&format!("/1.0/storage-pools/{POOL}/volumes/custom"))? {
-        observer.request_and_wait("DELETE", volume.as_str().context("a volume")?, None)?;
+        observer.remove(volume.as_str().context("a volume")?)?;
     }
     Ok(())
 }

@@ -69,9 +69,9 @@ pub(super) fn run(context: &Context) -> Result<()> {
     site.workspace
         .set("TF_VAR_admin_password", miniflux::PASSWORD);
     let workspace = &site.workspace;
-    workspace.main(&format!("{VARIABLES}{}", stack("feeds", 8080, "")))?;
-    let apply = workspace.apply()?.succeeded()?;
-    apply.says_not(DATABASE_PASSWORD)?;
+    workspace
+        .deploy(&format!("{VARIABLES}{}", stack("feeds", 8080, "")))?
+        .says_not(DATABASE_PASSWORD)?;
     let feeds = site.client("feeds")?;
     add_category(&feeds, "Gardening")?;
     let member = site
@@ -82,7 +82,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
         .location;
 
     site.edit("miniflux:2.2.9", "miniflux:2.2.10")?;
-    workspace.apply()?.succeeded()?.says("1 changed")?;
+    workspace.apply_succeeds_with("1 changed")?;
     site.expect_tag("feeds", "2.2.10")?;
     expect_category(&feeds, "Gardening")?;
 
@@ -90,7 +90,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
     site.edit("postgres:17", "postgres:17.6")?;
     let second = stack("news", 8081, &format!("member = \"{member}\""));
     workspace.write("news.tf", &second)?;
-    workspace.apply()?.succeeded()?.says("3 added, 1 changed")?;
+    workspace.apply_succeeds_with("3 added, 1 changed")?;
     site.expect_tag("feeds-db", "17.6")?;
     let news = site.client("news")?;
     add_category(&news, "Weather")?;

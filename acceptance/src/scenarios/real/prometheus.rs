@@ -42,8 +42,7 @@ resource "homelab_app" "prometheus" {
 pub(super) fn run(context: &Context) -> Result<()> {
     let site = Site::up(&context.programs, "prometheus", 1)?;
     let workspace = &site.workspace;
-    workspace.main(APP)?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(APP)?;
     let client = site.client("prometheus")?;
     expect_nobody(&site)?;
     let flags = api(&client, "status/flags")?;
@@ -60,18 +59,14 @@ pub(super) fn run(context: &Context) -> Result<()> {
     wait_for_samples(&client, "first")?;
 
     site.edit("static_configs", "static_konfigs")?;
-    workspace
-        .apply()?
-        .failed()?
-        .says("field static_konfigs not found")?;
+    workspace.apply_fails_with("field static_konfigs not found")?;
     site.expect_tag("prometheus", "v2.53.4")?;
     wait_for_samples(&client, "second")?;
     let config = api(&client, "status/config")?["yaml"].to_string();
     ensure!(config.contains("job_name: second"), "{config}");
 
     site.edit("static_konfigs", "static_configs")?;
-    workspace.apply()?.succeeded()?;
-    workspace.expect_empty_plan().map(drop)
+    workspace.apply_to_empty_plan().map(drop)
 }
 
 /// Checks that Prometheus runs as `nobody`, and that its data belongs to that user.

@@ -50,15 +50,14 @@ output "address" {{ value = module.proxy.address }}
         root = acme.server_root.display(),
     ))?;
     workspace.run(&["get", "-no-color"])?.succeeded()?;
-    let apply = workspace.apply()?.succeeded()?;
-    apply.says(&format!("address = \"{member}\""))?;
+    workspace.apply_succeeds_with(&format!("address = \"{member}\""))?;
     let root = acme.issuer_root.clone();
     let ask = |address| curl(&site, &root, HOST, address);
     let certificate = expect_https(ask(member), "v1")?;
     ensure!(certificate.contains("Pebble"), "{certificate}");
 
     site.edit("app/v1", "app/v2")?;
-    workspace.apply()?.succeeded()?.says("0 added, 1 changed")?;
+    workspace.apply_succeeds_with("0 added, 1 changed")?;
     expect_https(ask(member), "v2")?;
 
     site.turn_off_br_netfilter()?;
@@ -72,8 +71,7 @@ output "address" {{ value = module.proxy.address }}
     drop(acme);
     move_to_a_second_bridge(&site)?;
     site.edit("caddy:2.10", "caddy:2.11")?;
-    let apply = workspace.apply()?.succeeded()?;
-    apply.says(&format!("address = \"{ADDRESS}\""))?;
+    workspace.apply_succeeds_with(&format!("address = \"{ADDRESS}\""))?;
     site.expect_tag("proxy", "2.11")?;
     let kept = expect_https(ask(ADDRESS), "v2")?;
     ensure!(kept == certificate, "the proxy has another certificate");
@@ -88,15 +86,15 @@ fn move_to_a_second_bridge(site: &Site) -> Result<()> {
         json!({ "ipv4.address": "10.78.0.1/24", "ipv4.nat": "true", "ipv6.address": "none" });
     let bridge = json!({ "name": "proxybr0", "type": "bridge", "config": config });
     let observer = site.lab.observer();
-    observer.request_and_wait("POST", "/1.0/networks", Some(&bridge))?;
+    observer.post("/1.0/networks", &bridge)?;
     let agent = "resource \"homelab_app\" \"agent\" {\n name = \"agent\"\n type = \"agent\"\n replicas = \"per-node\"\n}\n";
     site.workspace.write("agent.tf", agent)?;
     let inputs = format!("network = \"proxybr0\"\n  address = \"{ADDRESS}\"\n  email");
     site.edit("email", &inputs)
 }
 
-/// Checks that without `acme`, Caddy signs a private name with its own CA, whose root is at the path that the guide
-/// gives.
+/// Checks that without `acme`, Caddy issues the certificate of a private name from its own CA. The CA's root
+/// certificate must be at the path that the guide gives.
 fn use_a_private_name(site: &Site) -> Result<()> {
     site.edit(HOST, PRIVATE_HOST)?;
     site.edit("acme   =", "# acme =")?;

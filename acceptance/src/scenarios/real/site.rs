@@ -66,14 +66,8 @@ impl Site {
     /// Checks that the app has one workload, which runs from the image with this tag.
     pub(crate) fn expect_tag(&self, app: &str, tag: &str) -> Result<()> {
         let observer = self.lab.observer();
-        let workloads = observer.workloads(app)?;
-        ensure!(
-            workloads.len() == 1 && workloads[0].is_running(),
-            "{workloads:#?}"
-        );
-        let name = &workloads[0].name;
-        let path = format!("/1.0/instances/{name}/files?path=/etc/image-tag");
-        let found = String::from_utf8(observer.exchange("GET", &path, &[], &[])?.1)?;
+        let name = observer.only_workload(app)?.name;
+        let found = observer.read_file(&name, "/etc/image-tag")?;
         ensure!(found.trim() == tag, "{name} has the tag {found}, not {tag}");
         Ok(())
     }

@@ -21,14 +21,8 @@ pub(super) fn upgraded(context: &Context) -> Result<()> {
 
     site.switch_to(context)?;
     let workspace = site.declare(&before.replace("service =", FILES))?;
-    let only_web = [
-        "apply",
-        "-no-color",
-        "-auto-approve",
-        "-target=homelab_app.web",
-    ];
     workspace
-        .run(&only_web)?
+        .run_targeted("apply", "homelab_app.web")?
         .failed()?
         .says("The agents are too old for app web")?
         .says("needs version 0.2.0 to read `files`")?;
@@ -51,9 +45,7 @@ pub(super) fn upgraded(context: &Context) -> Result<()> {
     // A colleague still has the last release, and the configuration without the file.
     let published = revisions(&site)?;
     site.switch_to(&earlier)?;
-    site.declare(&before)?
-        .apply()?
-        .succeeded()?
+    site.deploy(&before)?
         .says("The agent is newer than the provider")?
         .says("cannot read app web")?;
     ensure!(

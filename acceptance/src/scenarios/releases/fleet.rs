@@ -32,9 +32,8 @@ pub(super) fn taken_over(context: &Context, release: &Release) -> Result<()> {
     workspace.inside(lab.operator()?);
     workspace.set("HOMELAB_ENDPOINTS", &endpoint(&lab.first().socket()));
     // The state pins the certificate of the original cluster, so override the pin.
-    let server = observer.get("/1.0")?["environment"]["certificate_fingerprint"].take();
-    let server = server.as_str().context("the fingerprint of the cluster")?;
-    workspace.set("HOMELAB_SERVER_FINGERPRINTS", server);
+    let server = observer.server_info("certificate_fingerprint")?;
+    workspace.set("HOMELAB_SERVER_FINGERPRINTS", &server);
     let text = release.text("fleet.tf")?;
     workspace.write("main.tf", &text)?;
     fs::copy(
@@ -54,12 +53,8 @@ pub(super) fn taken_over(context: &Context, release: &Release) -> Result<()> {
     workspace.apply()?.succeeded()?;
     expect_workloads(&observer, "web", &["web-0-g2", "web-1-g2"])?;
     expect_workloads(&observer, "db", &["db-g2"])?;
-    let left = format!("/1.0/instances/db-g2/files?path={LEFT}");
-    let (status, content) = observer.exchange("GET", &left, &[], &[])?;
-    ensure!(
-        status == 200 && content == b"kept",
-        "the data is gone: {status}"
-    );
+    let marker = observer.read_file("db-g2", LEFT)?;
+    ensure!(marker == "kept", "the data is gone: {marker:?}");
     expect_at_rest(&lab, &workspace, release)?;
 
     let scaled = rolled.replace("replicas = 2", "replicas = 1");
@@ -114,10 +109,7 @@ fn expect_changes(workspace: &Workspace, release: &Release) -> Result<()> {
 
 /// Checks that the plan is empty and that the release's endpoints answer.
 fn expect_at_rest(lab: &Lab, workspace: &Workspace, release: &Release) -> Result<()> {
-    let mut plan = workspace.expect_empty_plan()?;
-    for warning in release.warnings {
-        plan = plan.says(warning)?;
-    }
+    workspace.expect_empty_plan()?.says_all(release.warnings)?;
     for endpoint in release.endpoints {
         let client = Client::new(lab, endpoint)?;
         wait_until(&format!("{endpoint} answers"), AGENT_TIMEOUT, || {

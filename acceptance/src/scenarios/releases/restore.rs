@@ -21,7 +21,7 @@ pub(super) fn restore(
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     for group in list("groups").iter().filter(|group| *group != "default") {
         let group = json!({ "name": group });
-        observer.request_and_wait("POST", "/1.0/cluster/groups", Some(&group))?;
+        observer.post("/1.0/cluster/groups", &group)?;
     }
     for member in list("members") {
         let path = format!("/1.0/cluster/members/{}", text(&member["server_name"]));
@@ -31,19 +31,19 @@ pub(super) fn restore(
         }
         observer.request_and_wait("PUT", &path, Some(&wanted))?;
     }
-    observer.request_and_wait("POST", "/1.0/projects", Some(&kept["project"]))?;
+    observer.post("/1.0/projects", &kept["project"])?;
     let profiles = format!("/1.0/profiles?project={}", text(&kept["project"]["name"]));
     for profile in list("profiles") {
-        observer.request_and_wait("POST", &profiles, Some(&profile))?;
+        observer.post(&profiles, &profile)?;
     }
     for volume in list("volumes") {
         let member = text(&volume["location"]);
         let path = format!("/1.0/storage-pools/{POOL}/volumes/custom?target={member}");
-        observer.request_and_wait("POST", &path, Some(&volume))?;
+        observer.post(&path, &volume)?;
     }
     for forward in list("forwards") {
         let path = format!("{}?target={}", forwards(), text(&forward["location"]));
-        observer.request_and_wait("POST", &path, Some(&forward))?;
+        observer.post(&path, &forward)?;
     }
     let image = |instance: &Value| text(&instance["config"]["user.homelab-ops.image"]);
     let instances = list("instances");
@@ -58,7 +58,7 @@ pub(super) fn restore(
         let mut new = instance.clone();
         new["source"] = json!({ "type": "image", "alias": image(instance) });
         let path = format!("/1.0/instances?target={}", text(&instance["location"]));
-        observer.request_and_wait("POST", &path, Some(&new))?;
+        observer.post(&path, &new)?;
     }
     // Start the agents last, or they would replace the workloads that are not running yet.
     for instance in apps.iter().chain(&agents) {
@@ -69,7 +69,7 @@ pub(super) fn restore(
 }
 
 /// Imports the current agent under the release's alias, because the old agent is too large for a fixture. This also
-/// tests that it reads the old records.
+/// tests that the current agent reads the old records.
 fn give_agent(context: &Context, observer: &Observer, release: &Release) -> Result<()> {
     context.programs.agent()?;
     let alias = format!("homelab-agent/{}", release.version);

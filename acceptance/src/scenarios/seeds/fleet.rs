@@ -172,9 +172,7 @@ pub(super) fn grows(context: &Context) -> Result<()> {
     workspace.apply()?.succeeded()?;
     let after = sealed(&seed("c"), &identity, "network.json")?;
     ensure!(before == after, "the seed came back with other keys");
-    workspace.expect_empty_plan()?;
-
-    workspace.destroy()?.succeeded()?;
+    workspace.destroy_after_empty_plan()?;
     ensure!(
         !seed("a").exists() && !seed("d").exists(),
         "seeds were left behind"
@@ -237,12 +235,8 @@ resource "homelab_seed" "wrong" {
     )?;
     let key = fs::read_to_string(workspace.folder().join("break-glass.key"))?;
     let key = key.lines().nth(1).context("a key")?;
-    let mut plan = workspace
-        .plan()?
-        .failed()?
-        .says_not(key)?
-        .says_not(secret)?;
-    for word in [
+    let plan = workspace.plan()?.failed()?;
+    plan.says_not(key)?.says_not(secret)?.says_all(&[
         "192.168.1.300",
         "private key",
         "joiner_certificate",
@@ -255,9 +249,7 @@ resource "homelab_seed" "wrong" {
         "seeds/",
         "zip",
         "age1",
-    ] {
-        plan = plan.says(word)?;
-    }
+    ])?;
     Ok(())
 }
 

@@ -66,8 +66,7 @@ pub(super) fn all(context: &Context) -> Result<()> {
         } else {
             "null"
         };
-        workspace.main(&SEED.replace("SEALED", recipients))?;
-        workspace.apply()?.succeeded()?;
+        workspace.deploy(&SEED.replace("SEALED", recipients))?;
         for reader in &READERS {
             let attributes =
                 workspace.attributes(&format!("homelab_seed.each[{:?}]", reader.format))?;

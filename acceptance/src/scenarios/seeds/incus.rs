@@ -1,7 +1,6 @@
 //! Applies rendered preseeds to a real Incus.
 
 use std::net::{Ipv4Addr, TcpStream};
-use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
@@ -62,8 +61,7 @@ pub(super) fn preseeds(context: &Context) -> Result<()> {
     prepare(context, &workspace)?;
     let lab = Lab::up_bare("seeds", 2, Incus::V7)?;
     let (first, second) = (lab.first(), lab.member("m2")?);
-    workspace.main(&machines(first, second))?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&machines(first, second))?;
 
     first.preseed(&preseed(&workspace, first)?)?;
     let observer = first.observer();
@@ -133,7 +131,7 @@ fn expect_trusted(member: &Member, expected: &[&str]) -> Result<()> {
 }
 
 fn listens(member: &Member, address: Ipv4Addr) -> Result<()> {
-    let network = Path::new("/run/netns").join(member.namespace());
+    let network = member.network();
     in_network(&network, || {
         TcpStream::connect((address, 8443)).with_context(|| format!("connecting to {address}"))
     })

@@ -57,8 +57,7 @@ pub(super) fn carries(context: &Context) -> Result<()> {
     let of_hub = Keypair::generate()?;
     workspace.main(&fleet(hub.address(), &of_hub.public))?;
     workspace.run(&["get", "-no-color"])?.succeeded()?;
-    let applied = workspace.apply()?.succeeded()?;
-    applied.says("Machine a names its WireGuard hub by an IP address")?;
+    workspace.apply_succeeds_with("Machine a names its WireGuard hub by an IP address")?;
 
     let outputs = run_json(
         &workspace

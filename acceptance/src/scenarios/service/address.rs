@@ -75,14 +75,12 @@ pub(super) fn run(context: &Context, incus: Incus) -> Result<()> {
     } else {
         "newaddress"
     };
-    // The app starts on its member's address, without one of its own.
+    // At first the app has no address of its own, and uses the address of its member.
     let before = db.replace(&format!("\"{DB}\""), "null");
     let mut site = Site::new(context, Lab::up_with(slug, 3, incus)?, &before)?;
     site.lab.connect_default_profile()?;
     site.workspace.inside(site.lab.operator()?);
-    site.declare(&db)?
-        .apply()?
-        .succeeded()?
+    site.deploy(&db)?
         .says(&format!("\"{DB}:80\""))?
         .says("doesn't answer yet")?;
     let taken = [
@@ -91,11 +89,9 @@ pub(super) fn run(context: &Context, incus: Incus) -> Result<()> {
     ]
     .concat();
     site.declare(&format!("{db}{taken}"))?
-        .plan()?
-        .failed()?
-        .says("is used by app db")?
+        .plan_fails_with("is used by app db")?
         .says("is used by a member")?;
-    site.declare(&fleet)?.apply()?.succeeded()?;
+    site.deploy(&fleet)?;
     let both = [client(&site, WEB)?, client(&site, DB)?];
     let [web, _] = &both;
     recover(&site, "the new addresses answer", &both)?;
@@ -144,9 +140,7 @@ pub(super) fn cut(context: &Context, incus: Incus) -> Result<()> {
     let fleet = quick_agent() + &apps.collect::<String>();
     let mut site = Site::new(context, lab, &fleet)?;
     schedule(&site.lab, "all")?;
-    site.declare(&(fleet + &app("web", 1, VERSION_1, WEB)))?
-        .apply()?
-        .succeeded()?;
+    site.deploy(&(fleet + &app("web", 1, VERSION_1, WEB)))?;
     site.wait_until_settled()?;
     site.observer = site.lab.members()[1].observer();
     let mut clients = Vec::new();
@@ -177,7 +171,7 @@ pub(super) fn cut(context: &Context, incus: Incus) -> Result<()> {
     );
     clients.iter().try_for_each(|one| one.expect(VERSION_1))?;
 
-    site.declare(&quick_agent())?.apply()?.succeeded()?;
+    site.deploy(&quick_agent())?;
     site.until("the agents have removed their network cards", || {
         Ok(site
             .observer

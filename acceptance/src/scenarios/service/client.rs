@@ -136,9 +136,9 @@ pub(crate) fn expect_no_loss(what: &str, attempts: &[Attempt]) -> Result<()> {
 
 /// Returns how many connections a correct product may lose.
 ///
-/// The kernel refuses a connection in about one of forty switches of a forward (measured: 4 in 163). A short load covers
-/// about two switches, and a longer one about ten. With these limits, chance fails about one run in 500. From 20,000
-/// connections on, the limit is the published aim of 1 in 10,000.
+/// The kernel refuses a connection in about one of forty switches of a forward (measured: 4 in 163). A short load
+/// covers about two switches, and a longer load about ten. With these limits, about one run in 500 fails by chance.
+/// From 20,000 connections on, the limit is the published aim of 1 in 10,000.
 fn allowed_losses(attempts: usize) -> usize {
     match attempts {
         0..1_000 => 1,

@@ -13,7 +13,7 @@ const FORWARDS: RequestFilter = RequestFilter::Below("/1.0/networks");
 /// An upper bound on the requests of a rollout.
 const MOST_REQUESTS: usize = 400;
 
-/// Kills the provider after each write to a forward. `make soak` also kills it before and after every request.
+/// Kills the provider after each write to a forward. `make soak` also kills the provider around every request.
 pub(super) fn kills(context: &Context) -> Result<()> {
     let lab = Lab::up("kills", 1)?;
     let proxy = context.proxy("killed-service", &lab)?;
@@ -28,28 +28,19 @@ pub(super) fn kills(context: &Context) -> Result<()> {
 
     // The first write of this rollout opens the temporary port for its health check.
     site.check = "http = { port = 80, path = \"/version\" }";
-    proxy.arm(kill(FORWARDS, 1, TrapTiming::After));
+    proxy.arm(Trap::new(FORWARDS, 1, TrapTiming::After, Fault::KillClient));
     site.declare()?.apply()?.failed()?;
     ensure!(
         site.count_forward_entries()? == 3,
         "expected two ports and an unfinished change"
     );
-    proxy.arm(kill(FORWARDS, 1, TrapTiming::After));
+    proxy.arm(Trap::new(FORWARDS, 1, TrapTiming::After, Fault::KillClient));
     site.workspace.destroy()?.failed()?;
     proxy.clear();
     site.destroy()?;
     let left = lab.observer().list(&super::site::forwards())?;
     ensure!(left.is_empty(), "forwards are left: {left:?}");
     Ok(())
-}
-
-fn kill(counted: RequestFilter, nth: usize, moment: TrapTiming) -> Trap {
-    Trap {
-        counted,
-        nth,
-        moment,
-        deed: Fault::KillClient,
-    }
 }
 
 fn sweep(
@@ -61,11 +52,9 @@ fn sweep(
     let client = site.client()?;
     for nth in 1..MOST_REQUESTS {
         site.next_image();
-        proxy.arm(kill(counted, nth, moment));
+        proxy.arm(Trap::new(counted, nth, moment, Fault::KillClient));
         let run = site.declare()?.apply()?;
-        let fired = proxy.fired();
-        proxy.clear();
-        let Some(at) = fired else {
+        let Some(at) = proxy.disarm() else {
             ensure!(nth > 2, "the rollout sent only {} such requests", nth - 1);
             return run.succeeded().map(drop);
         };

@@ -9,13 +9,13 @@ use super::client::{Client, expect_no_loss};
 use super::site::Site;
 use crate::lab::Lab;
 use crate::process::wait_until;
-use crate::proxy::{Fault, RequestFilter, Trap, TrapTiming};
+use crate::proxy::{Fault, Trap, TrapTiming};
 use crate::scenario::Context;
 use crate::scenarios::exec_in;
 
 const DOWNLOAD: Duration = Duration::from_secs(20);
 
-/// The time that the download must continue after the switch. It is longer than the drain of an idle workload.
+/// The time that the download must continue after the switch. This exceeds the time to drain an idle workload.
 const AFTER_SWITCH: Duration = Duration::from_secs(8);
 
 const PATIENCE: Duration = Duration::from_secs(90);
@@ -84,15 +84,10 @@ fn exclusive(context: &Context, lab: &Lab, name: &str) -> Result<()> {
     let (client, old) = (site.client()?, site.image);
     site.next_image();
     site.check = r#"exec = { command = ["test", "-e", "/run/well"] }"#;
-    // The load below ends with the apply. This window makes it long enough for `expect_no_loss`.
+    // The load below ends with the apply. This health window makes the load long enough for `expect_no_loss`.
     site.min_healthy_time = "3s";
-    let counted = RequestFilter::Below(format!("/1.0/instances/{name}-g0/state").leak());
-    proxy.arm(Trap {
-        counted,
-        nth: 1,
-        moment: TrapTiming::Before,
-        deed: Fault::Hold,
-    });
+    let stop = format!("/1.0/instances/{name}-g0/state").leak();
+    proxy.arm(Trap::first_write(stop, TrapTiming::Before, Fault::Hold));
     let apply = site.declare()?.start_apply()?;
     wait_until("the provider stops the app", PATIENCE, || {
         Ok(proxy.fired().is_some())

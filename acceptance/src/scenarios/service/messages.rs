@@ -4,31 +4,22 @@ use anyhow::{Result, ensure};
 
 use crate::lab::{BROKEN, POOL, VERSION_1};
 use crate::scenario::Context;
-use crate::scenarios::{endpoint, exclusive, provider};
+use crate::scenarios::exclusive;
 
 const PROXY: &str = r#"  workload = { devices = { web = { type = "proxy", listen = "tcp:0.0.0.0:8120", connect = "tcp:127.0.0.1:80" } } }
 "#;
 
 pub(super) fn run(context: &Context) -> Result<()> {
     let lab = context.single()?;
-    let (observer, workspace) = (lab.observer(), context.workspace("messages")?);
-    let block = provider(&[endpoint(&lab.first().socket())], "validate-messages");
-    let declare = |image| {
-        workspace.main(&format!(
-            "{block}{}",
-            exclusive::app("said", 1, image, PROXY)
-        ))
-    };
-    declare(BROKEN)?;
+    let observer = lab.observer();
+    let workspace = context.workspace_on(&lab, "messages", "validate-messages")?;
+    let hcl = |image| exclusive::app("said", 1, image, PROXY);
+    workspace.main(&hcl(BROKEN))?;
     workspace
-        .apply()?
-        .failed()?
-        .says("cannot open /etc/app.conf")?
+        .apply_fails_with("cannot open /etc/app.conf")?
         .says_not("WARN")?;
-    declare(VERSION_1)?;
     workspace
-        .apply()?
-        .succeeded()?
+        .deploy(&hcl(VERSION_1))?
         .says("keeps its healthy workloads and its volumes")?
         .says_not("incus storage volume delete")?;
 

@@ -170,7 +170,7 @@ impl Stage {
     }
 
     fn apply(&self, text: &str) -> Result<()> {
-        self.site.declare(text)?.apply()?.succeeded().map(drop)
+        self.site.deploy(text).map(drop)
     }
 
     fn incus(&self, line: &str) -> Result<()> {

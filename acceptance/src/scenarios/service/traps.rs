@@ -10,7 +10,7 @@ use super::client::Client;
 use super::site::{Site, forwards, service};
 use crate::lab::{Lab, NETWORK};
 use crate::process::{self, tool, wait_until};
-use crate::proxy::{Fault, RequestFilter, Trap, TrapTiming};
+use crate::proxy::{Fault, Trap, TrapTiming};
 use crate::scenario::Context;
 
 pub(super) fn run(context: &Context) -> Result<()> {
@@ -33,10 +33,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
 fn refusals(context: &Context, lab: &Lab) -> Result<()> {
     let (observer, second) = (lab.observer(), &lab.members()[1]);
     let mut site = Site::new(context, lab, "refused", 22)?;
-    site.declare()?
-        .plan()?
-        .failed()?
-        .says("Port 22 is used by SSH")?;
+    site.declare()?.plan_fails_with("Port 22 is used by SSH")?;
 
     let _program = process::in_network(&second.network(), || {
         Ok(TcpListener::bind((second.address(), 9090))?)
@@ -51,9 +48,7 @@ fn refusals(context: &Context, lab: &Lab) -> Result<()> {
     )?;
     site.service = r#"{ ports = ["8443:80", "8444:80", "9090:80"] }"#.to_owned();
     site.declare()?
-        .plan()?
-        .failed()?
-        .says("Port 8443 is used by Incus")?
+        .plan_fails_with("Port 8443 is used by Incus")?
         .says("Port 8444 is used by Incus")?
         .says(&format!(
             "Port 9090 is used by a program on {}",
@@ -62,8 +57,8 @@ fn refusals(context: &Context, lab: &Lab) -> Result<()> {
         .says(&format!("incus network forward delete {NETWORK} {address}"))?;
     observer.request("DELETE", &format!("{}/{address}", forwards()), None)?;
 
-    // A program that accepts every port also answers on unassigned port 4. An open port 9090 then proves nothing, so
-    // the plan passes.
+    // Imitate a program that accepts every port by also listening on the unassigned port 4. The provider then can't
+    // tell whether port 9090 is in use, so the plan passes.
     let _proxy = process::in_network(&second.network(), || {
         Ok(TcpListener::bind((second.address(), 4))?)
     })?;
@@ -73,9 +68,7 @@ fn refusals(context: &Context, lab: &Lab) -> Result<()> {
     site.service = service(80);
     site.devices = r#"eth0 = { type = "nic", nictype = "macvlan", parent = "eth0" }"#.to_owned();
     site.declare()?
-        .plan()?
-        .failed()?
-        .says("needs a network card on a managed bridge")
+        .plan_fails_with("needs a network card on a managed bridge")
         .map(drop)
 }
 
@@ -94,9 +87,7 @@ fn from_a_proxy_device(context: &Context, lab: &Lab) -> Result<()> {
         site.apply()?;
         site.service = service(80);
         site.declare()?
-            .plan()?
-            .failed()?
-            .says("the proxy device \"web\" of this app")?;
+            .plan_fails_with("the proxy device \"web\" of this app")?;
         site.devices = card;
         site.apply()?.says("is unreachable")?.says(outage)?;
         site.client()?.expect(site.image)?;
@@ -105,7 +96,8 @@ fn from_a_proxy_device(context: &Context, lab: &Lab) -> Result<()> {
     Ok(())
 }
 
-/// Adds a service to a running app, and flushes the kernel's rule after the first write. The apply must repair it.
+/// Adds a service to a running app, and flushes the kernel's rule after the first write. The apply must restore
+/// the rule.
 fn lost_rules(context: &Context, site: &mut Site<'_>) -> Result<()> {
     let (lab, observer) = (site.lab, site.lab.observer());
     let proxy = context.proxy("lost-rules", lab)?;
@@ -116,12 +108,8 @@ fn lost_rules(context: &Context, site: &mut Site<'_>) -> Result<()> {
     let before = observer.workloads(&site.name)?;
 
     site.service = r#"{ ports = ["80:81", "53/udp"] }"#.to_owned();
-    proxy.arm(Trap {
-        counted: RequestFilter::Below("/1.0/networks"),
-        nth: 1,
-        moment: TrapTiming::After,
-        deed: Fault::Hold,
-    });
+    let trap = Trap::first_write("/1.0/networks", TrapTiming::After, Fault::Hold);
+    proxy.arm(trap);
     let apply = site.declare()?.start_apply()?;
     let client = Client::new(lab, &format!("{}:80", lab.first().address()))?;
     wait_until("the first write works", Duration::from_secs(90), || {
@@ -165,15 +153,11 @@ fn rivals(context: &Context, site: &mut Site<'_>) -> Result<()> {
     let mut rival = Site::new(context, site.lab, "rival", 80)?;
     rival
         .declare()?
-        .plan()?
-        .failed()?
-        .says("Port 80 is used by app web")?;
+        .plan_fails_with("Port 80 is used by app web")?;
     rival.fleet.clone_from(&site.fleet);
     rival
         .declare()?
-        .plan()?
-        .failed()?
-        .says("A port belongs to one app in the whole cluster")?;
+        .plan_fails_with("A port belongs to one app in the whole cluster")?;
     // A renamed app must not conflict with its own ports.
     let name = std::mem::replace(&mut site.name, "renamed".to_owned());
     site.declare()?.expect_changes()?;
@@ -185,9 +169,7 @@ fn rivals(context: &Context, site: &mut Site<'_>) -> Result<()> {
 fn silent_successor(site: &mut Site<'_>) -> Result<()> {
     let environment = std::mem::take(&mut site.environment);
     site.declare()?
-        .apply()?
-        .failed()?
-        .says("did not answer on a port of `service`")?;
+        .apply_fails_with("did not answer on a port of `service`")?;
     site.environment = environment;
     Client::new(site.lab, &format!("{}:80", site.lab.first().address()))?.expect(site.image)
 }

@@ -3,8 +3,8 @@
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 
-use super::super::{endpoint, exec_in, provider};
-use super::{app, running, stack};
+use super::super::{endpoint, exec_in, provider_for};
+use super::{app, stack};
 use crate::lab::{BROKEN, NETWORK, VERSION_1, VERSION_2};
 use crate::observer::Observer;
 use crate::process::{combined_output, tool, wait_until};
@@ -34,7 +34,7 @@ fn in_stack(stack: &str, aliases: &[&str]) -> String {
 /// Checks from inside the app `from` that the host `name` serves `version`.
 fn expect_answer(observer: &Observer, from: &str, name: &str, version: &str) -> Result<()> {
     let command = format!("test \"$(timeout 3 wget -qO- http://{name}/version)\" = {version}");
-    let workload = running(observer, from)?.name;
+    let workload = observer.only_workload(from)?.name;
     let what = format!("{name} answers {version} in {workload}");
     wait_until(&what, LONGEST_START, || {
         Ok(exec_in(observer, &workload, &command).is_ok())
@@ -46,7 +46,7 @@ pub(super) fn names(context: &Context) -> Result<()> {
     let observer = lab.observer();
     let workspace = context.workspace("stack-names")?;
     let base = [
-        provider(&[endpoint(&lab.first().socket())], FLEET),
+        provider_for(&lab, FLEET),
         stack("news", ""),
         stack("wiki", ""),
         container(
@@ -71,11 +71,10 @@ pub(super) fn names(context: &Context) -> Result<()> {
             &in_stack("news", aliases),
         )
     };
-    workspace.main(&(base.clone() + &database(&["db"])))?;
-    workspace.apply()?.succeeded()?;
-    let reader = running(&observer, "news")?;
+    workspace.deploy(&(base.clone() + &database(&["db"])))?;
+    let reader = observer.only_workload("news")?;
     ensure!(
-        reader.location == running(&observer, "news-db")?.location,
+        reader.location == observer.only_workload("news-db")?.location,
         "the apps are on two members"
     );
     expect_answer(&observer, "news", "db", "v1")?;
@@ -93,19 +92,15 @@ pub(super) fn names(context: &Context) -> Result<()> {
         ),
     ];
     workspace.main(&(base.clone() + &database(&["db"]) + &wrong.concat()))?;
-    let refused = workspace
-        .plan()?
-        .failed()?
-        .says("Stack news has the name db twice")?;
+    let refused = workspace.plan_fails_with("Stack news has the name db twice")?;
     refused
         .says("Stack nowhere does not exist")?
         .says("Stack news has no volume b")?;
 
-    workspace.main(&(base + &database(&["db", "postgres"])))?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&(base + &database(&["db", "postgres"])))?;
     expect_answer(&observer, "news", "postgres", "v1")?;
     ensure!(
-        running(&observer, "news")? == reader,
+        observer.only_workload("news")? == reader,
         "the new name has replaced a workload"
     );
     workspace.expect_empty_plan()?;
@@ -142,7 +137,7 @@ fn commands(context: &Context, observer: &Observer) -> Result<()> {
             .filter(|name| name.starts_with("act."))
             .count())
     };
-    observer.stop(&running(observer, "wiki-db")?.name)?;
+    observer.stop(&observer.only_workload("wiki-db")?.name)?;
     expect("status --stack news", 0, "Stack news is as declared")?;
     expect("status --stack wiki", 2, "wiki-db-g0")?;
     expect("status --stack old", 1, "Its stacks are: news, wiki")?;
@@ -157,58 +152,47 @@ fn commands(context: &Context, observer: &Observer) -> Result<()> {
 pub(super) fn kept_address(context: &Context) -> Result<()> {
     let lab = context.single()?;
     let observer = lab.observer();
-    let workspace = context.workspace("kept-address")?;
-    let block = provider(&[endpoint(&lab.first().socket())], "validate-kept-address");
-    let declare =
-        |image| workspace.main(&(block.clone() + &container("keeper", "exclusive", image, "")));
-    declare(VERSION_1)?;
-    workspace.apply()?.succeeded()?;
+    let workspace = context.workspace_on(&lab, "kept-address", "validate-kept-address")?;
+    let hcl = |image| container("keeper", "exclusive", image, "");
+    workspace.deploy(&hcl(VERSION_1))?;
     // Imitate an earlier release, which let Incus choose the IP and MAC addresses.
     let card = json!({ "devices": { "eth0": { "type": "nic", "network": NETWORK } } });
     observer.stop("keeper-g0")?;
     observer.request_and_wait("PATCH", "/1.0/instances/keeper-g0", Some(&card))?;
-    observer.request_and_wait(
-        "PUT",
-        "/1.0/instances/keeper-g0/state",
-        Some(&json!({ "action": "start" })),
-    )?;
+    observer.change_state("keeper-g0", &json!({ "action": "start" }))?;
     let first = addresses(&observer)?;
 
-    declare(BROKEN)?;
-    workspace
-        .apply()?
-        .failed()?
-        .says("cannot open /etc/app.conf")?;
+    workspace.main(&hcl(BROKEN))?;
+    workspace.apply_fails_with("cannot open /etc/app.conf")?;
     ensure!(
         addresses(&observer)? == first,
         "the rollback has changed {first:?}"
     );
 
-    declare(VERSION_2)?;
+    workspace.main(&hcl(VERSION_2))?;
     let copy =
         json!({ "name": "keeper-backup", "source": { "type": "copy", "source": "keeper-g0" } });
-    observer.request_and_wait("POST", "/1.0/instances", Some(&copy))?;
-    workspace
-        .apply()?
-        .failed()?
-        .says("incus config device remove keeper-backup eth0")?;
+    observer.post("/1.0/instances", &copy)?;
+    workspace.apply_fails_with("incus config device remove keeper-backup eth0")?;
     observer.delete("keeper-backup")?;
     workspace.apply()?.succeeded()?;
     ensure!(
-        running(&observer, "keeper")?.generation == 2,
+        observer.only_workload("keeper")?.generation == 2,
         "there was no upgrade"
     );
     ensure!(
         addresses(&observer)? == first,
         "the upgrade has changed {first:?}"
     );
-    workspace.expect_empty_plan()?;
-    workspace.destroy()?.succeeded().map(drop)
+    workspace.destroy_after_empty_plan()
 }
 
 /// Returns the IPv4 and MAC addresses that the running workload has.
 fn addresses(observer: &Observer) -> Result<(Value, Value)> {
-    let path = format!("/1.0/instances/{}/state", running(observer, "keeper")?.name);
+    let path = format!(
+        "/1.0/instances/{}/state",
+        observer.only_workload("keeper")?.name
+    );
     let mut found = None;
     wait_until("the workload has an address", LONGEST_START, || {
         let card = observer.get(&path)?["network"]["eth0"].take();

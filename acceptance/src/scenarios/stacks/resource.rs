@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use anyhow::{Context as _, Result, ensure};
 
-use super::super::{endpoint, provider};
+use super::super::provider_for;
 use super::{stack, volumes};
 use crate::lab::POOL;
 use crate::scenario::Context;
@@ -15,7 +15,7 @@ const ADDRESS: &str = "homelab_stack.shelf";
 pub(super) fn life(context: &Context) -> Result<()> {
     let lab = context.cluster()?;
     let observer = lab.observer();
-    let block = provider(&[endpoint(&lab.first().socket())], FLEET);
+    let block = provider_for(&lab, FLEET);
     let workspace = context.workspace("stack-life")?;
     let shelf = |size: &str, more: &str| {
         let volume =
@@ -23,8 +23,7 @@ pub(super) fn life(context: &Context) -> Result<()> {
         format!("{block}{}", stack("shelf", &volume))
     };
     let others = stack("one", "") + &stack("two", "");
-    workspace.main(&(shelf("20MiB", "") + &others))?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&(shelf("20MiB", "") + &others))?;
     workspace.expect_empty_plan()?;
     let member_of = |address: &str| -> Result<String> {
         let stack = workspace.attributes(address)?;
@@ -50,53 +49,38 @@ pub(super) fn life(context: &Context) -> Result<()> {
     expect_volume(20)?;
 
     workspace.main(&shelf("10MiB", &format!("member = \"{away}\"")))?;
-    let refused = workspace.plan()?.failed()?;
-    refused
-        .says("has volumes, so it can't move")?
+    workspace
+        .plan_fails_with("has volumes, so it can't move")?
         .says("can't shrink")?;
 
     let volume =
         format!("/1.0/storage-pools/{POOL}/volumes/custom/stack.shelf.books?target={home}");
-    observer.request_and_wait("DELETE", &volume, None)?;
-    workspace.main(&shelf("20MiB", ""))?;
+    observer.remove(&volume)?;
     workspace
-        .apply()?
-        .succeeded()?
+        .deploy(&shelf("20MiB", ""))?
         .says("create volume books")?;
     expect_volume(20)?;
-    workspace.main(&shelf("30MiB", ""))?;
     workspace
-        .apply()?
-        .succeeded()?
+        .deploy(&shelf("30MiB", ""))?
         .says("resize volume books")?;
     expect_volume(30)?;
 
     let second = context.workspace("stack-life-second")?;
     second.main(&shelf("30MiB", ""))?;
-    second
-        .apply()?
-        .failed()?
-        .says("tofu import ADDRESS shelf")?;
+    second.apply_fails_with("tofu import ADDRESS shelf")?;
     second.import(ADDRESS, "shelf")?.succeeded()?;
     second.expect_empty_plan()?;
 
     let entries = observer.profile_names(FLEET)?.into_iter();
     for entry in entries.filter(|name| name.starts_with("stack.shelf.")) {
-        observer.request_and_wait(
-            "DELETE",
-            &format!("/1.0/profiles/{entry}?project={FLEET}"),
-            None,
-        )?;
+        observer.remove(&format!("/1.0/profiles/{entry}?project={FLEET}"))?;
     }
-    // Put another stack on this member. Only its existing volume can then bring the stack back here.
+    // Put another stack on the member of `shelf`. Only the existing volume then makes the provider choose that member.
     let neighbour = stack("one", &format!("member = \"{home}\""));
-    workspace.main(&(block.clone() + &neighbour))?;
     workspace
-        .apply()?
-        .succeeded()?
+        .deploy(&(block.clone() + &neighbour))?
         .says("1 added, 0 changed, 0 destroyed")?;
-    workspace.main(&(shelf("30MiB", "") + &neighbour))?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&(shelf("30MiB", "") + &neighbour))?;
     ensure!(member_of(ADDRESS)? == home, "the stack has left its volume");
     workspace
         .destroy()?
@@ -104,8 +88,7 @@ pub(super) fn life(context: &Context) -> Result<()> {
         .says("kept volumes of stack shelf")?;
     expect_volume(30)?;
 
-    workspace.main(&shelf("30MiB", "on_destroy = { delete_volumes = true }"))?;
-    workspace.apply()?.succeeded()?;
+    workspace.deploy(&shelf("30MiB", "on_destroy = { delete_volumes = true }"))?;
     let before = volumes(&observer, "shelf")?;
     workspace
         .run(&["apply", "-auto-approve", &format!("-replace={ADDRESS}")])?

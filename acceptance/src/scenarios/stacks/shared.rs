@@ -2,8 +2,8 @@
 
 use anyhow::Result;
 
-use super::super::{endpoint, exec_in, provider};
-use super::{app, running, stack};
+use super::super::{exec_in, provider_for};
+use super::{app, stack};
 use crate::lab::{Incus, Lab};
 use crate::scenario::Context;
 
@@ -30,7 +30,7 @@ pub(super) fn writers(context: &Context) -> Result<()> {
     };
     let declare = |files: &str, more: &str| {
         let all = [
-            provider(&[endpoint(&lab.first().socket())], "validate-stack-shared"),
+            provider_for(&lab, "validate-stack-shared"),
             stack(
                 "pair",
                 &format!("volumes = {{ files = {{ {files} }}, own = {{}} }}"),
@@ -45,7 +45,7 @@ pub(super) fn writers(context: &Context) -> Result<()> {
         workspace.main(&(all.concat() + more))
     };
     let check =
-        |app: &str, command: &str| exec_in(&observer, &running(&observer, app)?.name, command);
+        |app: &str, command: &str| exec_in(&observer, &observer.only_workload(app)?.name, command);
     let expect_owner = |app: &str, path: &str, expected: &str| {
         check(
             app,
@@ -53,10 +53,7 @@ pub(super) fn writers(context: &Context) -> Result<()> {
         )
     };
     declare("", "")?;
-    workspace
-        .plan()?
-        .failed()?
-        .says("The writers of volume files run as different users")?;
+    workspace.plan_fails_with("The writers of volume files run as different users")?;
 
     declare("owner = \"1000:100\", mode = \"2775\"", "")?;
     workspace.apply()?.succeeded()?;
@@ -76,10 +73,7 @@ pub(super) fn writers(context: &Context) -> Result<()> {
         "owner = \"1001:100\", mode = \"2775\"",
         &writer("late", "1002:100", ""),
     )?;
-    workspace
-        .apply()?
-        .succeeded()?
-        .says("set the owner of volume files")?;
+    workspace.apply_succeeds_with("set the owner of volume files")?;
     expect_owner("left", "/shared", "1001:100 2775")?;
     expect_owner("left", "/shared/left", "1000:100 644")?;
     check(

@@ -50,15 +50,13 @@ fn refused(room: &ToyFixture) -> Result<()> {
     ] {
         let text = format!("output \"label\" {{ value = provider::toy::label({arguments}) }}\n");
         room.main(&text)?;
-        let plan = room.workspace.plan()?.failed()?;
-        plan.says(&format!("\"{parameter}\" parameter"))?
+        room.workspace
+            .plan_fails_with(&format!("\"{parameter}\" parameter"))?
             .says(said)?
             .says("provider::toy::label(")?;
     }
     room.main("output \"label\" { value = provider::toy::label(\"panic\", null) }\n")?;
     room.workspace
-        .plan()?
-        .failed()?
-        .says("the label is cursed")
+        .plan_fails_with("the label is cursed")
         .map(drop)
 }

@@ -127,14 +127,9 @@ pub(super) fn converge(room: &ToyFixture) -> Result<()> {
             "{name}: expected {expected:?}, found {found:?} in {change:#}"
         );
     }
-    room.workspace.apply()?.succeeded()?;
-    room.workspace.expect_empty_plan()?;
+    room.workspace.apply_to_empty_plan()?;
     room.workspace.destroy()?.succeeded()?;
-    ensure!(
-        room.names()?.is_empty(),
-        "unexpected boxes: {:?}",
-        room.names()?
-    );
+    room.expect_boxes(&[])?;
     Ok(())
 }
 
@@ -250,11 +245,7 @@ pub(super) fn drift(room: &ToyFixture) -> Result<()> {
         "drift was seen in {drifted:?}"
     );
     room.workspace.apply()?.succeeded()?;
-    ensure!(
-        room.names()?.iter().eq(["edited", "lost", "new"]),
-        "unexpected boxes: {:?}",
-        room.names()?
-    );
+    room.expect_boxes(&["edited", "lost", "new"])?;
     ensure!(room.read_box("edited")?["lid"]["kind"] == "slide");
     Ok(())
 }

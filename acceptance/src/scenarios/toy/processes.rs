@@ -51,9 +51,7 @@ output "boxes" {{ value = data.toy_count.all.count_of_boxes }}
          data \"toy_count\" \"now\" { provider = toy.late }\n",
     )?;
     room.workspace
-        .plan()?
-        .failed()?
-        .says("The folder of the boxes is not known")
+        .plan_fails_with("The folder of the boxes is not known")
         .map(drop)
 }
 
@@ -113,16 +111,10 @@ pub(super) fn reattached(mut room: ToyFixture, context: &Context) -> Result<()> 
     let socket = &told["registry.opentofu.org/example/toy"]["Addr"]["String"];
     let socket = socket.as_str().context("a socket")?.to_owned();
     room.workspace.set("TF_REATTACH_PROVIDERS", &variable);
-    room.workspace.expect_changes()?;
-    room.workspace.apply()?.succeeded()?;
+    room.workspace.apply_changes()?;
     ensure!(room.names()?.contains("a"), "the box was not created");
-    room.workspace.expect_empty_plan()?;
-    room.workspace.destroy()?.succeeded()?;
-    ensure!(
-        room.names()?.is_empty(),
-        "unexpected boxes: {:?}",
-        room.names()?
-    );
+    room.workspace.destroy_after_empty_plan()?;
+    room.expect_boxes(&[])?;
 
     let pid = toy.child.id();
     ensure!(

@@ -74,11 +74,8 @@ resource "toy_box" "safe" {{
     keys.watch(&room, &applying)?;
     applying.wait()?.succeeded()?;
     ensure!(keys.renewed, "no key was renewed during the apply");
-    ensure!(
-        room.names()?.iter().eq(["safe"]),
-        "a key was not closed: {:?}",
-        room.names()?
-    );
+    room.expect_boxes(&["safe"])
+        .context("a key was not closed")?;
 
     let lock = room.read_box("safe")?["lock"].take();
     let first = lock.as_str().context("the safe has no lock")?.to_owned();
@@ -91,8 +88,7 @@ resource "toy_box" "safe" {{
 
     // The write-only key changes only when `key_version` does.
     room.workspace.expect_empty_plan()?;
-    room.workspace.main(&texts[1])?;
-    room.workspace.apply()?.succeeded()?;
+    room.workspace.deploy(&texts[1])?;
     ensure!(
         room.read_box("safe")?["lock"] != first,
         "the lock is the old one"
@@ -203,7 +199,7 @@ terraform {
     room.workspace.expect_empty_plan()?;
     room.workspace
         .set("TF_VAR_passphrase", "some other horse and staple");
-    room.workspace.plan()?.failed()?.says("decrypt").map(drop)
+    room.workspace.plan_fails_with("decrypt").map(drop)
 }
 
 fn contains_word(bytes: &[u8], word: &str) -> bool {

@@ -70,9 +70,7 @@ pub(super) fn imported_by_identity(context: &Context) -> Result<()> {
         a_box("found")
     ))?;
     room.workspace
-        .plan()?
-        .failed()?
-        .says("Cannot import non-existent remote object")
+        .plan_fails_with("Cannot import non-existent remote object")
         .map(drop)
 }
 
@@ -98,8 +96,7 @@ pub(super) fn moved(room: &ToyFixture) -> Result<()> {
                 && change["change"]["actions"] == json!(["no-op"]),
             "planned: {change:#}"
         );
-        room.workspace.apply()?.succeeded()?;
-        room.workspace.expect_empty_plan()?;
+        room.workspace.apply_to_empty_plan()?;
         kept(room, to)
     };
     moved("toy_box.first", "second")?;
@@ -138,7 +135,7 @@ pub(super) fn upgraded(room: &ToyFixture) -> Result<()> {
     rewrite(room, |resource| {
         resource["instances"][0]["schema_version"] = json!(7);
     })?;
-    room.workspace.plan()?.failed()?.says("newer").map(drop)
+    room.workspace.plan_fails_with("newer").map(drop)
 }
 
 /// Converts a stored object to schema version 0, which called `note` `text`, and had no identity or private state.

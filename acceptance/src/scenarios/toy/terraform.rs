@@ -4,11 +4,9 @@ use anyhow::{Context as _, Result};
 
 use super::{ToyFixture, functions, kinds, processes, secrets, slow, states, unknowns};
 use crate::scenario::Context;
-use crate::tofu;
 
 pub(super) fn hosts(context: &Context) -> Result<()> {
-    let terraform = tofu::on_path("terraform").context("terraform is no longer on the PATH")?;
-    let programs = context.programs.with_host(&terraform)?;
+    let programs = context.with_terraform()?;
     let room = |name: &str| ToyFixture::under(&programs, name);
     functions::called(&room("functions")?).context("functions")?;
     kinds::converge(&room("kinds")?).context("kinds of attributes")?;

@@ -90,10 +90,8 @@ pub(super) fn applied(room: &ToyFixture) -> Result<()> {
     room.workspace.expect_empty_plan()?;
     // In an update, known values become unknown again.
     room.main(&LATER.replace("number = 7", "number = 8"))?;
-    room.workspace.expect_changes()?;
-    room.workspace.apply()?.succeeded()?;
+    room.workspace.apply_changes()?;
     let weight = room.workspace.attributes("toy_box.members")?["weight"].take();
     ensure!(weight == 8, "the weight is {weight}");
-    room.workspace.expect_empty_plan()?;
-    room.workspace.destroy()?.succeeded().map(drop)
+    room.workspace.destroy_after_empty_plan()
 }

@@ -52,7 +52,7 @@ async fn an_agent_that_loses_its_role_within_a_step_sends_no_further_change() {
     let site = Site::with(&["db"]).await;
     let first = site.acting().await.name;
     let (name, mut has_created) = (first.clone(), false);
-    // After the create, this agent's list requests fail. So only its role check before the start can stop it.
+    // After the create, this agent's list requests fail. Only the role check can then prevent the start.
     site.disturb(move |who, line| match who == name {
         true if line.starts_with("POST /1.0/instances") => {
             has_created = true;

@@ -26,29 +26,25 @@ async fn feeds_with_agents() -> Site {
     site
 }
 
+async fn delete_hosts_file(site: &Site, instance: &str) {
+    let delete = file::delete("default", instance, "/etc/hosts");
+    let deleted = site.cluster.client.send(delete).await;
+    deleted.expect("a hosts file");
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_lost_hosts_file_is_written_again_unless_the_app_is_on_hold() {
     let site = feeds_with_agents().await;
     let names = names_in(&site.cluster, "web-g0").await;
     assert_eq!(names.len(), 1);
     site.hold("web", None).await;
-    let delete = file::delete("default", "web-g0", "/etc/hosts");
-    site.cluster
-        .client
-        .send(delete)
-        .await
-        .expect("a hosts file");
+    delete_hosts_file(&site, "web-g0").await;
     site.expect_quiet(300).await;
     site.unhold().await;
     sleep(seconds(5)).await;
     assert_eq!(names_in(&site.cluster, "web-g0").await, names);
 
-    let delete = file::delete("default", "db-g0", "/etc/hosts");
-    site.cluster
-        .client
-        .send(delete)
-        .await
-        .expect("a hosts file");
+    delete_hosts_file(&site, "db-g0").await;
     sleep(seconds(155)).await;
     assert_eq!(names_in(&site.cluster, "db-g0").await, names);
     site.expect_quiet(300).await;

@@ -73,6 +73,14 @@ impl Fleet {
         lock(&self.traffic)
     }
 
+    /// Starts a cluster on `a`, and joins `b` to it. Also returns the declaration of `b`.
+    pub(crate) async fn with_joined_member() -> (Self, MemberSpec) {
+        let fleet = Self::with_cluster(&["a", "b"]).await;
+        let joiner = fleet.joiner("b");
+        assert_eq!(fleet.describe_pass(&joiner).await, "joined");
+        (fleet, joiner)
+    }
+
     /// Runs `act` on a machine right after Incus has handled a request that starts with `line`.
     pub(crate) fn after(&self, line: &'static str, machine: &str, act: fn(&Arc<Machine>)) {
         let machine = Arc::clone(&self[machine]);

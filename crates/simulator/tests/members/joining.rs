@@ -21,7 +21,7 @@ async fn a_machine_that_is_still_applying_its_seed_is_waited_for() {
             application,
             initialized,
         };
-        // An application that is not listed yet must not be mistaken for plain Linux.
+        // An IncusOS machine that doesn't list an application yet must not be mistaken for plain Linux.
         let unlisted = System::IncusOs {
             application: "unlisted",
             initialized: true,
@@ -44,7 +44,7 @@ async fn a_machine_that_is_still_applying_its_seed_is_waited_for() {
     }
 }
 
-/// The join request sets only the pool's `source`, and nothing is created on the machine before it.
+/// The join request sets only the pool's `source`, and nothing is created on the machine before that request.
 #[tokio::test(start_paused = true)]
 async fn a_join_sets_the_pool_source_and_then_creates_the_daemon_volumes() {
     let fleet = Fleet::with_cluster(&["a", "b"]).await;
@@ -94,7 +94,7 @@ async fn a_plain_linux_machine_joins_without_incusos_defaults() {
     }
 }
 
-/// Each retry must find the machine as clean as the first attempt did, including its dataset.
+/// Each retry must find the machine as clean as the first attempt did, including the pool's dataset.
 #[tokio::test(start_paused = true)]
 async fn leftovers_of_a_failed_join_are_deleted_before_the_retry() {
     let fleet = Fleet::with_cluster(&["a", "b"]).await;
@@ -146,7 +146,7 @@ async fn a_machine_that_was_swapped_after_the_read_gets_no_token() {
         let certificate = fleet["b"].certificate().fingerprint;
         let mut joiner = fleet.joiner("b");
         joiner.server_fingerprint = Some(certificate).filter(|_| is_pinned);
-        // The pass reads the machine first, and the cluster's certificates almost last.
+        // The pass lists the cluster's certificates after it has read the machine, and shortly before the join.
         fleet.after("a: GET /1.0/certificates", "b", |machine| {
             machine.reinstall();
             add_pool(machine, "local");

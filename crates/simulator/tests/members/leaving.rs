@@ -41,9 +41,7 @@ async fn remove(
 /// If `tofu destroy` is cancelled, members whose removal has not started stay unchanged.
 #[tokio::test(start_paused = true)]
 async fn a_removal_that_is_stopped_before_its_first_step_leaves_no_tombstone() {
-    let fleet = Fleet::with_cluster(&["a", "b"]).await;
-    let joiner = fleet.joiner("b");
-    assert_eq!(fleet.describe_pass(&joiner).await, "joined");
+    let (fleet, joiner) = Fleet::with_joined_member().await;
     let (before, writes) = (entries(&fleet["a"]), fleet.writes());
     let stop = CancellationToken::new();
     stop.cancel();
@@ -59,9 +57,7 @@ async fn a_removal_that_is_stopped_before_its_first_step_leaves_no_tombstone() {
 /// Another apply has published a newer revision of the member, so the member stays.
 #[tokio::test(start_paused = true)]
 async fn a_removal_that_was_overtaken_takes_no_further_step() {
-    let fleet = Fleet::with_cluster(&["a", "b"]).await;
-    let joiner = fleet.joiner("b");
-    assert_eq!(fleet.describe_pass(&joiner).await, "joined");
+    let (fleet, joiner) = Fleet::with_joined_member().await;
     let before = fleet.writes().len();
     fleet.after("a: PATCH /1.0?target=b", "a", |machine| {
         add_entry(machine, "member.b.r3")
@@ -74,12 +70,10 @@ async fn a_removal_that_was_overtaken_takes_no_further_step() {
     assert_eq!(fleet.writes()[before..], ["a: PATCH /1.0?target=b"]);
 }
 
-/// Without its primary, no agent could act.
+/// No agent could act if the member that the agent app names as `primary` were removed.
 #[tokio::test(start_paused = true)]
 async fn the_primary_of_the_agent_is_not_removed() {
-    let fleet = Fleet::with_cluster(&["a", "b"]).await;
-    let joiner = fleet.joiner("b");
-    assert_eq!(fleet.describe_pass(&joiner).await, "joined");
+    let (fleet, joiner) = Fleet::with_joined_member().await;
     let image = Image::local(ImageReference::Alias("agent".to_owned()));
     let mut agent = AppSpec::new("agent", AppType::Agent, Replicas::PerNode, image);
     agent.primary = Some("b".to_owned());

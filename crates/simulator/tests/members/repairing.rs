@@ -10,9 +10,7 @@ use crate::fleet::Fleet;
 /// addresses, because the first machine does.
 #[tokio::test(start_paused = true)]
 async fn missing_volumes_and_settings_are_planned_and_then_added() {
-    let fleet = Fleet::with_cluster(&["a", "b"]).await;
-    let joiner = fleet.joiner("b");
-    assert_eq!(fleet.describe_pass(&joiner).await, "joined");
+    let (fleet, joiner) = Fleet::with_joined_member().await;
     for volume in DAEMON_VOLUMES {
         fleet["b"].lose_volume(volume);
     }

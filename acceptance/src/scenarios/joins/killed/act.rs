@@ -6,7 +6,7 @@ use anyhow::{Result, ensure};
 use serde_json::json;
 
 use super::super::site::{MemberConfig, Site, expect_daemon_volumes, metrics, resource};
-use crate::lab::{Incus, POOL};
+use crate::lab::Incus;
 use crate::process::wait_until;
 use crate::scenario::Context;
 use crate::workspace::Run;
@@ -66,8 +66,8 @@ impl MemberOperation {
         }
     }
 
-    /// Imports the member if the error asks for that, which happens when only the state is missing. Returns whether it
-    /// did.
+    /// Imports the member if the error suggests an import, which happens when only the state is missing. Returns
+    /// whether the member was imported.
     pub(super) fn import(self, site: &Site, refused: &Run) -> Result<bool> {
         let name = match self {
             MemberOperation::Bootstrap => "m1",
@@ -113,16 +113,15 @@ impl MemberOperation {
     pub(super) fn reset(self, site: &Site) -> Result<()> {
         match self {
             MemberOperation::Bootstrap => {
-                forget(site, "m1")?;
-                site.lab.first().reinstall()?;
-                site.lab.first().open_to(&site.operator)
+                site.workspace.forget(&resource("m1"))?;
+                site.reinstall(site.lab.first())
             }
             MemberOperation::Join => {
-                forget(site, "m2")?;
+                site.workspace.forget(&resource("m2"))?;
                 let observer = site.observer();
                 for fingerprint in metrics(&observer)? {
                     let path = format!("/1.0/certificates/{fingerprint}");
-                    observer.request_and_wait("DELETE", &path, None)?;
+                    observer.remove(&path)?;
                 }
                 site.forget_entries("m2")?;
                 site.start_over(site.lab.member("m2")?)?;
@@ -160,26 +159,14 @@ fn complete(site: &Site) -> Result<()> {
     if !observer.instances("default")?.is_empty() {
         observer.delete(STOPPED_INSTANCE)?;
     }
-    let instance = json!({
-        "name": STOPPED_INSTANCE, "type": "container", "source": { "type": "none" },
-        "devices": { "root": { "type": "disk", "path": "/", "pool": POOL } },
-    });
-    let created = observer.request_and_wait("POST", "/1.0/instances?target=m2", Some(&instance));
-    created.map(drop)
-}
-
-fn forget(site: &Site, name: &str) -> Result<()> {
-    let removed = site.workspace.run(&["state", "rm", &resource(name)])?;
-    removed.succeeded().map(drop)
+    observer.create_empty(STOPPED_INSTANCE, "?target=m2")
 }
 
 /// Checks that the second machine is standalone and empty, and that its instance has moved to the first.
 fn expect_left(site: &Site) -> Result<()> {
     let state = site.workspace.state_of(&resource("m2"))?;
     ensure!(state.is_none(), "m2 is still in the state: {state:?}");
-    let instance = site
-        .observer()
-        .get(&format!("/1.0/instances/{STOPPED_INSTANCE}"))?;
+    let instance = site.observer().instance(STOPPED_INSTANCE)?;
     ensure!(
         instance["location"] == "m1" && instance["status"] == "Stopped",
         "{instance:#}"

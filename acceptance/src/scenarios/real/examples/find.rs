@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Result;
 
-/// The marker comment, in or above a resource, which tells readers that no test applies it with a real program.
+/// A comment with this text, in or above a resource, says that no test applies the resource with a real program.
 pub(super) const UNTESTED: &str = "Not tested with a real image";
 
 /// Returns the top-level blocks of each example that names an image, by path. Omits untested resources.
@@ -69,8 +69,8 @@ fn names_an_image(code: &str) -> bool {
     })
 }
 
-/// Splits formatted HCL into its top-level blocks, each with the comments above it, and drops the untested ones with their
-/// outputs.
+/// Splits formatted HCL into its top-level blocks, each with the comments above it. Drops the untested resources
+/// and the outputs that refer to them.
 fn tested_blocks(text: &str) -> Vec<String> {
     let mut blocks = vec![String::new()];
     for line in text.split_inclusive('\n') {

@@ -108,8 +108,8 @@ pub(super) fn settings(context: &Context) -> Result<()> {
     let volume = "/1.0/storage-pools/local/volumes/custom/gallery-data?target=m3";
     let size = &observer.get(volume)?["config"]["size"];
     ensure!(
-        *size == (96 << 20).to_string(),
-        "the volume has size {size}"
+        size == "100663296",
+        "the volume has {size} bytes, not 96 MiB"
     );
     workspace.destroy_after_empty_plan()?;
     Ok(())

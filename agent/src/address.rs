@@ -25,7 +25,7 @@ pub use command::hand_over;
 pub(crate) use lan::Lan;
 use lan::Responder;
 
-/// How often the agent checks whether the announced addresses have changed. Only a change causes a request.
+/// How often the agent checks whether its announced addresses have changed. It calls Incus only if they have.
 const SYNC_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The timeout for a change to the agent's own container.
@@ -44,7 +44,7 @@ struct Observed {
     /// The member's own IP address. `None` if no app has a `service.address`.
     host: Option<Ipv4Addr>,
     has_nic: bool,
-    /// False during an upgrade, when a second agent runs on the member.
+    /// Whether this is the only agent on its member. During an upgrade, the old and the new agent both run there.
     is_alone: bool,
     /// The addresses that the agent's instance config lists as announced.
     announced: BTreeSet<Ipv4Addr>,
@@ -132,7 +132,7 @@ impl Addresses {
         self.lan.with(|state| state.election.on_read_failure());
     }
 
-    /// Hands all addresses over before the agent ends, unless another agent stays on the member.
+    /// Moves this agent's addresses to other members before it exits. Does nothing if this member has a second agent.
     pub(crate) async fn shut_down(&self) {
         if self
             .observed
@@ -149,8 +149,8 @@ impl Addresses {
     }
 }
 
-/// Keeps the NIC and the list of announced addresses up to date. Runs in its own task, so a slow request delays neither
-/// a pass nor an ARP reply.
+/// Updates the agent's NIC, and the list of announced addresses in the agent's instance config. Runs in its own task,
+/// so a slow Incus request delays neither a pass nor an ARP reply.
 async fn sync_loop(lan: Arc<Lan>, mut updates: watch::Receiver<Option<Observed>>) -> Option<()> {
     let (mut responder, mut failures) = (None, 0_u32);
     loop {

@@ -22,8 +22,8 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// The capacity of the event queue. While the queue is full, the agent stops reading the stream.
 const BACKLOG: usize = 1024;
 
-/// An event that concerns the agent. Rollout records, heartbeats and status entries are left out, so the agent's own
-/// writes start no pass.
+/// An Incus event that the agent reacts to. The agent ignores changes to rollout records, heartbeats and status
+/// entries, because otherwise its own writes would trigger a pass.
 #[derive(Debug)]
 pub(crate) enum AgentEvent {
     /// An instance has stopped. `by` is the client that requested the stop.
@@ -36,7 +36,7 @@ pub(crate) enum AgentEvent {
     Updated(String),
     /// A declaration or a hold has changed, or an instance was renamed or restored.
     Changed,
-    /// A member or the record of the acting agent has changed.
+    /// A cluster member has changed, or the lead record, which names the acting agent, has changed.
     Role,
     /// A network forward has changed.
     Forward,
@@ -44,7 +44,7 @@ pub(crate) enum AgentEvent {
     Gap,
 }
 
-/// The stream. Dropping it closes the connection.
+/// The stream of Incus events. Dropping it closes the connection.
 pub(crate) struct Events {
     receiver: Receiver<AgentEvent>,
     _reader: JoinSet<Option<()>>,
@@ -73,7 +73,7 @@ async fn read(config: Config, lan: Arc<Lan>, sender: Sender<AgentEvent>) -> Opti
         operations: true,
     };
     loop {
-        // Ignore a connection error, because the passes already log such errors.
+        // Don't log a failed connection here. The agent's passes use the same socket and log the failure.
         if let Ok(mut stream) = config.client().events(filter.clone()).await {
             sender.send(AgentEvent::Gap).await.ok()?;
             while let Some(event) = stream.next().await {

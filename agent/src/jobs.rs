@@ -27,7 +27,7 @@ pub(crate) struct Jobs {
 struct Job {
     id: Id,
     version: Version,
-    /// The scope of the rollout, if the job is one.
+    /// The scope of the job's rollout. `None` if the job is not a rollout.
     scope: Option<Scope>,
     /// The delay after a panic.
     backoff: Duration,
@@ -36,8 +36,8 @@ struct Job {
 }
 
 impl Jobs {
-    /// Gives running jobs their new limits, stops the outdated ones, and starts the new ones. `lead` is the number of
-    /// this agent's lead record.
+    /// Applies `orders`: updates the limits of running jobs, stops outdated jobs, and starts new jobs. `lead` is the
+    /// `N` of the profile `lead.r<N>` that names this agent as the acting agent.
     pub(crate) fn update(
         &mut self,
         cluster: &Cluster,
@@ -87,7 +87,7 @@ impl Jobs {
         }
     }
 
-    /// Removes the proxy devices of health checks once no job needs them.
+    /// If no job is running, removes the proxy devices that health checks have added to the agent's container.
     pub(crate) async fn clean_up(&self, cluster: &Cluster, own: &Workload) {
         if self.running.is_empty()
             && let Err(error) = self.tunnels.close(cluster, own).await

@@ -29,7 +29,7 @@ use jobs::Jobs;
 /// How many apps change workloads at the same time. Apps that wait for a health check do not count.
 const APPS_AT_A_TIME: usize = 4;
 
-/// Events that arrive within this time start one pass.
+/// After an event, the agent waits this long, so that a burst of events triggers only one pass.
 const DEBOUNCE: Duration = Duration::from_millis(200);
 
 /// The configuration of an agent.
@@ -74,7 +74,7 @@ struct Controller<'a> {
     is_acting: bool,
 }
 
-/// Runs an agent until `stop` or until its container needs a restart, and then hands its addresses over.
+/// Runs an agent until `stop` completes or its container needs a restart. Then hands over the agent's addresses.
 pub async fn run(config: Config, stop: impl Future<Output = ()>) {
     let addresses = Addresses::start();
     let jobs = Jobs::default();
@@ -83,7 +83,7 @@ pub async fn run(config: Config, stop: impl Future<Output = ()>) {
     tokio::select! {
         biased;
         () = stop => {}
-        // Without a restart of the container, every HTTP and TCP health check would fail from now on.
+        // HTTP and TCP health checks need the container's proxy devices. Only a restart makes those work again.
         () = tunnels.broken() => tracing::warn!("Incus has lost the devices of this container; the agent exits, so that Incus restarts it"),
         () = passes(config, jobs, &addresses) => {}
     }
@@ -118,11 +118,11 @@ async fn passes(config: Config, jobs: Jobs, addresses: &Addresses) {
                 }
                 this.agent.reset_timers();
                 this.addresses.on_read_failure();
-                // The server may have another certificate or version by now.
+                // Build a new client, because the certificate or version of Incus may have changed.
                 this.cluster = this.config.cluster();
                 match error {
-                    // Retry almost at once: the timeout has already cost time, and clients may be waiting for an
-                    // address to move.
+                    // The read has timed out. Retry almost at once, because clients may be waiting for an app's address
+                    // to move to this member.
                     Error::UnreliableRead(UnreliableRead::Slow) if addresses.are_used() => DEBOUNCE,
                     _ => RETRY_INTERVAL.min(Duration::from_secs(failures.into())),
                 }
@@ -236,7 +236,7 @@ impl Controller<'_> {
                 self.agent.stops.forget(&instance);
                 self.is_acting
             }
-            // The update may come from a new agent that has marked its instance as ready.
+            // An updated agent instance needs a pass, because a new agent may have just marked itself as ready.
             AgentEvent::Updated(instance) => self.is_acting && instance.starts_with(&self.prefix),
             AgentEvent::Changed => self.is_acting,
             AgentEvent::Role | AgentEvent::Forward => true,

@@ -1,5 +1,5 @@
-//! `homelabctl cert new`: creates the two client certificates that a new deployment needs, without contacting a server.
-//! Every seed trusts the operator's break-glass certificate. Only machines that will join a cluster trust the joiner's.
+//! `homelabctl cert new`: creates the client certificates `break-glass` and `joiner`, without contacting a server. All
+//! machines trust `break-glass`, the operator's certificate. Only machines that will join a cluster trust `joiner`.
 
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, Write};
@@ -11,7 +11,7 @@ use std::time::{Duration, SystemTime};
 use incus::certificate::{self, CertificateSpec, GeneratedCertificate, SelfSignedError};
 use jiff::Timestamp;
 
-/// The certificates to create. Each name is the stem of a `.crt` and a `.key` file, and the suffix of the common name.
+/// The certificates to create. `joiner` yields `joiner.crt` and `joiner.key`, with a common name such as `home-joiner`.
 const CERTIFICATES: [&str; 2] = ["break-glass", "joiner"];
 /// The maximum length of a common name in X.509 (`ub-common-name` in RFC 5280).
 const LONGEST_COMMON_NAME: usize = 64;
@@ -201,7 +201,7 @@ mod tests {
         }
     }
 
-    /// Both pairs load as client identities, and the report contains their fingerprints.
+    /// Each certificate loads with its key as a client identity, and the report contains both fingerprints.
     #[test]
     fn creates_break_glass_and_joiner_certificates() {
         let home = tempfile::tempdir().expect("a folder");

@@ -285,8 +285,7 @@ fn pack_seed(files: &Files, format: Format) -> Result<Vec<u8>, ImageError> {
     Ok(bytes)
 }
 
-/// Inspects the output, and fails if it must not be overwritten. `sector` is an image's sector size, and `None` for a
-/// volume.
+/// Fails if `--output` must not be overwritten. `sector` is the image's sector size, or `None` for a seed volume.
 fn check_output(write: &Write, size: u64, sector: Option<u64>) -> Result<Kind, ImageError> {
     let inputs = [
         Some(&write.seed),

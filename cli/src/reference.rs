@@ -38,7 +38,7 @@ fn page() -> String {
     for command in &commands {
         page += &section(command);
     }
-    // Several commands share the options under a help heading, so the page lists these once.
+    // Several commands share the options under a help heading. The page lists each such group of options only once.
     let mut listed = Vec::new();
     for command in &commands {
         for heading in headings(command) {

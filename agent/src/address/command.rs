@@ -14,7 +14,7 @@ use super::Lan;
 /// An abstract socket: only processes in the container reach it, and it needs no disk.
 const SOCKET: &str = "\0homelab-hand-over";
 
-/// In a request, this value means all addresses. In a response, it ends the list.
+/// `0.0.0.0`. As a `hand-over` request, it means "all addresses". In the response, it ends the list of addresses.
 const ALL: Ipv4Addr = Ipv4Addr::UNSPECIFIED;
 
 /// Asks the agent of this container to hand over one address or all. Returns the addresses that no other member has
@@ -31,7 +31,7 @@ pub async fn hand_over(address: Option<Ipv4Addr>) -> io::Result<Vec<Ipv4Addr>> {
     }
 }
 
-/// Answers the command until the future is dropped.
+/// Answers `hand-over` requests on [`SOCKET`] until the future is dropped.
 pub(super) async fn serve(lan: Arc<Lan>) -> io::Result<()> {
     let listener = UnixListener::bind(SOCKET)?;
     loop {

@@ -23,7 +23,7 @@ pub(super) type Party = (Mac, Ipv4Addr);
 /// A frame that concerns the election.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Frame {
-    /// An ARP packet. `requested` is set if the packet asks for the MAC address of another machine.
+    /// An ARP packet. If the sender asks for another machine's MAC address, `requested` is that machine's IP address.
     Arp {
         sender: Party,
         requested: Option<Ipv4Addr>,
@@ -89,7 +89,7 @@ pub(super) fn encode(own: AgentMacs, message: Message, address: Ipv4Addr) -> Vec
     }
 }
 
-/// Builds the ARP reply that gives `requester` the MAC address in `answer`.
+/// Builds an ARP reply to `requester`. `answer` is the requested IP address with its MAC address.
 pub(super) fn reply(own: AgentMacs, answer: Party, requester: Party) -> Vec<u8> {
     write(own, requester.0, (ARP, REPLY), answer, requester)
 }

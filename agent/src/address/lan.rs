@@ -25,7 +25,7 @@ const LARGEST_FRAME: usize = 65_535 + 14;
 #[derive(Default)]
 pub(crate) struct Lan {
     state: Mutex<State>,
-    /// Notified when an address stops answering ARP, which may mean that its member has failed.
+    /// Notified when the agents that serve an app's address stop sending ARP requests. Their members may have failed.
     pub(crate) silence: Notify,
 }
 
@@ -69,7 +69,7 @@ impl Lan {
         });
     }
 
-    /// Waits until the handovers of the chosen addresses have ended.
+    /// Waits until no address that matches `is_chosen` is still being handed over.
     pub(super) async fn handed_over(&self, is_chosen: impl Fn(Ipv4Addr) -> bool) {
         let is_leaving = || self.with(|state| state.election.leaving().any(&is_chosen));
         if is_leaving() {

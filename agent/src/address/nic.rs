@@ -13,10 +13,10 @@ use rustix::net::{AddressFamily, SendFlags, SocketType};
 
 use super::Error;
 
-/// The name of the device, and of the interface in the container.
+/// The name of the NIC, both as an Incus device and as a network interface in the agent's container.
 pub(super) const NAME: &str = "homelab-lan";
 
-/// Adds the NIC on the host interface that has the member's address. Returns the MAC address of that interface.
+/// Attaches the agent's NIC to the member's interface that has the IP address `host`. Returns that interface's MAC.
 pub(super) async fn attach(
     cluster: &Cluster,
     own: &Workload,

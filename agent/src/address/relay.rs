@@ -13,7 +13,7 @@ use etherparse::{
 /// The TCP payload that fits into one frame, even with the longest headers and on a LAN with tunnels.
 const MAX_PAYLOAD: usize = 1200;
 
-/// Returns the frames that forward an IPv4 packet from `nic` to the MAC address that `route` chooses.
+/// Returns the frames that relay an IPv4 packet which arrived at `nic`. `route` chooses their destination MAC address.
 pub(super) fn relay(
     frame: &[u8],
     nic: Mac,
@@ -53,7 +53,7 @@ pub(super) fn relay(
                     .ok()?;
                 Some(frame)
             };
-            // A SYN is never split. The client resends the data that didn't fit.
+            // Relay only the first part of an oversized SYN packet. The client resends the remaining data.
             let length = if tcp.syn() { 1 } else { data.len().max(1) };
             (0..length).step_by(MAX_PAYLOAD).map(part).collect()
         }

@@ -17,7 +17,7 @@ use super::connection::Connection;
 use super::replica::Selection;
 use super::terminal::{self, RawMode};
 
-/// The number of SIGINT on Linux. [`INTERRUPTED`] is the exit code that shells use for it.
+/// The number of SIGINT on Linux. Shells report a process that SIGINT has killed with the exit code [`INTERRUPTED`].
 const SIGINT: u8 = 2;
 const INTERRUPTED: u8 = 130;
 
@@ -124,7 +124,7 @@ pub(super) async fn run(exec: Exec) -> Result<ExitCode> {
     Ok(code.into())
 }
 
-/// Forwards the first Ctrl-C to the command, and returns at the second. In raw terminal mode, Ctrl-C is ordinary input.
+/// Sends SIGINT to the remote command at the first Ctrl-C, and returns at the second. A raw terminal raises no SIGINT.
 async fn second_interrupt(control: Sender<Control>) -> io::Result<()> {
     tokio::signal::ctrl_c().await?;
     let _ = control.send(Control::Signal(SIGINT)).await;

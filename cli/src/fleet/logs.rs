@@ -1,6 +1,6 @@
-//! `homelabctl logs`: prints the consoles of an app's workloads, once or across rollouts.
+//! `homelabctl logs`: prints the console output of an app's workloads. With `--follow`, it continues across rollouts.
 //!
-//! Reading a console clears it, so the command skips workloads whose output a rollout may need for its error message.
+//! Incus clears a console on each read. So `logs` skips a workload on trial: a failed rollout must quote its output.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write as _};
@@ -19,7 +19,7 @@ use super::Result;
 use super::connection::Connection;
 use super::replica::Selection;
 
-/// How often `--follow` reads the consoles. A rollout deletes a workload soon after it stops, so this is short.
+/// How often `--follow` reads the consoles. It must get a workload's last lines before a rollout deletes the workload.
 const READ_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The number of console reads after which `--follow` lists the workloads again.
@@ -204,7 +204,7 @@ impl Printer {
 }
 
 impl Console {
-    /// Returns the lines that `new` completes, with their prefix and without the carriage return that a console adds.
+    /// Buffers the bytes `new` and returns all complete lines. Prefixes each line, and turns `\r\n` into `\n`.
     fn lines(&mut self, new: &[u8]) -> Vec<u8> {
         let mut lines = Vec::new();
         for part in new.split_inclusive(|byte| *byte == b'\n') {

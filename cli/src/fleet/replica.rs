@@ -78,9 +78,9 @@ impl Selection {
 fn no_workload(app: &str, record: &AppRecord) -> String {
     match &record.work.failure {
         Some(failure) => format!(
-            "app {app} has no such workload. The app's last rollout failed: {}",
+            "app {app} has no workload to use. The app's last rollout failed: {}",
             failure.error
         ),
-        None => format!("app {app} has no such workload. `homelabctl status {app}` says why"),
+        None => format!("app {app} has no workload to use. `homelabctl status {app}` says why"),
     }
 }

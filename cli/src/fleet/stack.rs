@@ -1,4 +1,4 @@
-//! `--stack NAME`: applies a command to all apps of a stack. It is a flag because a stack and an app may share a name.
+//! `--stack NAME`: applies a command to all apps of a stack. A bare `NAME` could mean either an app or a stack.
 
 use domain::agent::report::{self, Finding, Report};
 use domain::stack::{apps, step};

@@ -73,8 +73,8 @@ pub(super) fn read_stdin() -> Receiver<Bytes> {
     receiver
 }
 
-/// Starts a thread that copies from the returned channel to `output`. The thread returns whether it wrote anything. If
-/// a write fails, the command gets SIGPIPE, as in a local pipeline.
+/// Starts a thread that writes the data from the returned channel to `output`. The thread's result says whether it
+/// wrote any data. If a write fails, the thread sends SIGPIPE to the remote command, as a local pipe would.
 pub(super) fn write_to(
     mut output: impl Write + Send + 'static,
     control: Sender<Control>,

@@ -12,7 +12,7 @@ use super::gpt::{self, GptError, HEAD, Layout};
 const GZIP: &[u8] = b"\x1f\x8b";
 /// The size of the gzip decoder's input buffer.
 const INPUT_BUFFER: usize = 1 << 20;
-/// The bytes of padding that a compressed image may have beyond the size in its partition table.
+/// How many bytes a decompressed image may exceed the disk size that its partition table states.
 pub(crate) const MAX_PADDING: u64 = 16 << 20;
 
 /// An open IncusOS image that has a seed partition.
@@ -42,7 +42,7 @@ pub(crate) enum BaseError {
         #[source]
         source: io::Error,
     },
-    // `wrong` completes the sentence, so it is not marked as `#[source]`, which would print it twice.
+    // `wrong` has no `#[source]`: the message already includes it, so it would be printed twice.
     #[error("The image {path} {wrong}")]
     Table { path: PathBuf, wrong: GptError },
     #[error(
@@ -112,7 +112,7 @@ impl Base {
         (!self.is_packed).then_some(&self.file)
     }
 
-    /// Fails if `size` is less than the size in the partition table, which means that the image is truncated.
+    /// Fails if the image is truncated: its actual `size` is less than the disk size that its partition table states.
     pub(crate) fn check_complete(&self, size: u64) -> Result<(), BaseError> {
         let expected = self.layout.image_size;
         if size >= expected {
@@ -125,8 +125,8 @@ impl Base {
         })
     }
 
-    /// Fails if a compressed image expands far beyond the size in its partition table. This keeps the disk from
-    /// filling.
+    /// Fails if the `reached` bytes of decompressed data far exceed the disk size that the partition table states.
+    /// Otherwise a small gzip file could fill the user's disk.
     pub(crate) fn check_size_limit(&self, reached: u64) -> Result<(), BaseError> {
         let expected = self.layout.image_size;
         let most = expected.saturating_add(MAX_PADDING);

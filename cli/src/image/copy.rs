@@ -60,9 +60,9 @@ pub(crate) enum CopyError {
     Differs { at: u64 },
 }
 
-/// Writes the image with the seed, syncs it, and returns the number of bytes.
+/// Copies the base image to `sink` with the seed inserted, syncs `sink`, and returns the number of bytes.
 ///
-/// All bytes outside the new seed equal those of the base image, including the rest of an older, longer seed.
+/// Only the new seed's bytes differ from the base image. If the base image has a longer seed, its tail remains.
 pub(crate) fn write(
     base: &Base,
     seed: Seed<'_>,
@@ -251,7 +251,7 @@ fn fill(reader: &mut dyn Read, buffer: &mut [u8]) -> io::Result<usize> {
     Ok(length)
 }
 
-/// Copies the part of the seed that overlaps `piece` into it. `piece` starts at offset `at` of the image.
+/// Overwrites `piece` with the seed where the two overlap. `piece` is a chunk that starts at offset `at` of the image.
 fn overlay_seed(seed: Seed<'_>, at: u64, piece: &mut [u8]) {
     let start = seed.at.max(at);
     let end = (seed.at + seed.bytes.len() as u64).min(at + piece.len() as u64);

@@ -143,7 +143,7 @@ pub(crate) mod tests {
         let mut put = |at: usize, bytes: &[u8]| head[at..at + bytes.len()].copy_from_slice(bytes);
         let sectors = |bytes: u64| bytes / sector as u64;
         let table = 2 * sector;
-        // The first partition reaches up to the second.
+        // The first partition starts at 1 MiB.
         put(table + 32, &sectors(1 << 20).to_le_bytes());
         let entry = table + 128;
         put(entry, &[0xaf; 16]);

@@ -76,7 +76,7 @@ pub(crate) enum Refusal {
 pub(crate) fn check_target(target: &Target, intent: &PlannedWrite) -> Result<(), Refusal> {
     let path = target.path.clone();
     let is_file = matches!(target.kind, Kind::Nothing | Kind::File { .. });
-    // If the USB stick is not plugged in, don't create a regular file under its name.
+    // `--yes` means that the user expects a device. If it is unplugged, don't create a regular file at its path.
     if is_file && intent.confirmed.is_some() {
         return Err(Refusal::NoDevice { path });
     }
@@ -147,8 +147,7 @@ fn check_device(device: &Device, intent: &PlannedWrite) -> Result<(), Refusal> {
     }
 }
 
-/// Whether the opened file is the device that was checked. `opened` is its major and minor number, if it is a block
-/// device.
+/// Whether an opened file is `device`. `opened` is the file's major and minor number, or `None` for a non-block file.
 pub(crate) fn is_same_device(device: &Device, opened: Option<(u32, u32)>) -> bool {
     opened == Some(device.rdev)
 }
@@ -230,7 +229,7 @@ mod tests {
         assert_eq!(refusal_message(Kind::Device(drive), &iso), "");
     }
 
-    /// If the USB stick is not plugged in, neither an image nor a volume is written to a regular file of that name.
+    /// With the USB stick unplugged, `--output /dev/sdb` must not create a regular file, for an image or a seed volume.
     #[test]
     fn a_device_that_is_missing_is_not_replaced_by_a_file() {
         let (mut confirmed, mut unconfirmed) = (intent(), intent());

@@ -92,7 +92,7 @@ pub(crate) fn inspect(path: &Path, kernel: &KernelPaths) -> io::Result<Target> {
 /// Whether `path` is below the folder `top`, even if some of its parent folders don't exist.
 fn is_below(path: &Path, top: &Path) -> io::Result<bool> {
     let path = std::path::absolute(path)?;
-    // Resolve links only in the parent folders. If the path itself is a link, the new file replaces the link.
+    // Resolve symlinks only in the parent folders. If `path` is a symlink, the output replaces it, not its target.
     let mut folders = path.ancestors().skip(1);
     let folder = folders.find_map(|folder| fs::canonicalize(folder).ok());
     let top = fs::canonicalize(top).unwrap_or_else(|_| top.to_owned());
@@ -312,7 +312,7 @@ pub(crate) mod tests {
             ("link/none/sdb", true),
             ("device", false),
             ("dev/../out", false),
-            // The link itself would be replaced.
+            // `stick` is a symlink. The output would replace the symlink, not its target below `/dev`.
             ("stick", false),
         ] {
             let target = inspect(&at(name), &kernel).expect("a place");

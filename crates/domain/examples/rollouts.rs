@@ -28,7 +28,7 @@ static MEMORY: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
 /// The kernel counts CPU time in steps of several milliseconds, so a measurement must span many steps.
 const MIN_MEASURE_TIME: Duration = Duration::from_millis(300);
 
-/// The number of runs between two reads of the clock. One read costs as much as deciding for a few workloads.
+/// The number of runs between two reads of the CPU clock. Reading it after each run would distort the measurement.
 const RUNS: u32 = 8;
 
 fn main() {

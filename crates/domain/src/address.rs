@@ -16,12 +16,11 @@ use crate::service::ForwardKey;
 /// The config key in which an agent lists the addresses for which it answers ARP.
 pub const ANNOUNCED: &str = "user.homelab-ops.addresses";
 
-/// The program in the agent's image that moves one or all addresses to other members. It exits when the open
-/// connections have finished.
+/// The program in the agent's image that moves app addresses to other members. It waits for open connections to finish.
 pub const HAND_OVER: &str = "/sbin/hand-over";
 
-/// Delays a member's takeover by 10 s while its forward is being changed. Each change is written twice, and on Incus
-/// 7.0 the second write can delete the forward for a moment.
+/// Added to a member's rank while its network forward is being changed, which delays its takeover of the address by 10
+/// s. We write each change twice, and on Incus 7.0 the second write can briefly delete the forward.
 const PENDING_RANK_PENALTY: usize = 20;
 
 /// A member's candidacy for one address.
@@ -48,13 +47,13 @@ pub fn candidacies(
     let listens: BTreeSet<&ForwardKey> = listens
         .filter(|listen| !service_state.network.is_host(listen.address))
         .collect();
-    // Any running workload counts, because the list of forwards can be newer than the list of instances.
+    // Accept any running workload on the member, because the forward may name one that our instance list lacks so far.
     let position = |listen: &ForwardKey| {
         app.workloads
             .iter()
             .position(|one| one.member == listen.member && one.status == Status::Running)
     };
-    // While no replica runs, the address stays where the next one will start.
+    // Prefer members with a running replica. If none runs, prefer online members, where the next replica can start.
     let fitness = |listen: &ForwardKey| {
         let is_open = listen
             .member

@@ -31,7 +31,7 @@ pub const RESYNC_INTERVAL: Duration = Duration::from_secs(30);
 /// The time between two passes while the cluster cannot be read or a member does not answer.
 pub const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
-/// The agent discards a read that takes longer, because the cluster's database leader may have changed meanwhile.
+/// The time limit for reading the cluster. The agent discards a slower read: the database leader may have changed.
 pub const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A member counts as failed when complete reads have shown it Offline for this long.
@@ -42,7 +42,7 @@ const OFFLINE_TIME: Duration = Duration::from_secs(30);
 pub struct FleetView<'a> {
     /// The fleet project.
     pub fleet: &'a Fleet,
-    /// The observed state of each app that has an entry.
+    /// The observed state of each app that is registered in the fleet project, by app name.
     pub apps: BTreeMap<&'a str, Observation>,
     /// The instances whose config keys name an app that has no entry in the fleet project.
     pub strays: Vec<&'a str>,
@@ -74,7 +74,7 @@ pub enum UnreliableRead {
     /// Incus lists all members as Offline for some seconds after its database leader has failed.
     #[error("the cluster does not list this member as Online")]
     NotOnline,
-    /// This instance is a copy, or its member was removed, or the instance list is incomplete.
+    /// The instance list lacks this agent: the agent is a copy, its member was removed, or the list is incomplete.
     #[error("the fleet does not list this agent")]
     NotListed,
 }
@@ -92,7 +92,7 @@ pub struct Pass {
     pub role: Role,
     /// The jobs that may run. The agent cancels all other jobs.
     pub orders: BTreeMap<JobKey, Order>,
-    /// The profiles of expired holds and runs.
+    /// The names of the profiles that store an expired hold or the expired heartbeat of an apply.
     pub expired: Vec<String>,
     /// The longest time until the next pass.
     pub wait: Duration,
@@ -150,7 +150,7 @@ impl Agent {
         validate_read(took, view.members, own.member.as_deref())?;
         self.timers.begin_pass(uptime);
         let limits = self.member_limits(view);
-        // Incus sends no event when it marks a member Offline.
+        // Poll again soon if a member stops answering, because Incus sends no event when it marks a member Offline.
         if seen
             .workloads
             .iter()

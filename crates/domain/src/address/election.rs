@@ -25,19 +25,19 @@ const TAKEOVER_TICKS: usize = 12;
 /// The holder repeats its announcement every minute.
 const ANNOUNCE_TICKS: usize = 240;
 
-/// An agent that failed to read the cluster may have been partitioned, so it loses every conflict for the next 15 s.
+/// For 15 s after a failed cluster read, an agent yields to any machine that claims its address: it may be partitioned.
 const UNCERTAIN_TICKS: usize = 60;
 
 /// A conflict is over after 1 s without a claim from the other machine.
 const CONFLICT_END_TICKS: usize = 4;
 
-/// In a conflict, the member with the higher MAC address yields after 1.5 s. The other member yields after 4 s, because
-/// a machine that still claims the address by then is not an agent.
+/// If two members claim one address, the member with the higher MAC address gives the address up after 1.5 s. The
+/// member with the lower MAC address gives up after 4 s: a rival that persists so long is not an agent.
 const YIELD_TICKS: [usize; 2] = [6, 16];
 
 #[derive(Debug)]
 enum State {
-    /// The agent sends ARP requests from this tick on, until a machine answers.
+    /// The agent doesn't hold the address. From the tick `asks_from` on, it sends ARP requests until a machine answers.
     Standby { asks_from: usize },
     /// The agent answers ARP requests for the address.
     Holder(Holder),
@@ -45,7 +45,7 @@ enum State {
 
 #[derive(Debug, Default)]
 struct Holder {
-    /// The tick of the takeover or of the last conflicting claim. The agent's announcements count from here.
+    /// The tick at which the agent took the address or last saw a rival claim. Announcements are timed from this tick.
     since: usize,
     conflict_since: Option<usize>,
     handover: Option<Handover>,
@@ -67,7 +67,7 @@ impl State {
 }
 
 impl Holder {
-    /// Returns the MAC address to announce: the member's, or the agent's own NIC while it relays a handover.
+    /// Returns the MAC address to announce: normally the member's, but the agent's own while it relays a handover.
     fn mac(&self, own: AgentMacs) -> Mac {
         let taker = self.handover.as_ref().and_then(|one| one.taker);
         taker.map_or(own.member, |_| own.nic)
@@ -98,7 +98,7 @@ impl Election {
     /// Sets the addresses that this member can serve, after a complete read of the cluster. Hands over any other
     /// address that the agent holds.
     pub fn set_candidacies(&mut self, duties: BTreeMap<Ipv4Addr, Candidacy>) {
-        // After a partition, the agent must not offer an address that another agent has taken meanwhile.
+        // Skip the handover after a recent failed read: another agent may already have taken these addresses.
         if self.now >= self.uncertain_until {
             self.hand_over(|address, _| !duties.contains_key(&address), DRAIN);
         }
@@ -175,7 +175,7 @@ impl Election {
             }
             let (announced, asks) = match state {
                 State::Standby { asks_from } => (None, now >= *asks_from),
-                // The new holder is about to announce the address.
+                // Stay silent after a drained handover, because the receiving agent is about to announce the address.
                 State::Holder(Holder {
                     handover: Some(one),
                     ..
@@ -183,7 +183,7 @@ impl Election {
                 State::Holder(holder) => {
                     let age = now - holder.since;
                     let is_due = |every| age <= CONFLICT_END_TICKS || age.is_multiple_of(every);
-                    // An agent that was partitioned probes on every tick, to find a new holder before a client asks.
+                    // After a failed read, ask on every tick, to learn quickly whether another agent took the address.
                     (
                         is_due(ANNOUNCE_TICKS).then(|| holder.mac(self.own)),
                         is_due(PROBE_TICKS) || now < self.uncertain_until,

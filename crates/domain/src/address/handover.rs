@@ -16,13 +16,13 @@ use std::net::SocketAddrV4;
 
 use super::lan::{AgentMacs, Mac, Message, Segment};
 
-/// The old agent gives up after 5 s without an answer. These constants count election ticks.
+/// The old agent cancels a handover after 5 s (20 election ticks) without an answer from another agent.
 const TIMEOUT_TICKS: usize = 20;
 
 /// The old connections have finished after 2 s without a packet.
 const IDLE_TICKS: usize = 8;
 
-/// The handover finishes at once after this many new connections, which limits the agent's memory.
+/// A handover stops draining after this many new connections, because the agent keeps each of them in memory.
 const MAX_CONNECTIONS: usize = 100_000;
 
 /// The state of one address's handover, on the old member.
@@ -52,7 +52,7 @@ impl Handover {
         }
     }
 
-    /// Records that an agent has accepted the address. Returns whether it is the first to do so.
+    /// Records that the agent `by` has accepted the address. Returns `true` if no agent had accepted before.
     pub(super) fn accepted(&mut self, by: AgentMacs, now: usize) -> bool {
         let is_first = self.taker.is_none();
         if is_first {

@@ -22,9 +22,9 @@ pub enum Message {
     Announce(Mac),
     /// To all agents: this member wants to hand the address over.
     Offer,
-    /// To the agent with this NIC: this member can serve the address.
+    /// Answers an `Offer`: the sender's member can serve the address. The field is the recipient's MAC address.
     Accept(Mac),
-    /// To the agent with this NIC: announce the address now.
+    /// Tells the accepting agent to announce the address now. The field is that agent's MAC address.
     Give(Mac),
 }
 

@@ -5,11 +5,11 @@
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
-/// An address counts as silent after 5 s, in election ticks.
+/// An address counts as silent when no agent has sent an ARP request for it for 5 s (20 election ticks).
 const SILENCE_TICKS: usize = 20;
 
-/// The ticks since the last ARP request for each address; `None` before the first request and after silence was
-/// reported.
+/// Counts, for each address, the ticks since an agent last sent an ARP request for it. The count is `None` until the
+/// first request, and becomes `None` again once the detector has reported the address as silent.
 #[derive(Debug, Default)]
 pub struct SilenceDetector(BTreeMap<Ipv4Addr, Option<usize>>);
 

@@ -9,7 +9,7 @@ use crate::app::spec::{AppSpec, AppType};
 use crate::store::{AppRecord, Progress};
 use crate::value::issue::{Issue, attribute};
 
-/// The version assumed for an agent that hasn't written its version on its instance. All later versions write it.
+/// Agents after this release write their version to their instance config. An agent that wrote none counts as 0.1.0.
 const FIRST_VERSION: &str = "0.1.0";
 
 /// The first version that can read each setting, by the setting's name.
@@ -23,16 +23,16 @@ pub fn settings(spec: &AppSpec) -> Settings {
 
 /// Returns the settings that all agents must be able to read before `spec` replaces `published`.
 pub fn required(spec: &AppSpec, published: Option<&AppSpec>) -> Settings {
-    // The agent app is what upgrades the agents, so it can't wait for the upgrade. Old agents can hand over their role
-    // without reading the agent app's spec.
+    // Require nothing for the agent app, because publishing its spec is how the agents get upgraded. An old agent can
+    // hand the acting role to a new agent without reading that spec.
     if spec.r#type == AppType::Agent {
         return Settings::new();
     }
     added(settings(spec), &published.map(settings).unwrap_or_default())
 }
 
-/// Keeps the settings that need a newer agent than the published spec does. An agent that can't read the published spec
-/// already ignores the app. Refusing the apply would only keep the user from repairing the app.
+/// Returns the `settings` that need a newer agent than any `published` setting needs. The remaining settings do no new
+/// harm: an agent that is too old for them already ignores the app, and the user must be able to repair the app.
 fn added(mut settings: Settings, published: &Settings) -> Settings {
     let highest = published
         .values()
@@ -42,7 +42,7 @@ fn added(mut settings: Settings, published: &Settings) -> Settings {
     settings
 }
 
-/// Returns an agent's version. For a shipped image it comes from the alias, so it is known before the agent starts.
+/// Returns an agent's version. If the provider shipped the image, its alias gives the version before the agent starts.
 pub fn version<'a>(agent: &'a Workload, seen: &'a Observation) -> &'a str {
     let written = seen.agent_versions.get(&agent.name).map(String::as_str);
     let known = shipped_version(&agent.image).or(written);
@@ -86,7 +86,7 @@ impl<'a> OutdatedAgents<'a> {
         })
     }
 
-    /// Whether the latest revision of the agent app replaces one of these agents, and has not failed.
+    /// Whether a rollout of the agent app (`record`) will replace at least one outdated agent. A failed rollout won't.
     pub fn are_being_replaced(&self, record: &AppRecord) -> bool {
         let status = record.status.as_ref();
         let has_failed = matches!(record.progress(), Progress::Failed(_))
@@ -95,7 +95,7 @@ impl<'a> OutdatedAgents<'a> {
         !has_failed && hash.is_some_and(|hash| self.agents.iter().any(|one| one.spec != hash))
     }
 
-    /// Returns the error that refuses `app`. `agent_app` is the published spec of the agents.
+    /// Returns the error that the agents are too old for `app`. `agent_app` is the published spec of the agent app.
     pub fn issue(&self, app: &str, agent_app: &AppSpec) -> Issue {
         let versions = self.agents.iter().map(|one| version(one, self.seen));
         let oldest = versions.map(version_sort_key).min();
@@ -132,8 +132,8 @@ fn help(agent_app: &AppSpec) -> String {
              configuration declares it, run `tofu apply` again without `-target`."
         ),
         None => format!(
-            "App {name} declares its own `image`. Remove it to get the agent {VERSION} of this provider, or name a newer \
-             image. Then run `tofu apply`."
+            "App {name} declares its own `image`. Remove `image` to use this provider's agent {VERSION}, or name a \
+             newer image. Then run `tofu apply`."
         ),
     }
 }

@@ -18,7 +18,7 @@ use crate::store::run::HEARTBEAT_TIMEOUT;
 use crate::store::{AppRecord, Fleet, Progress};
 use crate::value::moment::Moment;
 
-/// The instructions of one pass for one job.
+/// What a pass tells one job to do.
 #[derive(Debug, Clone)]
 pub struct Order {
     pub version: Version,
@@ -31,7 +31,7 @@ pub struct Order {
 }
 
 impl Order {
-    /// Whether a running rollout of this scope has to end: the app is on hold, or a lost workload is more urgent.
+    /// Whether to cancel the app's running rollout: the app is on hold, or replacing a lost workload is more urgent.
     pub fn ends(&self, running: Scope) -> bool {
         let is_urgent = matches!(
             self.task,
@@ -82,7 +82,7 @@ impl Agent {
         orders
     }
 
-    /// Returns an order whose task is withheld until the job is due.
+    /// Builds the order for a job. The order omits `task` while the job's retry delay is still running.
     fn order(&mut self, key: &JobKey, version: Version, task: Option<Task>) -> Order {
         // A `Task::Note` is never delayed, because only this agent knows who has stopped the workload.
         let is_due = |task: &Task| {
@@ -150,7 +150,7 @@ impl Agent {
         })
     }
 
-    /// Whether the agent may change the app: it accepts the app's entry, and no running apply is changing the app.
+    /// Whether the agent may change the app. The app's stored record must be valid, and no apply may be working on it.
     fn is_free(&mut self, view: &FleetView<'_>, app: &str, record: &AppRecord) -> bool {
         let is_older_destroy = record.is_destroyed() && !is_newer_than_agent(view.fleet, record);
         if is_older_destroy || record.admission_state(app).check(view.project).is_err() {
@@ -167,8 +167,8 @@ impl Agent {
         }
     }
 
-    /// Adds the stopped workloads that may start to `limits`. Returns a new rollout record if there is a stop to
-    /// record.
+    /// Adds to `limits` the stopped workloads that the agent may restart. If the rollout record doesn't list a
+    /// workload's stop yet, returns a copy of the record with that stop added.
     fn check_stops(
         &mut self,
         record: &AppRecord,
@@ -228,7 +228,7 @@ impl Agent {
         let is_due = retry_at(view.fleet, record)
             .is_some_and(|at| self.timers.has_elapsed(at.since(view.now)));
         let scope = match record.progress() {
-            // Retry a failed rollout only if no workload is lost or stopped. Otherwise repair first.
+            // Retry a failed rollout only if no workload is lost or stopped. Otherwise the next arm repairs them first.
             Progress::Failed(_)
                 if is_due && judge(Scope::Repairs).is_none_or(|one| !one.is_degraded) =>
             {
@@ -264,7 +264,7 @@ struct Assessment {
     has_work: bool,
     /// A workload is lost or stopped.
     is_degraded: bool,
-    /// Every place serves, and the agent skips no place.
+    /// Every replica is serving, and the agent doesn't have to skip any replica.
     is_whole: bool,
 }
 
@@ -279,7 +279,7 @@ impl Assessment {
         let (spec, work) = scope.of(record)?;
         let inputs =
             Inputs::new(spec, seen, &work, now).with_policy(Policy::Agent { scope, limits });
-        // Ignore the forwards: during a rollout they differ from the last good spec, although the app is not degraded.
+        // Compute the phase from the workloads alone. A rollout changes the network forwards without degrading the app.
         let phase = phase::of_workloads(&inputs);
         Some(Self {
             has_work: routes::need_repair(&inputs) || phase::workloads_need_steps(&inputs),
@@ -289,8 +289,8 @@ impl Assessment {
     }
 }
 
-/// Returns when the agent retries a failed rollout. It never retries an exclusive app or the agent app. Nor does it
-/// retry an app in a stack with volumes, because even a stateless app may migrate the stack's database.
+/// Returns the time at which the agent retries a failed rollout. Returns `None` for an exclusive app, for the agent
+/// app, and for any app in a stack with volumes, because even a stateless app may migrate the stack's database.
 pub(super) fn retry_at(fleet: &Fleet, record: &AppRecord) -> Option<Moment> {
     let Progress::Failed(failed_attempt) = record.progress() else {
         return None;
@@ -312,7 +312,7 @@ pub(super) fn is_unfinished(record: &AppRecord) -> bool {
     )
 }
 
-/// Whether the revision was published after the current agent app was created.
+/// Whether the latest revision in `record` was published after the current agent app was created.
 pub(super) fn is_newer_than_agent(fleet: &Fleet, record: &AppRecord) -> bool {
     let then = record
         .resume_info()
@@ -321,8 +321,8 @@ pub(super) fn is_newer_than_agent(fleet: &Fleet, record: &AppRecord) -> bool {
     entry.is_some_and(|entry| then == Some(&entry.owner))
 }
 
-/// Whether an exclusive workload is still outdated because its upgrade failed after the apply had finished. The apply
-/// skips a workload whose member is down, and the agent upgrades that workload later.
+/// Whether the agent has tried and failed to upgrade a workload of an exclusive app. The agent does such an upgrade
+/// when the apply had to skip the workload because its member was down.
 fn has_failed_upgrade(record: &AppRecord, seen: &Observation) -> bool {
     let spec = record
         .spec()

@@ -117,7 +117,7 @@ pub fn acting<'a>(agents: &Agents<'a>, now: Moment) -> Result<&'a Workload, Find
                 in_seconds(now, lead.at)
             ),
             format!(
-                "{} If it shows no error, compare the clocks of this computer and the member.",
+                "{} If the log shows no error, compare the clocks of this computer and the member.",
                 log(holder)
             ),
         ),
@@ -160,7 +160,7 @@ fn report_address(
     match agents.and_then(|agents| address::target(address, view.apps.get(app)?, agents)) {
 Some(target) => report.addresses.push(format!("The address {address} of app {app} leads to {}.", target.name_and_member())),
 None => report.problems.push(Finding::new(format!("No member answers for the address {address} of app {app}"),
-"A member with a running replica needs an agent, and no other machine may use the address.")),
+"Check that an agent runs on a member with a running replica, and that no other machine uses the address.")),
 }
 }
 
@@ -200,7 +200,7 @@ fn report_cluster(view: &FleetView<'_>, report: &mut Report) {
                 "These instances belong to no app of this fleet: {}",
                 view.strays.join(", ")
             ),
-            "They can belong to another fleet. The agent leaves them alone.",
+            "These instances may belong to another fleet. The agent leaves them alone.",
         ));
     }
 }

@@ -22,7 +22,7 @@ const FIRST_PASS_TIMEOUT: Duration = Duration::from_secs(60);
 pub enum Role {
     /// The agent only reads.
     Follow,
-    /// The agent changes the cluster. If its heartbeat is due, it writes this record at the end of the pass.
+    /// The agent changes the cluster. If its heartbeat is due, the field is the lead record to write after the pass.
     Act(Option<LeadRecord>),
     /// The agent writes the next lead record, which names itself or its successor.
     Claim(LeadRecord),
@@ -39,7 +39,7 @@ pub struct Agents<'a> {
 }
 
 impl<'a> Agents<'a> {
-    /// Returns the agent that holds the role, unless it has stopped or restarted, or its member is Offline.
+    /// Returns the acting agent. Returns `None` if that agent has stopped or restarted, or if its member is Offline.
     pub fn holder(&self) -> Option<&'a Workload> {
         let lead = self.lead?;
         let holder = self.seen.workload(&lead.instance)?;
@@ -88,7 +88,7 @@ impl<'a> Agents<'a> {
                 return Role::Follow;
             }
         }
-        // A new agent waits, so that an old agent can claim the role first.
+        // During an upgrade, a new agent waits, so that an agent of the old version can become the acting agent first.
         if self.is_new(own)
             && !timers.has_lasted(format!("no agent follows {lead:?}"), 2 * RESYNC_INTERVAL)
         {
@@ -102,7 +102,7 @@ impl<'a> Agents<'a> {
         }
     }
 
-    /// Returns failed probe results, by instance name, for agents on trial that have not shown that they work.
+    /// Returns a failed health check for each agent on trial that has yet to prove itself, by instance name.
     pub fn health_overrides(&self, probes: &BTreeMap<String, Probe>) -> BTreeMap<String, Probe> {
         let has_counted = self.lead.is_some_and(|lead| lead.counter > 0);
         let proven = self
@@ -148,7 +148,7 @@ impl<'a> Agents<'a> {
             && !self.is_rejected(agent)
     }
 
-    /// Whether an agent runs next to the older generation that it will replace.
+    /// Whether `agent` is the new agent in an upgrade: the older generation that it replaces is still running.
     fn is_new(&self, agent: &Workload) -> bool {
         self.seen.workloads.iter().any(|old| {
             old.place == agent.place
@@ -158,7 +158,7 @@ impl<'a> Agents<'a> {
         })
     }
 
-    /// Whether `agent` is a new agent of the latest revision. Assumes so if this process can't parse that revision.
+    /// Whether `agent` is new and runs the agent app's latest spec. If that spec is unreadable, every new agent counts.
     fn is_on_trial(&self, agent: &Workload) -> bool {
         self.is_new(agent)
             && self

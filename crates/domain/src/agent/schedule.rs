@@ -26,7 +26,7 @@ pub enum Action {
     Requeue(Duration),
 }
 
-/// The inputs of a job, such as the revision of its app. A new version stops the running job and ends its delay.
+/// A job's inputs, such as its app's revision. When they change, the agent cancels the job and drops its retry delay.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Version(pub(crate) String);
 
@@ -36,7 +36,7 @@ pub struct Schedule(BTreeMap<JobKey, Requeued>);
 #[derive(Debug)]
 struct Requeued {
     version: Version,
-    /// The number of runs with this version.
+    /// How often the job has run with the inputs in `version`.
     runs: usize,
     /// The uptime of the agent at which the next run may start.
     not_before: Duration,

@@ -10,8 +10,8 @@ use crate::address::handover::Handover;
 use crate::address::lan::{AgentMacs, Mac, Message, Segment};
 
 impl Election {
-    /// Begins to hand over the chosen addresses. Open connections get the `drain` of their app, and at most `limit`.
-    /// An address stays here if no other member can serve it.
+    /// Starts to hand over the addresses that match `is_chosen`. Open connections may finish within their app's `drain`
+    /// time, capped at `limit`. This member keeps an address that no other member can serve.
     pub fn hand_over(&mut self, is_chosen: impl Fn(Ipv4Addr, &Candidacy) -> bool, limit: Duration) {
         for (address, duty) in &self.duties {
             if let Some(State::Holder(holder)) = self.states.get_mut(address)
@@ -43,7 +43,7 @@ impl Election {
             return;
         };
         let reply = match (say, &mut *state) {
-            // Of two agents on one member, only one hands the address over.
+            // The offer is from a second agent on this member. Only one of the two agents may hand the address over.
             (Message::Offer, _) if from.member == own.member => {
                 if !is_leaving(state) || from.nic < own.nic {
                     *state = State::standby(now);
@@ -87,7 +87,7 @@ impl Election {
         self.partners.get(&address).copied()
     }
 
-    /// Repeats the offers, and forgets the addresses that this member neither serves nor hands over.
+    /// Advances each handover by one tick. Then forgets the addresses that this member neither serves nor hands over.
     pub(super) fn continue_handovers(&mut self) {
         for (address, state) in &mut self.states {
             if let State::Holder(Holder {

@@ -101,7 +101,7 @@ impl App<'_> {
         }
     }
 
-    /// Returns `by_agent` if the agent repairs this app. Otherwise advises an apply.
+    /// Returns the advice for a finding: the text `by_agent` if the agent repairs this app, or else "Run `tofu apply`."
     fn help(&self, by_agent: &str) -> String {
         if self.is_repaired_by_agent {
             by_agent.to_owned()
@@ -185,7 +185,7 @@ impl App<'_> {
                         "Workload {} is out of reach, and may still be running",
                         lost.name_and_member()
                     ),
-                    "Two workloads must not run at once, so the agent starts no replacement. Bring the member back.",
+                    "The app must never run twice, so the agent starts no replacement. Bring the workload's member back.",
                 )),
                 Slot::Missing | Slot::Failed { serving: None, .. }
                     if self.seen.disputes.is_empty()
@@ -236,7 +236,7 @@ impl App<'_> {
         })
     }
 
-    /// Reports any other difference from the spec, by naming the phase.
+    /// Reports the app's phase if the app is not serving or still needs rollout steps.
     fn phase_problem(&self) -> Option<Finding> {
         let (work, now) = (&self.record.work, self.view.now);
         let phase = phase::of(&Inputs::new(self.spec, self.seen, work, now));

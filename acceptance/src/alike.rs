@@ -1,5 +1,5 @@
 //! Sends the same requests to a real Incus and to the simulator, so that their responses can be compared. The
-//! simulator's own tests use the same list of requests, and describe its format.
+//! simulator's own tests use the same list of requests. The format of the list is described in those tests.
 
 mod compare;
 
@@ -40,7 +40,7 @@ pub struct Exchange {
     content: Option<String>,
     /// The expected response. Objects in the real response may have more keys.
     answer: Value,
-    /// The expected final state of the operation, in the same form.
+    /// The expected final state of the operation that the request starts. The real state may have more keys.
     end: Option<Value>,
     /// The keys whose values may differ between the two servers.
     #[serde(default)]
@@ -50,7 +50,7 @@ pub struct Exchange {
 /// A response, and the final state of the operation that the request started.
 pub type Answers = (Value, Option<Value>);
 
-/// One of the two servers, with its values for the placeholders in the requests.
+/// A real Incus or the simulator. Holds the values that replace placeholders such as `{v1}` in requests.
 pub struct ComparedServer {
     observer: Observer,
     /// The fingerprint of the image `app/v1`.
@@ -86,8 +86,8 @@ impl ComparedServer {
         })
     }
 
-    /// Sends a request and waits for its operation. Replaces server-specific values in the result with their
-    /// placeholders.
+    /// Sends a request and waits for its operation. In the result, placeholders replace the values that are specific to
+    /// this server: for example, `{operation}` replaces the operation's id.
     pub fn ask(&mut self, exchange: &Exchange) -> Result<Answers> {
         let request = self.fill_placeholders(&exchange.request);
         let (method, path) = request.split_once(' ').context("no request")?;
@@ -123,7 +123,7 @@ impl ComparedServer {
             let wait = format!("{address}/wait?{query}");
             let (head, content) = self.observer.ask("GET", &wait, &[], &[])?;
             end = Some(document(head.status(), &content));
-            // The operation's progress at the time of the response depends on timing.
+            // Remove the operation's progress fields from the response, because their values depend on timing.
             if let Some(operation) = answer["metadata"].as_object_mut() {
                 operation.retain(|key, _| !PROGRESS.contains(&key.as_str()));
             }
@@ -144,7 +144,7 @@ impl ComparedServer {
     fn with_placeholders(&self, answer: Value) -> Result<Value> {
         let text = answer.to_string().replace(&self.v1, "{v1}");
         let text = text.replace(&self.operation, "{operation}");
-        // Only responses about forwards name the network. Addresses in other responses must stay unchanged.
+        // Insert `{network}` and `{subnet}` only in responses about network forwards. Other addresses must not change.
         let text = if text.contains("/forwards/") || text.contains("\"listen_address\"") {
             text.replace(&self.network.0, "{network}")
                 .replace(&self.network.1, "{subnet}")

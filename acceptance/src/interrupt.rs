@@ -1,5 +1,5 @@
-//! Handles SIGINT and SIGTERM by taking down everything that this process started. SIGHUP keeps its default action, so
-//! that `nohup` works. After SIGHUP or SIGKILL, the guard process takes the lab down.
+//! Handles SIGINT and SIGTERM by taking down everything that this process started. SIGHUP has no handler, so that
+//! `nohup` works. If SIGHUP or SIGKILL ends this process, a separate process (`lab::guard`) takes each lab down.
 
 use std::sync::Mutex;
 use std::thread;

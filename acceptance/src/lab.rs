@@ -75,8 +75,8 @@ impl Lab {
         Lab::make(slug, &vec![incus; members], |lab| lab.provision(members))
     }
 
-    /// Starts a lab with one more daemon on its network, which forms a separate cluster. That daemon is the last of
-    /// [`Lab::members`].
+    /// Starts a lab with `members + 1` daemons on one network. The last daemon in [`Lab::members`] forms a separate
+    /// cluster of its own.
     pub fn up_with_second_cluster(slug: &str, members: usize) -> Result<Lab> {
         let daemons = vec![Incus::chosen()?; members + 1];
         Lab::make(slug, &daemons, |lab| {
@@ -85,7 +85,7 @@ impl Lab {
         })
     }
 
-    /// Starts a lab with one more daemon, which is unconfigured. That daemon is the last of [`Lab::members`].
+    /// Starts a lab with `members + 1` daemons. The last daemon in [`Lab::members`] stays unconfigured.
     pub fn up_with_spare_machine(slug: &str, members: usize, incus: Incus) -> Result<Lab> {
         let daemons = vec![incus; members + 1];
         Lab::make(slug, &daemons, |lab| lab.provision(members))
@@ -130,8 +130,8 @@ impl Lab {
 
     fn start(&self) -> Result<()> {
         {
-            // Labs take turns here, because creating the first namespaces concurrently fails in the kernel and in
-            // iproute2.
+            // Only one lab at a time may create namespaces. If two labs create the machine's first namespaces
+            // concurrently, the kernel or iproute2 returns an error.
             let _alone = lock("network")?;
             network::create(&self.record)?;
         }
@@ -199,8 +199,8 @@ impl Lab {
         Ok(&self.operators_place()?.namespace)
     }
 
-    /// Adds the member's address to the operator's namespace, so that a proxy can intercept the operator's requests
-    /// there. All other hosts still reach the real member.
+    /// Diverts requests that the operator's namespace sends to `member`, so that a proxy can intercept them. To do so,
+    /// it assigns the member's IP address to that namespace too. All other hosts still reach the real member.
     pub fn divert(&self, member: &Member) -> Result<()> {
         network::add_address(self.operators_place()?, member.address())
     }
@@ -268,7 +268,7 @@ impl Drop for Lab {
     }
 }
 
-/// Registers a lab for teardown by this process, and starts a guard in case this process is killed.
+/// Adds a lab to `LIVE`, and starts a guard process that takes the lab down if this process is killed.
 fn register_lab(record: &Record) -> Result<guard::Guard> {
     live(|live| live.push(record.clone()));
     guard::Guard::watch(record)

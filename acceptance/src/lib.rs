@@ -1,5 +1,5 @@
-//! End-to-end tests of the product with real OpenTofu and real Incus. This crate imports no product crate, so that a
-//! wrong type in the product can't confirm itself.
+//! End-to-end tests of the product with real OpenTofu and real Incus. This crate imports no product crate, because a
+//! test that shared the product's types would also share their mistakes.
 //!
 //! A [`scenario`] starts a [`lab`] of Incus daemons and runs `tofu` in a [`workspace`]. It checks the result through
 //! the [`observer`], a plain HTTP client for Incus. The [`proxy`] records the provider's requests, and can kill it at a

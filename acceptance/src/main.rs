@@ -107,8 +107,8 @@ fn describe_lab(record: &Record) -> String {
     }
 }
 
-/// Starts a lab with one running container, and waits to be killed by a teardown scenario. With a registry, the
-/// container is pulled from it and has a NIC.
+/// Starts a lab with one running container, and waits until a teardown scenario kills this process. If `with_registry`
+/// is true, the container has a NIC, and its image comes from the lab's registry.
 fn hold_lab(slug: &str, with_registry: bool) -> Result<()> {
     interrupt::listen()?;
     let lab = Lab::up(slug, 1)?;

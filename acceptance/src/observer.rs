@@ -214,7 +214,7 @@ impl Observer {
         self.request_and_wait("PUT", &path, Some(change)).map(drop)
     }
 
-    /// Returns the highest revision of an entry in a fleet project, such as `app.web`, and its config keys.
+    /// Returns the latest revision number of `entry`, such as `app.web`, and the config of that revision's profile.
     pub fn latest_entry(&self, fleet: &str, entry: &str) -> Result<(u64, Value)> {
         let prefix = format!("{entry}.r");
         let revision = |name: &String| name.strip_prefix(&prefix)?.parse::<u64>().ok();
@@ -300,7 +300,6 @@ pub struct Workload {
     pub status: String,
     /// The member that hosts the workload, or `none` on a standalone server.
     pub location: String,
-    /// The generation from its config keys.
     pub generation: u64,
     /// The replica's ordinal. It is `0` for an app with one replica.
     pub ordinal: String,

@@ -15,8 +15,8 @@ use anyhow::{Context, Result, anyhow, bail};
 use rustix::process::{Pid, Signal};
 use rustix::thread::LinkNameSpaceType;
 
-/// The bounds of the pause between two polls. Within them, the pause is four times as long as the last poll, so that
-/// polling doesn't overload a busy server.
+/// The shortest and the longest pause between two polls. Between these limits, the pause lasts four times as long as
+/// the previous poll took, so that polling doesn't overload a busy server.
 const SHORTEST_PAUSE: Duration = Duration::from_millis(20);
 const LONGEST_PAUSE: Duration = Duration::from_millis(200);
 

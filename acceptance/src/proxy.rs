@@ -23,7 +23,7 @@ use listener::ProxyListener;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecordedRequest {
-    /// The target member. It is empty for a unix socket.
+    /// The name of the member that the request was sent to. It is empty if the request came over a unix socket.
     pub member: String,
     pub method: String,
     /// Path and query.
@@ -84,7 +84,7 @@ pub enum RequestFilter {
 #[derive(Clone, Copy, Debug)]
 pub struct Trap {
     pub counted: RequestFilter,
-    /// The number of the counted request since [`Proxy::arm`], starting at 1.
+    /// The trap fires at the `nth` request that matches `counted`. The first such request after [`Proxy::arm`] is 1.
     pub nth: usize,
     pub moment: TrapTiming,
     pub deed: Fault,
@@ -146,8 +146,8 @@ impl Proxy {
     /// Listens on the members' addresses in the operator's namespace, with the members' own certificates. Call
     /// [`Lab::divert`] once for each member first.
     ///
-    /// Requests to all members share one count. The proxy always authenticates as `operator`, so it can't test which
-    /// clients a member trusts.
+    /// A trap counts the requests to all members together. The proxy always authenticates as `operator`, so it can't
+    /// test which clients a member trusts.
     pub fn start_https(
         lab: &Lab,
         members: &[&Member],

@@ -23,7 +23,7 @@ pub enum Need {
     OpenTofu,
     /// Terraform on the PATH.
     Terraform,
-    /// OpenTofu or Terraform 1.12, which can import by identity.
+    /// Version 1.12 or newer of OpenTofu or Terraform. Older versions can't import by resource identity.
     Identities,
     /// The root file system with Incus 7.0. `acceptance/rootfs-7.0` builds it.
     Incus7,
@@ -35,7 +35,7 @@ pub enum Need {
     WireGuard,
     /// A kernel with loop devices.
     LoopDevices,
-    /// An x86-64 processor, for the images of the release fixtures.
+    /// An x86-64 processor. The saved clusters of earlier releases use x86-64 images.
     X86,
     /// The commit of the last release in the git history. A shallow clone or an archive lacks it.
     History,
@@ -91,8 +91,8 @@ pub struct Scenario {
 #[derive(Debug)]
 pub struct Context {
     pub programs: Programs,
-    /// The step between kill points: 3 kills the provider at every third write. `make soak` uses 1, which also selects
-    /// the long variants of scenarios.
+    /// Scenarios that kill the provider do so at every nth write: 3 means at every third write. `make soak` sets 1,
+    /// which also selects the long variants of scenarios.
     pub kill_every: usize,
     single: Mutex<Option<Arc<Lab>>>,
     cluster: Mutex<Option<Arc<Lab>>>,

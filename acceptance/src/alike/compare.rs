@@ -90,7 +90,7 @@ impl Exchange {
     }
 }
 
-/// Returns the path of the first value of `wanted` that `given` lacks.
+/// Returns the path of the first value in `wanted` that is absent or different in `given`.
 fn missing(wanted: &Value, given: &Value) -> Option<String> {
     let below = |name: String, found: Option<String>| found.map(|path| format!("{name}.{path}"));
     match (wanted, given) {

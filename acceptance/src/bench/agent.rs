@@ -103,8 +103,8 @@ fn successor(site: &Site) -> Result<()> {
     Ok(())
 }
 
-/// Measures a pass over 10,000 simulated workloads. The simulator runs no programs, so this starts the first member's
-/// agent in a chroot.
+/// Measures one pass of the agent over 10,000 simulated workloads. The simulator doesn't run the programs of its
+/// instances, so this function starts the agent binary in a chroot.
 pub(super) fn large(context: &Context) -> Result<()> {
     context.programs.agent()?;
     let simulator = scale::ten_thousand(context)?;

@@ -1,4 +1,4 @@
-//! Measures the crate `domain` by running its examples, because this crate imports no product code.
+//! Measures the crate `domain` by running its Cargo examples. The acceptance crate must not import product code.
 
 use anyhow::Result;
 

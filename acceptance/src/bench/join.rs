@@ -1,4 +1,4 @@
-//! Compares the time of an apply that joins one machine with a join through the raw API.
+//! Times two ways to join a machine to a cluster: `tofu apply`, and raw API requests.
 
 use std::time::{Duration, Instant};
 
@@ -30,7 +30,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
     site.down()?;
     let milliseconds = |time: Duration| time.as_secs_f64() * 1e3;
     let (ours, by_hand, floor) = (median(ours), median(by_hand), median(floor));
-    // A join is so short that the fixed cost of a `tofu` command would dominate it.
+    // Subtract the time of an empty plan, because the fixed cost of `tofu` would dominate a short join.
     let rest = ours.saturating_sub(floor);
     println!(
         "join                 {:.0} ms, of which an empty plan takes {:.0} ms; the rest is {:.2} of {:.0} ms for the same by raw \

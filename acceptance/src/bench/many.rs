@@ -48,7 +48,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
     Ok(())
 }
 
-/// Each measurement needs its own lab, because Incus gets slower with every create.
+/// Runs `measure` on a new lab. Measurements can't share a lab, because each created instance slows Incus down.
 fn on_a_new_lab<T>(
     context: &Context,
     workloads: u32,
@@ -70,7 +70,7 @@ fn on_a_new_lab<T>(
 }
 
 impl Bench<'_> {
-    /// Applies these apps once, and prints the figures.
+    /// Applies the HCL in `apps` once, and prints how its duration compares with the baseline `by_hand`.
     fn measure(&self, what: &str, apps: &str, by_hand: Duration, aim: &str) -> Result<()> {
         let name = format!("bench-many-{}", apps.len());
         let (workspace, proxy) = (
@@ -97,7 +97,7 @@ impl Bench<'_> {
         Ok(())
     }
 
-    /// Checks that all workloads run. Returns the lowest and the highest number on a member.
+    /// Checks that all workloads run. Returns the workload counts of the emptiest and the fullest member.
     fn spread(&self) -> Result<(usize, usize)> {
         let instances = self.lab.observer().instances("default")?;
         let running = instances.iter().filter(|one| one["status"] == "Running");
@@ -160,7 +160,7 @@ impl Bench<'_> {
     }
 }
 
-/// Returns the app's HCL without a health window, so that the benchmark measures no waiting.
+/// Returns the app's HCL with `min_healthy_time = "0s"`, so that the measured time includes no trial.
 fn quick(app: App) -> String {
     let app = App {
         min_healthy_time: "0s",
@@ -174,7 +174,7 @@ fn raw(number: u32) -> String {
     format!("raw-{number}")
 }
 
-/// Describes the number of requests per workload, by kind. The baseline needs two: the create and the wait for it.
+/// Describes how many requests of each kind were sent per workload. The raw API needs two: a create and a wait.
 fn describe_requests(seen: &[RecordedRequest], workloads: u32) -> String {
     let kinds = [
         ("lists of instances", "GET", "/1.0/instances?"),

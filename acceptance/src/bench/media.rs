@@ -53,7 +53,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
     Ok(())
 }
 
-/// Fills the image with pseudo-random bytes, because a copy could skip zeros.
+/// Fills the image with pseudo-random bytes. A copy could skip blocks of zeros, and would then seem too fast.
 fn fill(base: &Path, length: u64) -> Result<()> {
     let mut state = 0x9E37_79B9_7F4A_7C15_u64;
     let mut block = Vec::with_capacity(1 << 24);
@@ -64,7 +64,7 @@ fn fill(base: &Path, length: u64) -> Result<()> {
         block.extend_from_slice(&state.to_le_bytes());
     }
     let mut file = File::options().write(true).open(base)?;
-    // The first and the last MiB hold the partition tables.
+    // Skip the first and the last MiB, which hold the partition tables.
     let mut at = 1 << 20;
     file.seek(SeekFrom::Start(at))?;
     while at < length - (1 << 20) {

@@ -1,4 +1,4 @@
-//! Compares the time to plan unchanged apps with the same number of built-in resources, and counts the requests.
+//! Times a plan of unchanged apps against a plan of as many `terraform_data` resources. Also counts the API requests.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,4 @@
-//! Compares the time of a blue-green rollout, minus its health windows, with the same steps through the raw API.
+//! Times a blue-green rollout against the same steps through the raw API. The time for trials is subtracted.
 
 use std::time::{Duration, Instant};
 

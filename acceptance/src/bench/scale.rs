@@ -1,5 +1,5 @@
-//! Compares the time to plan 300 apps or 10,000 workloads with the time of the same raw list requests. No lab holds
-//! that many, so this uses a debug build of the simulator. Both figures include the simulator's response time.
+//! Times a plan of 300 apps or 10,000 workloads against the plan's list requests, sent directly. A lab can't run that
+//! many instances, so the server is a debug build of the simulator. Both times include the simulator's response time.
 
 use std::thread;
 use std::time::{Duration, Instant};
@@ -68,7 +68,7 @@ impl<'a> PlanBench<'a> {
         })
     }
 
-    /// Applies `apps` apps. Bypasses the proxy, which needs a thread for each connection.
+    /// Creates `apps` apps. The apply bypasses the proxy, because the proxy needs a thread for each connection.
     fn declare(&self, apps: usize, replicas: usize) -> Result<()> {
         let write = |endpoint: String| {
             let apps = many_apps(apps).replace("replicas = 1", &format!("replicas = {replicas}"));
@@ -80,8 +80,8 @@ impl<'a> PlanBench<'a> {
         write(self.proxy.endpoint())
     }
 
-    /// Creates the remaining replicas of each app through the raw API. A plan can't distinguish them from the
-    /// provider's.
+    /// Copies the first workload of each app through the raw API, until the app has `replicas` workloads. A plan treats
+    /// the copies like workloads that the provider created.
     fn add_replicas(&self, apps: usize, replicas: usize) -> Result<()> {
         let observer = self.simulator.observer();
         let firsts = observer.instances("default")?;

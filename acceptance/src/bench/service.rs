@@ -24,7 +24,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
     let own = state["workloads"]["0"]["addresses"][0]
         .as_str()
         .context("an address")?;
-    // With this route, both downloads use the same links.
+    // Route the replica's address through its member, so that direct and service traffic take the same path.
     process::run(&mut tool(
         "ip",
         &[

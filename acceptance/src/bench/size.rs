@@ -1,4 +1,4 @@
-//! Measures the provider's memory in a plan of 1,000 resources, and the schema call that starts every command.
+//! Measures the provider's memory in a plan of 1,000 resources. Also times the call that fetches the provider's schema.
 
 use std::fs;
 use std::path::Path;

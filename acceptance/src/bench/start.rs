@@ -19,7 +19,7 @@ const COOKIE: &str = "d602bf8f470bc67ca7faa0386276bbdd4330efaf76d1a219cb4d6991ca
 
 /// The time from exec to handshake of lxc/terraform-provider-incus (Go), measured once on a machine with two cores.
 const PEER_HANDSHAKE: Duration = Duration::from_micros(8_900);
-/// That provider's peak memory up to the handshake, in MiB.
+/// The peak memory of lxc/terraform-provider-incus up to its handshake, in MiB.
 const PEER_MEMORY: f64 = 27.8;
 
 const ROUNDS: usize = 41;

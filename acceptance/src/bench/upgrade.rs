@@ -21,7 +21,7 @@ const ROUNDS: usize = 5;
 
 const TAGS: [&str; 2] = ["17.5", "17.6"];
 
-/// The pause between two probes, and the timeout for connecting and for reading.
+/// The pause between two probes of PostgreSQL. `PATIENCE` is a probe's timeout for connecting and for reading.
 const PAUSE: Duration = Duration::from_millis(20);
 const PATIENCE: Duration = Duration::from_millis(100);
 
@@ -61,7 +61,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
     Ok(())
 }
 
-/// Starts PostgreSQL as `incus launch` does, and gives the LAN a route to it.
+/// Starts the baseline PostgreSQL as `incus launch` would, and adds a route from the LAN to that instance.
 fn launch_peer(site: &Site) -> Result<Client> {
     let observer = site.lab.observer();
     let instance = json!({
@@ -115,7 +115,7 @@ fn outage(client: &Client, change: impl FnOnce() -> Result<()>) -> Result<Durati
     })
 }
 
-/// Whether the server asks for a password. While it starts or stops, it answers with an error.
+/// Whether PostgreSQL answers a new connection with a password request. It sends an error while it starts or stops.
 fn is_ready(client: &Client) -> bool {
     // The message length, protocol version 3.0, and the user name.
     const STARTUP: &[u8] = b"\0\0\0\x17\0\x03\0\0user\0postgres\0\0";

@@ -1,5 +1,5 @@
-//! Forwards a TCP port in a member's network to the unix socket of another lab's daemon. One daemon can then use the
-//! other as an image server over plain HTTP.
+//! Forwards a TCP port at a member's address to the unix socket of an Incus daemon in another lab. The member can then
+//! use that daemon as an image server over plain HTTP.
 
 use std::io;
 use std::net::{Shutdown, TcpListener, TcpStream};

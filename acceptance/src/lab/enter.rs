@@ -7,8 +7,8 @@ use std::process::Command;
 use super::record::Host;
 use super::version::{INCUSD, Incus};
 
-/// The first script. It saves the host's cgroup mounts, and enters the network namespace while the host's `/run` is
-/// still visible. Its arguments are the namespace, an empty folder, and the other arguments of [`INSIDE`].
+/// A script that bind-mounts the host's cgroups on an empty folder, and then runs [`INSIDE`] in a network namespace.
+/// Its first argument is the name of the namespace. It passes all further arguments to [`INSIDE`].
 const OUTSIDE: &str = r#"
 mount --make-rprivate /
 mkdir -p "$2"
@@ -18,11 +18,11 @@ shift
 exec nsenter --net="/run/netns/$namespace" sh -ec "$INSIDE" sh "$@"
 "#;
 
-/// The second script. It mounts a `/sys` with the namespace's NICs and the host's cgroups. Its arguments are the empty
-/// folder, a root file system or "", the lab's folder, and the command.
+/// The script that [`OUTSIDE`] runs. It mounts a `/sys` with the namespace's NICs and the host's cgroups, and runs a
+/// command. Arguments: the folder with the cgroup mounts, a root file system or "", the lab's folder, and the command.
 ///
-/// Labs share the root file system, so the script puts a tmpfs overlay on it. The lab's folder keeps its path. The
-/// script uses `pivot_root`, because the kernel refuses the containers' user namespaces in a chroot.
+/// Labs share the root file system, so the script puts a tmpfs overlay on it, and mounts the lab's folder at its host
+/// path. The script uses `pivot_root`, because in a chroot the kernel refuses to create user namespaces for containers.
 const INSIDE: &str = r#"
 unset INSIDE
 mount -t sysfs sysfs /sys
@@ -72,8 +72,8 @@ pub(super) fn program(place: &Host, incus: Incus, program: &str) -> Command {
     command
 }
 
-/// Returns a command prefix that enters the namespace of `place`. Append the program to run. Without `tree`, the
-/// program uses the host's root file system.
+/// Returns a command that enters the network namespace of `place`. The caller appends the program to run. `tree` is the
+/// program's root file system, or `None` for the host's.
 pub(super) fn enter(place: &Host, tree: Option<PathBuf>) -> Command {
     let lab = place.directory.parent().unwrap_or(Path::new("/"));
     let mut command = Command::new("unshare");

@@ -22,7 +22,7 @@ impl Guard {
             .args(["lab", "guard"])
             .arg(&record.directory)
             .stdin(Stdio::piped())
-            // The guard must not inherit the runner's output, or a reader of that output would wait for the guard too.
+            // If the guard inherited stdout or stderr, a pipe from the runner would stay open until the guard exits.
             .stdout(Stdio::null())
             .stderr(Stdio::null())
             .process_group(0)

@@ -22,8 +22,8 @@ pub const VERSION_2: &str = "app/v2";
 /// The alias of an image whose init prints an error and exits with 1.
 pub const BROKEN: &str = "app/broken";
 
-/// The alias of an image that serves the Alloy files that existed at its start: the configuration at `/config`, a
-/// listing at `/files`.
+/// The alias of an image that shows which Alloy files existed when its workload started. `/config` answers with the
+/// Alloy configuration, and `/files` with a list of the files.
 pub const COLLECTOR: &str = "app/collector";
 
 /// The app's init. It serves on port 80, and also on `PORT` if that is set. Incus requests a clean shutdown with

@@ -1,5 +1,5 @@
-//! Puts workloads directly on the lab's network with macvlan NICs and a DHCP server, as on a home LAN. Unlike on the
-//! managed bridge, other hosts can reach them. As always with macvlan, their own member can't.
+//! Puts workloads directly on the lab's network with macvlan NICs and a DHCP server, as on a home LAN. Other hosts can
+//! then reach the workloads. A member can't reach its own workloads, which is a limit of macvlan.
 
 use std::fs;
 use std::os::unix::process::CommandExt;
@@ -56,7 +56,6 @@ impl Drop for Lan {
         if let Err(error) = process::kill_and_wait(&[self.server.id()]) {
             eprintln!("{error:#}");
         }
-        // Reap the killed process.
         let _ = self.server.wait();
     }
 }

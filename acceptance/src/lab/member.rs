@@ -145,9 +145,9 @@ impl Member {
             .flatten())
     }
 
-    /// Applies a preseed with `incus admin init`, which calls the same function as IncusOS does for an install seed.
-    /// IncusOS would then add its defaults and a listener; this does not. Only Incus 7.0 accepts certificates in a
-    /// preseed.
+    /// Applies a preseed with `incus admin init`. IncusOS applies an install seed with the same Incus code, but then
+    /// also adds its defaults and a listen address, which this method omits. Incus 7.0 accepts certificates in a
+    /// preseed, and 6.0 does not.
     pub fn preseed(&self, preseed: &Value) -> Result<()> {
         let mut init = self.tool("incus", &["admin", "init", "--preseed"])?;
         process::run_with_input(&mut init, &preseed.to_string())
@@ -214,7 +214,7 @@ impl Member {
         Ok(())
     }
 
-    /// Waits until the daemon that `through` connects to lists this member with `status`.
+    /// Polls the cluster through the observer `through` until this member has `status`, such as `Offline`.
     pub fn wait_listed(&self, through: &Observer, status: &str) -> Result<()> {
         let path = format!("/1.0/cluster/members/{}", self.name());
         // Incus needs at least 11 s to mark a member Offline, and twice that when it is busy.

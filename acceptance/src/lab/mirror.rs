@@ -51,7 +51,7 @@ impl Lab {
             "log": { "level": "error", "accesslog": { "disabled": true } },
             "storage": {
                 "filesystem": { "rootdirectory": images().join("registry") },
-                // All labs share the storage.
+                // The registry is read-only, because all labs share its storage folder.
                 "maintenance": { "readonly": { "enabled": true }, "uploadpurging": { "enabled": false } },
             },
             "http": {
@@ -66,13 +66,13 @@ impl Lab {
         Ok(Mirror { _server: server })
     }
 
-    /// Returns the path of a script that runs its arguments, or a shell, on the lab's network. Those commands can
-    /// reach the first member's Incus and the [`Mirror`].
+    /// Returns the path of a script that runs a command on the lab's network, where the command can reach the first
+    /// member's Incus and the [`Mirror`]. Without arguments, the script starts a shell.
     pub fn enter_script(&self) -> PathBuf {
         self.directory().join("enter")
     }
 
-    /// Returns a path in the folder that holds the hosts file and the certificates.
+    /// Returns the path of `name` in the lab's folder `public`, which holds the mirror's hosts file and certificates.
     pub(super) fn public(&self, name: &str) -> PathBuf {
         self.directory().join("public").join(name)
     }

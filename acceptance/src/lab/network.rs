@@ -42,7 +42,7 @@ pub(super) fn unplug(hub: &str, place: &Host) -> Result<()> {
     ip(&["-n", hub, "link", "set", &place.name, "nomaster"])
 }
 
-/// Stops the operator's namespace from answering ARP for member addresses, which it may hold for a proxy.
+/// Stops the operator's namespace from answering ARP requests for member addresses that `Lab::divert` assigns to it.
 fn disable_arp_for_aliases(operator: &Host) -> Result<()> {
     let namespace = format!("--net=/run/netns/{}", operator.namespace);
     let silent = "echo 1 >/proc/sys/net/ipv4/conf/all/arp_ignore";

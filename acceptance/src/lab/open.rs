@@ -8,8 +8,8 @@ use super::{Incus, Member};
 use crate::pair::ClientCertificate;
 
 impl Member {
-    /// Makes the daemon listen on its own address and trust `operator`. Uses a preseed on Incus 7.0, as IncusOS does.
-    /// Uses the socket on 6.0, whose preseeds can't hold certificates.
+    /// Makes the daemon listen on the member's address and trust the certificate `operator`. On Incus 7.0 this uses a
+    /// preseed, as IncusOS does. On 6.0 it sends API requests, because a 6.0 preseed can't hold certificates.
     pub fn open_to(&self, operator: &ClientCertificate) -> Result<()> {
         let address = format!("{}:8443", self.address());
         let config = json!({ "core.https_address": address });

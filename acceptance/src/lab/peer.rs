@@ -19,7 +19,7 @@ pub(super) const TOOL: &str = "wg";
 /// The name of the WireGuard interface.
 const INTERFACE: &str = "wg0";
 
-/// The daemon's socket has a fixed path below `/run`, so each daemon gets its own `/run`.
+/// A script that starts wireguard-go with a private `/run`, because the path of its socket in `/run` is fixed.
 const ENTER: &str = r#"
 mount --make-rprivate /
 exec nsenter --net="/run/netns/$1" sh -ec '

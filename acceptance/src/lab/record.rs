@@ -60,7 +60,7 @@ impl Host {
     }
 }
 
-/// A name, an address and a release.
+/// A host's name, its IP address and, for a member, its Incus release.
 type Named = (String, String, Option<Incus>);
 
 impl Record {
@@ -77,7 +77,7 @@ impl Record {
         Record::create_with_hosts(slug, members, [Some(operator), Some(registry)])
     }
 
-    /// Creates the folder and the record of a tunnel, whose ends are in two networks.
+    /// Like [`Record::create`], but for a WireGuard test network. `ends` has the name and address of each tunnel end.
     pub(super) fn create_tunnel(slug: &str, ends: &[(&str, &str)]) -> Result<Record> {
         let names = ends
             .iter()

@@ -1,5 +1,5 @@
-//! Runs Debian's OCI registry for a lab, and pushes test images to it. The registry runs from the root file system of
-//! Incus 7.0, so the host needs no package. That file system also marks the registry as plain HTTP.
+//! Runs Debian's OCI registry for a lab, and pushes test images to it. The registry is installed in the root file
+//! system of Incus 7.0, not on the host. A `registries.conf` entry there lets Incus pull from it over plain HTTP.
 
 use std::fs::{self, File};
 use std::net::TcpStream;
@@ -19,7 +19,7 @@ use super::{Incus, Lab};
 use crate::http::{self, Head};
 use crate::process::{self, Missing, spawn_logged, wait_until};
 
-/// The registry's address in every lab. The script that builds the root file system of Incus 7.0 repeats it.
+/// The registry's IP address in every lab. Keep it equal to the address in `acceptance/rootfs-7.0`.
 pub(super) const ADDRESS: &str = "10.99.0.254";
 
 const PORT: u16 = 5000;
@@ -154,7 +154,7 @@ impl Registry {
         self.put_manifest(repository, tag, MANIFEST, &image.manifest)
     }
 
-    /// Pushes an image of this kind, with `version` as its tag and its printed line. Returns its digest.
+    /// Pushes an image under the tag `version`, and returns its digest. The image's workload prints `version`.
     pub fn push_kind(&self, repository: &str, kind: Kind, version: &str) -> Result<String> {
         let image = self.upload(repository, kind, version, version)?;
         self.put_manifest(repository, version, MANIFEST, &image.manifest)

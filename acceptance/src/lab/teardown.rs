@@ -12,8 +12,8 @@ use super::record::{Host, Record};
 use super::remove_folder;
 use crate::process::{self, run, tool, wait_until};
 
-/// The number of searches for processes. One is not enough, because a dying daemon may just have started another
-/// process.
+/// How often `power_off` finds and kills a member's processes, at most. One round is not enough, because a daemon may
+/// start another process just before it is killed.
 const ROUNDS: usize = 10;
 
 pub(super) fn take_down(record: &Record) -> Result<()> {
@@ -38,10 +38,10 @@ pub(super) fn take_down(record: &Record) -> Result<()> {
     bail!("taking down {}: {}", record.id, failures.join("; "))
 }
 
-/// Kills every process of a member, with its descendants.
+/// Kills every process of a member, and the descendants of those processes.
 ///
-/// A process belongs to the member if it is in the member's network namespace, or is an Incus process with the member's
-/// folder. A process whose root is below that folder also counts, such as a container's init after its daemon died.
+/// A process belongs to the member if it is in the member's network namespace, is an Incus process with the member's
+/// `INCUS_DIR`, or has its root below that folder. The last rule finds a container's init after its daemon has died.
 pub(super) fn power_off(place: &Host) -> Result<()> {
     for _ in 0..ROUNDS {
         let processes = processes(place);
@@ -132,8 +132,8 @@ fn container_groups(pid: u32) -> Vec<PathBuf> {
         .collect()
 }
 
-/// Removes cgroups, ignoring failures. A leftover empty group is harmless, and a non-empty one belongs to another
-/// process.
+/// Removes cgroups, and ignores failures. An empty cgroup that remains is harmless. A cgroup that is not empty is in
+/// use by an unrelated process, and must stay.
 fn remove_groups(mut groups: Vec<PathBuf>) {
     groups.sort();
     groups.dedup();

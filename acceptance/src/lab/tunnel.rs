@@ -28,8 +28,8 @@ const GATEWAYS: [&str; 2] = ["198.51.100.1", "192.168.50.1"];
 /// The connect timeout. WireGuard retries a lost handshake only after five seconds.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// The timeout for a connection that must fail. It allows for a handshake and for one TCP retransmission after a
-/// second.
+/// How long to try a connection that is expected to fail. This is long enough for a WireGuard handshake and for the
+/// first TCP retransmission, which comes after one second.
 const BLOCKED_TIMEOUT: Duration = Duration::from_millis(2500);
 
 /// The two ends of a tunnel, initially unconfigured. Dropping this takes them down.

@@ -38,7 +38,7 @@ impl Incus {
         }
     }
 
-    /// Returns the version number in the form of `LAB_INCUS`.
+    /// Returns `6.0` or `7.0`, which are the values that `LAB_INCUS` accepts.
     pub fn number(self) -> &'static str {
         match self {
             Incus::V6 => "6.0",

@@ -15,7 +15,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// A client's connection and the matching connection to Incus.
 pub(super) struct Connection {
-    /// The target member. It is empty for a unix socket.
+    /// The name of the member that the client connects to. It is empty if the client uses a unix socket.
     pub(super) member: String,
     pub(super) client: Stream,
     pub(super) incus: Stream,

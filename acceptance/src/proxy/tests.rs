@@ -147,7 +147,7 @@ fn a_connection_can_change_its_protocol() {
     );
 }
 
-/// The daemon first has only its server certificate, and later also a cluster certificate.
+/// Runs twice: first with only `server.crt` in the daemon's folder, then with `cluster.crt` too.
 #[test]
 fn tls_carries_a_large_message_both_ways() {
     let folder = tempfile::tempdir().expect("a folder");

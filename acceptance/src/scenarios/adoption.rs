@@ -192,7 +192,7 @@ fn refused(context: &Context) -> Result<()> {
         observer.workloads("unfit")?.is_empty(),
         "the refused apply wrote the app's keys to an instance"
     );
-    // A destroy before the first apply only removes the imported instances from the state.
+    // If no apply has adopted the imported instances yet, a destroy removes the app from the state but keeps them.
     workspace.main(&format!("{}{}", app("unfit", 2).hcl(), app("fit", 1).hcl()))?;
     workspace
         .run_targeted("destroy", "homelab_app.unfit")?
@@ -223,7 +223,7 @@ fn killed(context: &Context) -> Result<()> {
     Ok(())
 }
 
-/// Kills an adoption after its `nth` write, and checks the recovery. Returns false if the adoption has fewer writes.
+/// Kills the provider after the `nth` write of an adoption, and checks the recovery. Returns whether it was killed.
 fn kill(
     context: &Context,
     observer: &Observer,
@@ -290,7 +290,7 @@ fn launch(observer: &Observer, name: &str, member: Option<&str>) -> Result<()> {
     observer.post(&format!("/1.0/instances{target}"), &post)
 }
 
-/// A snapshot of instances that must not change: their process and all settings except the provider's keys.
+/// Records the process and settings of instances, to check later that they are unchanged. Omits the provider's keys.
 pub(super) struct InstanceSnapshot(Vec<(String, Value)>);
 
 impl InstanceSnapshot {

@@ -192,7 +192,7 @@ fn exec_check(context: &Context) -> Result<()> {
     let observer = lab.observer();
     let workspace = context.workspace_on(&lab, "app-exec", "validate-exec")?;
     let mut app = App::new("exec", 1, VERSION_1);
-    // Shorten the deadline, because the unhealthy candidate uses all of it.
+    // Shorten `healthy_deadline`, because the failing apply below waits until that deadline has passed.
     let hcl = |app: &App| app.hcl().replace("\"30s\"", "\"10s\"");
     app.check = r#"exec = { command = ["sh", "-c", "[ $(cat /www/version) = v1 ]"] }"#;
     workspace.deploy(&hcl(&app))?;

@@ -43,10 +43,10 @@ pub(super) const SCENARIOS: &[Scenario] = &[
 ];
 
 const PASSWORD: &str = "correct-horse-battery";
-/// An upper bound on the writes of a create.
+/// An upper bound on the number of write requests that the provider sends to create a collector app.
 const MOST_WRITES: usize = 60;
 
-/// Returns the HCL of a collector with a certificate for each machine and further destinations.
+/// Returns the HCL of an `alloy` app. `pairs` has one certificate per machine. `destinations` is additional HCL.
 fn collector(name: &str, pairs: &[(String, ClientCertificate)], destinations: &str) -> String {
     let pair = |(machine, pair): &(String, ClientCertificate)| {
         let (certificate, key) = (&pair.certificate, &pair.key);
@@ -189,7 +189,7 @@ fn killed(context: &Context) -> Result<()> {
             return workspace.destroy()?.succeeded().map(drop);
         };
         let again = workspace.apply()?;
-        // A kill after the last write leaves a complete app without state, which needs an import.
+        // If the provider was killed after its last write, the app exists but is not in the state, so import it.
         if again.code == Some(1) && again.output.contains("import") {
             workspace.import("homelab_app.ck", "ck")?.succeeded()?;
         } else {

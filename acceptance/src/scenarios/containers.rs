@@ -1,4 +1,4 @@
-//! Tests the container settings that the install pages of images use: process, files, mounts and volume owners.
+//! Tests the container settings that an image's documentation typically asks for: process, files, mounts and owners.
 
 mod oci;
 mod system;

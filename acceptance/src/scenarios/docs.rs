@@ -136,7 +136,7 @@ fn read_page(page: &str) -> Result<String> {
     fs::read_to_string(&path).with_context(|| format!("reading {}", path.display()))
 }
 
-/// Returns the text up to the next backtick of each line that begins with `start`.
+/// For each line that begins with `start`, returns the text between `start` and the next backtick.
 fn names_after<'a>(start: &'a str, text: &'a str) -> impl Iterator<Item = &'a str> {
     text.lines()
         .filter_map(move |line| line.strip_prefix(start)?.split('`').next())
@@ -159,7 +159,7 @@ fn warnings(context: &Context) -> Result<()> {
     workspace.main(&app("{ create = \"soon\" }"))?;
     workspace.validate()?.failed()?.says("create")?;
 
-    // The guide also shows a working alternative, which the scenario for guides validates.
+    // Test only the guide's first HCL block, which OpenTofu must refuse. Another scenario validates the working block.
     let guide = fs::read_to_string(repository().join("docs/guides/provider-blocks.md"))?;
     let refused = guide
         .split("```hcl\n")

@@ -137,7 +137,7 @@ fn in_place(context: &Context) -> Result<()> {
     workspace.expect_empty_plan()?;
 
     stays_in_its_pool(&workspace, &observer, write)?;
-    // A copy of the volume has the same config keys, and its name sorts first.
+    // The app must not mount a copy of its volume, although the copy has the same config keys and sorts first by name.
     let copy = json!({
         "name": "backup", "type": "custom", "content_type": "filesystem",
         "source": { "type": "copy", "pool": POOL, "name": "data-data" },
@@ -181,7 +181,7 @@ fn destroy_with_volumes(
     let replace = [&replace[..], &["-replace=homelab_app.data"]].concat();
     workspace.run(&replace)?.succeeded()?;
     expect_marker(observer, VERSION_2)?;
-    // The destroy must keep a backup with the same name in another pool.
+    // Copy the volume to another pool under the same name. The destroy must not delete this copy.
     let other = json!({ "name": "vault", "driver": "dir" });
     observer.post("/1.0/storage-pools", &other)?;
     let copy = json!({
@@ -207,7 +207,7 @@ fn destroy_with_volumes(
     Ok(())
 }
 
-/// Checks that the apply refuses another pool, where the app would get an empty volume.
+/// Checks that an apply refuses to change a volume's `pool`, because the app would get an empty volume there.
 fn stays_in_its_pool(
     workspace: &Workspace,
     observer: &Observer,

@@ -80,7 +80,7 @@ const TCP: CheckCase = CheckCase {
 const HEARTBEAT_FILE: CheckCase = CheckCase {
     name: "hbeat",
     healthy: r#"heartbeat_file = { path = "/run/heartbeat" }"#,
-    // Every file of the image is from 2023.
+    // This check fails because `/www/version` is too old: every file in the image is dated 2023.
     sick: r#"heartbeat_file = { path = "/www/version" }"#,
     told: &["the file /www/version of hbeat-g2 was written", "ago"],
     from_elsewhere: false,
@@ -136,7 +136,7 @@ fn promote_and_revert(context: &Context, kind: &CheckCase) -> Result<()> {
     workspace.destroy()?.succeeded().map(drop)
 }
 
-/// The health window. It is long enough to distinguish its possible start times.
+/// The `min_healthy_time` of the test. It is long enough to show whether the trial started too early.
 const WINDOW: Duration = Duration::from_secs(4);
 
 /// Controls the candidate's health through a file, so that the test knows when it became healthy.
@@ -167,7 +167,7 @@ fn window(context: &Context) -> Result<()> {
     };
     until("the candidate runs", &|_| true)?;
     let name = candidate()?.context("a candidate")?.name;
-    // The window must not start while the candidate merely runs, and must restart after a failed check.
+    // The trial must start only when the health check passes, and must start again after a failed check.
     thread::sleep(WINDOW);
     exec_in(&observer, &name, "echo yes >/run/well")?;
     until("the candidate is marked healthy", &|one| {

@@ -8,7 +8,7 @@ use crate::scenario::Context;
 use crate::scenarios::overtaken::Paused;
 use crate::scenarios::{App, exclusive, expect_serving};
 
-/// The step of an update after which the apply is interrupted.
+/// The last step that an apply completes before the test interrupts it.
 #[derive(Clone, Copy)]
 enum After {
     Publishing,

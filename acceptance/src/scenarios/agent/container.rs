@@ -48,8 +48,8 @@ pub(super) fn limits(context: &Context) -> Result<()> {
     Ok(())
 }
 
-/// A daemon restart loses the device folders: Incus 7.0 keeps them on a tmpfs, and the lab gives each daemon a new
-/// mount namespace.
+/// Checks that the agent still repairs apps after a restart of Incus has lost the folders of instance devices. Incus
+/// 7.0 keeps these folders on a tmpfs, which disappears because the lab restarts Incus in a new mount namespace.
 pub(super) fn lost_devices(context: &Context) -> Result<()> {
     let lab = Lab::up_with("devices", 1, Incus::V7)?;
     let site = Site::new(context, lab, &(quick_agent() + &web(1, VERSION_1, "")))?;

@@ -106,7 +106,7 @@ pub(super) fn of_the_agent(context: &Context) -> Result<()> {
         .apply()?
         .failed()?;
     only("agent-m1-g0")?;
-    // Kill the new agent as soon as it takes over the role.
+    // Kill the new agent as soon as it becomes the acting agent.
     let apply = declare(agent(""))?.start_apply()?;
     site.until("the new agent has the role", || {
         Ok(site.acting()? == "agent-m1-g2")

@@ -53,7 +53,7 @@ impl Site {
     /// Applies a configuration to a lab, and waits until the apps are as declared.
     pub(crate) fn new(context: &Context, lab: Lab, text: &str) -> Result<Site> {
         context.programs.agent()?;
-        // Successive labs can have the same name, and must not share an OpenTofu state.
+        // Number the workspaces, so that two labs with the same name don't share an OpenTofu state.
         static SITES: AtomicUsize = AtomicUsize::new(0);
         let number = SITES.fetch_add(1, Ordering::Relaxed);
         let mut workspace = context.workspace(&format!("{}-{number}", lab.id()))?;
@@ -69,7 +69,7 @@ impl Site {
         Ok(site)
     }
 
-    /// Continues with the provider and the `homelabctl` of another release.
+    /// Switches to the provider and `homelabctl` binaries of `context`, which belong to another release.
     pub(crate) fn switch_to(&mut self, context: &Context) -> Result<()> {
         context.programs.agent()?;
         self.homelabctl = context.programs.homelabctl()?;
@@ -141,7 +141,7 @@ impl Site {
         self.find_acting()?.context("no agent has the role")
     }
 
-    /// Returns the instance that the highest `lead` record names, if there is such a record.
+    /// Returns the instance name of the acting agent from the latest `lead.r<N>` profile, or `None` if there is none.
     pub(crate) fn find_acting(&self) -> Result<Option<String>> {
         let profiles = self
             .observer

@@ -28,7 +28,7 @@ pub(super) fn lasts(context: &Context) -> Result<()> {
     site.incus("delete --force web-g0")?;
     site.wait_until_settled()?;
     let log = site.log(&agent)?;
-    // The agent logs only the first, second, fourth and eighth failed pass.
+    // Expect at most four messages, because the agent logs only the first, second, fourth and eighth failed pass.
     ensure!(
         (1..=4).contains(&log.matches("is blocked or slow").count()),
         "{log}"

@@ -21,8 +21,8 @@ trap 'echo USR1 >>/media/signals; exit' USR1
 while :; do sleep 1 & wait; done
 "#;
 
-/// Returns the HCL of an app with every setting. The image runs as `nobody`, has a file in `/etc/prometheus`, and has
-/// no `/data`.
+/// Returns the HCL of an app that uses every container setting. The test expects an image that runs as `nobody`, has a
+/// file in `/etc/prometheus`, and has no `/data` folder.
 fn app(media: &Path, image: &str, data: &str, signal: &str) -> String {
     let script = SCRIPT.replace('\n', "\\n");
     format!(
@@ -133,7 +133,7 @@ pub(super) fn settings(context: &Context) -> Result<()> {
         "another spelling of the same image started a rollout"
     );
 
-    // The process ignores SIGWINCH, so this generation will be killed.
+    // The next generation gets the stop signal SIGWINCH, which its process ignores. Stopping it will need a kill.
     expect_output(&observer, &first, "chown 65534:9 /data", "")?;
     workspace.main(&app(&media, alias, "", "SIGWINCH"))?;
     workspace.apply()?.succeeded()?.says_not("was killed")?;

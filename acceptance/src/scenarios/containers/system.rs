@@ -27,8 +27,8 @@ fn app(source: &Path, member: &str, owner: &str) -> String {
     app.exclusive_hcl()
 }
 
-/// Invalid settings with their expected errors. Validation finds the first set, and only the server can reveal the
-/// second.
+/// Two sets of invalid settings, each with its expected errors. Validation rejects the first set without a server. The
+/// provider has to ask Incus to find the errors in the second set.
 const BAD_APPS: [(&str, &[&str]); 2] = [
     (
         r#"workload = { command = ["it's \"x\" y"] }

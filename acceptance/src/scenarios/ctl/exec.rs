@@ -122,7 +122,7 @@ fn with_terminal(site: &Site) -> Result<()> {
     ensure!(script.exit_code()? == Some(5), "{}", script.printed());
     let printed = script.printed();
     let is_restored = printed.contains(" icanon");
-    // A terminal that is not in raw mode would echo the word once more.
+    // Expect "hello" exactly twice. If the local terminal were not in raw mode, it would echo a third "hello".
     ensure!(
         printed.contains("got hello") && printed.matches("hello").count() == 2 && is_restored,
         "{printed}"

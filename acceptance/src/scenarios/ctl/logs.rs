@@ -75,7 +75,7 @@ pub(super) fn follows(context: &Context) -> Result<()> {
     let printed = follower.printed();
     ensure!(printed.matches("followed\n").count() == 1, "{printed}");
 
-    // Reading a console empties it. The error has this output only if `logs -f` left the candidate's console alone.
+    // Reading a console empties it. If `logs -f` read the candidate's console, the apply's error would lack its output.
     let failed = site.declare(&app(1, "three", "false"))?.apply()?.failed()?;
     failed.says("its last output: starting three")?;
     site.workspace.destroy()?.succeeded()?;

@@ -54,8 +54,8 @@ pub(super) fn follow(context: &Context) -> Result<()> {
     workspace.destroy()?.succeeded().map(drop)
 }
 
-/// Checks that the upgrade stops nothing while an `incus copy` of the workload exists. Neither generation could start
-/// then.
+/// Checks that an upgrade fails without stopping the workload if an `incus copy` of the workload exists. The copy has
+/// the same IP and MAC addresses, so Incus would refuse to start both the new generation and the old one.
 fn copied(
     observer: &Observer,
     workspace: &Workspace,
@@ -74,7 +74,7 @@ fn copied(
     Ok(())
 }
 
-/// Checks that the serving workload has both addresses and no `released` key.
+/// Checks that the serving workload has the fixed IP and MAC addresses, and no key `user.homelab-ops.released`.
 fn expect_address(observer: &Observer, image: &str) -> Result<()> {
     let serving = expect_serving(observer, "settled", 1, image)?;
     let serving = serving.first().context("a workload")?;

@@ -30,7 +30,7 @@ pub(super) fn waits(context: &Context) -> Result<()> {
     workspace
         .apply_fails_with("two copies must never run at once")?
         .says(member)?;
-    // The offline replica was not replaced, and the update stopped no other replica.
+    // The failed apply must not replace the replica on the offline member, or stop any other replica.
     let meanwhile = observer.workloads("sole")?;
     for workload in before.iter().filter(|workload| workload.location != member) {
         ensure!(meanwhile.contains(workload), "{before:#?} {meanwhile:#?}");

@@ -11,7 +11,7 @@ use crate::process::wait_until;
 use crate::proxy::{Fault, Trap, TrapTiming};
 use crate::scenario::Context;
 
-/// The time for which the proxy delays the response to the stop request, so that Ctrl-C arrives first.
+/// How long the proxy delays Incus's response to a stop request. The test sends Ctrl-C during this delay.
 const STOPPING: Duration = Duration::from_secs(3);
 
 /// The time for which the daemon stays down.

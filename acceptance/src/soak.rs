@@ -19,7 +19,7 @@ use crate::tofu::{Build, Programs};
 /// The number of concurrent sweeps. They spend most of their time waiting for health checks.
 const PARALLEL_SWEEPS: usize = 3;
 
-/// Scenarios that have a long variant: they kill at every request here, or run more rounds.
+/// Scenarios that do more under `make soak`: they kill the provider at every request, or run more rounds.
 const SCENARIOS: [(&str, &str); 6] = [
     ("collect", "a_collector_has_its_files_after_a_killed_create"),
     ("adopt", "an_adoption_survives_kills_after_its_writes"),
@@ -61,7 +61,7 @@ pub fn run(names: &[&str]) -> Result<u8> {
         ("remove-newer", SweepTarget::Member(Removal, Incus::V7)),
     ] {
         if names.is_empty() || names.contains(&name) {
-            // Each kill of a member operation needs a reinstalled machine, which is too slow to repeat for every read.
+            // Kill member operations only at writes, not at reads, because each kill needs a slow reinstall.
             let counted = match act {
                 SweepTarget::App(_) => RequestFilter::All,
                 SweepTarget::Member(..) => RequestFilter::Mutating,

@@ -53,7 +53,7 @@ pub fn run() -> Result<u8> {
     let at_a_time = (thread::available_parallelism()?.get() * 5 / 2).to_string();
     let options = Options::parse(&[
         "--strict",
-        // A machine may lack Terraform, and a source archive has no git history.
+        // Let scenarios be skipped if Terraform isn't installed, or if the source has no git history.
         "--allow-skip",
         "terraform",
         "--allow-skip",
@@ -75,8 +75,8 @@ pub fn run() -> Result<u8> {
     Ok(tally.exit_code(options.strict))
 }
 
-/// Compilers run with low priority, so that they don't slow down the scenarios. Unit tests have deadlines, so they keep
-/// the normal priority.
+/// Runs the format check, the unit tests, clippy and cargo-deny. Compilers get a low priority, so that they don't slow
+/// down the scenarios. Unit tests keep the normal priority, because they have deadlines.
 fn check(cargo_deny: &Path) -> Result<Tally> {
     let mut tally = Tally::default();
     for (what, arguments, niceness) in [
@@ -144,7 +144,7 @@ fn cargo(arguments: &[&str], niceness: &str) -> Result<Tally> {
             arguments.join(" "),
             combined_output(&output)
         );
-        // A compile, format or lint error has no failed test, so count it as one.
+        // After a compile, format or lint error, cargo reports no failed test. Count at least one failure.
         tally.failed = tally.failed.max(1);
     }
     Ok(tally)

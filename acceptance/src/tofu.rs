@@ -64,7 +64,7 @@ impl Programs {
         let copy = folder.path().join(PROVIDER);
         fs::copy(&provider, &copy).with_context(|| format!("copying {}", provider.display()))?;
         let version = run(&mut tool(&tofu.to_string_lossy(), &["version"]))?;
-        // A warning about the user's CLI configuration may come first.
+        // Search for the version line, because `tofu version` may print a warning about the CLI configuration first.
         let version = version
             .lines()
             .find(|line| line.contains(" v"))
@@ -78,7 +78,7 @@ impl Programs {
         })
     }
 
-    /// Returns the same provider with another host program, such as Terraform.
+    /// Returns `Programs` with the same provider, but with `program` (such as Terraform) in place of OpenTofu.
     pub fn with_host(&self, program: &Path) -> Result<Programs> {
         let folder = tempfile::Builder::new()
             .prefix("validate-run-")
@@ -281,9 +281,9 @@ fn build_simulator() -> Result<PathBuf> {
 
 /// Builds a program with the debug profile, reusing the dependencies that `cargo test` has compiled.
 ///
-/// Cargo unifies features over all selected targets, so this selects the whole workspace and the small test `tidy`, as
-/// the Makefile does. It always selects the runner and the provider, because cargo compiles a build script's dependency
-/// differently if no selected program uses it too.
+/// Cargo reuses a dependency only if its features are the same, and the features depend on the selected targets. So
+/// this selects the whole workspace and the test `tidy`, like the Makefile. It also selects the runner and the
+/// provider. Without them, cargo would recompile the dependencies that they share with build scripts.
 fn build_debug(program: &str, more: &[&str]) -> Result<PathBuf> {
     let selection = ["--workspace", "--test", "tidy", "--bin", program];
     let always = ["--bin", "acceptance", "--bin", PROVIDER];

@@ -25,7 +25,7 @@ struct Sample {
     /// The start and end of the sample, relative to the start of the watch.
     from: Duration,
     to: Duration,
-    /// The running workloads by name, each with its place: the machine name and the replica's ordinal.
+    /// Maps each running workload's name to its place, which is the machine name followed by the replica's ordinal.
     running: BTreeMap<String, String>,
     /// The name and status of every listed workload, for error messages.
     listed: Vec<String>,
@@ -106,10 +106,10 @@ impl Samples {
         Ok(())
     }
 
-    /// Checks that in every sample at least `places` places had a workload that had run for `min_healthy_time`, or
-    /// since before the watch. This fails if a new workload takes over too early.
+    /// Checks that no new workload took over too early. In every sample, at least `places` places must have a workload
+    /// that has run for `min_healthy_time`, or that already ran when the watch began.
     ///
-    /// A workload's run time starts at the last sample without it, so that slow sampling can't cause a false failure.
+    /// Run time counts from the last sample before the workload appeared, so slow sampling can't fail this check.
     pub fn expect_served(&self, places: usize, min_healthy_time: Duration) -> Result<()> {
         let mut since: BTreeMap<&str, Option<Duration>> = BTreeMap::new();
         let mut before = None;

@@ -76,7 +76,7 @@ impl Workspace {
         // Benchmarks use release builds, and must run with the settings that users have.
         if programs.build == Build::Debug {
             let log = workspace.folder.join(LOG);
-            // OpenTofu runs only for seconds, and would spend a quarter of them collecting garbage.
+            // Make Go collect garbage less often. Otherwise OpenTofu spends a quarter of its run time on that.
             workspace.set("GOGC", "400");
             workspace.set("TF_LOG_PROVIDER", "INFO");
             workspace.set("TF_LOG_PATH", &log.display().to_string());
@@ -186,7 +186,7 @@ impl Workspace {
             .stdin(Stdio::null())
             .stdout(file.try_clone()?)
             .stderr(file);
-        // With its own process group, as in a shell, Ctrl-C reaches OpenTofu and the provider but not the runner.
+        // Start a new process group, so that a simulated Ctrl-C reaches OpenTofu and the provider but not the runner.
         let child = command
             .process_group(0)
             .spawn()

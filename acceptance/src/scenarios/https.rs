@@ -192,7 +192,7 @@ fn other_ways(
     let remote = |name: &str| format!("provider \"homelab\" {{\n  remote = \"{name}\"\n}}\n");
     workspace.main(&format!("{}{app}", remote("lab")))?;
     workspace.expect_empty_plan()?;
-    // The user has accepted this remote's certificate, but the state belongs to another cluster.
+    // The Incus client trusts the remote `other`, but the OpenTofu state belongs to a different cluster.
     workspace.main(&format!("{}{app}", remote("other")))?;
     workspace.plan_fails_with("The provider's settings name two clusters")?;
     workspace.main(&format!("{}{app}", remote("elsewhere")))?;

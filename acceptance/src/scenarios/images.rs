@@ -85,7 +85,7 @@ fn same_layers(_: &Context) -> Result<()> {
     let kept = fingerprint(&observer, "older")?;
     create(&observer, &registry, "newer", &by_digest(&newer))?;
     if fingerprint(&observer, "newer")? == kept {
-        // The digest doesn't help: Incus maps it to the fingerprint of the cached image.
+        // Both digests have the same fingerprint in Incus, so the instance `newer` runs the cached older image.
         expect(&observer, "newer", "v1", "as it was")?;
         observer.remove(&format!("/1.0/images/{kept}"))?;
         create(&observer, &registry, "right", &by_digest(&newer))?;
@@ -109,7 +109,7 @@ fn refused(_: &Context) -> Result<()> {
     lab.down()
 }
 
-/// Pushes a version under [`TAG`], checks that the tag resolves to it, and returns its digest.
+/// Pushes a test image as [`TAG`], checks that the tag resolves to that image, and returns the image's digest.
 fn push(registry: &Registry, version: &str, line: &str) -> Result<String> {
     let pushed = registry.push(REPOSITORY, TAG, version, line)?;
     let named = registry.digest(REPOSITORY, TAG)?;
@@ -161,8 +161,8 @@ fn fingerprint(observer: &Observer, name: &str) -> Result<String> {
     Ok(base.context("an image")?.to_owned())
 }
 
-/// Checks that a new instance prints `line` and serves `version`. Call it only once, because reading the console
-/// empties it.
+/// Checks that a new instance prints `line` and serves `version`. Call this only once per instance, because Incus
+/// clears the console log after each read.
 fn expect(observer: &Observer, name: &str, version: &str, line: &str) -> Result<()> {
     wait_for_line(observer, name, line)?;
     wait_for_version(observer, name, version)

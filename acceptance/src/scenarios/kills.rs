@@ -64,7 +64,7 @@ pub enum AppOperation {
 pub struct KillOutcome {
     /// The request at which the provider was interrupted.
     pub at: RecordedRequest,
-    /// Whether an import was needed, because the create was finished except for the state.
+    /// Whether the recovery needed `tofu import`, because the app was created but not saved in the OpenTofu state.
     pub imported: bool,
 }
 
@@ -117,8 +117,8 @@ pub fn sweep(
     bail!("{act:?} does not end within {MOST_REQUESTS} requests")
 }
 
-/// Runs the operation with the armed proxy, then recovers and checks the result. Returns `None` if the trap didn't
-/// fire.
+/// Runs the operation until the proxy interrupts it, then recovers and checks the result. Returns `None` if the
+/// operation finished without an interruption.
 fn interrupt(
     stage: &KillFixture<'_>,
     proxy: &Proxy,

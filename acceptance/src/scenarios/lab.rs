@@ -1,4 +1,4 @@
-//! Tests the lab itself: its fault injection, and that it leaves nothing behind however its runner ends.
+//! Tests the lab itself: fault injection works, and the lab is cleaned up even if the test runner is killed.
 
 use std::io::{BufRead, BufReader};
 use std::path::Path;
@@ -89,14 +89,14 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
 ];
 
-/// Returns the command of a runner that starts a lab and waits. `how` is the `lab` subcommand.
+/// Returns the command `acceptance lab <how> <slug>`, which starts a lab and then waits.
 fn hold(how: &str, slug: &str, incus: Incus) -> Command {
     let mut runner = tool(THIS_PROGRAM, &["lab", how, slug]);
     runner.env("LAB_INCUS", incus.number());
     runner
 }
 
-/// Signals a runner and checks that its lab disappears. The lab must have at least `least` processes before that.
+/// Starts `runner`, checks that its lab has `least` or more processes, and checks that `signal` removes the lab.
 fn leaves_nothing(mut runner: Command, least: usize, signal: Signal) -> Result<()> {
     let mut runner = runner
         .stdin(Stdio::piped())
@@ -118,8 +118,8 @@ fn leaves_nothing(mut runner: Command, least: usize, signal: Signal) -> Result<(
         .filter_map(|line| line.trim().parse().ok())
         .collect();
     let all = process::with_descendants(&inside);
-    // A lab has a daemon, an LXC monitor, an init, a web server and perhaps a registry. A tunnel has two WireGuard
-    // processes.
+    // Make sure that there is something to clean up. An Incus lab runs a daemon, an LXC monitor, an init, a web server
+    // and perhaps a registry. A tunnel lab runs two WireGuard processes.
     ensure!(
         all.len() >= least,
         "expected at least {least} processes in the lab: {all:?}"

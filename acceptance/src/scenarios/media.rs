@@ -83,7 +83,7 @@ pub(crate) fn image(path: &Path, seed_name: &str, length: u64) -> Result<()> {
         file.seek(SeekFrom::Start(at))?;
         file.write_all(&[0xA5; 8192])?;
     }
-    // The pattern extends well beyond the seed, to reveal a write past its end.
+    // Fill the first MiB of the seed partition, far more than a seed needs, to reveal writes past the seed's end.
     file.seek(SeekFrom::Start(SEED_AT))?;
     file.write_all(&vec![0xA5; 1 << 20])?;
     file.sync_all().context("writing an image")
@@ -151,8 +151,8 @@ fn write(context: &Context) -> Result<()> {
     Ok(())
 }
 
-/// Checks that `tar` reads the state's files from the seed partition. Returns the archive's length: a 512-byte header
-/// and padded content for each file, and two closing blocks.
+/// Checks that `tar` can extract `files` from the seed partition of `medium`. Returns the archive's length, which is a
+/// 512-byte header and the padded content of each file, plus two closing blocks.
 fn seed_is_there(folder: &Path, medium: &Path, files: &serde_json::Value) -> Result<u64> {
     let mut file = File::open(medium)?;
     file.seek(SeekFrom::Start(SEED_AT))?;

@@ -164,7 +164,7 @@ fn pin_of_a_holder(context: &Context) -> Result<()> {
     workspace.deploy(&lan("{ holder = null }"))?;
     workspace.main(&lan(r#"{ holder = null, late = "10.20.0.10" }"#))?;
     workspace.plan_fails_with("holder")?.says("10.20.0.10")?;
-    // Once the configuration is corrected, the earlier plan error must not block a destroy.
+    // Remove the conflicting claim `late`. The failed plan above must not block the destroy.
     workspace.main(&lan("{ holder = null }"))?;
     workspace.destroy_after_empty_plan()
 }

@@ -117,7 +117,7 @@ fn without_timeout(context: &Context) -> Result<()> {
     let proxy = context.proxy("newcomer-timeout", &*context.single()?)?;
     let workspace = context.workspace_via(&proxy, "newcomer-timeout", "validate-newcomer")?;
     let mut app = App::new("notimeout", 1, VERSION_1);
-    // The first check deletes `timeout`, and the following ones must pass without it.
+    // The first health check deletes `/bin/timeout` in the workload. Later checks must pass without that program.
     app.check = r#"exec = { command = ["busybox", "rm", "-f", "/bin/timeout"] }"#;
     workspace.deploy(&app.hcl())?;
     workspace.destroy()?.succeeded().map(drop)

@@ -37,8 +37,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
 /// A fragment of the error that the overtaken apply prints.
 const FASTER: &str = "The other apply stored its change first";
 
-/// The poll interval while waiting for the pause point. It is shorter than the gap between two requests of the
-/// provider.
+/// How often the test checks whether to pause the provider. The interval is short, so that the provider is paused
+/// before it sends its next request.
 const SHORT: Duration = Duration::from_millis(1);
 
 const LONGEST: Duration = Duration::from_secs(60);
@@ -55,7 +55,7 @@ fn creates(context: &Context) -> Result<()> {
         (Kind::Stateless, "late-a", "app.late-a.r1"),
         (Kind::Stateless, "late-b", "work.late-b.r1"),
         (Kind::Exclusive, "late-c", "app.late-c.r1"),
-        // Revision 1 of the rollout record covers the volume.
+        // Pause at the rollout record's second revision, because the first one is written for the app's volume.
         (Kind::Exclusive, "late-d", "work.late-d.r2"),
     ] {
         let fleet = format!("validate-{name}");
@@ -71,7 +71,7 @@ fn creates(context: &Context) -> Result<()> {
             paused.resume()?.wait()?.failed()?.says(FASTER)?;
             Ok(())
         })?;
-        // A create request that was already sent may still arrive. The extra copy is harmless for a stateless app.
+        // The paused apply may already have sent a create request. A stateless app tolerates that second workload.
         let most = if kind == Kind::Exclusive { 1 } else { 2 };
         ensure!(
             seen.most() <= most,

@@ -99,7 +99,7 @@ fn install(context: &Context) -> Result<()> {
         .succeeded()?;
     expect_addresses(&workspace)?;
 
-    // Another build of the same version has another checksum. The install script must mention the lock file then.
+    // A different build of the same version breaks the lock file's checksum, so the install script must name that file.
     let other = workspace.folder().join("other-build");
     fs::copy(context.programs.provider(), &other)?;
     fs::write(
@@ -276,7 +276,7 @@ fn refused(context: &Context) -> Result<()> {
         _ => ("linux_arm64", "linux_amd64"),
     };
     let dist = workspace.folder().join("dist");
-    // A fake `rustc` that has only this machine's target. It also serves as the prebuilt provider.
+    // This script fakes a `rustc` that can compile only for this machine. It also stands in for the provider binary.
     let arch = std::env::consts::ARCH;
     let stub = format!(
         "#!/bin/sh\ncase \"$*\" in *{arch}-unknown-linux*) echo / ;; *) echo /nowhere ;; esac\n"

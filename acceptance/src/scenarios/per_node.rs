@@ -115,10 +115,10 @@ fn joins(context: &Context) -> Result<()> {
     );
     site.workspace.expect_empty_plan()?;
 
-    // If the new member's workload can't be created, the join warns and the app's next plan shows a change.
+    // If a joining member's workload can't be created, the apply only warns. The next plan shows the app as changed.
     let open = || {
         let left = site.lab.member("m4")?;
-        // The daemon of a removed member restarts.
+        // Incus restarts on a member that was removed, so wait until it answers.
         let alone = || {
             let cluster = left.observer().get("/1.0/cluster");
             Ok(cluster.is_ok_and(|cluster| cluster["enabled"] == false))
@@ -221,7 +221,7 @@ fn side_by_side(context: &Context) -> Result<()> {
     let (apply, seen) = watch(&observer, "each", || workspace.apply())?;
     apply.succeeded()?;
     seen.expect_served(3, Duration::from_secs(6))?;
-    // A sequential rollout would run at most four at once.
+    // Six workloads prove that the three members roll in parallel. One member at a time would give at most four.
     seen.expect_most(6)?;
     expect_on(&observer, "each", &all, VERSION_2)?;
     workspace.destroy_after_empty_plan()?;

@@ -111,7 +111,7 @@ fn typos(context: &Context) -> Result<()> {
     };
     write(" environment = { MOTD = \"hello\" } ")?;
     workspace.apply()?.succeeded()?;
-    // Other scenarios use this server at the same time.
+    // Read only this app's instances, because other scenarios use the same server concurrently.
     let own = || {
         anyhow::Ok((
             observer.workloads("typos")?,
@@ -204,7 +204,7 @@ fn ports(context: &Context) -> Result<()> {
     workspace.main(&app.exclusive_hcl())?;
     workspace.apply_fails_with("holder (project default)")?;
     nothing_changed(&proxy)?;
-    // Stopping the holder is enough to free the port. A user may keep it as a fallback.
+    // Stopping the instance `holder` must free its port, because a user may want to keep that instance as a fallback.
     observer.stop("holder")?;
     workspace.apply()?.succeeded()?;
     expect_serving(&observer, "portly", 1, VERSION_1).context("after stopping the holder")?;

@@ -55,13 +55,13 @@ fn cluster_of_one(_: &Context) -> Result<()> {
         kinds.len() == 2 && kinds.contains(&&json!("client")) && kinds.contains(&&json!("metrics")),
         "{certificates:#?}"
     );
-    // The preseed doesn't name the loopback address, so this proves that the daemon listens on all addresses.
+    // Connect over loopback, which the preseed doesn't mention, to prove that the daemon listens on all addresses.
     let network = first.network();
     in_network(&network, || {
         TcpStream::connect((Ipv4Addr::LOCALHOST, 8443)).context("connecting to any address")
     })?;
 
-    // Check the trust with the real Incus client, from the other machine.
+    // Run the real Incus client on m2, and check which of the two certificates the preseeded server trusts.
     let client = lab.member("m2")?;
     ensure!(trust(client, first, &operator)? == "trusted");
     ensure!(trust(client, first, &metrics)? == "untrusted");

@@ -259,7 +259,7 @@ impl Site {
         Ok(())
     }
 
-    /// Checks that no instance, pulled image or open port remains, and exactly `volumes` volumes do.
+    /// Checks that no instance, pulled image or open database port remains. `volumes` is how many volumes must remain.
     fn expect_gone(&self, location: &str, volumes: usize) -> Result<()> {
         let instances = self.observer.instances("default")?;
         ensure!(instances.is_empty(), "{instances:#?}");

@@ -35,8 +35,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
 ];
 
-/// The cases in which two attributes conflict, each with the attribute that gets the diagnostic. The provider
-/// reports the attribute that is easier to change.
+/// Invalid lines whose error is reported at another attribute, as (line, attribute with the error). When two attributes
+/// conflict, the provider reports the one that is easier to change.
 const ELSEWHERE: &[(&str, &str)] = &[
     ("gateway = \"10.20.0.12\"", "claims"),
     (

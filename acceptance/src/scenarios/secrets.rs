@@ -47,7 +47,7 @@ const SECOND: &str = "staple-was-that-a-horse";
 
 const VARIABLE: &str = "variable \"token\" {\n  type      = string\n  ephemeral = true\n}\n";
 
-/// Returns the HCL of an app. `version` holds its secret attributes.
+/// Returns the HCL of an app. `version` is the HCL of its secret attributes, such as `secrets_wo_version`.
 fn app(name: &str, replicas: &str, version: &str, more: &str) -> String {
     format!(
         r#"
@@ -140,7 +140,7 @@ fn printed(context: &Context) -> Result<()> {
     let fleet = "validate-printed";
     let mut workspace = context.workspace("printed")?;
     let block = provider_for(&lab, fleet) + VARIABLE;
-    // This check prints the secret, and passes only if it has the length of the first value.
+    // This health check prints the secret, and passes only if the secret is as long as `FIRST`.
     let check = format!(
         "health = {{ check = {{ exec = {{ command = [\"/bin/sh\", \"-c\", \"echo got $TOKEN; test $${{#TOKEN}} = {}\"] }} }}, \
          min_healthy_time = \"1s\", healthy_deadline = \"4s\" }}",
@@ -169,7 +169,7 @@ fn printed(context: &Context) -> Result<()> {
         &[("secret.printed.r1", FIRST), ("secret.printed.r2", SECOND)],
     )?;
 
-    // The same version uses the stored value again, although the variable's current value would pass the check.
+    // `FIRST` would pass the health check. But the secret's version is unchanged, so the apply reuses `SECOND`.
     workspace.set("TF_VAR_token", FIRST);
     workspace.apply_fails_with("got (secret)")?;
     workspace.deploy(&program(3))?;

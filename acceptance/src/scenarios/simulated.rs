@@ -1,5 +1,5 @@
-//! Runs the real provider against the simulator, for large clusters, virtual machines and shared pools. The simulator's
-//! behaviour for the last two comes from reading the Incus source. No lab has confirmed it.
+//! Tests the real provider against the simulator, with large clusters, virtual machines and shared pools. The simulated
+//! virtual machines and shared pools follow the Incus source, and were never compared with a real Incus.
 
 use std::collections::BTreeSet;
 
@@ -245,7 +245,7 @@ fn exclusive_machine(context: &Context) -> Result<()> {
     };
     let first = apply("vm/v1")?;
     expect_shared(&observer, &first)?;
-    // No local volume pins the machine, so it can be live-migrated, and the plan accepts that.
+    // The VM has no local volume, so Incus can live-migrate it. The plan must not try to move it back.
     let target = match first["location"].as_str() {
         Some("m1") => "m2",
         _ => "m1",

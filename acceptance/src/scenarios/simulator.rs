@@ -77,7 +77,7 @@ fn alike(context: &Context) -> Result<()> {
     Ok(())
 }
 
-/// The number of concurrent writers. Measurements with 12 and with 20 always lost an update.
+/// The number of concurrent writers. It must provoke a lost update, which both 12 and 20 did in every measurement.
 const WRITERS: usize = 20;
 
 fn races(context: &Context) -> Result<()> {

@@ -56,7 +56,7 @@ fn crosses(_: &Context) -> Result<()> {
     }
 
     hub.configure(&hub_knows(&of_machine.public), &format!("{HUB}/24"), MTU)?;
-    // Reconfigure the machine to trigger a handshake now. Its own retry would take several seconds.
+    // Reconfigure the machine to trigger a handshake now. WireGuard would retry only after several seconds.
     machine.configure(&at_machine, &format!("{MACHINE}/24"), MTU)?;
     for (from, to, address, seen) in [(machine, hub, HUB, MACHINE), (hub, machine, MACHINE, HUB)] {
         let crossed = tunnel.tcp_exchange(from, to, address, 8080)?;

@@ -62,8 +62,8 @@ fn build() -> Result<PathBuf> {
         fs::remove_file(&archive)?;
         fs::rename(&unfinished, &source)?;
     }
-    // The build shares the current build's compiled dependencies, selected as in `build_debug`. Its programs go to a
-    // separate folder.
+    // Select the same cargo targets as `build_debug`, so that cargo reuses the compiled dependencies. The old release's
+    // programs go to a separate folder.
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let mut build = tool("nice", &[]);
     build

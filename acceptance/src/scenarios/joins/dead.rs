@@ -9,8 +9,8 @@ use crate::lab::Incus;
 use crate::process::wait_until;
 use crate::scenario::Context;
 
-/// The time limit of a plan while Incus still lists an unreachable member as Online. The provider waits 20 s for such a
-/// member.
+/// The longest that a plan may take while a member is unreachable but still listed as Online. The provider waits 20 s
+/// for that member to answer.
 const LONGEST_PLAN: Duration = Duration::from_secs(45);
 
 /// Disconnects a member, then powers it off, then removes it by force.

@@ -48,7 +48,7 @@ pub(super) fn adopted_and_evacuated(context: &Context) -> Result<()> {
     let moved = before.iter().find(|workload| workload.location == "m3");
     let moved = moved.context("m3 has no replica of the app")?;
 
-    // The evacuation moves the workload to another member, and the plan doesn't report it as missing.
+    // Evacuating m3 moves its workload to another member. The next plan must not report that workload as missing.
     declare(
         &site,
         &ALL,

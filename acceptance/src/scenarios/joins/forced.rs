@@ -31,7 +31,7 @@ pub(super) fn not_told(context: &Context) -> Result<()> {
     site.expect_members(site.lab.first(), &["m1", "m2"])?;
     site.workspace.expect_empty_plan()?;
 
-    // The warning is true: after reconnecting, the machine still acts as a member.
+    // As the forced removal warned, the removed machine still acts as a member once it is reconnected.
     site.lab.reconnect(member)?;
     let observer = member.observer();
     let cluster = observer.get("/1.0/cluster")?;
@@ -51,14 +51,14 @@ pub(super) fn not_told(context: &Context) -> Result<()> {
         "{profiles:?}"
     );
 
-    // Declaring the machine again fails without changing it.
+    // An apply that tries to join the removed machine again must fail.
     declare(&[third()])?;
     site.workspace
         .apply_fails_with("behaves like a member of this cluster")?
         .says("Switch it off and reset it")?;
     site.expect_members(site.lab.first(), &["m1", "m2"])?;
 
-    // After the reinstall that the warning recommends, the machine can join again.
+    // After a reinstall, the removed machine can join again.
     site.reinstall(member)?;
     site.apply_to_members(&["m1", "m2", "m3"])?;
     site.down()

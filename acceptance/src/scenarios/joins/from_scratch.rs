@@ -10,7 +10,7 @@ use crate::lab::Incus;
 use crate::process::wait_until;
 use crate::scenario::Context;
 
-/// A configuration with two providers: one without endpoints for networks and machines, and one for the members.
+/// HCL with two providers. Networks and machines use the one without endpoints, and members use the alias `cluster`.
 const FLEET: &str = r#"
 provider "homelab" {}
 
@@ -49,12 +49,12 @@ resource "homelab_cluster_member" "node" {
 }
 "#;
 
-/// Endpoints that are derived from the `homelab_instance` resources, as in a new fleet.
+/// An HCL expression for the provider's `endpoints`. It reads the addresses from the `homelab_instance` resources.
 pub(super) const FROM_PLAN: &str =
     "[for n in homelab_instance.node : \"https://${n.address}:8443\"]";
 
-/// Endpoints for a configuration from which machines are removed. With [`FROM_PLAN`], OpenTofu sometimes finds a cycle:
-/// the leaving member needs its provider, which waits for the network, which waits for the member.
+/// Provider `endpoints` that depend on no resource, for applies that remove a member. With [`FROM_PLAN`], OpenTofu
+/// sometimes reports a dependency cycle: removed member -> provider -> network -> removed member.
 const FROM_PINS: &str = "[for m in local.machines : \"https://${m.pin}:8443\"]";
 
 impl Site {
@@ -90,7 +90,7 @@ pub(super) fn one(context: &Context) -> Result<()> {
         .state_of("homelab_cluster_member.node[\"m1\"]")?;
     ensure!(state.is_none(), "m1 is still in the state: {state:?}");
     site.expect_members(site.lab.first(), &["m1"])?;
-    // The next apply adopts the member again.
+    // m1 is still a cluster member, so the next apply adds it to the state again.
     site.workspace.apply_to_empty_plan()?;
     site.down()
 }
@@ -111,7 +111,7 @@ pub(super) fn three(context: &Context) -> Result<()> {
     let cluster = left.observer().get("/1.0/cluster")?;
     ensure!(cluster["enabled"] == false, "{cluster:#}");
 
-    // A removal clears the machine's trust store.
+    // Leaving the cluster cleared the trust store of m3, so add the operator's certificate again.
     left.open_to(&site.operator)?;
     site.declare_fleet(FROM_PINS, &all)?;
     site.apply_to_members(&all)?;
@@ -127,7 +127,7 @@ pub(super) fn five(context: &Context) -> Result<()> {
     site.workspace.destroy()?.succeeded()?.says("last member")?;
     let mut remaining = Vec::new();
     for member in site.lab.members() {
-        // The daemon of a removed member restarts.
+        // Incus restarts on a member that was removed, so wait until it answers.
         let observer = member.observer();
         let answers = || Ok(observer.get("/1.0/cluster").is_ok());
         wait_until("the daemon responds", Duration::from_secs(90), answers)?;

@@ -23,10 +23,10 @@ pub(crate) enum KillPoint {
     At(&'static str, &'static str),
 }
 
-/// The kill point after the last write.
+/// Kills the provider after the last write request of an operation.
 const LAST: (TrapTiming, KillPoint) = (TrapTiming::After, KillPoint::Nth(usize::MAX));
 
-/// Kills a join after it has created the token, around the join request, and after its last write.
+/// Kills the provider during a join: after the token request, around the join request, and after the last write.
 pub(super) fn join(context: &Context) -> Result<()> {
     let places = [
         (
@@ -97,7 +97,7 @@ pub(crate) fn sweep(
     Ok(steps)
 }
 
-/// The fixture: the machines of an operation, and a proxy in front of all of them.
+/// The test machines for one bootstrap, join or removal, and the proxy that intercepts requests to them.
 struct KillFixture {
     act: MemberOperation,
     site: Site,

@@ -27,7 +27,7 @@ pub(super) fn dies(context: &Context) -> Result<()> {
     // Only the leader notifies a removed member. The leader died, so m4 may not know that it was removed.
     let left = site.lab.member("m4")?;
     let mut cluster = Value::Null;
-    // The daemon of a removed member restarts.
+    // Incus restarts on a member that was removed, so wait until it answers.
     wait_until(
         "the removed member responds",
         Duration::from_secs(90),

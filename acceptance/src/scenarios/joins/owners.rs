@@ -30,9 +30,9 @@ pub(super) fn one(context: &Context) -> Result<()> {
     ensure!(entry(&site)? == (2, owner), "{:?}", entry(&site)?);
     second.expect_empty_plan()?;
 
-    // After a removal and a new join, only the second configuration owns the member.
+    // The second configuration removes m2 and joins it again. The first configuration then no longer owns m2.
     second.destroy()?.succeeded()?;
-    // The daemon of a removed member restarts.
+    // Incus restarts on a member that was removed, so wait until it answers.
     let left = site.lab.member("m2")?;
     wait_until("m2 answers", Duration::from_secs(90), || {
         Ok(left.open_to(&site.operator).is_ok())
@@ -60,7 +60,7 @@ fn owner(workspace: &Workspace) -> Result<String> {
     owner.as_str().map(str::to_owned).context("no owner")
 }
 
-/// Returns the highest revision of the member's entry, and its owner.
+/// Reads the latest record of m2 in the fleet project. Returns its revision number and the owner that it names.
 fn entry(site: &Site) -> Result<(u64, String)> {
     let (highest, mut keys) = site.observer().latest_entry(FLEET, "member.m2")?;
     match keys["user.homelab-ops.owner"].take() {

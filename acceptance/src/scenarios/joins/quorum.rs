@@ -14,7 +14,7 @@ use crate::scenario::Context;
 /// The time limit of a plan against a cluster without quorum.
 const LONGEST_PLAN: Duration = Duration::from_secs(90);
 
-/// The members. The first one and the non-voter survive.
+/// The names of all members. The scenario kills two voters, and spares m1 and the member that doesn't vote.
 const ALL: [&str; 4] = ["m1", "m2", "m3", "m4"];
 
 /// Tests both Incus releases concurrently.
@@ -84,8 +84,8 @@ fn with(context: &Context, slug: &str, incus: Incus) -> Result<()> {
     site.down()
 }
 
-/// Returns the two joiners that vote, and the one that doesn't. Incus chooses the voters depending on the timing of
-/// the joins.
+/// Splits m2, m3 and m4 into the two database voters and the one non-voter. The result varies between runs, because it
+/// depends on the timing of the joins.
 fn by_vote(site: &Site) -> Result<([&Member; 2], &Member)> {
     let mut found = None;
     wait_until("three members vote", Duration::from_secs(120), || {

@@ -10,7 +10,7 @@ use crate::lab::{Incus, Member};
 use crate::process::wait_until;
 use crate::scenario::Context;
 
-/// An Incus test variable that raises the daemon's API extension count, so that it joins as a newer release.
+/// An environment variable that makes Incus report more API extensions, so that it looks like a newer release.
 const BUMP: &str = "INCUS_ARTIFICIALLY_BUMP_API_EXTENSIONS";
 
 /// Returns a snapshot of everything that a join changes on the machine and in the cluster.
@@ -113,7 +113,7 @@ pub(super) fn all(context: &Context) -> Result<()> {
     site.declare(&["m1"], &[MemberConfig::join("m3").with(&pinned)])?;
     site.apply_to_members(&["m1", "m2", "m3"])?;
 
-    // Reinstall the machine while the cluster still lists a member of its name.
+    // Reinstall m3 without removing it from the cluster. Its name is then taken, so a new join must fail.
     site.workspace.forget(&resource("m3"))?;
     site.reinstall(fresh)?;
     fresh.wait_listed(&site.observer(), "Offline")?;
@@ -139,8 +139,8 @@ fn elsewhere(site: &Site) -> Result<()> {
     )
 }
 
-/// Checks that the apply waits only for its timeout if the machine is unreachable, and names the machine and the
-/// timeout.
+/// Checks that joining an unreachable machine fails when `timeouts.create` expires. The error must name the machine and
+/// the timeout.
 fn unreachable(site: &Site, machine: &Member) -> Result<()> {
     machine.kill_daemon()?;
     let member = MemberConfig::join("m3").with("timeouts = { create = \"5s\" }");
@@ -158,7 +158,7 @@ fn unreachable(site: &Site, machine: &Member) -> Result<()> {
     Ok(())
 }
 
-/// Checks that a join waits for matching versions, because machines update themselves at different times.
+/// Checks that a join waits until the machine runs the same Incus version as the cluster.
 pub(super) fn waits_for_the_version(context: &Context) -> Result<()> {
     let site = Site::clustered(context, "bumped", &[Incus::V6; 2], 1)?;
     let joiner = site.lab.member("m2")?;

@@ -51,7 +51,7 @@ impl MemberConfig {
         }
     }
 
-    /// Uses the address of another machine.
+    /// Gives this member resource the address of `machine`, instead of the machine with the member's name.
     pub(crate) fn at(self, machine: &str) -> MemberConfig {
         MemberConfig {
             at: machine.to_owned(),
@@ -88,7 +88,7 @@ impl Site {
         Ok(site)
     }
 
-    /// Starts a cluster with pool, network and images that trusts the operator.
+    /// Starts a cluster that has a storage pool, a network and images, and trusts the operator's certificate.
     pub(crate) fn provisioned(context: &Context, name: &str, members: usize) -> Result<Site> {
         let site = Site::on(context, name, Lab::up(name, members)?)?;
         site.operator.add_to(&site.observer())?;
@@ -172,7 +172,7 @@ impl Site {
         Ok(text)
     }
 
-    /// Checks that `through` lists exactly these members, all Online, and that their joins left nothing behind.
+    /// Checks that the member `through` lists exactly `names`, all Online, and that no join left anything behind.
     pub(crate) fn expect_members(&self, through: &Member, names: &[&str]) -> Result<()> {
         let observer = through.observer();
         let listed = observer.list("/1.0/cluster/members?recursion=1")?;
@@ -242,7 +242,7 @@ impl Site {
     }
 }
 
-/// Makes a workspace run in the namespace `machine`, and writes the operator's certificate and key into it.
+/// Runs the workspace's commands in the network namespace `machine`, and gives them the operator's certificate and key.
 fn configure_workspace(
     workspace: &mut Workspace,
     machine: &str,
@@ -279,7 +279,7 @@ pub(crate) fn expect_tidy(observer: &Observer, names: &[&str]) -> Result<()> {
     Ok(())
 }
 
-/// Returns the operations of the join tokens that are still valid. Incus also lists used tokens for a few seconds.
+/// Returns one Incus operation per valid join token. Skips used tokens, which Incus still lists for a few seconds.
 pub(crate) fn tokens(observer: &Observer) -> Result<Vec<Value>> {
     let operations = observer.get("/1.0/operations?recursion=1&all-projects=true")?;
     let by_status = operations.as_object().into_iter().flatten();

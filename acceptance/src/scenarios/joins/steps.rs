@@ -1,4 +1,4 @@
-//! Tests the guide's two applies for a new fleet, with Ctrl-C during the second one.
+//! Tests the section "From nothing, in two steps" of the guide about members. Ctrl-C interrupts the second apply.
 
 use anyhow::{Result, ensure};
 

@@ -67,7 +67,7 @@ impl<'a> KillFixture<'a> {
         Ok(())
     }
 
-    /// Checks that the marker file from before the interruptions is still in the volume.
+    /// Checks that the app's volume has kept the file `/data/left`, which was written before the first kill.
     fn expect_left(&self) -> Result<()> {
         for workload in self.observer.workloads(&self.name)? {
             let left = self.observer.http_get(&workload.name, "/data/left")?;
@@ -104,8 +104,8 @@ impl<'a> KillFixture<'a> {
         }
     }
 
-    /// Watches the app across both the interruption and the recovery. A single watch catches a recovery that promotes a
-    /// candidate of the killed run too early.
+    /// Samples the app's workloads while `happens` runs the killed apply and the recovery. One watch covers both, so it
+    /// notices if the recovery promotes the killed apply's candidate before `min_healthy_time` has passed.
     pub(super) fn watched<T>(&self, happens: impl FnOnce() -> Result<T>) -> Result<T> {
         if matches!(self.act, AppOperation::Create | AppOperation::Destroy) {
             return happens();

@@ -138,7 +138,7 @@ fn leave_signatures(device: &Path) -> Result<()> {
     run(tool("mkfs.ext4", &["-q", "-F"]).arg(device))?;
     let file = File::options().write(true).open(device)?;
     let mut array = [0; 64];
-    // The magic number and the version 0.90 of md(4), 64 KiB before the end.
+    // Write a minimal md(4) RAID superblock (magic number and version 0.90) 64 KiB before the end of the device.
     array[..4].copy_from_slice(&0xa92b_4efc_u32.to_le_bytes());
     array[8..12].copy_from_slice(&90_u32.to_le_bytes());
     file.write_all_at(&array, (64 << 20) - (64 << 10))?;

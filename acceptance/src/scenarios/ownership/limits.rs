@@ -9,7 +9,7 @@ use crate::observer::Observer;
 use crate::scenario::Context;
 use crate::scenarios::{expect_serving, provider_for, quick_app};
 
-/// Declares the same app in a second fleet project. Then deletes the records of the first one.
+/// Checks that an apply leaves a workload alone if another fleet project owns it, or if its app's records are lost.
 pub(super) fn strays(context: &Context) -> Result<()> {
     let lab = context.single()?;
     let observer = lab.observer();
@@ -39,7 +39,7 @@ pub(super) fn strays(context: &Context) -> Result<()> {
         "something was published: {fleets:?}"
     );
     first.expect_empty_plan()?;
-    // With both the records and the state lost, the apply still must not adopt the workload.
+    // Delete the fleet project's records, then the OpenTofu state. The apply must not adopt the leftover workload.
     for name in observer.profile_names("validate-strays-1")? {
         if name != "default" {
             let path = format!("/1.0/profiles/{name}?project=validate-strays-1");
@@ -50,7 +50,7 @@ pub(super) fn strays(context: &Context) -> Result<()> {
     first.forget("homelab_app.stray")?;
     first.apply_fails_with(&place)?;
     untouched()?;
-    // Follow the error's advice: remove the keys, then import the running instance.
+    // Follow the error's advice: remove the instance's `user.homelab-ops.*` keys, then import the instance.
     let keys = observer.instance(&before[0].name)?;
     let keys = keys["config"].as_object().context("no keys")?.keys();
     let ours = keys.filter(|key| key.starts_with("user.homelab-ops."));

@@ -13,7 +13,7 @@ use crate::scenario::Context;
 use crate::scenarios::{endpoint, expect_serving, provider, quick_app};
 use crate::workspace::{Run, RunningCommand, Workspace};
 
-/// The delay of the late create. The destroy has found no workload by then, but is still polling for stragglers.
+/// How long a create request is delayed. It reaches Incus while the destroy is still polling for late workloads.
 const LATE: Duration = Duration::from_secs(3);
 
 /// The API paths for workloads and for the records in the fleet project.
@@ -147,7 +147,7 @@ pub(super) fn two_at_once(context: &Context) -> Result<()> {
     };
     one.declare(VERSION_1, "1s")?;
     one.workspace.apply()?.succeeded()?;
-    // Hold a write until the other apply has finished: first the new revision, then a rollout step.
+    // Pause one apply until the other has finished: once before it stores its revision, once before a rollout step.
     for (path, image) in [(PROFILES, VERSION_2), (INSTANCES, VERSION_1)] {
         declare(image)?;
         let (held, at) = one.start_held(path)?;
@@ -176,7 +176,7 @@ pub(super) fn two_at_once(context: &Context) -> Result<()> {
     one.workspace.destroy()?.succeeded().map(drop)
 }
 
-/// Checks that the provider neither adopts nor deletes a manual copy of a workload, although it has the app's keys.
+/// Checks that the provider neither adopts nor deletes a user's copy of a workload, which has the same config keys.
 pub(super) fn copies_are_theirs(context: &Context) -> Result<()> {
     let lab = context.single()?;
     let observer = lab.observer();
@@ -191,7 +191,7 @@ pub(super) fn copies_are_theirs(context: &Context) -> Result<()> {
         "the copy has no keys: {before}"
     );
     workspace.expect_empty_plan()?;
-    // Delete the original and the rollout record, so that only the name identifies the copy.
+    // Delete the original workload and the rollout record. Only the name `mine` now shows that the copy isn't ours.
     observer.delete("orig-g0")?;
     lose_records(&observer, fleet)?;
     workspace.apply_changes()?;

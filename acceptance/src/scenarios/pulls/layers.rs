@@ -18,8 +18,8 @@ fn exact(registry: &Registry, name: &str, digest: &str) -> String {
     app(name, 1, &image)
 }
 
-/// Checks the line that the app's workload printed, which comes from its image's configuration. Call it only once,
-/// because reading the console empties it.
+/// Checks that the app's workload printed `line`, which identifies its image. Call this only once per workload, because
+/// Incus clears the console log after each read.
 fn expect_line(site: &Site, app: &str, line: &str) -> Result<()> {
     let workloads = site.expect(app, 1, "v1")?;
     wait_for_line(&site.observer, &workloads[0].name, line)
@@ -90,7 +90,7 @@ pub(super) fn foreign(context: &Context) -> Result<()> {
         "the refused apply created a workload"
     );
 
-    // Now let Incus merely cache the other image, by creating an instance from it.
+    // Repeat the conflict with a cached image: delete `app:theirs`, and let Incus pull it for a new instance.
     site.observer.remove(&path)?;
     source["alias"] = "app:theirs".into();
     let instance = json!({

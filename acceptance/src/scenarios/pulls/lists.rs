@@ -69,7 +69,7 @@ pub(super) fn newest(context: &Context) -> Result<()> {
         &[("20261115_05:24", &older), ("20261130_05:24", &newer)],
     );
     site.workspace.expect_empty_plan()?;
-    // Switching to `follow` is a change of its own. Only the next plan shows the newer image.
+    // The apply that switches to `follow` keeps the old image. The plan after that apply shows the newer image.
     site.deploy(&web("follow"))?;
     ensure!(
         site.expect("web", 1, "v8")? == made,
@@ -79,7 +79,7 @@ pub(super) fn newest(context: &Context) -> Result<()> {
     let planned = site.workspace.planned_change("homelab_app.web")?;
     let digest = &planned["after"]["image_digest"];
     ensure!(*digest == newer.fingerprint, "{planned}");
-    // Incus caches the index for an hour, so it doesn't know the newer image yet.
+    // Incus caches the simplestreams index for an hour, so Incus can't find the newer image yet.
     site.workspace.apply_fails_with("for an hour")?;
     ensure!(
         site.expect("web", 1, "v8")? == made,

@@ -62,7 +62,7 @@ pub(super) fn private(context: &Context) -> Result<()> {
     let serving = site.expect("web", 1, "v1")?;
     site.workspace.expect_empty_plan()?;
 
-    // Tag 1 is already pinned and needs no lookup, while tag 2 does. Both must fail.
+    // A wrong password must fail the apply, both for the already pinned tag 1 and for the new tag 2.
     for tag in ["1", "2"] {
         declare(&mut site, &host, "not-sesame", tag)?;
         site.workspace
@@ -109,7 +109,7 @@ pub(super) fn private(context: &Context) -> Result<()> {
     site.lab.down()
 }
 
-/// Deletes the image and the workload. Only the new password lets the agent replace them.
+/// Deletes the pulled image and the workload. To recreate them, the agent must log in with the changed password.
 fn agent_pulls_again(site: &Site, workload: &str) -> Result<()> {
     let images = site.observer.list("/1.0/images?recursion=1")?;
     let pulled = images

@@ -29,7 +29,7 @@ pub(super) fn lookups(context: &Context) -> Result<()> {
     site.workspace.write("proxy.pem", &proxy.certificate)?;
     site.workspace.set("SSL_CERT_FILE", "proxy.pem");
 
-    // The registry speaks no TLS, so only the proxy can answer for this address. Incus falls back to plain HTTP.
+    // The registry has no TLS, so the provider's HTTPS lookup works only through the proxy. Incus falls back to HTTP.
     site.declare(&web("https"))?;
     site.workspace.set("HTTPS_PROXY", &with("not-sesame"));
     site.workspace

@@ -78,7 +78,7 @@ impl Site {
         Ok(())
     }
 
-    /// Lists the images that the provider pulled: OCI images by reference, others by fingerprint.
+    /// Lists the images that the provider pulled. Returns the reference of an OCI image, and otherwise the fingerprint.
     pub(super) fn pulled(&self) -> Result<Vec<String>> {
         let images = self.observer.list("/1.0/images?recursion=1")?;
         let name = |image: &Value| {

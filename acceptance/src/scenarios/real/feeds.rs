@@ -86,7 +86,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
     site.expect_tag("feeds", "2.2.10")?;
     expect_category(&feeds, "Gardening")?;
 
-    // The second stack uses the same member and bridge, where the two names `db` could collide.
+    // Add a second stack on the same member and bridge. Each stack must resolve `db` to its own database.
     site.edit("postgres:17", "postgres:17.6")?;
     let second = stack("news", 8081, &format!("member = \"{member}\""));
     workspace.write("news.tf", &second)?;

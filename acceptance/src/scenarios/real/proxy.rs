@@ -67,7 +67,7 @@ output "address" {{ value = module.proxy.address }}
         "without br_netfilter: {answer}"
     );
 
-    // Without Pebble, only the volume can supply the certificate.
+    // Stop the ACME server, so that the upgraded Caddy must reuse the certificate in its volume.
     drop(acme);
     move_to_a_second_bridge(&site)?;
     site.edit("caddy:2.10", "caddy:2.11")?;

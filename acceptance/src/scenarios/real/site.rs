@@ -21,7 +21,7 @@ impl Site {
     pub(crate) fn up(programs: &Programs, name: &str, members: usize) -> Result<Site> {
         let lab = Lab::up_with(name, members, Incus::V7)?;
         lab.connect_default_profile()?;
-        // Members have no default route, so NAT lets workloads reach only the lab's LAN.
+        // Enable NAT, so that workloads reach the lab's LAN. They get no further: members have no default route.
         let nat = json!({ "config": { "ipv4.nat": "true" } });
         let network = format!("/1.0/networks/{NETWORK}");
         lab.observer().request("PATCH", &network, Some(&nat))?;

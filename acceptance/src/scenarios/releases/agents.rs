@@ -42,7 +42,7 @@ pub(super) fn upgraded(context: &Context) -> Result<()> {
     ensure!(web.get("/added")? == "by the upgrade");
     workspace.expect_empty_plan()?;
 
-    // A colleague still has the last release, and the configuration without the file.
+    // Imitate a colleague who applies the old configuration with the last release. The app must not change.
     let published = revisions(&site)?;
     site.switch_to(&earlier)?;
     site.deploy(&before)?

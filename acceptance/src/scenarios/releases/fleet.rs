@@ -31,7 +31,7 @@ pub(super) fn taken_over(context: &Context, release: &Release) -> Result<()> {
     let mut workspace = context.workspace(release.folder)?;
     workspace.inside(lab.operator()?);
     workspace.set("HOMELAB_ENDPOINTS", &endpoint(&lab.first().socket()));
-    // The state pins the certificate of the original cluster, so override the pin.
+    // The fixture's state pins the certificate of the cluster on which it was recorded. Pin the lab's instead.
     let server = observer.server_info("certificate_fingerprint")?;
     workspace.set("HOMELAB_SERVER_FINGERPRINTS", &server);
     let text = release.text("fleet.tf")?;

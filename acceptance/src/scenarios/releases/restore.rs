@@ -68,8 +68,8 @@ pub(super) fn restore(
     Ok(apps.iter().map(|one| text(&one["name"])).collect())
 }
 
-/// Imports the current agent under the release's alias, because the old agent is too large for a fixture. This also
-/// tests that the current agent reads the old records.
+/// Imports the current agent image under the alias of the release's agent image, which is too large for a fixture. As a
+/// side effect, this tests that the current agent can read the release's records.
 fn give_agent(context: &Context, observer: &Observer, release: &Release) -> Result<()> {
     context.programs.agent()?;
     let alias = format!("homelab-agent/{}", release.version);

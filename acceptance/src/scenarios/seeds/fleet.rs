@@ -180,8 +180,8 @@ pub(super) fn grows(context: &Context) -> Result<()> {
     Ok(())
 }
 
-/// Checks that the workspace has no plain private key except the operator's own. Reads the WireGuard key from the
-/// encrypted seed.
+/// Checks that no file in the workspace has an unencrypted private key, except the operator's own key files. Decrypts
+/// `seed` to learn which WireGuard key to search for.
 fn nothing_in_plain_text(workspace: &Workspace, seed: &Path, identity: &Path) -> Result<()> {
     let network: Value = serde_json::from_str(&sealed(seed, identity, "network.json")?)?;
     let key = network["wireguard"][0]["private_key"].as_str();

@@ -19,8 +19,8 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 const THREADS: usize = 6;
 const PACE: Duration = Duration::from_millis(20);
 
-/// The fewest connections that count as a load. The shortest load lasts two seconds, which is 600 connections at full
-/// pace. A busy machine may reach only a third of that pace.
+/// The fewest connections that a load test must open to be valid. The shortest test opens 600 connections in two
+/// seconds, and a busy machine may manage only a third of them.
 const MIN_ATTEMPTS: usize = 200;
 
 /// The maximum duration of a load.

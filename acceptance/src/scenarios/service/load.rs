@@ -15,7 +15,7 @@ use crate::scenarios::exec_in;
 
 const DOWNLOAD: Duration = Duration::from_secs(20);
 
-/// The time that the download must continue after the switch. This exceeds the time to drain an idle workload.
+/// How long a download must go on after traffic has switched to the new workload. An idle workload drains sooner.
 const AFTER_SWITCH: Duration = Duration::from_secs(8);
 
 const PATIENCE: Duration = Duration::from_secs(90);
@@ -75,7 +75,7 @@ fn roll_during_a_download(site: &Site<'_>, client: &Client) -> Result<()> {
     downloaded
 }
 
-/// Checks that an exclusive app answers until it is stopped, and that its successor answers before it is healthy.
+/// Upgrades an exclusive app. The old workload must answer until it stops, and the new one before it is healthy.
 fn exclusive(context: &Context, lab: &Lab, name: &str) -> Result<()> {
     let proxy = context.proxy(name, lab)?;
     let mut site = Site::new(context, lab, name, 8102)?;
@@ -84,7 +84,7 @@ fn exclusive(context: &Context, lab: &Lab, name: &str) -> Result<()> {
     let (client, old) = (site.client()?, site.image);
     site.next_image();
     site.check = r#"exec = { command = ["test", "-e", "/run/well"] }"#;
-    // The load below ends with the apply. This health window makes the load long enough for `expect_no_loss`.
+    // The client opens connections only during the apply. Prolong the apply, so that `expect_no_loss` gets enough.
     site.min_healthy_time = "3s";
     let stop = format!("/1.0/instances/{name}-g0/state").leak();
     proxy.arm(Trap::first_write(stop, TrapTiming::Before, Fault::Hold));

@@ -14,7 +14,7 @@ use crate::scenario::Context;
 use crate::scenarios::agent::site::{AGENT_TIMEOUT, Site, quick_agent};
 use crate::scenarios::exec_in;
 
-/// The time that a download must continue after the address has moved. It is longer than the drain of an idle address.
+/// How long a download must go on after the app's address has moved. Without open connections, the drain ends sooner.
 const AFTER_MOVE: Duration = Duration::from_secs(4);
 
 struct Stage {
@@ -72,7 +72,7 @@ impl Stage {
         })
     }
 
-    /// Removes the replica that has the address.
+    /// Scales `web` down to one replica, so that the replica that serves the app's address is deleted.
     fn scale_down(&self) -> Result<Vec<Attempt>> {
         let (workload, home) = target(&self.site, "web")?;
         if workload.starts_with("web-0-") {

@@ -57,8 +57,8 @@ fn refusals(context: &Context, lab: &Lab) -> Result<()> {
         .says(&format!("incus network forward delete {NETWORK} {address}"))?;
     observer.request("DELETE", &format!("{}/{address}", forwards()), None)?;
 
-    // Imitate a program that accepts every port by also listening on the unassigned port 4. The provider then can't
-    // tell whether port 9090 is in use, so the plan passes.
+    // Listen on the unassigned port 4 too, so that the member seems to accept connections on every port. The provider
+    // then can't tell whether port 9090 is in use, so the plan passes.
     let _proxy = process::in_network(&second.network(), || {
         Ok(TcpListener::bind((second.address(), 4))?)
     })?;
@@ -96,8 +96,8 @@ fn from_a_proxy_device(context: &Context, lab: &Lab) -> Result<()> {
     Ok(())
 }
 
-/// Adds a service to a running app, and flushes the kernel's rule after the first write. The apply must restore
-/// the rule.
+/// Adds a service to a running app. After the provider's first write to the network forward, the test flushes the
+/// forward's firewall rule from the kernel. The apply must restore that rule.
 fn lost_rules(context: &Context, site: &mut Site<'_>) -> Result<()> {
     let (lab, observer) = (site.lab, site.lab.observer());
     let proxy = context.proxy("lost-rules", lab)?;

@@ -75,7 +75,7 @@ pub(super) fn life(context: &Context) -> Result<()> {
     for entry in entries.filter(|name| name.starts_with("stack.shelf.")) {
         observer.remove(&format!("/1.0/profiles/{entry}?project={FLEET}"))?;
     }
-    // Put another stack on the member of `shelf`. Only the existing volume then makes the provider choose that member.
+    // Add a stack to the member with the volume of `shelf`. The provider must still put `shelf` on this busier member.
     let neighbour = stack("one", &format!("member = \"{home}\""));
     workspace
         .deploy(&(block.clone() + &neighbour))?

@@ -29,7 +29,7 @@ const EVERYTHING: &str = r#"
   timeouts = { create = "5m" }
 "#;
 
-/// The cases: name, old text, new text, and the only leaves that may change. Any update also changes `revision`.
+/// Edits of the HCL, as (name, old text, new text, attribute paths that may change). `revision` changes every time.
 const EDITS: &[(&str, &str, &str, &[&str])] = &[
     ("string", "\\\"dich\\\"", "euch", &["note"]),
     ("number", "weight   = 0.1", "weight   = 0.2", &["weight"]),

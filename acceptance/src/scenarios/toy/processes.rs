@@ -133,7 +133,7 @@ pub(super) fn reattached(mut room: ToyFixture, context: &Context) -> Result<()> 
         "the provider exited with an error: {log}"
     );
     ensure!(!fs::exists(&socket)?, "the provider left its socket behind");
-    // A plan with the stale variable fails, because the provider has exited.
+    // `TF_REATTACH_PROVIDERS` still points to the provider that has exited, so a plan fails.
     room.workspace.plan()?.failed().map(drop)
 }
 

@@ -138,7 +138,7 @@ pub(super) fn upgraded(room: &ToyFixture) -> Result<()> {
     room.workspace.plan_fails_with("newer").map(drop)
 }
 
-/// Converts a stored object to schema version 0, which called `note` `text`, and had no identity or private state.
+/// Downgrades a stored object to schema version 0: renames `note` to `text`, and drops the identity and private state.
 fn make_old(object: &mut Value) {
     object["schema_version"] = json!(0);
     let note = object["attributes"]["note"].take();

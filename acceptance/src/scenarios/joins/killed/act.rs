@@ -11,7 +11,7 @@ use crate::process::wait_until;
 use crate::scenario::Context;
 use crate::workspace::Run;
 
-/// The attribute that gives a member a pool and daemon volumes in it.
+/// The `storage` attribute of a member. The provider creates this pool and puts the Incus daemon's volumes in it.
 const STORAGE: &str = "storage = { pool = \"local\", driver = \"dir\" }";
 
 /// The attribute that makes the cluster trust a member's metrics certificate.
@@ -66,8 +66,8 @@ impl MemberOperation {
         }
     }
 
-    /// Imports the member if the error suggests an import, which happens when only the state is missing. Returns
-    /// whether the member was imported.
+    /// Runs `tofu import` if the error in `refused` suggests it. That happens when the killed apply added the member to
+    /// the cluster but not to the OpenTofu state. Returns whether the member was imported.
     pub(super) fn import(self, site: &Site, refused: &Run) -> Result<bool> {
         let name = match self {
             MemberOperation::Bootstrap => "m1",
@@ -128,7 +128,7 @@ impl MemberOperation {
                 site.expect_members(site.lab.first(), &["m1"])
             }
             MemberOperation::Removal => {
-                // A removal clears the machine's trust store.
+                // Leaving the cluster cleared the trust store of m2, so add the operator's certificate again.
                 site.lab.member("m2")?.open_to(&site.operator)?;
                 complete(site)
             }
@@ -151,7 +151,7 @@ fn both(site: &Site) -> Result<Run> {
     site.workspace.apply()
 }
 
-/// Applies both members, and creates an instance on the second one for the removal to move.
+/// Prepares a removal: makes m1 and m2 members, and creates an instance on m2 that the evacuation must move.
 fn complete(site: &Site) -> Result<()> {
     both(site)?.succeeded()?;
     let observer = site.observer();
@@ -176,7 +176,7 @@ fn expect_left(site: &Site) -> Result<()> {
     let strays = volumes.iter().filter(|volume| volume["location"] != "m1");
     ensure!(strays.count() == 0, "volumes are left: {volumes:#?}");
     let left = site.lab.member("m2")?.observer();
-    // The daemon of a removed member restarts.
+    // Incus restarts on a member that was removed, so wait until it answers.
     wait_until(
         "the removed member responds",
         Duration::from_secs(90),

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Result;
 
-/// A comment with this text, in or above a resource, says that no test applies the resource with a real program.
+/// An example puts this text in a comment, in or above a resource, to exclude that resource from these tests.
 pub(super) const UNTESTED: &str = "Not tested with a real image";
 
 /// Returns the top-level blocks of each example that names an image, by path. Omits untested resources.
@@ -27,7 +27,7 @@ pub(super) fn all(root: &Path) -> Result<BTreeMap<String, Vec<String>>> {
             text.push_str(&fs::read_to_string(&path)?);
         }
     }
-    // Skip code in generated pages, which only repeats an example file.
+    // Skip a page's code block if it is a copy of an example folder, as in the generated pages.
     let is_copy = |code: &&str| folders.values().any(|text| text.trim() == code.trim());
     let pages: Vec<(String, String)> = pages
         .into_iter()

@@ -64,20 +64,20 @@ pub mod key {
     pub const UNSIZED_SPEC: &str = "user.homelab-ops.unsized-spec";
     /// The health stamp: the start of the current unbroken run of healthy checks (RFC 3339).
     pub const HEALTHY_SINCE: &str = "user.homelab-ops.healthy-since";
-    /// The workload's start time when it was stamped healthy, in Incus's format. It reveals a restart without comparing
-    /// the clocks of different machines. A restarted workload has to pass its checks again.
+    /// The workload's `started_at` when the health stamp was written. If `started_at` differs now, the workload has
+    /// restarted and must pass its checks again. This avoids comparing the clocks of different machines.
     pub const HEALTHY_START: &str = "user.homelab-ops.healthy-start";
-    /// An agent writes its own start time here once it has read the cluster.
+    /// Signals that an agent is ready. The agent writes its start time to this key after first reading the cluster.
     pub const READY: &str = "user.homelab-ops.ready";
     /// A storage volume's key in the app's `volumes`.
     pub const VOLUME: &str = "user.homelab-ops.volume";
-    /// Marks a storage volume of an OCI image that no workload has started with yet.
+    /// Marks a new storage volume of an app with an OCI image, until a workload has started with the volume.
     pub const NEW: &str = "user.homelab-ops.new";
-    /// The project whose workloads use a storage volume. Several projects can share their volumes.
+    /// The Incus project whose workloads use a storage volume. Needed because projects can share one set of volumes.
     pub const PROJECT: &str = "user.homelab-ops.project";
     /// The device settings that a workload has released for its successor, as JSON.
     pub const RELEASED: &str = "user.homelab-ops.released";
-    /// The name under which a manually created instance was adopted. In a copy, this key doesn't match the name.
+    /// The name that an instance had when an app adopted it. A copy of the instance has this key but another name.
     pub const ADOPTED: &str = "user.homelab-ops.adopted";
 }
 
@@ -115,14 +115,14 @@ pub struct AppSpec {
     /// The version of the secrets that all workloads get.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secrets: Option<u64>,
-    /// The version of the secrets that each machine's workload gets for itself.
+    /// The version of the per-machine secrets (`node_secrets_wo_version`).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node_secrets: Option<u64>,
-    /// The revision under which the secrets of these versions were stored. `None` until they are stored.
+    /// The app revision under which the secret values were stored. `None` until the values are stored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secrets_revision: Option<u64>,
-    /// Manually created instances to adopt as the first generation, in the order of their places. Only the revisions of
-    /// an unfinished create have any, so that the next apply can continue the adoption.
+    /// Manually created instances to adopt as the first generation, in the order of their places. Set only until the
+    /// app's first rollout has finished, so that the next apply can continue an interrupted adoption.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub adopts: Vec<String>,
     /// The parameters of a curated app type.
@@ -395,7 +395,7 @@ impl AppSpec {
             (key::APP.to_owned(), self.name.clone()),
             (key::VOLUME.to_owned(), volume.to_owned()),
         ]);
-        // With this key, a stack that is destroyed and created again returns to the member that has the volume.
+        // Store the stack's name on the volume, so that a recreated stack can find the member that has its data.
         keys.extend(
             self.stack
                 .clone()

@@ -87,7 +87,7 @@ pub(crate) fn of_workloads(inputs: &Inputs<'_>) -> Phase {
 pub(crate) fn workloads_need_steps(inputs: &Inputs<'_>) -> bool {
     match of_workloads(inputs) {
         Phase::Serving => false,
-        // A member that doesn't answer is only a warning, unless steps are possible on other members.
+        // A member doesn't answer. The rollout has work only if it can take steps on the other members.
         Phase::Unknown => !forecast::steps(inputs).is_empty(),
         _ => true,
     }

@@ -1,5 +1,5 @@
-//! The restrictions on a rollout. An apply has none. The agent executes the same steps, but no person has asked for
-//! them, so it skips some places and waits longer before it replaces a workload.
+//! Restricts what a rollout may do. `tofu apply` is unrestricted. The agent acts without a person's approval, so the
+//! agent skips some places and waits longer before replacing a workload.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -66,14 +66,14 @@ pub struct Limits {
     pub failed: BTreeSet<String>,
     /// The members on which the agent must change nothing.
     pub closed: BTreeSet<String>,
-    /// The stopped workloads that the agent may start, each with its `started_at`. The permission lapses if the
-    /// workload has started since.
+    /// The stopped workloads that the agent may start, as a map from name to `started_at`. An entry is valid only while
+    /// the workload's `started_at` still has that value.
     pub may_start: BTreeMap<String, String>,
 }
 
 impl Limits {
-    /// If the app has a `service.address` and no running replica, counts its Offline members as failed without the
-    /// usual delay, because clients are waiting.
+    /// Marks the Offline members that host the app's workloads as failed, without the usual delay. Does so only if the
+    /// app has a `service.address` and no running replica, because clients then get no answer.
     pub(crate) fn fail_over_if_unserved(&mut self, spec: &AppSpec, seen: &Observation) {
         let with = |status| {
             seen.workloads

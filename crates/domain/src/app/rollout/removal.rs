@@ -1,5 +1,5 @@
-//! Decides the steps of a destroy. The tombstone is already published, so other processes begin no new creates.
-//! Workloads are stopped gracefully and deleted. Foreign instances are never changed.
+//! Decides the steps that destroy an app: stop and delete its workloads, and leave all other instances alone. The
+//! caller has already stored the app's tombstone, which keeps other processes from creating new workloads.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -74,8 +74,8 @@ pub fn decide(
     }
 }
 
-/// Splits volumes into the app's own and manual copies, which have the same names and keys. `pool_of` returns a
-/// volume's declared pool. If several volumes could be the original, all count as copies, so that a destroy keeps them.
+/// Splits volumes into (originals, copies made by hand). A copy has the same name and config keys as its original.
+/// `pool_of` returns a volume's declared pool. If the original is ambiguous, all count as copies and survive a destroy.
 pub fn split_off_copies(
     seen: Vec<ObservedVolume>,
     pool_of: impl Fn(&str) -> Option<String>,
@@ -93,8 +93,8 @@ pub fn split_off_copies(
     })
 }
 
-/// Returns the instances on unreachable members that may belong to the app: their names fit, and no other app's record
-/// lists them. The app's own record may have been rebuilt without them.
+/// Returns the instances on unreachable members that are named like workloads of `app` and that no other app's rollout
+/// record lists. The rollout record of `app` is not consulted, because it may be incomplete.
 pub fn unreachable_instances(
     app: &str,
     observation: &Observation,
@@ -150,8 +150,8 @@ mod tests {
         }
     }
 
-    /// A destroy keeps a backup of the same name in another pool or on another member, even if it resumes after the
-    /// original was deleted.
+    /// A destroy keeps a volume's backup that has the same name in another pool or on another member. This also holds
+    /// if an interrupted destroy has already deleted the original volume.
     #[test]
     fn copies_of_volumes_outlive_their_app() {
         let volume = |words: &str| {
@@ -187,7 +187,7 @@ mod tests {
         }
     }
 
-    /// A destroy of `web` waits for its unlisted create, but not for a shell in a workload of `web-api`.
+    /// Destroying `web` waits while Incus creates `web-g1`, but not for a shell in a workload of the app `web-api`.
     #[test]
     fn a_destroy_ignores_operations_of_other_apps() {
         let mut observation = Observation::default();

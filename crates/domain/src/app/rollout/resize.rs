@@ -13,8 +13,8 @@ pub fn can_keep_workload(
     workload.spec == hash || has_only_grown(spec, observation, workload)
 }
 
-/// Whether a volume of the workload is smaller than declared, for example after an abandoned apply. A larger one stays
-/// as it is, because a person may have enlarged it when it was full.
+/// Whether a volume of the workload is smaller than declared, for example after an abandoned apply. A volume that is
+/// larger than declared is accepted, because a person may have enlarged a full volume by hand.
 pub(super) fn has_small_volume(
     spec: &AppSpec,
     observation: &Observation,

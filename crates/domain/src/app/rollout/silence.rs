@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::app::observation::{MemberStatus, Observation, Status, Workload};
 use crate::value::moment::Moment;
 
-/// After this time a silent evacuated member counts as Offline. Incus marks other members Offline after 20 s. This is
-/// longer, because users evacuate a member to reboot it, and a short reboot should replace no workload.
+/// An evacuated member counts as Offline after not answering for this long. The timeout exceeds Incus's own 20 s,
+/// because users evacuate a member to reboot it, and a short reboot should not cause workloads to be replaced.
 pub const SILENCE_TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -27,7 +27,7 @@ pub enum Slot<'a> {
     /// The rollout must not change this place: Incus is evacuating or restoring its workload, its machine is not
     /// online, or the agent's policy skips it.
     Skipped,
-    /// The state depends on this workload, whose member doesn't answer.
+    /// The place can't be classified, because this workload's member doesn't answer.
     Unknown(&'a Workload),
     /// The place has no workload, or only one on an Offline member.
     Missing,
@@ -36,11 +36,11 @@ pub enum Slot<'a> {
     /// A workload that should run is stopped.
     Stopped {
         workload: &'a Workload,
-        /// Whether the workload has served before. Its health stamp is then cleared.
+        /// Whether the workload has served before. If so, the rollout clears its health stamp before the start.
         served: bool,
     },
-    /// The serving workload must be stopped and started again. Either it is a virtual machine that hangs, or it runs
-    /// without the volumes or addresses that it has released. The start restores those.
+    /// The serving workload needs a restart. Either it is a hung virtual machine, or it runs without the volumes or
+    /// addresses that it gave up for a successor. The `Start` step gives the volumes and addresses back.
     Hung(&'a Workload),
     /// A workload of the current spec is on trial.
     OnTrial {
@@ -53,8 +53,8 @@ pub enum Slot<'a> {
     StaleCandidate(&'a Workload),
     /// The only workload was created from an earlier spec, or has a volume that is too small.
     Outdated(&'a Workload),
-    /// Incus is still creating a workload here for an interrupted process, or is moving an exclusive workload. In both
-    /// cases Incus starts the workload.
+    /// The rollout must wait until Incus starts the workload. Incus is either finishing a create that an interrupted
+    /// process requested, or moving an exclusive app's workload to another member.
     Pending,
     /// The old generation of an exclusive app runs next to the candidate, and must stop.
     OldStillRunning(&'a Workload),
@@ -155,8 +155,7 @@ impl<'a> Inputs<'a> {
         if self.is_up_to_date(newest) {
             return self.classify_up_to_date(newest, Some(serving));
         }
-        // The older workload matches the spec but is stopped, and the outdated candidate was never healthy. Restart the
-        // older one.
+        // Restart `serving` if it matches the spec but is stopped, and the outdated `newest` was never healthy.
         if !self.is_exclusive()
             && self.is_up_to_date(serving)
             && self.should_restart(serving, newest)
@@ -173,9 +172,8 @@ impl<'a> Inputs<'a> {
         }
     }
 
-    /// Removes the workloads that are marked for deletion from `live`, and returns those to delete now. A marked
-    /// workload that still serves is removed from `live` too, but is returned only once another workload has passed its
-    /// trial.
+    /// Removes all workloads that are marked for deletion from `live`, and returns those that can be deleted now. A
+    /// stateless app's marked workload that still serves can't be deleted until another workload has passed its trial.
     fn take_pending_deletes(&self, live: &mut Vec<&'a Workload>) -> Vec<&'a Workload> {
         // Fast path: hardly any place has a marked workload.
         if !live
@@ -192,7 +190,7 @@ impl<'a> Inputs<'a> {
         let proven = |workload: &&Workload| {
             is_running(workload) && has_min_healthy_time(workload, self.spec, self.now)
         };
-        // An exclusive workload can't keep running until its successor has passed.
+        // A stateless app keeps its serving workload until a successor has passed. An exclusive app can't run both.
         if !self.is_exclusive() && !live.iter().any(proven) {
             pending_delete.retain(|workload| !serves(workload));
         }
@@ -215,8 +213,8 @@ impl<'a> Inputs<'a> {
         self.spec.r#type.strategy() == Strategy::StopReplace
     }
 
-    /// Classifies a place without a reachable workload. An exclusive workload is not replaced while its member may
-    /// still run it. The apps of a stack also wait for their member.
+    /// Classifies a place without a reachable workload. A workload on an Offline member is replaced, unless the app is
+    /// exclusive (the workload may still be running) or in a stack (the app is bound to that member).
     fn classify_empty(
         &self,
         place: &Place,
@@ -237,8 +235,8 @@ impl<'a> Inputs<'a> {
         }
     }
 
-    /// Classifies a place with exactly one reachable workload. An outdated workload is not upgraded while a member that
-    /// doesn't answer has another generation, which may match the spec.
+    /// Classifies a place with exactly one reachable workload. If the place has another workload on a member that
+    /// doesn't answer, an upgrade waits, because that other workload may already match the spec.
     fn classify_single(
         &self,
         place: &Place,
@@ -302,8 +300,8 @@ impl<'a> Inputs<'a> {
             .copied()
     }
 
-    /// Whether to start a stopped workload instead of keeping a candidate that was never healthy. The rollout tries
-    /// this once, because the workload may crash again.
+    /// Whether to restart `stopped` instead of keeping a `candidate` that was never healthy. The rollout tries the
+    /// restart only once, because `stopped` may crash again.
     fn should_restart(&self, stopped: &Workload, candidate: &Workload) -> bool {
         let tried = self.memory.steps.exited.contains(&stopped.name)
             || self.memory.steps.start_error(&stopped.name).is_some();
@@ -313,12 +311,11 @@ impl<'a> Inputs<'a> {
             && !tried
     }
 
-    /// Whether to keep the outdated `newest` workload instead of `serving`. It must be running, and one of these must
-    /// hold:
-    /// - Its promotion is recorded, so `serving` may already be stopping. If the record names no serving workload,
-    ///   `newest` counts as promoted once it has been healthy for long enough, unless `serving` matches the spec.
-    /// - It has a health stamp and `serving` has none.
-    /// - `serving` doesn't run. This doesn't count for an exclusive app, which stops it on purpose.
+    /// Whether to keep the outdated `newest` instead of `serving`. `newest` must run, and one of these must hold:
+    /// - The rollout record names `newest` as serving, so `serving` may already be stopping.
+    /// - The record names no serving workload, `newest` was healthy for `min_healthy_time`, and `serving` is outdated.
+    /// - `newest` has a health stamp and `serving` has none.
+    /// - `serving` doesn't run, and the app is not exclusive. An exclusive app stops `serving` on purpose.
     fn has_taken_over(&self, place: &Place, newest: &Workload, serving: &Workload) -> bool {
         let promoted = match self.recorded_serving(place) {
             Some(recorded) => recorded == newest.generation,
@@ -355,7 +352,7 @@ impl<'a> Inputs<'a> {
         if serving.is_some() && self.memory.steps.unreachable.contains(&candidate.name) {
             return on_trial(Trial::Failed(UNREACHABLE.to_owned()));
         }
-        // `healthy_since` shows only the first passed check, so the record must also say that the trial is over.
+        // An old health stamp doesn't prove that checks ran since, so the rollout record must show no open trial.
         let alone_and_sustained = serving.is_none()
             && has_min_healthy_time(candidate, self.spec, self.now)
             && !self.work.is_on_trial(candidate);
@@ -366,7 +363,7 @@ impl<'a> Inputs<'a> {
             return Slot::OldStillRunning(rival);
         }
         match candidate.status {
-            // A person has started the workload after it released its volumes or addresses. A restart restores them.
+            // The workload gave up its volumes or addresses, and was then started by hand. Our restart returns them.
             Status::Running if alone_and_sustained && candidate.released => Slot::Hung(candidate),
             Status::Running | Status::Other if alone_and_sustained => Slot::Converged,
             Status::Failed if alone_and_sustained => Slot::Hung(candidate),
@@ -388,9 +385,9 @@ impl<'a> Inputs<'a> {
 
     /// Classifies a workload that this process started and later saw stopped.
     ///
-    /// A candidate fails at once: nothing would restart it, so waiting for the deadline only wastes time. A `proven`
-    /// workload has passed its trial, and gets one more start, which clears its stamp. If Incus lists a proven workload
-    /// as running, it may still be shutting down, so it must pass a health check.
+    /// `proven` means that the workload has already passed its trial. An unproven workload fails at once, because
+    /// nothing would restart it. A proven workload that is stopped gets one more start. A proven workload that Incus
+    /// lists as running must pass a health check, because it may still be shutting down.
     fn classify_exited(
         &self,
         candidate: &'a Workload,
@@ -424,7 +421,7 @@ impl<'a> Inputs<'a> {
         if is_sustained && probe == Some(&Probe::Healthy) {
             return Trial::Passed;
         }
-        // If the trial is not recorded yet, it starts now, and the decision records that.
+        // If the rollout record has no start time for this trial, the trial starts now.
         let began_at = self
             .work
             .trial_since(&candidate.place, candidate.generation)

@@ -102,7 +102,7 @@ pub enum Step {
         /// Whether to upload the files first. An interrupted create of the current spec may have left the workload
         /// without them.
         with_files: bool,
-        /// The volumes whose owner an interrupted create may not have set yet.
+        /// The volumes whose owner must still be set, in case the workload's create was interrupted.
         volumes: Vec<AttachedVolume>,
         /// Whether to first restore the fixed addresses and volumes that the workload has released.
         with_released: bool,
@@ -111,7 +111,7 @@ pub enum Step {
     StampHealthy {
         name: String,
         since: Moment,
-        /// The workload's `started_at`, which ties the stamp to this start.
+        /// The workload's `started_at`. A restart changes that value, which invalidates the stamp.
         start: String,
         /// The instance's description. Incus clears the description if a PATCH request omits it.
         description: String,
@@ -239,11 +239,11 @@ impl OwnerChange {
 /// The settings of an Incus device.
 type Device = BTreeMap<String, String>;
 
-/// Splits a device into the placeholder that stays after a detach, and the settings that reattach its storage volume. A
-/// device without a volume is returned unchanged.
+/// Returns the device to leave on the instance when detaching a storage volume, and the settings to save for
+/// reattaching the volume. A device without a volume is returned unchanged.
 ///
-/// The placeholder has type `none`. Older providers restore settings only on existing devices, and would otherwise
-/// start the workload without its data.
+/// A device of type `none` stays on the instance, because older provider versions restore saved settings only into
+/// existing devices. Without that device, they would start the workload without its data.
 pub fn without_volume(device: &Device) -> (Device, Device) {
     let has = |key: &str| device.get(key).is_some_and(|value| !value.is_empty());
     let is_disk = device.get("type").is_some_and(|r#type| r#type == "disk");

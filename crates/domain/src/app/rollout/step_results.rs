@@ -11,7 +11,7 @@ use crate::app::spec::place::Place;
 use crate::store::rollout_record::RolloutRecord;
 use crate::value::moment::Moment;
 
-/// The maximum number of kills in a rollout record. A few suffice, because replicas usually share one fault.
+/// How many killed workloads a rollout record lists at most. A few suffice, because replicas usually fail alike.
 const MAX_KILLS: usize = 5;
 
 /// The number of attempts before a start counts as failed. Incus briefly refuses a start while it finishes an
@@ -57,12 +57,12 @@ pub struct CreateFailed {
 pub struct TooManyFailures;
 
 impl StepResults {
-    /// Compares the earlier steps with a new observation: which started workloads have stopped, and which failed
-    /// creates have left an instance.
+    /// Updates the results from a new observation. Notes which started workloads have stopped, and which failed creates
+    /// have left an instance.
     ///
     /// # Errors
-    /// If a create has left no instance. An exclusive or per-node app continues instead, because it has to restart the
-    /// old workload or to finish the other machines.
+    /// If a failed create has left no instance. Exclusive and per-node apps get no error here, because their rollout
+    /// must first restart the old workload or finish the other machines.
     pub fn observe(
         &mut self,
         observation: &Observation,
@@ -77,7 +77,7 @@ impl StepResults {
             core::mem::take(&mut self.failed_creates)
                 .into_iter()
                 .partition(|(name, _)| pending(name));
-        // Incus is still running these creates, so a later observation decides their result.
+        // Keep the creates that Incus is still executing. A later observation shows whether they left an instance.
         self.failed_creates = later;
         for (name, (place, error)) in now {
             let mut workloads = observation.workloads.iter();
@@ -131,7 +131,7 @@ impl StepResults {
         (*attempts >= MAX_STARTS).then_some(error)
     }
 
-    /// Adds the kills to a record, and drops those of earlier revisions.
+    /// Adds the workloads that this process had to kill to the rollout record, and drops entries of other revisions.
     pub fn record_kills(&self, work: &mut RolloutRecord, now: Moment) {
         let revision = work.revision;
         work.kills.retain(|kill| kill.revision == revision);
@@ -148,7 +148,7 @@ impl StepResults {
         }
     }
 
-    /// Records that Incus has restarted these instances. Those that this process started count as having exited.
+    /// Handles instances that Incus has restarted: marks each as exited if this process had started it.
     pub fn record_restarts(&mut self, names: &BTreeSet<String>) {
         self.exited
             .extend(names.intersection(&self.started).cloned());
@@ -250,8 +250,8 @@ mod tests {
         }
     }
 
-    /// A workload that this process started and then saw stopped counts as exited, even if it is later listed as
-    /// running. A new start or a stop by this process resets that.
+    /// A workload that this process started and then saw stopped counts as exited, even if Incus later lists it as
+    /// running. The mark is cleared when this process starts or stops the workload again.
     #[test]
     fn a_started_workload_seen_stopped_counts_as_exited() {
         let mut results = StepResults::default();

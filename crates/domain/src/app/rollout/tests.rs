@@ -186,7 +186,7 @@ fn parse_generation(generation: &str) -> u64 {
 }
 
 impl Fixture {
-    /// Returns the hash of this app's spec with another image.
+    /// Returns the hash that the fixture's spec would have with `image`.
     fn hash_of(&self, image: &str) -> String {
         spec(&format!("{image} x1 {}", self.spec_options)).hash()
     }

@@ -1,5 +1,5 @@
-//! The default image of an agent app, which ships with the provider.
-//! The provider's version identifies the image, because two builds of one version have different fingerprints.
+//! The default image of an agent app. The image ships with the provider, and its alias is `homelab-agent/VERSION`. A
+//! fingerprint can't identify the image, because two builds of one version have different fingerprints.
 
 use sha2::{Digest as _, Sha256};
 
@@ -73,8 +73,8 @@ impl Image {
 }
 
 impl AppSpec {
-    /// Replaces the bundled agent image with the image of `published`. The bundled version is not part of the user's
-    /// declaration.
+    /// If both specs use an agent image that ships with the provider, takes the image version from `published`. The
+    /// user doesn't declare that version, so a difference is not a change of the declaration.
     #[must_use]
     pub fn with_agent_of(mut self, published: &AppSpec) -> Self {
         let both_ship =

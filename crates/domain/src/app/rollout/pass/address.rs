@@ -1,8 +1,8 @@
-//! Keeps an exclusive app's IP and MAC address on a managed bridge across generations. Clients that cached the address
-//! then reach the successor, and no neighbour has to learn a new MAC address.
+//! Gives each generation of an exclusive app the same IP and MAC address on a managed bridge, so that cached addresses
+//! stay valid. The rollout record stores the address of each place.
 //!
-//! The rollout record stores the address of each place. Incus refuses to start an instance whose address another
-//! instance has, even a stopped one, so the other generations release it first. A plan doesn't list these steps.
+//! Incus refuses to start an instance if another instance has the same address, even a stopped one. So the other
+//! generations release the address before a workload starts. A plan doesn't list the release steps.
 
 use super::Pass;
 use crate::app::observation::{Link, Status, Workload};
@@ -13,7 +13,7 @@ use crate::app::spec::place::Place;
 use crate::service::pins::{AddressAllocator, FixedAddress};
 
 impl Pass<'_> {
-    /// Records the address of each place, and assigns it to the workloads that the decision creates or starts.
+    /// Records each place's address, and gives that address to the workload that `decision` creates or starts there.
     pub(super) fn keep_addresses(&self, pins: &mut AddressAllocator<'_>, decision: &mut Decision) {
         let workloads = self.observation.workloads.iter();
         let mut staying: Vec<&Workload> = workloads
@@ -52,8 +52,8 @@ impl Pass<'_> {
                     .flat_map(|address| self.release_address(&place, &name, address)),
             );
         }
-        // If the spec declares the address, the decision already has a release step. Don't add a second one at the
-        // front, because the release must follow the `PinAddress` step.
+        // If the spec declares the address, `decision` already has a `ReleaseAddresses` step. Don't insert a duplicate
+        // at the front, where it would run before the `PinAddress` step that it depends on.
         releases.retain(|step| !decision.steps.contains(step));
         decision.steps.splice(0..0, releases);
     }
@@ -83,8 +83,8 @@ impl Pass<'_> {
     }
 }
 
-/// Returns the step that writes a MAC address chosen by Incus into the NIC's settings. Only an address in the settings
-/// can be released.
+/// Returns the step that copies the MAC address that Incus generated into the NIC's `hwaddr` setting, or `None` if
+/// `hwaddr` is set. `ReleaseAddresses` can only remove addresses that are in the NIC's settings.
 fn pin(workload: &Workload, link: &Link, address: &FixedAddress) -> Option<Step> {
     (!link.is_hwaddr_fixed).then(|| Step::PinAddress {
         name: workload.name.clone(),

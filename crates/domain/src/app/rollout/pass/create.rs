@@ -1,5 +1,5 @@
-//! Creates the next generation at a place: chooses its name and member, and prepares its volumes. Volumes are created
-//! in an earlier pass, so that the workload goes to the member on which Incus lists them.
+//! Creates the next workload at a place: chooses its name and member, and prepares its volumes. One pass creates the
+//! volumes. A later pass sees which member has the volumes, and creates the workload on that member.
 
 use super::{Conflict, Decision, Next, Pass, slot};
 use crate::app::observation::{ObservedVolume, Workload};
@@ -11,7 +11,7 @@ use crate::app::spec::place::Place;
 use crate::store::rollout_record::WorkloadRecord;
 
 impl Pass<'_> {
-    /// Creates the next generation at a place, or first its volumes. `before` is the workload that serves there.
+    /// Creates a place's next workload, or only its volumes if they aren't ready. `before` is the serving workload.
     pub(super) fn create(&self, place: &Place, before: Option<&Workload>) -> Decision {
         match self.try_create(place, before) {
             Ok(decision) => decision,
@@ -22,8 +22,8 @@ impl Pass<'_> {
         }
     }
 
-    /// Returns the decision that creates or resizes the place's volumes, or `None` if they are ready. It must be
-    /// executed before the old workload stops.
+    /// Returns the decision that creates or resizes the place's volumes, or `None` if the volumes are ready. The caller
+    /// must execute this decision before stopping the old workload.
     pub(super) fn prepare_volumes(
         &self,
         place: &Place,
@@ -205,10 +205,10 @@ impl Pass<'_> {
         })
     }
 
-    /// Returns the next generation and its instance name. Fails if a foreign instance of this project has the name, and
-    /// skips a generation whose name belongs to another workload of the app or to another project.
+    /// Returns the next generation number and its instance name. Skips a number if the name is used by a workload of
+    /// this app or in another Incus project. Fails if any other instance in the app's project has the name.
     pub(super) fn free_name(&self, place: &Place) -> Result<(u64, String), Conflict> {
-        // Reuse the recorded name. A computed name could differ, because it depends on the number of replicas.
+        // Reuse the name of an interrupted create. Don't recompute the name: `replicas` may have changed since.
         if let Some(stored) = self.unconfirmed_create(place)
             && !self.observation.foreign.contains_key(&stored.name)
             && !self.observation.unclear.contains(&stored.name)
@@ -224,9 +224,9 @@ impl Pass<'_> {
                     owner: owner.clone(),
                 });
             }
-            // One of our own workloads can have the name, because a workload's place and generation come from its
-            // config keys, not from its name. Incus also refuses a name that an instance of another project has on the
-            // same network.
+            // Skip names that are in use. A renamed workload of this app can be called `web-g1` while its config keys
+            // say generation 0. An instance in another project (`elsewhere`) blocks the name too, because Incus
+            // requires unique names on a network.
             let mut ours = self.observation.workloads.iter();
             if !ours.any(|workload| workload.name == name)
                 && !self.observation.unclear.contains(&name)
@@ -238,9 +238,9 @@ impl Pass<'_> {
         }
     }
 
-    /// Returns the last recorded workload of an exclusive place if Incus has never listed it. Its create may have been
-    /// interrupted, and Incus may still execute it minutes later. The next workload reuses the name, so that Incus
-    /// refuses the late create.
+    /// Returns the newest recorded workload at an exclusive app's place, if Incus has never listed that workload. Incus
+    /// may still execute the interrupted create request minutes later. The next workload therefore takes the same name,
+    /// so that Incus refuses the late request as a duplicate.
     pub(super) fn unconfirmed_create(&self, place: &Place) -> Option<&WorkloadRecord> {
         if !self.is_exclusive() {
             return None;
@@ -255,8 +255,8 @@ impl Pass<'_> {
         (!last.pending_delete && !was_listed && !is_superseded).then_some(last)
     }
 
-    /// Returns one more than the highest recorded or observed generation at this place. It also parses the names of
-    /// instances on unreachable members, which are the only evidence if the record was lost.
+    /// Returns the highest recorded or observed generation at this place, plus one. Instance names on unreachable
+    /// members count too (`web-g3` gives 3), because the rollout record may have been lost.
     fn next_generation(&self, place: &Place) -> u64 {
         let recorded = self.work.slots.get(place).map(|slot| slot.generation);
         let workloads = self.observation.workloads.iter();

@@ -79,8 +79,8 @@ impl<'a> Pass<'a> {
         Some(decision)
     }
 
-    /// Ends a revision that has failed at one replica. Missing replicas are created together, so the rollout first
-    /// waits for the trials of the other replicas.
+    /// Ends the rollout after one replica has failed. If other replicas are still on trial, waits for their results
+    /// before reporting the failure. Several can be on trial because missing replicas are created together.
     pub(super) fn end_failed_revision(&self) -> Option<Decision> {
         let end = self.first_slot(Self::end_failed_place)?;
         let is_undecided = |trial: &Trial| matches!(trial, Trial::Running { .. });
@@ -102,7 +102,7 @@ impl<'a> Pass<'a> {
             return Some(self.start(stopped, stopped.healthy_since.is_some()));
         }
         let kept = serving.is_some_and(|workload| workload.name == failure.candidate);
-        // A surplus workload can also be the one that serves, because it stays until all declared places serve.
+        // The error names the workload that still serves. After a change of `replicas`, that may be a surplus one.
         let mut others = self.surplus();
         let serving = serving.filter(|workload| slot::is_running(workload));
         let serving = serving.or_else(|| others.find(|workload| slot::is_running(workload)));
@@ -121,8 +121,8 @@ impl<'a> Pass<'a> {
         })
     }
 
-    /// Restarts the exclusive workloads that were stopped for a successor which doesn't run. They serve until the next
-    /// apply. Returns `None` if no workload needs a start or can be started.
+    /// Restarts an exclusive app's old workloads that were stopped for an upgrade, unless their successors run. The old
+    /// workloads then serve until the next apply. Returns `None` if there is nothing to start.
     pub(in crate::app::rollout) fn rollback(&self) -> Option<Decision> {
         let restarts = |(place, slot): &'a (Place, Slot<'a>)| {
             let down = match slot {
@@ -165,7 +165,7 @@ impl<'a> Pass<'a> {
         }
     }
 
-    /// Returns the steps that read the output of failed candidates, for those not read yet.
+    /// Returns a `ReadOutput` step for each failed candidate whose output has not been read yet.
     fn read_output_steps(&self, failed: &[&Workload]) -> Vec<Step> {
         let unread = |candidate: &&&Workload| {
             let outputs = &self.memory.steps.outputs;

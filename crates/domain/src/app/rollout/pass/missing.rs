@@ -1,4 +1,4 @@
-//! Creates the workloads of all empty places at once. That puts no serving workload at risk.
+//! Creates all missing workloads in one pass. This is safe, because no serving workload is stopped or replaced.
 
 use std::borrow::Cow;
 
@@ -37,8 +37,8 @@ impl<'a> Pass<'a> {
         self.merge(decisions).or(blocked)
     }
 
-    /// Adds the workload that `steps` will create to `seen`, for the placement of the next one. A new volume counts
-    /// too, because its workload must run on the volume's member.
+    /// Adds the workload that `steps` will create to `seen`, so that placement counts it when choosing the next member.
+    /// If `steps` only create a volume, assumes a workload on that volume's member.
     fn assume_created(&self, seen: &mut Observation, place: &Place, steps: &[Step]) {
         let chosen = steps.iter().find_map(|step| match step {
             Step::Create {

@@ -24,7 +24,7 @@ impl<'a> Pass<'a> {
             .unwrap_or_else(|| self.converged())
     }
 
-    /// Applies the first matching rule to one place. The caller handles waits and failed trials.
+    /// Returns the next decision for one place, if any. The caller handles waits and failed trials.
     fn decide_place(&self, place: &Place, slot: &Slot<'a>) -> Option<Decision> {
         self.delete_unwanted(place, slot)
             .or_else(|| self.promote(place, slot))
@@ -35,8 +35,8 @@ impl<'a> Pass<'a> {
             .or_else(|| self.upgrade(place, slot))
     }
 
-    /// Merges the decisions for several places. Each decision contributes its steps and its own place's part of the
-    /// record.
+    /// Merges the decisions for several places into one. Concatenates their steps, and takes each place's entry in the
+    /// rollout record from the decision for that place.
     pub(super) fn merge(&self, decisions: Vec<(&Place, Decision)>) -> Option<Decision> {
         if decisions.is_empty() {
             return None;

@@ -6,7 +6,7 @@ use crate::app::rollout::step::Step;
 use crate::app::rollout::{Decision, resize};
 
 impl Pass<'_> {
-    /// Returns `None` if the workload has to be replaced.
+    /// Returns the decision that enlarges the workload's volumes, or `None` if the workload has to be replaced.
     pub(super) fn resize(&self, workload: &Workload) -> Option<Decision> {
         if !resize::can_keep_workload(self.spec, &self.spec_hash, self.observation, workload) {
             return None;
@@ -22,8 +22,8 @@ impl Pass<'_> {
             let observed = observed.filter(|_| resize::is_too_small(declared, observed))?;
             Some(Step::resize(observed, declared.size?))
         });
-        // Write a missing `unsized_spec` hash before resizing. Without that hash, a later pass would need the old sizes
-        // to tell that only the sizes have changed.
+        // If the workload has no `unsized_spec` (the spec's hash without volume sizes), write it before resizing. Once
+        // the old sizes are gone, a later pass needs that hash to tell that only the sizes have changed.
         let first = workload
             .unsized_spec
             .is_empty()

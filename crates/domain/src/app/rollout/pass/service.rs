@@ -48,8 +48,8 @@ impl Pass<'_> {
         if routes.is_empty() {
             self.drain(service_state, &mut decision);
         } else {
-            // Switch the forwards now and promote in a later pass, so that traffic can still return to the old
-            // generation.
+            // This pass only switches the forwards, and a later pass promotes the candidate. Until then the old
+            // workload stays, so the forwards can be switched back.
             if deletes || decision.next != Next::Again {
                 decision = self.with_steps(Vec::new());
             }
@@ -116,7 +116,7 @@ impl Pass<'_> {
 
     fn candidates(&self) -> Vec<&Workload> {
         let candidates = self.slots.iter().filter_map(|(_, slot)| match slot {
-            // This candidate has passed and has no predecessor, so it already counts as serving.
+            // Leave out a candidate that has passed its trial and replaces no workload: it counts as serving.
             Slot::OnTrial {
                 serving: None,
                 trial: Trial::Passed,

@@ -1,8 +1,8 @@
-//! Handles surplus workloads: those at places that are no longer declared, after `replicas` was lowered or changed to
-//! or from "per-node".
+//! Handles surplus workloads, whose place is no longer declared. For example, replica 2 is surplus after `replicas`
+//! changes from 3 to 2, or to "per-node".
 //!
-//! They are deleted last. An exclusive app stops them first, and keeps them for a rollback until all new workloads have
-//! passed.
+//! A rollout deletes surplus workloads last. For an exclusive app, the rollout stops them first, and keeps them for a
+//! rollback until all new workloads have passed their trials.
 
 use super::{Pass, slot};
 use crate::app::observation::Workload;
@@ -11,8 +11,8 @@ use crate::app::rollout::step::{DeleteReason, Step};
 use crate::app::rollout::{Decision, Next, PROBE_INTERVAL};
 
 impl Pass<'_> {
-    /// Stops a surplus exclusive workload before another is created or started, because it may hold a port or an
-    /// address that the other needs.
+    /// Stops an exclusive app's surplus workload before a declared workload is created or started. The surplus workload
+    /// may hold a port or an address that the declared workload needs.
     pub(super) fn stop_surplus(&self) -> Option<Decision> {
         let is_given_up = |slot: &Slot<'_>| matches!(slot, Slot::Failed { .. });
         if !self.is_exclusive() || self.slots.iter().any(|(_, slot)| is_given_up(slot)) {
@@ -23,7 +23,7 @@ impl Pass<'_> {
         let is_create = |step: &Step| matches!(step, Step::Create { .. });
         let will_start = self.slots.iter().any(|(place, slot)| match slot {
             Slot::Stopped { .. } => true,
-            // Stop only if the create comes next, and is not blocked by a name, a member or a missing volume.
+            // Keep the surplus workload running until the new workload can really be created.
             Slot::Missing => {
                 let decision = self.create_missing(place, slot);
                 decision.is_some_and(|decision| decision.steps.iter().any(is_create))
@@ -39,7 +39,7 @@ impl Pass<'_> {
         })
     }
 
-    /// After a failed rollout, restarts a surplus exclusive workload that was stopped for it.
+    /// After a failed rollout of an exclusive app, restarts a surplus workload that the rollout had stopped.
     pub(super) fn restart_surplus(&self, ended: &Next) -> Option<Decision> {
         let has_failed = match ended {
             Next::Failed(_) | Next::Conflict(_) | Next::NoMember(_) | Next::OutOfReach(_) => true,

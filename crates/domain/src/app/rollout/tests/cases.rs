@@ -193,8 +193,8 @@ fn evacuated_and_moving_workloads_are_not_changed() {
     );
 }
 
-/// When a dead member returns, its old workload is deleted before any other step, so that two workloads of one place
-/// don't keep running.
+/// A dead member returns with a workload that was replaced meanwhile. The rollout deletes that workload first, so that
+/// the place doesn't keep two running workloads.
 #[test]
 fn a_replaced_workload_is_deleted_first_when_its_member_returns() {
     check(

@@ -69,7 +69,7 @@ fn waits_for_a_running_create() {
     );
 }
 
-/// An interrupted apply restarts the workload that it stopped, unless the successor runs.
+/// If an apply is interrupted after stopping the old workload, it restarts that workload unless the successor runs.
 #[test]
 fn an_interrupted_apply_rolls_back() {
     let back = "web-0-g0: not healthy; replica 0: start generation 0; again";
@@ -105,8 +105,8 @@ fn an_interrupted_apply_rolls_back() {
     }
 }
 
-/// Incus starts the workloads that it moves off an evacuated member. An exclusive app waits for that before it upgrades
-/// or rolls back.
+/// During an evacuation, Incus moves a workload to another member and starts it there. The rollout of an exclusive app
+/// waits for that start before upgrading or rolling back.
 #[test]
 fn waits_for_a_moving_workload() {
     check(
@@ -120,8 +120,8 @@ fn waits_for_a_moving_workload() {
     );
 }
 
-/// A surplus workload may hold a port that its successor needs, so it stops first. It is deleted last, to allow a
-/// rollback.
+/// The rollout stops a surplus workload first, because the new workload may need the same port. The rollout deletes the
+/// surplus workload last, to allow a rollback.
 #[test]
 fn surplus_workloads_stop_first_and_are_deleted_last() {
     check(
@@ -159,8 +159,8 @@ fn stopped_replicas_are_upgraded_first() {
     );
 }
 
-/// Incus executed an interrupted create late, so three generations exist. The recorded serving one is kept, although it
-/// is stopped.
+/// Three generations exist, because Incus executed an interrupted create late. The rollout keeps the stopped generation
+/// 0, because the rollout record names it as serving.
 #[test]
 fn a_late_create_does_not_displace_the_rollback_target() {
     check(
@@ -282,7 +282,7 @@ fn fixed_addresses_go_to_the_next_generation_and_come_back() {
     let release = "replica 0: release the addresses of generation 0";
     let create = "replica 0: create generation 1; again";
     for (state, expected) in [
-        // Only a stopped predecessor releases addresses. The first generation has none.
+        // The first generation has no predecessor, so there is no step that releases addresses.
         ("", "replica 0: create generation 0; again".to_owned()),
         (
             "0 g0 v1 running healthy",

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::*;
 use crate::app::rollout::step::without_volume;
 
-/// Adds a workload that is recorded but was never listed. Incus may still execute its create.
+/// Returns a fixture whose rollout record has a workload that Incus has never listed, but may still create.
 fn with_unfinished_create(beside: &str, state: &str, generation: &str) -> Fixture {
     let mut there = fixture_with(beside, state);
     there.trial("0", generation, "0s", REVISION);
@@ -14,7 +14,7 @@ fn with_unfinished_create(beside: &str, state: &str, generation: &str) -> Fixtur
     there
 }
 
-/// Reusing the name makes Incus refuse the late create.
+/// After an interrupted create, the next create uses the same instance name, so that Incus can't execute both.
 #[test]
 fn the_next_create_takes_the_name_of_one_that_was_cut_off() {
     for (declared, state, unfinished, expected) in [
@@ -38,7 +38,7 @@ fn the_next_create_takes_the_name_of_one_that_was_cut_off() {
     }
 }
 
-/// A rollback happens before the next create. The name must stay in the record for that create.
+/// A rollback keeps an interrupted create in the rollout record, so that the next create can reuse the instance name.
 #[test]
 fn an_unfinished_create_stays_on_record_until_it_is_seen() {
     let state = "0 g0 v1 unfinished healthy, failed 0 g1";

@@ -137,8 +137,8 @@ fn machines_that_are_not_online_are_skipped() {
     );
 }
 
-/// A member that has left the cluster is no longer a place, and its record blocks nothing. If it rejoins, its
-/// generation numbers continue.
+/// A member that has left the cluster is no longer a place. Its entry in the rollout record doesn't block the rollout.
+/// If the member rejoins, its generation numbers continue from that entry.
 #[test]
 fn a_machine_that_has_left_has_no_place() {
     check(
@@ -171,8 +171,8 @@ fn a_count_becomes_one_per_machine_and_back() {
     );
 }
 
-/// When an exclusive app becomes per-node, the old replica may hold a port that the new workloads need. It stops first,
-/// is deleted last, and restarts if its successor fails.
+/// When an exclusive app becomes per-node, the old replica may hold a port that the new workloads need. So the rollout
+/// stops the old replica first and deletes it last. If a new workload fails, the rollout restarts the old replica.
 #[test]
 fn a_failed_change_to_per_node_restarts_the_old_replica() {
     check(

@@ -4,7 +4,7 @@ use super::*;
 
 const GIB: u64 = 1 << 30;
 
-/// Returns the steps from v1 with 1 GiB to `image` with `declared` GiB, while the volume has `actual` GiB.
+/// Returns the steps when a spec changes from v1 and 1 GiB to `image` and `declared` GiB. The volume has `actual` GiB.
 fn steps(image: &str, declared: u64, actual: u64, has_unsized_hash: bool) -> String {
     let mut there = fixture_with(
         "alone data",

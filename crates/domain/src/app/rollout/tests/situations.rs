@@ -62,7 +62,7 @@ fn a_spec_change_during_a_rollout_keeps_the_serving_workload() {
     );
 }
 
-/// A paused process may still execute a recorded deletion, so a marked workload is never promoted or relied on.
+/// A workload marked for deletion is never promoted or relied on, because a paused process may still delete it.
 #[test]
 fn a_workload_marked_for_deletion_is_not_relied_on() {
     check(
@@ -127,7 +127,7 @@ fn a_restarted_workload_is_recorded_as_serving() {
     assert_eq!(decision.work.slots[&Place::FIRST].serving, Some(0));
 }
 
-/// An interrupted create may have left a workload without its files. A workload of an earlier spec keeps its own files.
+/// A start uploads `files`, in case the create was interrupted. It uploads none to a workload of an earlier spec.
 #[test]
 fn a_start_uploads_files_only_for_the_current_spec() {
     let files = |declared: &str, workloads: &str| {
@@ -212,7 +212,7 @@ fn members_that_do_not_answer() {
     );
 }
 
-/// A generation number never decreases. The record, the workloads and the names on unreachable members all count.
+/// A new generation number exceeds all numbers in the rollout record, on workloads and in unreachable instances' names.
 #[test]
 fn generations_and_names_that_are_taken() {
     check(
@@ -234,7 +234,7 @@ fn generations_and_names_that_are_taken() {
     );
 }
 
-/// An app with one replica has no place in its names. The keys still identify its workloads after the count changes.
+/// With one replica, names omit the ordinal (`web-g0`). After `replicas` changes, config keys identify the workloads.
 #[test]
 fn names_follow_the_count_and_keys_decide() {
     let created = |declared: &str, state: &str| {
@@ -258,7 +258,7 @@ fn names_follow_the_count_and_keys_decide() {
         let created = created(declared, state);
         assert_eq!(created.as_deref(), Some(expected), "{declared}: {state}");
     }
-    // One of our own workloads can have the next name, with other keys.
+    // Generation 0 was renamed to `web-g1`, so the rollout skips generation 1.
     let mut renamed = fixture("0 g0 v1 running healthy");
     renamed.observation.workloads[0].name = "web-g1".to_owned();
     assert_eq!(

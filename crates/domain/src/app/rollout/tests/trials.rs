@@ -51,8 +51,8 @@ fn a_suspend_neither_promotes_nor_fails_a_candidate() {
     }
 }
 
-/// An apply was interrupted just after the first healthy check. The stamp counts only after the next apply has checked
-/// again and recorded the workload as serving.
+/// An apply was interrupted just after it wrote a candidate's health stamp. The next apply doesn't trust the stamp's
+/// age until it has checked the candidate again and recorded the candidate as serving.
 #[test]
 fn an_old_stamp_does_not_promote_an_unchecked_candidate() {
     check(
@@ -78,7 +78,7 @@ fn an_old_stamp_does_not_promote_an_unchecked_candidate() {
     assert_eq!(told, "web-0-g0: healthy; wait 1s");
 }
 
-/// While a member dies, the reads before a check can take half a minute. That time doesn't count as healthy.
+/// The health stamp gets the time when the check returned. On a failing member, earlier requests can take 30 s.
 #[test]
 fn healthy_time_starts_when_the_check_returns() {
     let mut there = fixture("0 g0 v1 running healthy, 0 g1 v2 running well");
@@ -167,7 +167,7 @@ fn a_failure_is_not_forgotten() {
     );
 }
 
-/// The deadline counts from the recorded start, and flapping doesn't extend it. A later apply restarts it.
+/// The deadline counts from the trial's recorded start, even if health flaps. A later apply starts a new trial.
 #[test]
 fn a_candidate_has_until_its_deadline() {
     check(
@@ -184,8 +184,8 @@ fn a_candidate_has_until_its_deadline() {
     );
 }
 
-/// After a lost record or a new revision, the first pass records the start of the trial. Otherwise each pass would
-/// restart it.
+/// If the rollout record has no trial for this revision, the first pass records the trial's start time. Otherwise the
+/// trial would begin anew in every pass.
 #[test]
 fn a_trial_without_a_record_is_recorded_at_the_first_look() {
     for state in [
@@ -314,8 +314,8 @@ fn the_output_of_a_start_that_failed_is_incus_own_log() {
     }
 }
 
-/// The record names the old workload as serving before a candidate is created, and the candidate before the old
-/// workload stops.
+/// Before a candidate is created, the rollout record names the old workload as serving. Before the old workload stops,
+/// the record names the candidate as serving.
 #[test]
 fn the_serving_generation_is_recorded_before_a_stop() {
     let serving = |declared: &str, state: &str| {

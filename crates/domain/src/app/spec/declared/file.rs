@@ -48,7 +48,7 @@ pub(super) fn read(declared: &Declared, issues: &mut Vec<Issue>) -> Option<BTree
         issues.push(Issue::new(
             attribute("files"),
             "A virtual machine can't have `files`",
-            "Incus can't write into a virtual machine before it starts. Use the key `cloud-init.user-data` in `workload.config`.",
+            "Incus can't write files into a stopped virtual machine. Use the key `cloud-init.user-data` in `workload.config`.",
         ));
     }
     let mut total = 0;
@@ -149,8 +149,8 @@ fn read_source(
     Some(source)
 }
 
-/// Whether the secret is certainly missing. The OpenTofu state has only the versions of secrets, so the apply checks
-/// again.
+/// Whether the app certainly has no secret called `name`. Returns `false` if only the version of the secrets is known,
+/// as in the OpenTofu state. The apply then checks again.
 fn lacks_secret(declared: &Declared, name: &str) -> bool {
     let is_missing = match &declared.secrets {
         Given::Known(names) => !names.contains(name),

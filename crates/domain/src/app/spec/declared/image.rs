@@ -274,7 +274,7 @@ fn check_follow(image: &DeclaredImage, protocol: Option<Protocol>, issues: &mut 
     let seen = match is_oci {
         true if is_digest => "the alias holds a digest",
         false if image.fingerprint.is_set() => "the image is named by its `fingerprint`",
-        // Another check reports that an OCI image has no fingerprint.
+        // `check_oci` already refuses a `fingerprint` on an OCI image.
         _ => return,
     };
     issues.push(cannot_follow(seen));

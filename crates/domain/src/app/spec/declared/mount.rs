@@ -41,8 +41,8 @@ pub(super) fn read(
             .known()
             .and_then(|text| absolute_path(text, at("mounts", name, "path"), issues));
         let (read_only, same_everywhere) = (flag(&mount.read_only)?, flag(&mount.same_everywhere)?);
-        // A container needs `shift` to write to the folder, so that is the default for a writable mount. A folder with
-        // `same_everywhere` is usually on a network file system, which doesn't support `shift`.
+        // `shift` defaults to true for a writable mount, because a container can't write to the host folder without it.
+        // The exception is `same_everywhere`, which usually means a network file system that can't shift IDs.
         let shift = mount.shift.optional(|shift| Some(*shift))?;
         Some(Mount {
             source: source?,

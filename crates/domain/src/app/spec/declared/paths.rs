@@ -22,7 +22,7 @@ struct Occupant<'a> {
 
 pub(super) fn check(declared: &Declared, issues: &mut Vec<Issue>) {
     let mut taken = BTreeMap::new();
-    // Incus itself finds conflicts between two devices.
+    // Don't compare the disk devices with each other. Incus itself refuses two devices at one path.
     for (name, path) in disks(declared) {
         taken.insert(path.trim_end_matches('/'), format!("the device {name:?}"));
     }
@@ -98,7 +98,7 @@ fn disks(declared: &Declared) -> impl Iterator<Item = (&str, &String)> {
     })
 }
 
-/// Refuses a device that a mount or a tmpfs would replace.
+/// Refuses names in `workload.devices` that are reserved for the devices of `mounts` and `tmpfs`.
 fn check_device_names(declared: &Declared, issues: &mut Vec<Issue>) {
     let Some(workload) = declared.workload.known() else {
         return;
@@ -112,12 +112,12 @@ fn check_device_names(declared: &Declared, issues: &mut Vec<Issue>) {
         issues.push(Issue::new(
             at,
             "The name of a device is reserved",
-            "The provider names its devices for `mounts` and `tmpfs` \"mount_…\" and \"tmpfs_…\". Choose another name.",
+            "The names \"mount_…\" and \"tmpfs_…\" are reserved for `mounts` and `tmpfs`. Choose another name.",
         ));
     }
 }
 
-/// Iterates over a map. An unknown or null value gives `None`.
+/// Iterates over a map's entries. An entry whose value is unknown or null yields `(key, None)`.
 fn entries<T>(map: &Given<BTreeMap<String, Given<T>>>) -> impl Iterator<Item = (&str, Option<&T>)> {
     let entries = map.known().into_iter().flatten();
     entries.map(|(key, value)| (key.as_str(), value.known()))

@@ -70,8 +70,8 @@ pub(super) fn read_node_secrets(
     )
 }
 
-/// Reads the version of a write-only attribute. Requires it if the attribute is set, because the state holds only the
-/// version.
+/// Reads the version of a write-only attribute, such as `secrets_wo_version`. The version is required if the attribute
+/// is set, because OpenTofu doesn't store write-only values and can't see when they change.
 pub(super) fn version(
     is_set: bool,
     version: &Given<u64>,

@@ -97,7 +97,7 @@ fn read_ports(
             Ok(port) if ports.iter().any(|other| other.collides(port)) => issues.push(Issue::new(
                 path,
                 format!("Port {port} is listed twice"),
-                "A port can lead to one port of the workload only. Remove one of the entries.",
+                "Each listening port can be forwarded to only one workload port. Remove one of the entries.",
             )),
             Ok(port) if is_on_member && port.listen == SSH && port.protocol == Transport::Tcp => {
                 let why = "A network forward of this port would lock you out of the member.";

@@ -23,15 +23,15 @@ pub(super) fn read(
         issues.extend(name::issue(attribute("stack"), "stack", stack));
         let mut refuse = |name, summary: &str, detail: &str| issues.push(Issue::new(attribute(name), summary, detail));
         if matches!(r#type, Some(AppType::Agent | AppType::Alloy)) {
-            refuse("stack", "An app of this type can't be in a stack", "It runs on every machine, and a stack runs on one. Remove `stack`.");
+            refuse("stack", "An app of this type can't be in a stack", "The app runs on every machine, but a stack runs on only one. Remove `stack`.");
         } else if replicas.is_some_and(|replicas| replicas != Replicas::Count(1)) {
             refuse("replicas", "An app in a stack has one replica", "All apps of a stack run on one member. Set `replicas = 1`, or remove `stack`.");
         }
         if declared.placement.known().is_some_and(|one| one.group.is_set() || one.member.is_set()) {
-            refuse("placement", "An app in a stack can't have a placement", "It runs on the member of its stack. Set `member` in the `homelab_stack` instead.");
+            refuse("placement", "An app in a stack can't have a placement", "The app runs on its stack's member. Set `member` in the `homelab_stack` instead.");
         }
         if declared.is_vm() {
-            refuse("stack", "A virtual machine can't be in a stack", "Incus can't write its hosts file before it starts. Remove `stack`, and reach other apps through `service`.");
+            refuse("stack", "A virtual machine can't be in a stack", "Incus can't write /etc/hosts into a stopped virtual machine. Remove `stack`, and reach other apps through `service`.");
         }
         Some(stack.clone())
     })

@@ -407,7 +407,7 @@ fn spec_round_trips_through_json() {
             exec(&["check", "-v"], known("3s")),
             r#"{"exec":{"command":["check","-v"],"timeout":3000}}"#,
         ),
-        // A computed duration is truncated to the stored precision, so that it doesn't differ in every plan.
+        // A duration is truncated to milliseconds, as it is stored. Otherwise every plan would show a change.
         (
             exec(&["check", "-v"], known("3.333333333333s")),
             r#"{"exec":{"command":["check","-v"],"timeout":3333}}"#,

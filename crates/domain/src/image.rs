@@ -17,7 +17,7 @@ mod server;
 
 pub use server::{ImageServer, Protocol};
 
-/// Whether to delete an image and pull it again: Incus failed to unpack it twice in a row, and not for lack of space.
+/// Whether this `error` and the previous one both say that Incus can't unpack the image. A full disk doesn't count.
 pub fn is_damaged(error: &str, before: Option<&AppStatus>) -> bool {
     let is_damage = |text: &str| {
         (text.contains("Unpack failed") || text.contains("Unsupported compression"))
@@ -44,7 +44,7 @@ pub struct Image {
     /// declaration is published.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub digest: Option<String>,
-    /// The configuration of the OCI image with that digest. The agent can't ask a registry, so the provider records it.
+    /// The OCI configuration of the image `digest`. The provider stores it because the agent can't query a registry.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub config: Option<ImageConfig>,
 }

@@ -18,7 +18,7 @@ const DOCKER_HUB_HOSTS: [&str; 3] = [
     "registry.hub.docker.com",
 ];
 
-/// The login for one registry. Some registries take a token as the user name, so that is a secret, too.
+/// The login for one registry. The user name is a secret too, because some registries expect a token there.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Login {
     pub username: Secret,
@@ -63,7 +63,7 @@ impl Logins {
         Self(needed.collect())
     }
 
-    /// Returns the registry of the spec's image, if its login differs from the `stored` one.
+    /// Returns the registry of the spec's image if `self` and `stored` have different logins for that registry.
     pub fn changed_for(&self, spec: &AppSpec, stored: Option<&Self>) -> Option<String> {
         let server = spec.image.server.as_ref()?;
         let stored = stored.and_then(|stored| stored.get(server));

@@ -56,14 +56,14 @@ pub struct App {
 pub struct CheckResult {
     /// The conflicts between known values.
     pub issues: Vec<Issue>,
-    /// Whether the lists of networks, machines and apps are known. If not, as in `tofu validate`, the caller
-    /// should report no issue yet, so that the user later gets all of them at once.
+    /// Whether the lists of networks, machines and apps are known, which they may not be in `tofu validate`. While this
+    /// is `false`, the caller should hold back `issues`, so that the user later sees all issues at once.
     pub listed: bool,
     /// Whether all relevant attributes are known. If not, a later check may find more issues.
     pub complete: bool,
 }
 
-/// Finds all conflicts. Skips unknown values, and malformed values, which their own resource reports.
+/// Finds all conflicts. Skips unknown values. Also skips malformed values, because each resource validates its own.
 pub fn check(fleet: &Fleet) -> CheckResult {
     let mut issues = Vec::new();
     machines::check(fleet, &mut issues);
@@ -163,7 +163,7 @@ impl<'a> Position<'a> {
     }
 }
 
-/// Finds duplicate keys. Returns the first position, the position of the duplicate, and the key.
+/// Finds duplicate keys. For each duplicate, returns the key's first position, the duplicate's position, and the key.
 fn duplicates<'a, K: Ord + Clone>(
     entries: impl Iterator<Item = (Position<'a>, K)>,
 ) -> Vec<(Position<'a>, Position<'a>, K)> {

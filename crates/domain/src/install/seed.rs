@@ -45,8 +45,8 @@ impl Declared {
         files::render(self, keys)
     }
 
-    /// Returns the name of the file that makes an application other than Incus trust the break-glass certificate, such
-    /// as `operations-center.json`. Seeds from early provider versions lack this file.
+    /// Returns the name of the seed file, such as `operations-center.json`, that makes an application other than Incus
+    /// trust the break-glass certificate. Seeds from early provider versions lack this file.
     pub fn trust_file(&self) -> Option<String> {
         let application = files::trusting_application(self);
         application.known().map(|name| format!("{name}.json"))

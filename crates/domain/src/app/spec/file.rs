@@ -12,7 +12,7 @@ use crate::value::issue::{Issue, Step, attribute, element};
 /// The limit for all files of an app together. Every plan and every pass of the agent reads them.
 pub const MAX_FILE_BYTES: usize = 1 << 20;
 
-/// The limit for the number of files of an app. Each costs some requests for each workload.
+/// The maximum number of files in an app. Writing one file into one workload takes several Incus requests.
 pub const MAX_FILES: usize = 100;
 
 /// A file that is written into each workload of an app.
@@ -58,7 +58,7 @@ impl FileSource {
     }
 }
 
-/// Checks that each file's secret exists and that the files fit the size limit. Only an apply has the secret values.
+/// Checks that the secrets that files refer to exist, and that the files fit the size limit. Needs the secret values.
 pub fn check_secrets(spec: &AppSpec, secrets: &Secrets) -> Vec<Issue> {
     let of_machine = |own: &SecretMap| {
         secrets

@@ -126,7 +126,7 @@ fn hashed_image(image: &Image) -> Image {
 }
 
 fn hashed_placement(placement: &Placement) -> Option<Placement> {
-    // The member only says where new workloads go.
+    // `placement.member` is not hashed, because it affects only where new workloads are created.
     let Placement { group, member: _ } = placement;
     group.as_deref().map(Placement::in_group)
 }
@@ -142,9 +142,9 @@ fn hashed_mount(mount: &Mount) -> (&str, &str, bool, bool) {
     (source, path, *read_only, *shift)
 }
 
-/// Lists the structs that are hashed whole, so that a new field breaks the build. If the field should start a new
-/// generation, add it here and give it `skip_serializing_if`. Otherwise hash a copy without it, as [`hashed_placement`]
-/// does.
+/// Destructures the structs whose fields are all hashed, so that adding a field causes a compile error here. If
+/// changing the new field should start a new generation, list the field here and give it `skip_serializing_if`.
+/// Otherwise hash a copy of the struct without the field, as [`hashed_placement`] does.
 #[expect(dead_code, reason = "the compiler checks the patterns")]
 fn hashed_whole(
     Template {

@@ -68,10 +68,10 @@ impl AppSpec {
         paths.map(String::as_str).chain(devices).collect()
     }
 
-    /// Returns the image's VOLUME paths that no mount covers. A new generation loses their data.
+    /// Returns the image's VOLUME paths on which nothing is mounted. Data there is lost when the workload is replaced.
     pub fn uncovered_volumes<'a>(&self, of_image: &'a BTreeSet<String>) -> Vec<&'a str> {
         let mounted = self.mount_points();
-        // A volume inside the path counts, too: the user has chosen which part to keep.
+        // A mount at `/data/db` also covers the VOLUME `/data`, because the user has chosen which part to keep.
         let is_covered = |path: &str| {
             let mut mounted = mounted.iter();
             mounted.any(|point| is_within(path, point) || is_within(point, path))

@@ -9,7 +9,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::app::spec::Replicas;
 
-/// The prefix of a machine in a stored place. Without it, a machine named `0` would look like an ordinal.
+/// The `@` in a serialised place such as `@m1`. It distinguishes a machine named `0` from the ordinal 0.
 const MACHINE: char = '@';
 
 /// The identity of one replica of an app.
@@ -40,8 +40,8 @@ impl Place {
         }
     }
 
-    /// Whether an app with these `replicas` has this place. The caller must check that a machine is still in the
-    /// cluster.
+    /// Whether an app with these `replicas` has this place. For a per-node app, any machine name passes, so the caller
+    /// must check that the machine is still in the cluster.
     pub fn exists_in(&self, replicas: Replicas) -> bool {
         match (self, replicas) {
             (Place::Ordinal(ordinal), Replicas::Count(count)) => *ordinal < count,

@@ -2,11 +2,11 @@
 
 use crate::app::preflight::Devices;
 
-/// The name that IncusOS and the clusters of `incus admin init` give their pool.
+/// The name of the storage pool that IncusOS creates. `incus admin init` uses the same name in a cluster.
 pub const LOCAL: &str = "local";
 
-/// Returns the pool `local` if it exists, or else the root disk's pool in `devices`, the devices of the default
-/// profile.
+/// Returns `local` if `pools` contains that name. Otherwise returns the pool of the root disk in `devices`, which are
+/// the devices of the default profile.
 pub fn default<'a>(
     mut pools: impl Iterator<Item = &'a str>,
     devices: Option<&'a Devices>,

@@ -42,7 +42,7 @@ impl Process {
         self.command.is_some() && self.entrypoint.is_none()
     }
 
-    /// Returns the full command line, or `None` if the image's own applies.
+    /// Returns the full command line, or `None` if neither `entrypoint` nor `command` overrides the image.
     pub fn arguments(&self, image: Option<&ImageConfig>) -> Option<Vec<String>> {
         let entrypoint = match (&self.entrypoint, &self.command) {
             (None, None) => return None,
@@ -71,7 +71,7 @@ impl Process {
     }
 }
 
-/// Returns why Incus can't pass `argument` to a process, if it can't. LXC quotes whole words and has no escapes.
+/// Returns an error if `argument` can't be written in LXC's command line syntax, which has quotes but no escapes.
 pub(crate) fn argument_error(argument: &str) -> Option<&'static str> {
     if argument.contains(['\n', '\r', '\0']) {
         return Some("contains a line break or a NUL");

@@ -3,7 +3,7 @@
 use super::{AppSpec, Process, SHM};
 use crate::value::issue::Step;
 
-/// A setting that release 0.1.0 lacks.
+/// An app attribute that was added after release 0.1.0 of this project.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Setting {
     /// The attribute, such as `workload.command`.
@@ -45,7 +45,7 @@ impl Setting {
 }
 
 impl AppSpec {
-    /// Returns the declared settings that release 0.1.0 lacks.
+    /// Returns the attributes that this spec uses and that were added after release 0.1.0.
     pub fn settings(&self) -> Vec<Setting> {
         let Process {
             entrypoint,

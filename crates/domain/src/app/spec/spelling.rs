@@ -1,5 +1,5 @@
-//! Keeps the published spelling of equivalent images, addresses and sizes. The spec hash covers the text, so a new
-//! spelling would otherwise start a rollout.
+//! Keeps the published text of an image, address or size if the user only writes the same value differently. The spec
+//! hash is computed from the text, so the new text would otherwise start a rollout.
 
 use std::collections::BTreeMap;
 

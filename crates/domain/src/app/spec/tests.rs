@@ -1,4 +1,4 @@
-//! Tests that the documents and hashes of earlier releases don't change.
+//! Tests that specs from earlier releases still serialise to the same JSON and have the same hash.
 
 use serde_json::Value;
 

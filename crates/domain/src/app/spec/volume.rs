@@ -58,8 +58,8 @@ pub fn volume_name(app: &str, place: Option<&str>, volume: &str) -> String {
     }
 }
 
-/// Whether a storage volume of this name belongs to a place. The config keys alone don't show that, because a copy of
-/// the volume has the same keys. The first replica keeps its volume name when an app grows from one replica.
+/// Whether `name` is the Incus name of `volume` at `place`. Names are compared because a volume's copy has the same
+/// config keys. Replica 0 may also use the name without an ordinal, from when the app had only one replica.
 pub fn is_volume_name(app: &str, place: &Place, volume: &str, name: &str) -> bool {
     let alone = *place == Place::FIRST && name == volume_name(app, None, volume);
     alone || name == volume_name(app, Some(&place.key()), volume)
@@ -71,7 +71,7 @@ pub fn check_data_not_moved(
     published: &AppSpec,
     seen: &[ObservedVolume],
 ) -> Vec<Issue> {
-    // A renamed app gets new volumes. A volume that is no longer declared may stay where it is.
+    // Renaming an app is allowed, because the app then gets new volumes. Removing a volume is allowed too.
     if declared.name != published.name {
         return Vec::new();
     }
@@ -79,8 +79,8 @@ pub fn check_data_not_moved(
     let per_node = |spec: &AppSpec| spec.replicas == Replicas::PerNode;
     if per_node(declared) != per_node(published) && seen.iter().any(is_declared) {
         let detail = format!(
-            "`replicas` changes from {} to {}. Volumes belong to a replica or to a machine, and the new workloads would \
-             begin with empty ones. Declare an app of another name and copy the data, or change `replicas` back.",
+            "`replicas` changes from {} to {}. Per-node apps and apps with a replica count use different volumes, so the \
+             new ones would be empty. Declare an app with another name and copy the data, or change `replicas` back.",
             published.replicas, declared.replicas
         );
         let summary = "This change would leave a volume's data behind";
@@ -93,7 +93,7 @@ pub fn check_data_not_moved(
             if let Some(elsewhere) = find_outside_pool(pool, name, seen) {
                 return Some(("pool", wrong_pool_message(elsewhere, pool)));
             }
-            // If `pool` changes and both pools have the volume, the app could mistake a copy for its data.
+            // Refuse a change of `pool` if the old and the new pool both have the volume: either one could be a copy.
             let mut others = seen.iter().filter(|one| one.volume == *name);
             let other = others.find(|one| one.pool != *pool && volume.pool != before.pool)?;
             Some(("pool", two_pools_message(other, pool)))
@@ -114,8 +114,8 @@ pub fn check_data_not_moved(
     declared.iter().filter_map(issue).collect()
 }
 
-/// Returns an existing volume whose place has no volume in `pool`. If a place has a volume in `pool`, its volumes in
-/// other pools are copies.
+/// Returns an existing volume that is outside `pool`. Skips replicas that also have the volume in `pool`, because their
+/// volumes in other pools are only copies.
 pub(crate) fn find_outside_pool<'a>(
     pool: &str,
     volume: &str,
@@ -129,8 +129,8 @@ pub(crate) fn find_outside_pool<'a>(
     volumes().find(is_outside)
 }
 
-/// Returns the message for a volume whose data is in another pool than `pool`. The user must restore the old pool
-/// first, because OpenTofu also plans the declaration before a destroy.
+/// Returns the message for a volume whose data is not in `pool`. The message tells the user to declare the old pool
+/// again before a destroy, because `tofu destroy` first runs a normal plan, which would fail with this error.
 pub(crate) fn wrong_pool_message(seen: &ObservedVolume, pool: &str) -> String {
     let ObservedVolume {
         name: there,
@@ -152,9 +152,9 @@ fn two_pools_message(other: &ObservedVolume, pool: &str) -> String {
         ..
     } = other;
     format!(
-        "A volume {name} is in the pool {its_pool}, and another one in {pool}, which was not declared before. The provider can't \
-         tell which one holds the data. Rename the copy (`incus storage volume rename POOL {name} NEW-NAME`). The provider then \
-         ignores it."
+        "A volume {name} exists both in the pool {its_pool} and in the newly declared pool {pool}. The provider can't \
+         tell which one holds the data. Rename the copy (`incus storage volume rename POOL {name} NEW-NAME`). The \
+         provider then ignores it."
     )
 }
 
@@ -174,7 +174,7 @@ mod tests {
     use super::*;
     use crate::app::spec::AppType;
     use crate::image::{Image, ImageReference};
-    /// A volume that has the app's keys but another name is a backup.
+    /// A copy of a volume has the app's config keys but a different name, so it is not treated as the app's volume.
     #[test]
     fn a_copy_of_a_volume_is_not_the_volume() {
         for (place, name, expected) in [
@@ -242,7 +242,7 @@ mod tests {
         }
     }
 
-    /// A backup with the volume's keys and name blocks no other change, and is never mistaken for the data.
+    /// A same-named copy of a volume in another pool causes an error only if the user changes the volume's `pool`.
     #[test]
     fn a_copy_in_another_pool_matters_only_where_another_pool_is_declared() {
         let seen = ["fast", "vault"].map(|pool| seen("db-data", pool));

@@ -55,7 +55,7 @@ pub fn name(app: &str, member: Option<&str>, generation: u64) -> Result<String, 
     }
 }
 
-/// Returns the instance name without the generation. Two replicas with the same stem would compete for the same names.
+/// Returns the instance name without the generation, such as `web-1` for `web-1-g0`. No two replicas may share it.
 pub(crate) fn stem(app: &str, member: Option<&str>) -> String {
     match member {
         None => app.to_owned(),
@@ -125,7 +125,7 @@ mod tests {
     }
 
     proptest! {
-        /// This function and the rollout must build the same names.
+        /// `name` must return the same instance names as `spec::workload_name`, which rollouts use.
         #[test]
         fn ordinals_are_named_as_by_the_rollout(
             app in "[a-z][a-z0-9]{0,20}",

@@ -1,4 +1,4 @@
-//! Finds conflicts between apps, and between apps and machines. Reports each conflict at the later of the two apps.
+//! Finds conflicts between apps, and between apps and machines. Of two conflicting apps, the second gets the issue.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -47,8 +47,8 @@ fn check_per_node_types(apps: &[NamedApp<'_>], issues: &mut Vec<Issue>) {
     let types = per_node.filter_map(|one| Some((one.place, one.app.r#type.known()?.as_str())));
     for (earlier, place, r#type) in duplicates(types) {
         let detail = format!(
-            "{} and {} are of type {type:?} with replicas = \"per-node\". Expected at most one such app of a type. Remove one \
-             of the two, or give it a number of replicas.",
+            "{} and {} are of type {type:?} with replicas = \"per-node\". Expected at most one per-node app of each \
+             type. Remove one of the two, or give one a fixed number of replicas.",
             earlier.describe(),
             place.describe()
         );
@@ -133,7 +133,7 @@ fn check_primaries(
     machines: &BTreeSet<&str>,
     issues: &mut Vec<Issue>,
 ) {
-    // A machine whose name is still unknown may turn out to be the primary.
+    // Skip the check while any machine's name is unknown, because that machine may be the one that `primary` names.
     let all = fleet.machines.known().map_or(&[][..], Vec::as_slice);
     if all.is_empty() || all.iter().any(|(step, entry)| unnamed(step, entry)) {
         return;
@@ -144,7 +144,7 @@ fn check_primaries(
         {
             let names: Vec<&str> = machines.iter().copied().collect();
             let detail = format!(
-                "The primary of app {:?} is {primary:?}. Expected one of the machines: {}. Set it to one of these.",
+                "The primary of app {:?} is {primary:?}. Expected one of the machines: {}. Set primary to one of these.",
                 one.name,
                 names.join(", ")
             );
@@ -183,8 +183,8 @@ fn check_ports(apps: &[NamedApp<'_>], issues: &mut Vec<Issue>) {
                 continue;
             };
             let detail = format!(
-                "Device {:?} of app {:?} listens on {:?}, and device {:?} of app {:?} on {:?}. Both can run on one member, and \
-                 the later one would not start. Choose another port, or place the two apps in different groups.",
+                "Device {:?} of app {:?} listens on {:?}, and device {:?} of app {:?} on {:?}. If both apps run on the \
+                 same member, only one can start. Choose another port, or place the two apps in different groups.",
                 own.device, one.name, own.text, others.device, other.name, others.text
             );
             let summary = format!(

@@ -1,5 +1,5 @@
-//! Finds conflicts between machines, and between machines and networks. Reports each conflict at the later of the two
-//! entries.
+//! Finds conflicts between machines, and between machines and networks. Of two conflicting entries, the second gets the
+//! issue.
 
 use core::net::Ipv4Addr;
 
@@ -133,7 +133,7 @@ fn bootstraps(fleet: &Fleet, machines: &[(Position<'_>, &Machine)], issues: &mut
              exists, choose the machine that created it.",
             place.describe()
         );
-        let summary = "Machines join, and none has the role bootstrap";
+        let summary = "A machine has the role join, but none has the role bootstrap";
         issues.push(Issue::new(place.at("role"), summary, detail));
     }
 }

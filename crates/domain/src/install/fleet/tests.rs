@@ -177,7 +177,7 @@ fn names_are_unique_among_their_kind() {
     expect(&fleet(&["x name=x"], &["x name=x"], &["x name=x"]), &[]);
 }
 
-/// The notation doesn't matter. Malformed MAC addresses are skipped.
+/// One MAC address in two notations is still a duplicate. Malformed MAC addresses are skipped.
 #[test]
 fn mac_addresses_are_unique() {
     machines(
@@ -276,7 +276,7 @@ fn a_type_has_one_per_node_app() {
     );
 }
 
-/// The workload `web-1` of app `web` must not collide with an app called `web-1`.
+/// Replica 1 of the app `web` and the app `web-1` would both have an instance named `web-1-g0`.
 #[test]
 fn workloads_of_different_apps_have_different_names() {
     let parts = ["apps[\"web-1\"].name", "web-1-g0", "Rename one"];

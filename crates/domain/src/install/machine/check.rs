@@ -60,8 +60,8 @@ fn check_address(machine: &Declared, issues: &mut Vec<Issue>) {
         (Given::Known(_), Given::Absent) => issues.push(Issue::new(
             attribute("address"),
             "A machine in a network has no address",
-            "network is set and address is not. Set it, usually to homelab_network.NAME.assignments[each.key], or leave \
-             network out and let the machine use DHCP.",
+            "network is set and address is not. Set address, usually to homelab_network.NAME.assignments[each.key], or \
+             leave network out and let the machine use DHCP.",
         )),
         (Given::Absent, Given::Absent) if machine.dhcp == Given::Known(false) => {
             issues.push(Issue::new(
@@ -141,14 +141,14 @@ fn check_inside(
             refuse(
                 "The address of a machine is outside of its network",
                 format!(
-                    "The address is {address}, and the network is {subnet}. Expected an address inside of it."
+                    "The address is {address}, and the network is {subnet}. Expected an address in that network."
                 ),
             );
         } else if address == subnet.network() || address == subnet.broadcast() {
             refuse(
                 "The address of a machine is reserved",
                 format!(
-                    "{address} is the network address or the broadcast address. Expected a host address between the two."
+                    "{address} is the network address or the broadcast address. Expected a host address of the network."
                 ),
             );
         }

@@ -1,5 +1,5 @@
-//! Validates the selector for the install disk. It never uses device paths, which can change between boots. The rules
-//! are the IncusOS installer's, plus checks for errors that would only appear on the machine's console.
+//! Validates `install_disk`, which selects a disk without using device paths, because those can change between boots.
+//! Applies the IncusOS installer's rules, and catches errors that would otherwise appear only on the machine's console.
 
 use crate::value::given::Given;
 use crate::value::issue::{Issue, Step};
@@ -129,7 +129,7 @@ fn check_sizes(disk: &Declared, issues: &mut Vec<Issue>) {
     {
         issues.push(issue(
             "max_size",
-            "It is less than min_size, so no disk fits. Raise max_size, or lower min_size."
+            "max_size is less than min_size, so no disk fits. Raise max_size, or lower min_size."
                 .to_owned(),
         ));
     }

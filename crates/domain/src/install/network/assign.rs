@@ -51,7 +51,7 @@ pub(super) fn assign(network: &Network<'_>, held: &CurrentAddresses) -> Assigned
     }
 }
 
-/// Returns a machine's pin, or else its current address. Returns `None` for an unknown pin, which may move the machine.
+/// Returns a machine's pinned address, or else its current address. Returns `None` if the pinned address is unknown.
 fn fixed_address(machine: &str, claim: Claim, held: &CurrentAddresses) -> Option<Ipv4Addr> {
     match claim {
         Claim::Pinned(pin) => Some(pin),
@@ -72,7 +72,7 @@ fn kept_addresses<'a>(
         .collect()
 }
 
-/// Reports each pin or state entry that uses an address that another machine keeps.
+/// Reports an address that an unpinned machine keeps, if a second machine is pinned to it or has it in the state.
 fn collisions(claims: &BTreeMap<&str, Claim>, keepers: &BTreeMap<&str, Ipv4Addr>) -> Vec<Issue> {
     let mut issues = Vec::new();
     let mut kept_by: BTreeMap<Ipv4Addr, &str> = BTreeMap::new();
@@ -95,15 +95,15 @@ fn collisions(claims: &BTreeMap<&str, Claim>, keepers: &BTreeMap<&str, Ipv4Addr>
                 "Machine {machine:?} is pinned to {pin}, which machine {holder:?} got in an earlier apply. Pin \
                  {machine:?} to a free address, or pin {holder:?} to another one, or remove the claim of {holder:?}."
             );
-            let summary = format!("The pin of machine {machine:?} is held by machine {holder:?}");
+            let summary = format!("Machine {machine:?} is pinned to the address of machine {holder:?}");
             issues.push(Issue::new(element("claims", machine), summary, detail));
         }
     }
     issues
 }
 
-/// Reports machines whose current address the changed network excludes, with one issue for each cause. They are never
-/// moved automatically: the user must pin them or change the network back.
+/// Reports machines whose current address is no longer allowed after a change of the network, with one issue per cause.
+/// The provider never gives them new addresses itself: the user must pin the machines or undo the change.
 fn check_kept_addresses(
     network: &Network<'_>,
     pool: &Pool,
@@ -149,7 +149,7 @@ fn range_attribute(kind: Option<Kind>) -> &'static str {
     }
 }
 
-/// The details of the error that a network has more claims than addresses.
+/// The data for the error message that a network has too few addresses for its machines.
 struct Shortage {
     claims: u64,
     usable: u64,
@@ -180,11 +180,11 @@ impl Shortage {
         let mut ways_out = format!("Widen {name}, or remove claims");
         if !resolvers.is_empty() {
             detail += &format!(
-                " The range also has {}, from dns: a machine gets the address of a resolver only if its claim names it.",
+                " The range also has {}, from dns: only a pin can give a machine the address of a resolver.",
                 format_first_few(&resolvers)
             );
             ways_out = format!(
-                "Widen {name}, pin a machine to such an address in claims, or remove claims"
+                "Widen {name}, pin a machine to a resolver's address in claims, or remove claims"
             );
         }
         detail += &format!(

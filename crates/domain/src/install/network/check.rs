@@ -112,7 +112,7 @@ fn check_cidr(config: &Config, issues: &mut Vec<Issue>) -> Option<Subnet> {
                 "The CIDR of a network has host bits set",
                 format!("The CIDR {text:?} {error}. Set cidr = \"{corrected}\"."),
             );
-            // Continue with the corrected subnet, so that the issues of other attributes are reported too.
+            // Continue with the CIDR's host bits cleared, so that other attributes are still checked.
             (Some(corrected), issue)
         }
         Err(error) => {
@@ -198,7 +198,7 @@ fn check_range(config: &Config, subnet: Option<Subnet>, issues: &mut Vec<Issue>)
         return None;
     };
     let parsed = Range::parse(text);
-    // Continue with a reversed range put in order, so that the issues of other attributes are reported too.
+    // If the range is reversed, continue with its ends swapped, so that other attributes are still checked.
     let meant = match parsed {
         Ok(range) | Err(subnet::Error::Reversed(range)) => Some(range),
         Err(_) => None,

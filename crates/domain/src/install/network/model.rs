@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::subnet::{Range, Subnet};
 
-/// A parsed network. A field is `None` if it is unknown or invalid. After an obvious mistake, such as host bits in the
-/// CIDR, it holds the corrected value, and the mistake is still reported.
+/// A parsed network. A field is `None` if its attribute is unknown or invalid. If the mistake is obvious, such as host
+/// bits in the CIDR, the field holds the corrected value instead. The mistake is still reported.
 #[derive(Debug, Default)]
 pub(super) struct Network<'a> {
     pub(super) kind: Option<Kind>,
@@ -22,7 +22,7 @@ pub(super) struct Network<'a> {
 pub(super) enum Kind {
     /// A local network with a router, whose DHCP server leaves a range free for static addresses.
     Lan,
-    /// The WireGuard overlay. The hub has the first address, and machines are assigned from the rest of the subnet.
+    /// The WireGuard overlay. The hub has the first address, and machines get addresses from the rest of the subnet.
     Overlay,
 }
 
@@ -36,18 +36,18 @@ pub(super) enum Claim {
     Undecided,
 }
 
-/// The addresses from which machines are assigned.
+/// The addresses that can be assigned to machines.
 #[derive(Debug)]
 pub(super) struct Pool {
     pub(super) range: Range,
     /// The addresses that no machine may have. They may lie outside the range.
     pub(super) reserved: BTreeMap<Ipv4Addr, Reserved>,
-    /// The LAN's DNS servers. A machine may pin such an address, because it may be the DNS server. Automatic assignment
-    /// skips them, to avoid an address conflict.
+    /// The addresses of the LAN's DNS servers. Automatic assignment skips them, to avoid an address conflict. The user
+    /// may still pin a machine to one of them, because that machine may be the DNS server.
     pub(super) resolvers: BTreeSet<Ipv4Addr>,
 }
 
-/// The reason why no machine may have an address.
+/// The reason why an address is reserved.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Reserved {
     Network,
@@ -67,7 +67,7 @@ impl Network<'_> {
         };
         let resolvers = match kind {
             Kind::Lan => {
-                // While the gateway is unknown, its address might be assigned by mistake.
+                // Return `None` while the gateway is unknown, or a machine might get the gateway's address.
                 self.gateway?;
                 self.dns.as_ref()?.iter().filter_map(ipv4).collect()
             }
@@ -88,7 +88,7 @@ impl Network<'_> {
         }
         if let Some(subnet) = self.subnet {
             if self.kind == Some(Kind::Overlay) {
-                // A /30 has only these two host addresses, so it has no room for machines.
+                // An overlay reserves its first and last host address, so a /30 overlay has none left for machines.
                 reserved.insert(subnet.last_usable(), Reserved::Probe);
                 reserved.insert(subnet.first_usable(), Reserved::Hub);
             }

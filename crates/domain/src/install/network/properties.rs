@@ -171,7 +171,7 @@ proptest! {
         }
     }
 
-    /// An address that is planned while some pins are unknown doesn't change when they become known.
+    /// If a plan shows an address while some pins are unknown, the address stays the same once the pins are known.
     #[test]
     fn planned_addresses_survive_unknown_pins(
         machines in proptest::collection::btree_map(0..20_u8, (any::<bool>(), proptest::option::of(0..SIZE)), 1..10),

@@ -23,7 +23,7 @@ pub(crate) struct Range {
     pub(crate) last: Ipv4Addr,
 }
 
-/// The reason why an address, subnet or range is invalid. Each message follows the quoted input in a sentence.
+/// The reason why an address, subnet or range is invalid. Each message completes a sentence such as `The CIDR "x" …`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Error {
     #[error("is not an IPv4 address")]
@@ -69,7 +69,7 @@ impl Subnet {
             return Err(Error::MissingPrefix);
         };
         let address = parse_address(address)?;
-        // Comparing strings refuses "+24" and "08". `Ipv4Net::from_str` would accept the latter.
+        // Compare the prefix length as text, to refuse "+24" and "08". `Ipv4Net::from_str` would accept "08".
         let net = (MIN_PREFIX..=MAX_PREFIX)
             .find(|length| length.to_string() == prefix)
             .and_then(|length| Ipv4Net::new(address, length).ok())

@@ -91,7 +91,7 @@ fn check_issues(config: &Config, held_text: &str, expected: &[&[&str]]) {
     }
 }
 
-/// Pins are assigned first.
+/// Pinned machines get their addresses before new machines do.
 #[test]
 fn newcomers_take_the_lowest_free_address_in_the_order_of_their_names() {
     check_plan(&lan(""), "", "free=5");
@@ -185,7 +185,7 @@ fn an_overlay_reserves_the_hub_and_the_last_address() {
     );
 }
 
-/// Existing machines keep known addresses, while the addresses of new machines are unknown.
+/// While an input is unknown, existing machines keep their addresses in the plan, and new machines get unknown ones.
 #[test]
 fn unknown_values_leave_held_addresses_known() {
     check_plan(
@@ -199,7 +199,7 @@ fn unknown_values_leave_held_addresses_known() {
         "a=10.0.0.10 b=10.0.0.11",
         "a=? b=10.0.0.11 free=?",
     );
-    // Another machine may pin that address, because the unknown pin may free it.
+    // `b` may be pinned to the current address of `a`, because the unknown pin of `a` may move `a` elsewhere.
     check_plan(
         &lan("a=? b=10.0.0.10"),
         "a=10.0.0.10",
@@ -240,7 +240,7 @@ fn the_prefix_length_is_that_of_the_subnet() {
     assert_eq!(length(&config), None);
 }
 
-/// This would be very slow if each claim searched the range from the start.
+/// Guards against quadratic time: searching the range from its start for each machine would make this test very slow.
 #[test]
 fn sixty_five_thousand_claims_are_planned() {
     let machine = |number: u32| (format!("m{number:05}"), Given::Absent);

@@ -10,7 +10,7 @@ use crate::value::given::Given;
 pub enum Advice {
     /// The machine has no address or no role, so it boots as a standalone server.
     PlainServer,
-    /// The hub's endpoint is an IP address, which can't change once it is on the install medium.
+    /// The hub's endpoint is an IP address. The seed can't be changed later, so the hub must keep that address.
     HubByAddress,
     /// Maintenance windows are set without a time zone, so IncusOS interprets them in UTC.
     WindowsInUtc,

@@ -1,5 +1,5 @@
-//! Validates a seed. IncusOS finds most of these errors only on the booted machine, which may then have no network. So
-//! the checks repeat its rules, and also refuse values that it accepts but that can't work.
+//! Validates a seed. IncusOS finds most mistakes only after booting, when the machine may have no network. So this
+//! module applies the IncusOS rules in advance, and also refuses values that IncusOS accepts but that can't work.
 
 mod applications;
 mod certificates;

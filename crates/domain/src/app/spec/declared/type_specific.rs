@@ -9,7 +9,7 @@ use crate::value::given::Given;
 use crate::value::issue::{Issue, Step, attribute};
 use crate::value::name;
 
-/// Returns `socket` as a parameter. No app type accepts `params`, so each entry there is an error.
+/// Returns the spec's parameters, which hold only `socket`. Reports each entry in the user's `params` as an error.
 pub(super) fn read_params(
     declared: &Declared,
     r#type: Option<AppType>,
@@ -62,7 +62,7 @@ fn read_socket(
     Some(Some(path.clone()))
 }
 
-/// Defaults the bundled agent to no profiles, because a profile could give it a NIC.
+/// Sets unset `profiles` to `[]` if the image is the bundled agent, because a profile could give the agent a NIC.
 pub(super) fn default_agent_profiles(mut workload: Template, image: Option<&Image>) -> Template {
     if image.and_then(Image::agent_version).is_some() && workload.profiles.is_none() {
         workload.profiles = Some(Vec::new());
@@ -76,8 +76,8 @@ pub(super) fn check_kind(declared: &Declared, r#type: Option<AppType>, issues: &
         issues.push(Issue::new(
             vec![Step::Attribute("workload"), Step::Attribute("kind")],
             "A collector must be a container",
-            "The kind is \"vm\", and the type \"alloy\". Incus can't write the collector's configuration into a virtual machine \
-             before it starts. Remove `kind`.",
+            "`kind` is \"vm\", but `type` is \"alloy\". Incus can't write the collector's configuration into a virtual \
+             machine before it starts. Remove `kind`.",
         ));
     }
 }
@@ -228,7 +228,7 @@ fn url_error(url: &str) -> Option<&'static str> {
     }
 }
 
-/// Reads `primary`, and checks the attributes of the joiner key.
+/// Reads `primary`, and validates `joiner_key_wo` and `joiner_key_wo_version`.
 pub(super) fn read_primary(
     declared: &Declared,
     r#type: Option<AppType>,

@@ -36,7 +36,7 @@ pub(super) fn read(
     volumes.for_each(|(name, _)| check_name(name, declared, issues));
     let read = read_each(&declared.volumes, |name, volume| match volume.from_stack {
         Given::Absent => read_one(name, volume, issues).map(Some),
-        // Volumes with `from_stack` are read with the other stack attributes.
+        // Skip a volume with `from_stack`: the code that validates the stack attributes reads it.
         Given::Known(_) => Some(None),
         Given::Unknown => None,
     })?;
@@ -61,8 +61,8 @@ fn check_mixed_classes(volumes: &BTreeMap<String, Volume>) -> Option<Issue> {
         element("volumes", local),
         "Local and replicated volumes in one app",
         format!(
-            "Volume {local:?} is on one member alone, and volume {replicated:?} on all of them. The local one would keep the app \
-             from moving. Give all volumes the same `class`, or split the app in two."
+            "Volume {local:?} is local, and volume {replicated:?} is replicated. The local volume would keep the app \
+             from moving to another member. Give all volumes the same `class`, or split the app in two."
         ),
     ))
 }
@@ -118,7 +118,7 @@ fn read_one(name: &str, volume: &DeclaredVolume, issues: &mut Vec<Issue>) -> Opt
         issues.push(Issue::new(
             at(name, "read_only"),
             "Only a shared volume can be read-only",
-            "No other app can write to this volume, so it would stay empty. Set `from_stack`, or remove `read_only`.",
+            "An unshared read-only volume would stay empty. Set `from_stack`, or remove `read_only`.",
         ));
     }
     Some(Volume {

@@ -3,11 +3,11 @@
 
 use super::{REDACTED, Secrets};
 
-/// Shorter values are not redacted, because they would match ordinary text.
+/// Secrets shorter than this are not redacted, because they would match ordinary text.
 const MIN_SECRET_LENGTH: usize = 4;
 
-/// Each line of a multi-line value is also redacted on its own if it is at least this long, so that it can't match by
-/// chance.
+/// The lines of a multi-line secret are also redacted one by one. Lines shorter than this are skipped, because they
+/// could match ordinary text.
 const MIN_LINE_LENGTH: usize = 16;
 
 /// Replaces every secret of at least four characters in `text` with a placeholder.

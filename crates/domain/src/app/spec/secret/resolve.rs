@@ -1,5 +1,5 @@
-//! Decides which secret values a new revision uses, and whether the provider must store them first.
-//! Only a new version replaces stored values, even if the configuration now has different ones.
+//! Decides which secret values a new revision uses, and whether the provider must store them first. Stored values are
+//! replaced only when their version attribute, such as `secrets_wo_version`, changes.
 
 use std::collections::BTreeSet;
 
@@ -35,9 +35,9 @@ impl ResolvedSecrets {
     }
 }
 
-/// Chooses the secrets for a new revision from the `given` values of the configuration and the stored ones.
+/// Chooses between the configuration's secrets (`given`) and the previous revision's secrets for a new revision.
 ///
-/// Pass no `before` for a create: an interrupted create may have stored the secrets of another configuration.
+/// For a create, pass `None` as `before`: an interrupted create may have stored another configuration's secrets.
 pub fn resolve(
     spec: &AppSpec,
     given: &Secrets,
@@ -56,7 +56,7 @@ pub fn resolve(
         if let Some((before, stored)) = stored
             && before.node_secrets == spec.node_secrets
         {
-            // A new machine needs no new version, because the other machines keep their values.
+            // Machines with stored secrets keep them. A new machine gets its `given` secrets without a version change.
             for (machine, named) in &mut settled.machines {
                 if let Some(stored) = stored.machines.get(machine) {
                     named.clone_from(stored);
@@ -74,10 +74,10 @@ pub fn resolve(
     }
 }
 
-/// Reports secrets that were added without a new version. No workload would get them.
+/// Reports secrets that the user added without raising the version attribute. No workload would get these secrets.
 ///
-/// Messages may show the names of secrets. Missing values are not an error, because a user who repairs an app may not
-/// have them.
+/// Messages may show the names of secrets. A stored secret that is missing from `given` is not an error, because a user
+/// who repairs an app may not have the secret values.
 pub fn check_new_names(
     spec: &AppSpec,
     given: &Secrets,
@@ -93,7 +93,7 @@ pub fn check_new_names(
         issues.extend(new_names("secrets_wo", "secrets_wo_version", shared));
     }
     if spec.node_secrets.is_some() && spec.node_secrets == before.node_secrets {
-        // A machine that was added needs no new version.
+        // Skip machines without stored secrets: adding a machine doesn't require raising `node_secrets_wo_version`.
         let of_machine = |(machine, given)| Some((given, stored.machines.get(machine)?));
         let machines = given.machines.iter().filter_map(of_machine);
         let (secrets, version) = ("node_secrets_wo", "node_secrets_wo_version");
@@ -118,15 +118,15 @@ fn new_names<'a>(
             attribute(version),
             "A new secret needs a new version",
             format!(
-                "`{secrets}` has {names}, which the provider didn't store with this version. Raise `{version}`, so that the \
-                 workloads get the change. Nothing was changed."
+                "`{secrets}` has {names}, which the provider didn't store because the version is unchanged. Raise \
+                 `{version}`, so that the workloads get the change. Nothing was changed."
             ),
         )
     })
 }
 
-/// Returns the stored secrets to delete after publishing `revision`, lowest first. Keeps the `referred` ones, and those
-/// with a higher number, which another process may be about to publish.
+/// Returns the revision numbers whose secrets can be deleted after publishing `revision`, lowest first. Omits the
+/// numbers in `referred`. Also omits numbers above `revision`, which another process may be about to publish.
 pub fn to_prune<const N: usize>(
     stored: impl IntoIterator<Item = u64>,
     revision: u64,

@@ -29,7 +29,7 @@ fn spec(version: Option<u64>, of_machines: Option<u64>, revision: Option<u64>) -
     }
 }
 
-/// In these cases, the previous revision has stored `K=old` as version 1 under revision 7.
+/// In each case, the previous revision is number 7, and has stored the secret `K=old` with `secrets_wo_version = 1`.
 #[test]
 fn only_a_new_version_replaces_stored_values() {
     let (old, new) = (secrets(&[("K", "old")], &[]), secrets(&[("K", "new")], &[]));
@@ -137,7 +137,7 @@ fn a_machine_is_added_without_a_new_version() {
     }
 }
 
-/// An unchanged version keeps its stored values, so a new name would be silently ignored.
+/// If `secrets_wo_version` is unchanged, the stored secrets are reused, so an added secret would be silently ignored.
 #[test]
 fn a_new_name_needs_a_new_version() {
     let was = spec(Some(1), Some(1), Some(7));

@@ -73,8 +73,8 @@ pub(super) fn check(names: &[Given<String>], machine: &machine::Declared, issues
             refuse(
                 "A cluster member must run Incus",
                 format!(
-                    "The machine has a role, and {name:?} takes the place of Incus. Expected \"incus\" or \
-                     \"incus-lts-7.0\". Remove {name:?}, or remove the machine's role."
+                    "The machine has a role, so it needs Incus, but {name:?} would replace Incus. Expected \"incus\" \
+                     or \"incus-lts-7.0\". Remove {name:?}, or remove the machine's role."
                 ),
             );
         }

@@ -31,8 +31,8 @@ pub(super) fn check(seed: &Declared, issues: &mut Vec<Issue>) {
         issues.push(Issue::new(
             attribute("joiner_certificate"),
             "The joiner certificate is the break-glass certificate",
-            "Both are the same, and Incus takes a certificate only once. Expected a separate certificate for joining. `homelabctl \
-             cert new` creates both.",
+            "The two certificates are the same, and Incus can't add one certificate twice. Expected a separate \
+             certificate for joining. `homelabctl cert new` creates both.",
         ));
     }
 }

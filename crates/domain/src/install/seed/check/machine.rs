@@ -13,7 +13,7 @@ pub(super) fn check(machine: &Declared, issues: &mut Vec<Issue>) {
     let holds_secret = holds_secret(machine);
     for mut issue in machine.check() {
         issue.path.insert(0, Step::Attribute("machine"));
-        // The machine's issues quote its values, which would leak the start of a pasted key.
+        // Messages quote the machine's attributes, so redact them if the user has pasted a key into an attribute.
         issues.push(if holds_secret {
             secret::redacted(issue)
         } else {
@@ -49,7 +49,7 @@ fn check_static(machine: &Declared, issues: &mut Vec<Issue>) {
             issues.push(missing(
                 &["machine", "network"],
                 "network of its machine",
-                "the homelab_network that the machine's address is from. It has the prefix length, the gateway and the DNS servers.",
+                "the homelab_network of the machine's address, for the prefix length, the gateway and the DNS servers.",
             ));
             return;
         }

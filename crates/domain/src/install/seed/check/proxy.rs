@@ -47,7 +47,7 @@ pub(super) fn check(proxy: &DeclaredProxy, issues: &mut Vec<Issue>) {
         path.push(Step::Index(index));
         issues.push(Issue::new(
             path,
-            "A host that is reached without the proxy is not valid",
+            "A host in proxy.no_proxy is not valid",
             format!(
                 "The host is {seen}. Expected a name or an address, such as \"*.example.net\"."
             ),

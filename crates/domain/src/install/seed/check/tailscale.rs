@@ -1,4 +1,4 @@
-//! Validates a seed's Tailscale settings. Tailscale only logs invalid settings, on a machine that may be unreachable.
+//! Validates a seed's Tailscale settings. Otherwise a mistake shows only in the log of a possibly unreachable machine.
 
 use ipnet::IpNet;
 
@@ -121,9 +121,9 @@ fn check_ports(
     if tailscale.serve_port == Given::Known(INCUS_PORT) {
         refuse(
             "serve_port",
-            "Tailscale would take the port of Incus",
+            "tailscale.serve_port conflicts with the port of Incus",
             format!(
-                "It is {INCUS_PORT}, where Incus listens on every address. Expected another one, such as 443."
+                "serve_port is {INCUS_PORT}, but Incus listens on that port. Expected another port, such as 443."
             ),
         );
     }
@@ -132,10 +132,10 @@ fn check_ports(
     {
         refuse(
             "port",
-            "The release of IncusOS does not know the port of Tailscale",
+            "This release of IncusOS does not know the setting tailscale.port",
             format!(
-                "This seed is rendered for release {release}. Expected incusos_release to be {} or later; remove port \
-                 for an older one.",
+                "This seed is rendered for release {release}. Expected incusos_release to be {} or later. To keep the \
+                 older release, remove port.",
                 Release::Newest
             ),
         );

@@ -43,7 +43,7 @@ pub(super) fn check(time: &DeclaredTime, issues: &mut Vec<Issue>) {
     }
 }
 
-/// Suggests the zone that the user probably meant: one that differs only in case or punctuation, or has the same city.
+/// Suggests a known time zone that differs from `zone` only in case or punctuation, or that names the same city.
 fn suggest_zone(zone: &str) -> String {
     let plain = |text: &str| text.trim().to_lowercase().replace([' ', '-'], "_");
     let city = |text: &str| plain(text.rsplit('/').next().unwrap_or(text));

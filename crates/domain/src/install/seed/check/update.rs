@@ -138,7 +138,7 @@ fn check_order(
         let number = |given: &Given<u64>| match given {
             Given::Absent => Some(0),
             Given::Unknown => None,
-            // The caller reports out-of-range values. The cap only prevents an overflow.
+            // Cap the number so that the sum below can't overflow. The caller reports out-of-range values.
             Given::Known(number) => Some((*number).min(99)),
         };
         Some(number(hour)? * 60 + number(minute)?)

@@ -25,7 +25,7 @@ pub(super) fn check(
         issues.push(Issue::new(
             attribute_path(&["wireguard", "hub", "public_key"]),
             "The public key of the hub is not valid",
-            // Don't quote the value: it may be a private key, which looks the same as a public one.
+            // Don't quote the value: the user may have pasted a private key, which looks like a public key.
             format!(
                 "The text {error}. Expected what `wg pubkey` prints on the hub: 44 characters of base64, the last of them \"=\"."
             ),
@@ -143,13 +143,13 @@ fn check_address(overlay: &DeclaredWireguard, subnet: Option<Subnet>, issues: &m
         return refuse(
             "The overlay address of a machine is outside of the overlay",
             format!(
-                "The address is {address}, and the overlay is {subnet}. Expected an address inside of it."
+                "The address is {address}, and the overlay is {subnet}. Expected an address in the overlay."
             ),
         );
     }
     if let Some(owner) = reserved_for(subnet, address) {
         refuse(
-            "The overlay address of a machine is not free for machines",
+            "This overlay address is reserved, so it is not free for machines",
             format!("{address} is {owner}. Expected another address of {subnet}."),
         );
     }

@@ -36,8 +36,8 @@ fn changing_track_starts_no_generation() {
     assert_eq!(pinned.hash(), valid_app().spec().expect("sound").hash());
 }
 
-/// One alias can resolve to different images for containers and virtual machines. A local alias may have been
-/// retargeted.
+/// An alias can name one image for containers and another for virtual machines. A local alias may also point to a new
+/// image by now.
 #[test]
 fn workload_kind_is_part_of_the_image_identity() {
     let of_kind = |mut declared: Declared, kind: Kind| {
@@ -55,7 +55,7 @@ fn workload_kind_is_part_of_the_image_identity() {
     }
 }
 
-/// Incus allows a colon in an alias, so only the cluster knows whether the user meant a remote.
+/// Incus allows a colon in an alias, so validation can't tell whether `images:` in `images:alpine/3.22` is a remote.
 #[test]
 fn an_alias_may_look_like_a_remote() {
     let written = image(|image| image.alias = known("images:alpine/3.22"));
@@ -63,7 +63,7 @@ fn an_alias_may_look_like_a_remote() {
     assert_eq!(spec.image.reference.as_str(), "images:alpine/3.22");
 }
 
-/// A different spelling must keep the published hash. Otherwise it would replace every workload.
+/// Writing the same MAC or IPv6 address differently must keep the spec hash, because a new hash replaces all workloads.
 #[test]
 fn another_spelling_of_an_address_is_no_change() {
     use crate::app::spec::{AppType, Replicas};

@@ -18,8 +18,8 @@ use crate::value::moment::Moment;
 /// How long a stateless workload stays off after a person has stopped it.
 const MANUAL_STOP_DELAY: Duration = Duration::from_secs(600);
 
-/// How long to wait for the event of a stop. A list can show the stop before the event arrives, and a restart briefly
-/// looks like a stop.
+/// How long the agent waits for the Incus event that says who stopped a workload. The instance list can show the stop
+/// before the event arrives. A restarting workload is also briefly listed as stopped.
 pub(super) const STOP_EVENT_DELAY: Duration = Duration::from_secs(10);
 
 /// A workload that stops this soon after its member booted may have crashed before any agent listened for events.
@@ -39,7 +39,7 @@ pub struct Stops(BTreeMap<String, (StopCause, Moment)>);
 impl Stops {
     /// Records a stop event. `requestor` is the client that requested the stop, if any.
     pub fn record_stop(&mut self, instance: &str, requestor: Option<String>, now: Moment) {
-        // One stop can cause two events, of which only one names the client.
+        // Incus can send two events for one stop. The event without a requestor must not overwrite the other event.
         let is_known = self
             .0
             .get(instance)
@@ -55,7 +55,7 @@ impl Stops {
         self.0.remove(instance);
     }
 
-    /// Forgets all crashes after events were lost. A person may have started and stopped a crashed workload in the gap.
+    /// Forgets all crashes. Call this after missing Incus events: a person may have stopped a workload since its crash.
     pub fn forget_crashes(&mut self) {
         self.0.retain(|_, (by, _)| *by != StopCause::Itself);
     }
@@ -100,8 +100,8 @@ pub(super) enum Restart {
     Never,
 }
 
-/// Decides when to restart a stopped workload. `applying` is the revision that the agent is finishing for an apply.
-/// Like the apply itself, the agent then also starts workloads that a person stopped before that revision.
+/// Decides when to restart a stopped workload. `applying` is set to an apply's revision while the agent finishes that
+/// apply. The agent then also starts workloads that a person stopped before the apply, as the apply would.
 pub(super) fn restart(spec: &AppSpec, stop: Option<&Stop>, applying: Option<u64>) -> Restart {
     let is_exclusive = spec.r#type.strategy() == Strategy::StopReplace;
     let after = |time| {

@@ -54,8 +54,8 @@ pub struct Adoption {
     pub stamps: Vec<KeyUpdate>,
 }
 
-/// Returns the instances that the next apply adopts: the `imported` ones, or those that an interrupted first apply has
-/// already published.
+/// Returns the instances that the next apply adopts. These are the `imported` instances, unless an interrupted first
+/// apply has already stored its list in [`AppSpec::adopts`].
 pub fn pending(entry: Option<&Entry>, owner: Option<&str>, imported: Vec<String>) -> Vec<String> {
     match entry.filter(|entry| owner == Some(&entry.owner)) {
         None => imported,
@@ -202,8 +202,8 @@ pub fn assign_places(
 
 /// Returns the writes that make these instances the first generation of `spec`. Fails like [`assign_places`].
 ///
-/// The instances get the spec's hash whatever their real image and configuration are, so no rollout follows. The writes
-/// are safe to repeat after an interruption.
+/// Each instance is labelled with the hash of `spec`, even if its image or config differs. It then counts as up to
+/// date, so no rollout replaces it. The writes are safe to repeat after an interruption.
 pub fn decide(
     spec: &AppSpec,
     found: &[AdoptableInstance],

@@ -25,7 +25,7 @@ pub use dispute::Dispute;
 pub use index::{Index, of_app};
 pub use nics::{Link, Nics};
 
-/// Incus keeps this key when an instance is moved, renamed or restored, and gives a copy another value.
+/// The config key of an instance's uuid. The uuid survives a move, a rename or a restore. A copy gets a new uuid.
 const UUID: &str = "volatile.uuid";
 
 /// The fingerprint of the image from which an instance was created.
@@ -120,7 +120,7 @@ pub struct Workload {
     #[serde(default)]
     pub restarted: bool,
     pub ever_started: bool,
-    /// Whether the workload has released its fixed addresses or volumes for its successor.
+    /// Whether the workload's fixed addresses or volumes were detached, so that the next generation can use them.
     #[serde(default)]
     pub released: bool,
     /// The description of the Incus instance.
@@ -203,8 +203,8 @@ impl Status {
     }
 }
 
-/// One app as Incus showed it at one moment. Nothing changes it after the read. Plans get the serialized fields through
-/// the private state.
+/// A read-only snapshot of one app in Incus. The provider passes the serialized fields to the plan in OpenTofu's
+/// private state.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Observation {
     /// Sorted by place, then by generation.
@@ -223,13 +223,13 @@ pub struct Observation {
     /// The workloads that Incus deletes when they stop.
     #[serde(skip)]
     pub ephemeral: BTreeSet<String>,
-    /// Manual copies of the app's workloads, and other instances that have a name which a new workload could need. The
-    /// value is the app that the instance's keys name.
+    /// Instances that are not workloads of this app: manual copies, and instances whose name a new workload could need.
+    /// Maps each instance name to the app named in the instance's config keys, if any.
     pub foreign: BTreeMap<String, Option<String>>,
     /// The NICs of the workloads, by instance name.
     #[serde(skip)]
     pub nics: BTreeMap<String, Nics>,
-    /// Bridges and forwards; `None` if the app needs none, and in a plan.
+    /// The bridges and network forwards for the app's `service`. `None` during a plan, or if the app needs neither.
     #[serde(skip)]
     pub service_state: Option<ServiceState>,
     /// Whether a network forward of the app is missing, wrong or left over.
@@ -268,8 +268,8 @@ pub struct Observation {
     /// Workloads that a person has renamed, or may have replaced with a copy.
     #[serde(skip)]
     pub disputes: Vec<Dispute>,
-    /// Workloads that a person has copied. They stay in the rollout record after their deletion, because only the
-    /// recorded uuid tells the copy from the original.
+    /// The names of workloads that a person has copied. The rollout record keeps such a workload even after it is
+    /// deleted, because without the recorded uuid the copy could be mistaken for the original.
     #[serde(skip)]
     pub copied: BTreeSet<String>,
     /// The agents that have read the cluster since they started.
@@ -278,7 +278,7 @@ pub struct Observation {
     /// The version that each agent has written on its instance, by instance name.
     #[serde(skip)]
     pub agent_versions: BTreeMap<String, String>,
-    /// Pairs of an agent and an app address that this agent answers for.
+    /// Which agent answers for which `service.address`, as pairs of agent and address.
     #[serde(skip)]
     pub announced: BTreeSet<(String, std::net::Ipv4Addr)>,
     /// When each stopped workload was last started, by the clock of its member.

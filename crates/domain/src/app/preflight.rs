@@ -48,7 +48,7 @@ pub struct Facts {
     pub project_config: Option<BTreeMap<String, String>>,
     /// The profiles that workloads of the project can have, with their devices.
     pub profiles: BTreeMap<String, Devices>,
-    /// The configuration of these profiles.
+    /// The config keys of each profile, by profile name.
     pub profile_config: BTreeMap<String, BTreeMap<String, String>>,
     /// The maximum length of a storage volume's name, if this Incus version has one.
     pub volume_name_length: Option<usize>,
@@ -79,12 +79,12 @@ pub struct Pool {
     pub is_ready: bool,
 }
 
-/// A storage volume of an app in another project that shares its storage volumes with this project.
+/// A storage volume that belongs to an app in another project. Both projects see the same storage volumes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ForeignVolume {
     pub name: String,
     pub pool: String,
-    /// The project of that app.
+    /// The project of the app that owns the volume.
     pub project: String,
 }
 
@@ -135,7 +135,7 @@ pub fn check(
     protected::check(spec, observation, &mut issues);
     let before = issues.len();
     exclusive::check(spec, facts, observation, &mut issues);
-    // A conflict of a declared address was already reported at its attribute.
+    // Skip `kept_address` if `exclusive` found an issue, because both could report the same address conflict.
     if issues.len() == before {
         issues.extend(kept_address::check(spec, facts, observation));
     }
@@ -154,7 +154,7 @@ pub fn check_references(spec: &AppSpec, facts: &Facts) -> Vec<Issue> {
 }
 
 impl Facts {
-    /// Adds to an observation the instance names that other projects use, and the members that the project may not use.
+    /// Fills in `observation.elsewhere` (instance names in other projects) and `observation.forbidden` (members).
     pub fn annotate(&self, spec: &AppSpec, observation: &mut Observation) {
         observation.elsewhere = names::names_in_other_projects(spec, self);
         self.forbid_members(observation);

@@ -166,7 +166,7 @@ pub fn render(
     rendered
         .config
         .extend(spec.workload_keys(place, generation));
-    // Overrides any profile, because a rollout must be able to delete the old generation.
+    // Turn delete protection off even if a profile turns it on: a later rollout must delete this workload.
     let config = &mut rendered.config;
     config.insert(PROTECTION.to_owned(), "false".to_owned());
     rendered
@@ -198,7 +198,7 @@ fn declared(spec: &AppSpec, render_context: &RenderContext) -> Rendered {
         .devices
         .extend(mounts(spec).map(|(_, name, device)| (name, device)));
     rendered.devices.extend(disks::tmpfs(spec));
-    // Give the workload the same grace period when its member shuts down.
+    // Make Incus honour `stop_grace_period` when the member shuts down, too.
     if let Some(seconds) = workload.stop_grace_seconds
         && !render_context.target.forbids_low_level
     {
@@ -215,7 +215,7 @@ fn declared(spec: &AppSpec, render_context: &RenderContext) -> Rendered {
     rendered
 }
 
-/// Makes an evacuation stop a per-node workload. If Incus moved it, another machine would run two.
+/// Sets `cluster.evacuate=stop` on a per-node workload. Moving it would put two of the app's workloads on one machine.
 fn stop_on_evacuation(rendered: &mut Rendered, spec: &AppSpec) {
     if spec.replicas == Replicas::PerNode || spec.r#type == AppType::Agent {
         rendered

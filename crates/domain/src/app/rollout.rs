@@ -72,8 +72,8 @@ pub struct Decision {
 }
 
 impl Decision {
-    /// Redacts secrets in the failures that are new since `before`. A failure quotes the workload's output, which can
-    /// contain anything, and later messages quote the record.
+    /// Redacts secrets in the failures that this decision adds to the rollout record `before`. A failure quotes the
+    /// workload's output, which may contain secrets, and later error messages repeat the stored failure.
     #[must_use]
     pub fn redact_secrets(mut self, secrets: &Secrets, before: &RolloutRecord) -> Self {
         let clean = |record: &mut Option<FailureRecord>, known: Option<&FailureRecord>| {
@@ -110,7 +110,7 @@ pub enum Next {
     /// These workloads can't be replaced, because they may still be running on offline members. No serving workload was
     /// changed.
     OutOfReach(Vec<Workload>),
-    /// No forward can lead to this workload, because the workload or its member has no IPv4 address.
+    /// The service's network forward can't target this workload: the workload or its member has no IPv4 address.
     NoAddress(String),
 }
 
@@ -173,8 +173,8 @@ pub fn decide(inputs: &Inputs<'_>) -> Decision {
     with_pass(inputs, |pass| pass.decide())
 }
 
-/// Returns the steps that an interrupted or timed-out apply must still execute, if any. They restart an exclusive
-/// workload that was stopped for a successor which doesn't run.
+/// Returns the cleanup steps, if any, for an apply that was interrupted or timed out. If the apply has stopped an
+/// exclusive workload and the next generation isn't running, the steps restart the old workload.
 pub fn rollback(inputs: &Inputs<'_>) -> Option<Decision> {
     with_pass(inputs, |pass| {
         let decision = pass
@@ -186,7 +186,7 @@ pub fn rollback(inputs: &Inputs<'_>) -> Option<Decision> {
 
 fn with_pass<T>(inputs: &Inputs<'_>, choose: impl FnOnce(&Pass<'_>) -> T) -> T {
     let slots = slot::all(inputs);
-    // Start trials at the end of the health checks. The earlier reads can take longer than a trial's whole deadline.
+    // New trials start at `checked_at`, not at `now`: slow reads from Incus could otherwise use up a trial's deadline.
     let work = pass::with_trials(inputs.work, &slots, inputs.checked_at());
     choose(&Pass {
         inputs: Inputs {

@@ -39,7 +39,7 @@ pub fn parse(text: &str) -> Result<Id, ParseIdError> {
     })
 }
 
-/// Validates an instance name. Incus allows upper-case letters there, although app names don't.
+/// Validates an instance name. Unlike an app name, an instance name may contain upper-case letters.
 fn check(instance: &str) -> Result<String, ParseIdError> {
     match name::check_label(&instance.to_lowercase()) {
         Ok(()) => Ok(instance.to_owned()),

@@ -33,13 +33,13 @@ pub enum Refusal {
     /// Adoption skips the health trial, so it accepts only running instances.
     #[error("instance {name} does not run; start it first")]
     NotRunning { name: String },
-    /// The first upgrade would stop the instance, and Incus would delete it with its root disk.
+    /// Incus deletes an ephemeral instance and its root disk when it stops, and the first upgrade would stop it.
     #[error(
         "instance {name} is ephemeral, so Incus deletes it as soon as it stops; run `incus config edit {name}`, set `ephemeral: false`, and import it again"
     )]
     Ephemeral { name: String },
     /// There are more instances than replicas. Adoption never deletes an instance.
-    #[error("`replicas` is {replicas}, which leaves no place for {}; raise it, or import fewer instances", surplus.join(" and "))]
+    #[error("`replicas` is {replicas}, which leaves no place for {}; raise `replicas`, or import fewer instances", surplus.join(" and "))]
     TooMany {
         replicas: u32,
         /// The instances that get no place.
@@ -47,13 +47,12 @@ pub enum Refusal {
     },
     /// The declared fingerprint differs from the instance's image.
     #[error(
-        "instance {name} was made from the image {seen}, but the fingerprint {declared} is declared; declare the instance's current image, and change it in a later apply"
+        "instance {name} was made from the image {seen}, but the fingerprint {declared} is declared; declare the instance's current image, and change the image in a later apply"
     )]
     ImageMismatch {
         name: String,
         /// The fingerprint of the instance's image.
         seen: String,
-        /// The declared fingerprint.
         declared: String,
     },
     /// A per-node app has only one place on each machine.

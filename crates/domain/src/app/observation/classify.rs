@@ -85,7 +85,7 @@ pub(super) fn of_app(
             InstanceOwner::Unclear => {
                 observation.unclear.insert(instance.name.clone());
             }
-            // Keeps only names that could collide. Otherwise each app's observation would copy the whole fleet's list.
+            // Keep a foreign instance only if a workload could need its name, so that observations stay small.
             InstanceOwner::Foreign(owner) if may_collide(app, &instance.name) => {
                 let owner = owner.map(str::to_owned);
                 observation.foreign.insert(instance.name.clone(), owner);
@@ -100,8 +100,8 @@ pub(super) fn of_app(
     observation
 }
 
-/// Checks an instance's name and uuid against the recorded workload that has the same keys. `Err(None)` means an
-/// ordinary copy. If no uuid is recorded, the check passes and the name decides later.
+/// Compares an instance's name and uuid with the `stored` workload of the same place and generation. Returns
+/// `Err(None)` if both differ: the instance is a copy. Without a uuid to compare, returns `Ok`.
 fn check_identity(
     name: &str,
     uuid: Option<&String>,
@@ -115,7 +115,7 @@ fn check_identity(
     let dispute = match (stored.name == name, recorded == uuid) {
         (true, true) => return Ok(()),
         (false, false) => return Err(None),
-        // Incus has executed an old create after the workload of this name was deleted. The instance is deleted too.
+        // A delayed create request has recreated a deleted workload. Accept the instance, so that it gets deleted.
         (true, false) if stored.pending_delete => return Ok(()),
         (true, false) => Dispute::Replaced {
             name: name.to_owned(),
@@ -135,9 +135,9 @@ fn is_protected(instance: &ListedInstance) -> bool {
     setting.is_some_and(|text| is_true(text))
 }
 
-/// Moves manual copies from `workloads` to `foreign`. A copy has the same keys as its original, so an instance is ours
-/// only if the record lists it or it has a name that we would choose. Each place and generation keeps at most one
-/// workload.
+/// Moves manual copies from `workloads` to `foreign`. Config keys can't identify a copy, because Incus copies them too.
+/// An instance stays a workload only if the rollout record lists it or it has an expected name, such as `web-g0`. At
+/// most one workload stays for each pair of place and generation.
 fn separate_copies(
     app: &str,
     observation: &mut Observation,
@@ -172,7 +172,7 @@ fn separate_copies(
 struct Originality {
     /// The rollout record lists its name.
     recorded: bool,
-    /// It has a name that we would choose, or the name under which it was adopted.
+    /// The instance has a generated name such as `web-g0`, or still has the name under which it was adopted.
     named: bool,
 }
 
@@ -204,7 +204,7 @@ fn adopted<'a>(seen: &[&'a ListedInstance]) -> BTreeSet<&'a str> {
     adopted.map(|instance| instance.name.as_str()).collect()
 }
 
-/// Reads the place from the keys of a workload or volume. Without such a key, the app has only one replica.
+/// Reads the place from the config of a workload or volume. Returns the first place if the config names none.
 pub fn place(config: &BTreeMap<String, String>) -> Place {
     if let Some(machine) = config.get(key::NODE).filter(|name| !name.is_empty()) {
         return Place::Machine(machine.clone());

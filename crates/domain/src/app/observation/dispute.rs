@@ -23,8 +23,8 @@ pub enum Dispute {
 }
 
 impl Dispute {
-    /// Whether the dispute also blocks an apply. A copy with a volume blocks only the agent, because the person who
-    /// applies knows about the copy.
+    /// Whether the dispute blocks an apply as well as the agent. [`Dispute::HasVolume`] blocks only the agent: we
+    /// assume that a person who runs an apply knows about the copied instance.
     pub fn stops_applies(&self) -> bool {
         !matches!(self, Dispute::HasVolume { .. })
     }
@@ -34,12 +34,12 @@ impl Dispute {
         let (summary, detail) = match self {
             Dispute::Renamed { name, recorded } => (
                 format!("The workload {recorded} was renamed to {name}"),
-                format!("Stop it and give it its name back: `incus rename {name} {recorded}`."),
+                format!("Stop the instance, then rename it back: `incus rename {name} {recorded}`."),
             ),
             Dispute::Replaced { name, uuid } => (
                 format!("The instance {name} is a copy of the workload that had this name"),
                 format!(
-                    "To use the copy as the workload, run `incus config set {name} volatile.uuid={uuid}`. Otherwise rename or delete it."
+                    "To use the copy as the workload, run `incus config set {name} volatile.uuid={uuid}`. Otherwise rename or delete the copy."
                 ),
             ),
             Dispute::HasVolume { name, device } => (

@@ -8,7 +8,7 @@ use crate::value::moment::Moment;
 /// The interval at which a workload should write the file.
 pub const TICK: Duration = Duration::from_secs(30);
 
-/// The maximum age of a heartbeat. Three intervals allow one late write and one missed write.
+/// The maximum age of a heartbeat file. It is three times [`TICK`], so one write may be late and one may be missed.
 pub const MAX_AGE: Duration = Duration::from_secs(90);
 
 /// The tolerated clock skew. Without a limit, a timestamp far in the future would stay fresh after its writer has died.

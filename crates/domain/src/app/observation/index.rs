@@ -6,11 +6,11 @@ use super::{ListedInstance, Member, Observation, classify};
 use crate::app::spec::key;
 use crate::store::rollout_record::RolloutRecord;
 
-/// Positions in one list of instances.
+/// An index of Incus's instance list. Each `usize` in a `Vec` is a position in that list.
 #[derive(Debug, Clone, Default)]
 pub struct Index {
-    /// Each instance appears under the app that its keys name, and under each app whose workloads could get the same
-    /// name as the instance.
+    /// The instances relevant to each app: those whose config keys name the app, and those whose name a workload of the
+    /// app could need.
     by_app: BTreeMap<String, Vec<usize>>,
     /// The instances on members that don't answer.
     unclear: Vec<usize>,

@@ -12,7 +12,7 @@ use crate::app::spec::key;
 /// The config key that names the member from which an instance was evacuated.
 pub const ORIGIN: &str = "volatile.evacuate.origin";
 
-/// Whether any workload is stopped and could be in a move. Workloads that Incus is still creating don't count.
+/// Whether Incus could be moving a workload between members: some workload is stopped, and is not newly created.
 pub fn may_be_moving(seen: &[ListedInstance]) -> bool {
     let ours = |one: &ListedInstance| {
         let config = one.config.as_ref();

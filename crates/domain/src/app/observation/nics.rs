@@ -52,8 +52,8 @@ impl Link {
         })
     }
 
-    /// Whether both NICs have the same IP or MAC address on the same network. Incus starts neither instance if they are
-    /// on the same member.
+    /// Whether both NICs have the same IP or MAC address on the same network. If two instances on one member have such
+    /// NICs, Incus refuses to start either instance.
     pub fn collides(&self, other: &Link) -> bool {
         let same_address = self.fixed.is_some() && self.fixed == other.fixed;
         let same_hwaddr = self.hwaddr.is_some() && self.hwaddr == other.hwaddr;
@@ -94,8 +94,8 @@ impl Nics {
     /// Whether an interface inside the guest is one of these NICs.
     pub fn has(&self, name: &str, hwaddr: &str) -> bool {
         let hwaddr = Mac::parse(hwaddr).ok();
-        // A MAC address that a guest generates has the "locally administered" bit. A physical NIC has its vendor's
-        // address.
+        // Recognize a passed-through NIC by its vendor-assigned MAC address. An interface that the guest created has
+        // the "locally administered" bit in its MAC address.
         let is_of_maker = |mac: Mac| !mac.is_local();
         self.names.contains(name)
             || hwaddr.is_some_and(|mac| {

@@ -27,8 +27,8 @@ pub fn current<'a>(observation: &'a Observation, record: &AppRecord) -> Vec<&'a 
 
 /// Whether a rollout still checks the health of a workload that runs or is about to start.
 ///
-/// If the check fails, the rollout quotes the console in its error. Incus empties the console of a running container at
-/// each read, so `homelabctl logs` waits until the check has ended.
+/// `homelabctl logs` waits while this is true. Reading a running container's console log empties that log, and the
+/// rollout needs the log for its error message if the health check fails.
 pub fn is_being_checked(workload: &Workload, record: &AppRecord) -> bool {
     let has_ended = workload.status == Status::Stopped && workload.ever_started;
     let is_unproven = workload.healthy_since.is_none() || record.work.is_on_trial(workload);

@@ -113,7 +113,7 @@ fn workloads_stopped_by_an_evacuation_are_not_reported_as_stopped() {
     for (origin, status, busy, expected) in [
         ("", MemberStatus::Online, "", Status::Stopped),
         ("", MemberStatus::Evacuated, "", Status::Evacuated),
-        // A member that is blocked until its update starts no instance by itself.
+        // A member that is Blocked until Incus is upgraded won't start the instance later, so it counts as stopped.
         ("", MemberStatus::Other, "", Status::Stopped),
         // Incus 6.0 reports a member as Online as soon as its restore begins.
         ("", MemberStatus::Online, "m1", Status::Evacuated),
@@ -178,8 +178,8 @@ fn manual_copies_are_foreign() {
     check(&["web-g1 web 0 g0"], "", &[], &["web-g1"]);
 }
 
-/// An instance listed without config is a workload of unknown status if the record has its name. Otherwise its owner is
-/// unknown.
+/// Incus lists instances on an unreachable member without config. Such an instance is a workload only if the rollout
+/// record lists its name. Otherwise its owner is unknown.
 #[test]
 fn only_the_record_identifies_workloads_on_an_unreachable_member() {
     let there = [seen("web-g0"), seen("web-g1")];
@@ -195,8 +195,8 @@ fn only_the_record_identifies_workloads_on_an_unreachable_member() {
     assert!(observation.foreign.is_empty());
 }
 
-/// An adopted instance keeps its own name, and stores it in a key because the record may be lost. In a copy, that key
-/// doesn't match the name.
+/// Adoption writes the instance's name into a config key, which identifies it even without the rollout record. A copy
+/// inherits the key but has a different name, so the copy is foreign.
 #[test]
 fn an_adopted_instance_is_ours_only_under_its_original_name() {
     for (name, is_ours) in [("web-1", true), ("mine", false)] {

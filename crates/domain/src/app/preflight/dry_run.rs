@@ -80,7 +80,7 @@ impl DryRun {
                     if !declared.contains_key("hwaddr") {
                         there.remove("hwaddr");
                     }
-                    // Ignore the settings that the provider adds to skip the wait for DHCPv6.
+                    // Ignore the two NIC settings below unless declared: the provider adds them to turn DHCPv6 off.
                     there.retain(|key, value| {
                         declared.contains_key(key)
                             || !matches!(
@@ -132,8 +132,8 @@ impl DryRun {
     }
 }
 
-/// Removes `recursive` from disks. With it, Incus would look for the source folder on the member that validates the
-/// profile.
+/// Removes the `recursive` option from disk devices. That option makes Incus require the disk's source folder on the
+/// member that validates the profile, which may lack the folder.
 fn without_member_settings(mut devices: Devices) -> Devices {
     for device in devices.values_mut() {
         if device.get("type").is_some_and(|r#type| r#type == "disk") {

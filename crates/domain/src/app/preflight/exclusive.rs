@@ -44,7 +44,7 @@ pub(super) fn check(
     check_profile_devices(spec, &inherited, issues);
     let to_come = pending_places(spec, observation);
     let members = eligible_members(spec, observation);
-    // Up-to-date workloads already have their ports and addresses. A lack of eligible members is reported elsewhere.
+    // Nothing can conflict if no workload will be created, or if no member is eligible (another check reports that).
     if to_come.is_empty() || members.is_empty() {
         return;
     }
@@ -57,7 +57,7 @@ pub(super) fn check(
     };
     let own = wanted(&spec.workload.devices, facts).into_iter();
     let own = own.map(|wanted| (device_path(wanted.device, wanted.setting), wanted));
-    // Check only the ports of profiles. `check_profile_devices` refuses every fixed address in a profile.
+    // From profiles, take only host ports. `check_profile_devices` has already refused their fixed addresses.
     let is_port = |wanted: &ExclusiveNeed<'_>| matches!(wanted.what, Exclusive::Port(_));
     let inherited = wanted(&inherited, facts).into_iter().filter(is_port);
     let inherited = inherited.map(|wanted| (workload_path("profiles"), wanted));
@@ -297,17 +297,17 @@ impl ExclusiveNeed<'_> {
                 path,
                 "A port of the host is not free for every workload",
                 format!(
-                    "{room} {}Choose another port, fewer replicas or other members, or bind the proxy to the instance.",
+                    "{room} {}Choose another port, fewer replicas or other members, or set `bind = \"instance\"` on the proxy device.",
                     all("listens there already")
                 ),
             ),
             Exclusive::Address(address) => {
-                // The command must set all addresses at once: Incus refuses any change while one address still
-                // conflicts.
+                // Suggest one `incus config device set` command for all addresses. Incus refuses to change one address
+                // of a NIC while another address still conflicts.
                 let mut settings: Vec<&str> = fixed_addresses(self.settings)
                     .map(|(setting, _)| setting)
                     .collect();
-                // A copy of a workload also has the app's fixed MAC address.
+                // Always suggest a new `hwaddr`: if the other instance is a copy, its MAC address conflicts too.
                 if !settings.contains(&"hwaddr") {
                     settings.push("hwaddr");
                 }
@@ -323,7 +323,7 @@ impl ExclusiveNeed<'_> {
                     path,
                     "Another instance has the fixed address",
                     format!(
-                        "{}Incus doesn't start an instance whose address another one has, even a stopped one. Nothing was stopped. \
+                        "{}Incus doesn't start an instance while another instance has the same address, even if that instance is stopped. Nothing was stopped. \
                          Give the other instance a new address{} or delete it, or choose another address here.",
                         all(&format!("has {}, too", address.value)),
                         change.unwrap_or_default()

@@ -6,7 +6,7 @@ use crate::app::observation::{Observation, ObservedVolume};
 use crate::app::spec::{AppSpec, find_outside_pool, wrong_pool_message};
 use crate::value::issue::{Issue, Step};
 
-/// This also applies without a declared pool: the class or the provider's default may have changed.
+/// Reports existing volumes that are on several members, or in a different pool than `spec` now resolves to.
 pub(super) fn check(
     spec: &AppSpec,
     facts: &Facts,
@@ -37,8 +37,8 @@ pub(super) fn check(
     }
 }
 
-/// Reports a volume that exists on several members. A copy with the same name has the same keys, so either could hold
-/// the data.
+/// Reports a volume name that exists on several members. A copied volume has the same config keys as the original, so
+/// the provider can't tell which volume holds the app's data.
 fn check_duplicates(name: &str, pool: &str, observation: &Observation) -> Option<Issue> {
     let is_it = |seen: &&ObservedVolume| seen.volume == name && seen.pool == pool;
     let there = || observation.volumes.iter().filter(is_it);

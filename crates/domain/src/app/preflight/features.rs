@@ -15,8 +15,8 @@ pub struct ServerInfo {
     pub is_clustered: bool,
 }
 
-/// Reports the settings that this server can't support. A plan can already refuse them, because no apply changes the
-/// server's version or whether it is clustered.
+/// Reports the settings that this server doesn't support. This check can run during a plan, because it depends only on
+/// the Incus version and on whether Incus is clustered, and an apply changes neither.
 pub fn unsupported(spec: &AppSpec, server: &ServerInfo) -> Vec<Issue> {
     let lacks = |path: Vec<Step>, what: &str, extension: Extension| {
         (!server.extensions.contains(extension.name)).then(|| {
@@ -52,7 +52,7 @@ pub fn unsupported(spec: &AppSpec, server: &ServerInfo) -> Vec<Issue> {
                 element("mounts", name),
                 "An app with a mount needs a member",
                 format!(
-                    "Each member has its own {}. Set `placement = {{ member = \"…\" }}`, or set `same_everywhere = true` if all members see the same folder.",
+                    "The folder {} is local to each member. Set `placement = {{ member = \"…\" }}`, or set `same_everywhere = true` if all members see the same folder.",
                     mount.source
                 ),
             )
@@ -78,7 +78,7 @@ pub(super) fn check_low_level(spec: &AppSpec, facts: &Facts, issues: &mut Vec<Is
             path,
             format!("The project {:?} forbids raw.lxc", facts.project),
             format!(
-                "{what} needs that key. Remove the setting, or run `incus project set {} restricted.containers.lowlevel=allow`. Nothing was changed.",
+                "{what} needs `raw.lxc`. Remove the setting, or run `incus project set {} restricted.containers.lowlevel=allow`. Nothing was changed.",
                 facts.project
             ),
         ));

@@ -7,7 +7,7 @@ use crate::app::rollout::has_every_workload;
 use crate::app::spec::{AppSpec, Strategy};
 use crate::value::issue::Issue;
 
-/// Refuses a rollout that would stop a workload while another instance on the same member has its address.
+/// Refuses to replace an exclusive workload that shares its IP or MAC address with another instance on its member.
 pub(super) fn check(spec: &AppSpec, facts: &Facts, observation: &Observation) -> Option<Issue> {
     if spec.r#type.strategy() != Strategy::StopReplace || has_every_workload(spec, observation) {
         return None;
@@ -26,8 +26,8 @@ pub(super) fn check(spec: &AppSpec, facts: &Facts, observation: &Observation) ->
                 [],
                 format!("The instance {name} has the address of {}", workload.name),
                 format!(
-                    "An exclusive app keeps its address and its MAC address, and a copy of its workload has them, too. Incus starts \
-                     neither instance then. Nothing was stopped. Delete {name}, or remove its NIC: `incus config device remove {name} {} \
+                    "An exclusive app keeps its IP and MAC addresses, so a copy of its workload has the same addresses. Incus then starts \
+                     neither instance. Nothing was stopped. Delete {name}, or remove its NIC: `incus config device remove {name} {} \
                      --project {project}`.",
                     link.device
                 ),

@@ -11,19 +11,19 @@ use crate::app::spec::declared::parse::at;
 use crate::service::stable_hash;
 use crate::value::issue::Issue;
 
-/// The name of the device that mounts the folder. Incus adds disks in path order, and so checks the folder before it
-/// reaches the invalid disk that makes every [`Probe`] fail.
+/// The name of the disk device with which a [`Probe`] mounts a host folder. Incus checks disks in path order, so it
+/// reports a missing host folder (at `/a`) before the probe's deliberately invalid disk (at `/b`).
 const FOLDER: &str = "folder";
 
-/// An instance create request that always fails. Its error shows whether the member has the folder.
+/// A request to create an instance, built to always fail. The error shows whether a host folder exists on a member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Probe {
     pub name: String,
     /// The target member; `None` on a standalone server.
     pub member: Option<String>,
-    /// The limits of the app, which a project may require.
+    /// The app's `limits.*` keys. A project with limits refuses an instance without them.
     pub config: BTreeMap<String, String>,
-    /// A root disk, the folder, and an invalid disk that makes the request fail.
+    /// A root disk, a disk for the host folder to check, and an invalid disk that makes the create request fail.
     pub devices: Devices,
     mount: String,
     source: String,

@@ -84,14 +84,14 @@ fn next_recorded_generation(work: &RolloutRecord, place: &Place) -> u64 {
         .map_or(0, |slot| slot.generation.saturating_add(1))
 }
 
-/// Reports names that leave too little room for the generation number. Rollouts on that machine would fail once the
-/// number grows.
+/// Reports that the app name and the machine name are too long together. An instance name contains both, and needs room
+/// for a growing generation number.
 fn too_long(app: &str, machine: &str) -> Issue {
     Issue::new(
         attribute("name"),
         format!("The names of the app and of machine {machine} are too long together"),
         format!(
-            "They have {} characters. Expected at most {APP_AND_MACHINE_LENGTH}, which leaves room for the generation in \
+            "Together, the names have {} characters. Expected at most {APP_AND_MACHINE_LENGTH}, which leaves room for the generation in \
              the name of the instance. Choose a shorter name for the app.",
             app.len() + machine.len()
         ),
@@ -123,6 +123,6 @@ fn taken(name: &str, owner: Option<&str>) -> Issue {
     Issue::new(
         attribute("name"),
         format!("The instance name {name} is taken"),
-        format!("{owner}. It was left alone. Rename it, or choose another name for the app."),
+        format!("{owner}. It was left alone. Rename that instance, or choose another name for the app."),
     )
 }

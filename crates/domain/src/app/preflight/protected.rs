@@ -43,7 +43,7 @@ fn ephemeral(spec: &AppSpec, observation: &Observation, declared: &str, issues: 
             Vec::new(),
             format!("Instance {} is ephemeral", workload.name_and_member()),
             format!(
-                "This change stops it, and Incus then deletes it with its root disk, so it could not start again if the change \
+                "This change stops the instance, so Incus would delete it with its root disk. No rollback is then possible if the change \
                  fails. Nothing was changed. Run `incus config edit {}`, set `ephemeral: false`, and apply again.",
                 workload.name
             ),

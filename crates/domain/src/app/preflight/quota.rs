@@ -83,8 +83,8 @@ fn config(spec: &AppSpec, facts: &Facts) -> BTreeMap<String, String> {
     config
 }
 
-/// Reports missing limits and disk sizes. Incus requires them on each instance and disk if the project limits their
-/// sum.
+/// Reports limits and disk sizes that the workload lacks. For example, a project with `limits.memory` requires
+/// `limits.memory` on each instance.
 fn check_required_limits(
     spec: &AppSpec,
     facts: &Facts,
@@ -149,7 +149,7 @@ fn format_amount(limit: &str, amount: u64) -> String {
     }
 }
 
-/// Returns how many extra instances the rollout needs at once: missing workloads, and new generations next to old ones.
+/// Returns two counts of extra instances: missing workloads, and candidates that exist next to old workloads at once.
 fn needed(spec: &AppSpec, observation: &Observation) -> (u64, u64) {
     let live = || {
         observation

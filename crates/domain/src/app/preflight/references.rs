@@ -46,7 +46,7 @@ fn profiles(spec: &AppSpec, facts: &Facts, issues: &mut Vec<Issue>) {
 fn root_disk(spec: &AppSpec, facts: &Facts, issues: &mut Vec<Issue>) {
     let of_profiles = facts.devices_of_profiles(spec);
     let mut devices = spec.workload.devices.values().chain(of_profiles.values());
-    // An app with replicated volumes has its root disk in their pool, which `volumes` checks.
+    // If all volumes are replicated, the root disk uses their pool. The function `volumes` checks that pool.
     let is_replicated = |volume: &Volume| volume.class == VolumeClass::Replicated;
     let volumes = &spec.volumes;
     let is_theirs = !volumes.is_empty() && volumes.values().all(is_replicated);

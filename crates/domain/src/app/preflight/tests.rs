@@ -151,7 +151,7 @@ fn referenced_objects_must_exist() {
             "placement.group: The cluster group \"edge\" does not exist",
         ],
     );
-    // The app above has its root disk in the pool of its volumes. An app without volumes needs `storage_pool`.
+    // Unlike an app with replicated volumes, an app without volumes needs `storage_pool` for its root disk.
     expect(
         &stateless(1),
         &poor,
@@ -173,7 +173,7 @@ fn referenced_objects_must_exist() {
     expect(&stateless(1), &pending, &[]);
 }
 
-/// Without this check, each attempt to update would stop the serving workload, fail and roll back.
+/// A stopped old workload still counts against `limits.memory`. Without room for both, every upgrade would roll back.
 #[test]
 fn a_project_must_have_memory_for_two_generations() {
     let with = |memory: &str| BTreeMap::from([("limits.memory".to_owned(), memory.to_owned())]);
@@ -298,7 +298,7 @@ fn invalid_member_name_is_reported_with_a_rename_command() {
     assert!(issue.detail.contains(rename), "{issue}");
 }
 
-/// Incus allows 63 characters. An app whose names fit only up to generation 9 couldn't be updated after that.
+/// An instance name has at most 63 characters, and must still fit when the generation number gains digits.
 #[test]
 fn names_of_machines_leave_room_for_generations() {
     let mut declared = spec(AppType::GenericStateless, Replicas::PerNode);

@@ -43,7 +43,7 @@ pub(super) fn check_name_lengths(
     }
 }
 
-/// Reports the volume names that are in use in another project that shares its storage volumes with this one.
+/// Reports new volumes whose name another project already uses. This can happen if projects share storage volumes.
 pub fn check_foreign_volumes(
     spec: &AppSpec,
     facts: &Facts,

@@ -9,11 +9,11 @@ use crate::app::spec::{AppSpec, Extension, Kind};
 
 type Device = BTreeMap<String, String>;
 
-/// Volume names can't contain an underscore, so they can't collide with these device names.
+/// The prefixes of device names for mounts and tmpfs. A volume's device can't collide: volume names have no `_`.
 const MOUNT_PREFIX: &str = "mount_";
 const TMPFS_PREFIX: &str = "tmpfs_";
 
-/// Whether a mount or a tmpfs may get a device of this name.
+/// Whether a device name is reserved for mounts and tmpfs, such as `mount_media`.
 pub(crate) fn is_reserved_device(name: &str) -> bool {
     name.starts_with(MOUNT_PREFIX) || name.starts_with(TMPFS_PREFIX)
 }

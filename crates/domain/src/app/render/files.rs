@@ -54,7 +54,7 @@ impl fmt::Debug for File {
 pub(crate) fn hidden_files<'a>(spec: &'a AppSpec, target: &Target) -> BTreeSet<&'a str> {
     let mut mounted = spec.mount_points();
     mounted.extend(target.profile_devices.values().filter_map(disk_path));
-    // Incus 7.0.1 and older always mount a tmpfs at `/run`.
+    // Treat `/run` as a mount point: Incus 7.0.1 and older always mount a tmpfs there in an OCI container.
     if spec.image.is_oci() && !target.forbids_low_level {
         mounted.insert("/run");
     }
@@ -72,7 +72,7 @@ pub(super) fn declared(
 ) {
     let hidden = hidden_files(spec, target);
     for (index, (path, file)) in spec.files.iter().enumerate() {
-        // An apply refuses a missing secret, but a machine that joins later may have no secrets yet.
+        // Skip a file whose secret is missing. A machine that joined after the last apply may have no secrets yet.
         let Some(content) = file.source.bytes(secrets) else {
             continue;
         };

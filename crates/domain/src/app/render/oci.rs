@@ -30,7 +30,7 @@ pub(super) fn process(rendered: &mut Rendered, spec: &AppSpec, target: &Target) 
         keys.into_iter()
             .filter_map(|(key, value)| Some((key.to_owned(), value?))),
     );
-    // Incus ignores the image's STOPSIGNAL.
+    // Incus ignores the image's STOPSIGNAL, so pass the signal to LXC through `raw.lxc`.
     let of_image: Option<Signal> = image
         .and_then(|image| image.stop_signal.as_ref()?.parse().ok())
         .filter(|_| !target.forbids_low_level && !sets_stop_signal(rendered.raw_lxc(target)));
@@ -71,7 +71,7 @@ pub(super) fn skip_dhcpv6(rendered: &mut Rendered, target: &Target) {
         let is_ipv4_only = text("network")
             .or(parent)
             .is_some_and(|bridge| target.ipv4_only_bridges.contains(bridge));
-        // Incus applies the setting only to a NIC that has a `name`. It calls an instance's only NIC eth0.
+        // `ipv6.address=none` works only on a NIC with a `name`. A sole NIC gets Incus's default name, eth0.
         let interface = text("name")
             .or(is_only.then_some("eth0"))
             .map(str::to_owned);

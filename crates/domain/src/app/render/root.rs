@@ -7,8 +7,8 @@ use crate::app::spec::{AppSpec, VolumeClass};
 
 /// Returns the root disk to add in `pool`, if the workload declares none.
 ///
-/// A profile's root disk suffices unless the app has replicated volumes. In that case this returns a copy of that disk
-/// in `pool`, because a local root disk would tie the workload to one member.
+/// Returns `None` if a profile has a root disk, unless the app has replicated volumes. Such an app gets a copy of the
+/// profile's disk device in `pool`, because a local root disk would tie the workload to one member.
 pub fn root_disk(
     spec: &AppSpec,
     of_profiles: &Devices,

@@ -11,7 +11,7 @@ pub(super) fn render(rendered: &mut Rendered, spec: &AppSpec, render_context: &R
     let keys = [
         (stack::KEY, name.as_str()),
         (hosts::KEY, hosts::path(spec)),
-        // An evacuation would scatter the apps over members that don't reach each other's bridges.
+        // Stop the workload in an evacuation. If Incus moved the stack's apps apart, they couldn't reach each other.
         (EVACUATE, "stop"),
     ];
     rendered
@@ -21,7 +21,7 @@ pub(super) fn render(rendered: &mut Rendered, spec: &AppSpec, render_context: &R
         rendered.append_raw_lxc(&render_context.target, hosts::OCI_MOUNT);
     }
     for (device, mount) in &spec.stack_volumes {
-        // Without a pool Incus refuses the device, so no workload starts without its data.
+        // If the stack lacks this volume, `pool` stays unset. Incus then refuses the disk, so the workload can't start.
         let shared = render_context
             .stack
             .as_ref()

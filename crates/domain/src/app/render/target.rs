@@ -49,7 +49,7 @@ impl Rendered {
             .map_or("", String::as_str)
     }
 
-    /// Appends a line to `raw.lxc`. An instance's key overrides that of its profiles, so this copies their lines first.
+    /// Appends a line to the workload's `raw.lxc`. Copies the profiles' `raw.lxc` first, because this key overrides it.
     pub(crate) fn append_raw_lxc(&mut self, target: &Target, line: &str) {
         let before = self.raw_lxc(target).trim_end();
         let separator = if before.is_empty() { "" } else { "\n" };

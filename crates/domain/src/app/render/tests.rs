@@ -271,7 +271,7 @@ fn a_collector_sends_everything_to_each_destination() {
     );
 }
 
-/// The collector gathers only data that has a destination and a source.
+/// Alloy's configuration omits logs or metrics without a destination, and omits metrics if the Incus API is unknown.
 #[test]
 fn collector_omits_unusable_sources() {
     let logs = || destination(Some("http://l"), None, None);

@@ -13,16 +13,16 @@ use crate::app::spec::{AppSpec, VolumeClass};
 use crate::store::rollout_record::RolloutRecord;
 use crate::value::moment::Moment;
 
-/// Ensures that a plan ends. A replica needs a handful of passes, and an app has at most 999 replicas.
+/// Stops a simulation that never converges. An app has at most 999 replicas, and each needs only a few passes.
 const MAX_PASSES: usize = 50_000;
 
 /// The simulated duration of a pass. It only gives each pass a distinct time.
 const PASS_DURATION: Duration = Duration::from_millis(1);
 
-/// Returns one line per step. A line names the place, the generation and the image as written, never a member, a digest
-/// or a time.
+/// Returns one line per step, such as "replica 0: create generation 1 from postgres:17". A line never contains a
+/// member, a resolved digest or a time.
 pub fn steps(inputs: &Inputs<'_>) -> Vec<String> {
-    // The plan names the ports of a service, and not each switch of a forward.
+    // Simulate without `service_state`, so that the plan doesn't list each change of a network forward.
     let observation = Observation {
         service_state: None,
         ..inputs.observation.clone()
@@ -58,7 +58,7 @@ pub fn steps(inputs: &Inputs<'_>) -> Vec<String> {
                         .saturating_sub(PASS_DURATION),
                 );
             }
-            // Any other wait has an unpredictable result: a member doesn't answer, or a workload is being moved.
+            // End the forecast. Other waits, such as for an unreachable member, have no predictable result.
             Next::Wait(_)
             | Next::Converged
             | Next::Failed(_)

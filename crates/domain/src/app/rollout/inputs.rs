@@ -81,8 +81,8 @@ impl<'a> Inputs<'a> {
         (workload.status == Status::Lost || is_silent) && self.policy.may_replace(workload)
     }
 
-    /// Whether a workload is stopped, and this process has not started it. Incus may still be executing the start
-    /// request of an interrupted process.
+    /// Whether a workload is stopped, and this process has not tried to start it. Such a workload has not necessarily
+    /// crashed: Incus may still be starting it for an earlier, interrupted process.
     pub(super) fn was_found_stopped(&self, workload: &Workload) -> bool {
         workload.status == Status::Stopped && !self.memory.steps.has_started(&workload.name)
     }
@@ -97,7 +97,7 @@ impl<'a> Inputs<'a> {
         workload.restarted || health.has_gap || health.restarted.contains(&workload.name)
     }
 
-    /// Returns when the health checks of this pass ended. The reads before them can take 30 s while a member dies.
+    /// Returns when this pass's health checks ended. That can be 30 s after `now` if a dying member slows down reads.
     pub(super) fn checked_at(&self) -> Moment {
         self.memory.health.checked_at.unwrap_or(self.now)
     }

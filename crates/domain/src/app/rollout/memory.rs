@@ -31,12 +31,12 @@ pub struct HealthResults {
     pub checked_at: Option<Moment>,
     /// The workloads that have restarted, according to events, and have not been checked since.
     pub restarted: BTreeSet<String>,
-    /// Whether health checks were interrupted, and some candidate has not been checked since. Each candidate must then
-    /// be healthy for its whole `min_healthy_time` again.
+    /// Whether health checking had a pause, and at least one candidate has not been checked since. After a pause, each
+    /// candidate's `min_healthy_time` starts again.
     pub has_gap: bool,
 }
 
-/// The resources that other apps of this process have chosen for workloads which Incus doesn't list yet.
+/// The members and addresses chosen for other apps' new workloads. Only this process knows them until Incus lists them.
 #[derive(Debug, Clone, Default)]
 pub struct Reserved {
     /// The number of workloads, by member.

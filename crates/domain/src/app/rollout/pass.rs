@@ -54,8 +54,8 @@ impl<'a> Pass<'a> {
         decision
     }
 
-    /// Applies the first rule that matches. Used for replicas, and for per-node apps that must not roll on all machines
-    /// at once.
+    /// Returns the decision of the first rule that applies. Used for apps with a replica count, and for per-node apps
+    /// that upgrade one machine at a time.
     fn one_at_a_time(&self) -> Decision {
         self.handle_failed_trials()
             .or_else(|| self.first_slot(Self::stop_conflicting))
@@ -139,10 +139,10 @@ impl<'a> Pass<'a> {
             return None;
         }
         let mut decision = self.create(place, None);
-        // The recorded serving workload is deleted or on an Offline member. Stop recording it as serving, so that it
-        // can't displace the new workload when the member returns.
+        // The workload that served at this place is deleted or on an Offline member. Clear `serving` in the rollout
+        // record. Otherwise the old workload would displace the new one when the Offline member returns.
         if !decision.steps.is_empty() {
-            // Don't insert a slot for a new place, or its first workload would skip generation 0.
+            // Use `get_mut`, not `entry`: adding a new place to the record would make it skip generation 0.
             if let Some(slot) = decision.work.slots.get_mut(place) {
                 slot.serving = None;
             }
@@ -176,7 +176,7 @@ impl<'a> Pass<'a> {
     fn next_check_in(&self, candidate: &Workload, healthy_by: Moment) -> Duration {
         let health = &self.spec.health;
         let healthy = self.probe(candidate) == Some(&Probe::Healthy);
-        // The wait starts after this pass's reads and health checks.
+        // Count from the end of this pass's health checks, which can be much later than `self.now`.
         let now = self.checked_at();
         let sustained_in = match candidate.healthy_since {
             Some(since) if healthy && !self.has_stale_stamp(candidate) => {
@@ -282,8 +282,8 @@ impl<'a> Pass<'a> {
                 };
                 match (self.probe(candidate)?, candidate.healthy_since) {
                     (Probe::Healthy, None) => Some(stamp(name)),
-                    // The stamp is in the future, because the clock was set back. Without a new stamp, the healthy time
-                    // would not start counting.
+                    // The clock was set back, so the stamp is in the future. Stamp again, or `min_healthy_time` would
+                    // only start counting once the clock has caught up.
                     (Probe::Healthy, Some(since)) if since > self.now => Some(stamp(name)),
                     // The stamp predates a restart or a gap in the checks.
                     (Probe::Healthy, Some(_)) if self.has_stale_stamp(candidate) => {
@@ -325,7 +325,7 @@ impl<'a> Pass<'a> {
         let mut decision = self.with_steps(steps);
         decision.work.record_workload(workload);
         if served {
-            // Record the workload as serving, so that a failed start doesn't delete it as a failed candidate.
+            // Record the workload as serving. Otherwise a failed start would get it deleted as a failed candidate.
             let slot = decision.work.slots.entry(workload.place.clone());
             slot.or_default().serving = Some(workload.generation);
         }
@@ -370,8 +370,8 @@ impl<'a> Pass<'a> {
         }
     }
 
-    /// Returns the rollout record, synced with the observation. An exclusive workload whose create is unconfirmed stays
-    /// in the record until Incus lists it.
+    /// Returns the rollout record, synced with the observation. Keeps the entry of an exclusive workload that Incus
+    /// doesn't list yet, if the result of its create request is unknown.
     fn synced_record(&self) -> RolloutRecord {
         let mut work = recorded(self.work, self.observation);
         for (place, slot) in &mut work.slots {

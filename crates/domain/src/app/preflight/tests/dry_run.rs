@@ -62,7 +62,7 @@ fn omits_settings_that_depend_on_the_member() {
     assert_eq!(DryRun::of(&declared).devices["srv"], device(&disk));
 }
 
-/// Most Incus errors name no key, so after a refusal each setting is tried alone.
+/// Most Incus errors don't name the invalid key. So if Incus refuses the dry run, each setting is tried separately.
 #[test]
 fn reports_incus_errors_at_the_setting() {
     let declared = declared();

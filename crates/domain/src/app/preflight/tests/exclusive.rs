@@ -193,7 +193,7 @@ fn address_conflicts_are_per_member_on_bridges_and_global_on_ovn() {
     }
 }
 
-/// Any listener occupies a member, also a stopped replica of the same app.
+/// A member is occupied if an instance on it uses the app's host port. The app's own workloads count even if stopped.
 #[test]
 fn members_whose_port_is_taken_are_known() {
     let mut there = facts();
@@ -235,7 +235,7 @@ fn profiles_can_make_an_app_exclusive() {
     let profile = "workload.profiles: A profile has a device that only one instance can use";
     expect(&stateless(1), &fixed(), &[profile]);
     expect(&stateless(1), &with(proxy("tcp:0.0.0.0:80")), &[profile]);
-    // The address must move between generations, and the provider can move only the app's own devices.
+    // A fixed address in a profile is refused, because the provider can't move it to the next generation.
     expect(&exclusive(1), &fixed(), &[profile]);
     expect(&exclusive(2), &fixed(), &[profile]);
     expect(&exclusive(1), &with(proxy("tcp:0.0.0.0:80")), &[]);

@@ -3,7 +3,7 @@
 use super::*;
 use crate::app::rollout::Inputs;
 
-/// Incus counts limits from profiles, and refuses an instance that lacks a key that the project limits.
+/// If a project sets a limit such as `limits.memory`, each instance must set it too, directly or through a profile.
 #[test]
 fn project_limit_requires_an_instance_limit_and_counts_profiles() {
     let mut there = Facts {

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 
 pub use network::{Bridge, Forward, ForwardKey, Network, Nic, Rule, ServiceState, Share};
 
-/// The default time that open connections may take to finish.
+/// The default time that an old workload gets to finish its open connections before it is stopped.
 pub const DRAIN: Duration = Duration::from_secs(30);
 
 /// The limit for the number of ports of one app.
@@ -125,7 +125,7 @@ impl FromStr for Port {
     }
 }
 
-/// Hashes a text to a number, so that independent processes rarely choose the same address or port.
+/// Hashes `text` to pick an address or port. Different texts rarely pick the same one, even in separate processes.
 pub fn stable_hash(text: &str) -> u32 {
     use sha2::{Digest as _, Sha256};
     let digest = Sha256::digest(text.as_bytes());

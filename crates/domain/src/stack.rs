@@ -1,6 +1,6 @@
 //! A stack is a group of apps that run on one member, reach each other by name, and can share volumes.
-//! Its profiles are called `stack.<name>.r<N>` and its volumes `stack.<name>.<volume>`. No app has such names, so a
-//! stack can share its name with an app, and releases without stacks ignore both.
+//! Its profiles are called `stack.<name>.r<N>` and its volumes `stack.<name>.<volume>`. The prefix `stack.` lets a
+//! stack and an app have the same name. Older homelab releases ignore profiles and volumes with this prefix.
 
 pub mod admit;
 pub mod apps;
@@ -22,7 +22,7 @@ use crate::store::{AppRecord, Fleet, Progress};
 /// The config key that names the stack of a volume or a workload.
 pub const KEY: &str = "user.homelab-ops.stack";
 
-/// The spec of a stack. The published spec has the member and the pools filled in.
+/// The spec of a stack. The provider fills in an omitted member or pool before it publishes the spec.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct StackSpec {
@@ -31,7 +31,7 @@ pub struct StackSpec {
     /// The member that runs the stack's apps; `None` on a standalone server.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub member: Option<String>,
-    /// The volumes that its apps can share, by name.
+    /// The volumes that the stack's apps can share, by name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub volumes: BTreeMap<String, SharedVolume>,
 }
@@ -70,7 +70,7 @@ impl Fleet {
         entry.filter(|entry| entry.deleted.is_none())
     }
 
-    /// Whether a stack or one of its apps has a volume.
+    /// Whether the stack has a shared volume, or any app in the stack has a volume of its own.
     pub fn has_volumes(&self, stack: &str) -> bool {
         let own = self.stack(stack).and_then(|entry| entry.spec.as_ref());
         let mut apps = self.apps_of(stack).filter_map(|(_, record)| record.spec());

@@ -29,7 +29,7 @@ pub struct Fleet {
     pub apps: BTreeMap<String, AppRecord>,
     pub members: BTreeMap<String, MemberEntry>,
     pub stacks: BTreeMap<String, Entry<StackSpec>>,
-    /// The acting agent; `None` if the record is missing or can't be parsed.
+    /// The record that says which agent may change the cluster; `None` if the record is missing or can't be parsed.
     pub lead: Option<LeadRecord>,
     /// The revision of `lead`; 0 if there is none.
     pub lead_revision: u64,
@@ -57,7 +57,7 @@ impl Fleet {
         self.apps.get(name).cloned().unwrap_or_default()
     }
 
-    /// Returns the agent app, unless it is destroyed.
+    /// Returns the name and records of the app that runs the homelab agent, unless that app is destroyed.
     pub fn agent(&self) -> Option<(&str, &AppRecord)> {
         let mut apps = self
             .apps
@@ -80,11 +80,11 @@ impl Fleet {
 /// All records of one app in the fleet project.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct AppRecord {
-    /// The highest revision.
+    /// The highest revision of the app's entry.
     pub entry: Option<Entry>,
     /// The latest rollout record.
     pub work: RolloutRecord,
-    /// The number of that rollout record; 0 if there is none.
+    /// The `N` in `work.<app>.r<N>`, the profile of the latest rollout record; 0 if there is none.
     pub work_revision: u64,
     /// The stored secrets, by revision; `None` if they can't be parsed.
     pub secrets: BTreeMap<u64, Option<Secrets>>,
@@ -92,7 +92,7 @@ pub struct AppRecord {
     pub status: Option<AppStatus>,
 }
 
-/// The rollout state of an app's highest revision, and the process that continues it.
+/// How far the rollout of an app's highest revision has come, and whether an apply or the agent is responsible for it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Progress<'a> {
     /// The app has no entry, or its destroy has finished.
@@ -105,16 +105,16 @@ pub enum Progress<'a> {
     WithApply(&'a str),
     /// An apply has left the rollout to the agent, or the agent has taken it over.
     WithAgent,
-    /// An older provider without run ids has published the revision. Only an apply can continue it.
+    /// The revision names no apply, because an older provider published it. The agent never continues such a rollout.
     Unknown,
 }
 
 impl AppRecord {
-    /// Adds a stored rollout record. Call it for the highest number first, and after setting the entry.
+    /// Offers the profile `work.<app>.r<number>` as `self.work`. Set `entry` first, then call this in descending order.
     ///
-    /// The highest record normally counts. An unreadable one counts as empty, and is rebuilt from the workloads.
-    /// Numbers start again after a destroy, so a write that Incus executes late can give the highest number to a record
-    /// of the destroyed app. A lower record then counts, because it belongs to a newer revision.
+    /// The record with the highest `number` normally wins. If it is unreadable, `self.work` is empty.
+    /// A record with a lower `number` wins if it is for a newer revision of the app. That happens when an app is
+    /// destroyed and created again, which restarts the numbers, and Incus then runs a delayed write for the old app.
     pub fn add_record(&mut self, number: u64, parse: impl FnOnce() -> Option<RolloutRecord>) {
         if self.work_revision == 0 {
             (self.work, self.work_revision) = (parse().unwrap_or_default(), number);

@@ -28,7 +28,7 @@ pub fn in_use(port: Port, holder: &str, why: &str) -> Issue {
         [Step::Attribute("service"), Step::Attribute("ports")],
         format!("Port {port} is used by {holder}"),
         format!(
-            "{why} Choose another port before the colon, as in \"{}:{}\".",
+            "{why} Choose another listen port (the number before the colon), as in \"{}:{}\".",
             port.listen % 10_000 + 20_000,
             Port {
                 listen: port.target,
@@ -43,7 +43,7 @@ pub fn address_in_use(address: Ipv4Addr, holder: &str) -> Issue {
     Issue::new(
         [Step::Attribute("service"), Step::Attribute("address")],
         format!("The address {address} is used by {holder}"),
-        "Choose a free address of your LAN. A claim in `homelab_network` gives you one.",
+        "Choose a free address of your LAN. To reserve an address, add a claim to `homelab_network`.",
     )
 }
 
@@ -53,7 +53,7 @@ pub fn used_by_program(listen: &ForwardKey, port: Port) -> Issue {
     in_use(port, &format!("a program on {listen}"), why)
 }
 
-/// Returns those `ports` on which an Incus server with these settings listens.
+/// Returns the `ports` on which Incus itself listens, according to server `settings` such as `core.https_address`.
 pub fn used_by_incus(ports: &[Port], settings: &[(&str, &str)]) -> Vec<Port> {
     let listens = |port: Port, (key, address): (&str, &str)| {
         let number = address
@@ -78,7 +78,7 @@ pub fn incus_port_issue(port: Port) -> Issue {
     in_use(port, "Incus", why)
 }
 
-/// Whether a profile or network of `spec` doesn't exist, or the cluster has no network for workloads at all.
+/// Whether `spec` names a missing profile or network, or has no NIC in a cluster without managed bridges.
 pub fn lacks_network(spec: &AppSpec, facts: &Facts, network: &Network) -> bool {
     let devices = all_devices(spec, &facts.profiles);
     let is_card =
@@ -130,7 +130,7 @@ pub fn check_other_apps(
     issues
 }
 
-/// Reports why `owner` can't add `ports` to an existing forward.
+/// Reports why the app `owner` can't add `ports` to the existing network forward at `listen`.
 pub fn check_forward(
     listen: &ForwardKey,
     forward: &Forward,
@@ -205,7 +205,7 @@ impl ServiceContext<'_> {
         open.cloned().map(Some).chain(alone).map(listen).collect()
     }
 
-    /// Whether one of these forwards has all ports of the app already, and the app declares no `proxy` device.
+    /// Whether a forward in `listens` already has all of the app's ports, and the app declares no `proxy` device.
     pub fn is_established(&self, spec: &AppSpec, listens: &[ForwardKey]) -> bool {
         let mut shares = self.network.shares(self.owner);
         shares.any(|(listen, share)| {
@@ -217,7 +217,7 @@ impl ServiceContext<'_> {
             .all(|device| host_ports(device).is_none())
     }
 
-    /// Returns a description of the member, bridge or foreign forward that already uses `address`.
+    /// Describes what already uses `address`: a member, a bridge, or a network forward that isn't this app's.
     pub fn user_of(&self, address: Ipv4Addr) -> Option<String> {
         if self.network.is_host(address) {
             return Some("a member".to_owned());
@@ -294,7 +294,7 @@ impl ServiceContext<'_> {
                     issues.push(Issue::new(
                         attribute("service"),
                         format!("The address {listen} is used by {device}"),
-                        "Incus creates no network forward for an address that a proxy device names. Remove the device, or let \
+                        "Incus creates no network forward for an address on which a proxy device listens. Remove the device, or let \
                          it listen on 0.0.0.0.",
                     ));
                 }
@@ -303,8 +303,8 @@ impl ServiceContext<'_> {
         issues
     }
 
-    /// Returns the app's TCP ports that no forward or `proxy` device uses. If such a port accepts a connection, a
-    /// program on the member uses it.
+    /// Returns the app's TCP ports that no network forward or `proxy` device uses. The caller connects to each port,
+    /// to find out whether a program on the member listens there.
     pub fn ports_to_probe(&self, spec: &AppSpec, listen: &ForwardKey) -> Vec<Port> {
         let is_explained = |port: Port| {
             let mut proxies = self
@@ -342,12 +342,12 @@ impl ServiceContext<'_> {
 pub enum Outage {
     /// Until the new workload has started.
     Restart,
-    /// Until the old workload is deleted, because Incus refuses a forward for an address that a `proxy` device listens
-    /// on.
+    /// Until the old workload is deleted. Its `proxy` device listens on a specific address, and Incus refuses a network
+    /// forward for that address while the device exists.
     Trial,
 }
 
-/// Returns the outage to expect if `after` replaces a `proxy` device of `before` with a service.
+/// Returns the expected outage if the spec `before` has a `proxy` device and the spec `after` has a `service` instead.
 pub fn outage(before: &AppSpec, after: &AppSpec) -> Option<Outage> {
     after
         .service

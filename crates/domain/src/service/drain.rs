@@ -12,12 +12,13 @@ const IDLE_BYTES: u64 = 1024;
 /// The traffic history of one draining workload.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Drain {
-    /// When the counters last moved, and their sum at that time.
+    /// The time of the workload's last traffic, and its total of sent and received bytes at that time.
     moved: Option<(Duration, u64)>,
 }
 
 impl Drain {
-    /// Records the counters' sum at `elapsed` after the traffic switch. Returns whether the workload may stop.
+    /// Returns whether the workload may stop, because it is idle or its draining time (`elapsed`) reached `limit`.
+    /// `bytes` is the total that the workload has sent and received.
     pub fn is_over(&mut self, elapsed: Duration, bytes: Option<u64>, limit: Duration) -> bool {
         let is_quiet = bytes.is_some_and(|bytes| {
             self.moved

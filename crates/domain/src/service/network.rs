@@ -1,5 +1,5 @@
-//! The observed managed bridges and network forwards of a cluster. Incus has one forward for each member and address,
-//! so the apps on a member share it. Each app changes only its own [`Share`].
+//! The observed managed bridges and network forwards of a cluster. Incus allows one forward per member and address,
+//! so all apps on a member use the same forward. Each app changes only its own rules, called its [`Share`].
 
 use core::fmt;
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,8 +28,8 @@ pub struct Network {
 pub struct Bridge {
     pub(super) gateway: Ipv4Addr,
     pub(super) subnet: Subnet,
-    /// The inclusive range from which addresses are chosen: the first DHCP range, or else the whole subnet. Users may
-    /// have assigned addresses outside that range by hand.
+    /// The inclusive range from which workloads get fixed addresses: the first DHCP range, or else the whole subnet.
+    /// Addresses outside the DHCP range are avoided, because users may have assigned them by hand.
     pub(super) range: (Ipv4Addr, Ipv4Addr),
 }
 
@@ -62,7 +62,7 @@ impl Bridge {
 /// The member, bridge and listen address that identify a network forward.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ForwardKey {
-    /// `None` on a standalone server.
+    /// The cluster member that has the forward; `None` on a standalone server.
     pub member: Option<String>,
     /// The name of the bridge.
     pub network: String,
@@ -80,7 +80,7 @@ impl fmt::Display for ForwardKey {
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Forward {
-    /// Whether homelab created the forward. It never changes other forwards.
+    /// Whether homelab created this forward. homelab never changes a forward that someone else created.
     pub is_managed: bool,
     /// Each app's rules, keyed by `<project>/<app>`.
     pub shares: BTreeMap<String, Share>,
@@ -89,7 +89,7 @@ pub struct Forward {
 }
 
 impl Forward {
-    /// Describes who other than `owner` uses this port, for an error message.
+    /// Describes what uses `port` in this forward, for an error message. Ignores the rules of the app `owner`.
     pub fn holder(&self, port: Port, owner: &str) -> Option<String> {
         let mut others = self.shares.iter().filter(|(other, _)| *other != owner);
         if let Some((other, _)) = others.find(|(_, share)| share.has(port)) {
@@ -114,7 +114,7 @@ impl Forward {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Share {
     pub rules: Vec<Rule>,
-    /// Whether the last change must be written again. The kernel may keep the old rules until the second write.
+    /// Whether `rules` must be written to Incus a second time. After one write, the kernel may still use the old rules.
     pub is_pending: bool,
 }
 
@@ -139,7 +139,6 @@ pub struct Rule {
 /// The NIC device through which a service reaches new workloads.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Nic {
-    /// The device name.
     pub name: String,
     /// The name of the bridge.
     pub network: String,
@@ -168,7 +167,7 @@ impl Network {
             })
     }
 
-    /// Whether this is a member's own address.
+    /// Whether `address` is the IP address of a cluster member or of the standalone server.
     pub fn is_host(&self, address: Ipv4Addr) -> bool {
         self.hosts.values().any(|host| *host == address)
     }
@@ -182,7 +181,7 @@ impl Network {
         forwards.filter_map(move |(listen, forward)| Some((listen, forward.shares.get(owner)?)))
     }
 
-    /// Whether the app has rules on its dedicated `address`, or, if that is `None`, on `port` of a member's address.
+    /// Whether the app `owner` has a forward on `address`. If `address` is `None`, checks `port` on member addresses.
     pub fn forwards_to(&self, owner: &str, address: Option<Ipv4Addr>, port: Port) -> bool {
         self.shares(owner).any(|(listen, share)| match address {
             Some(address) => listen.address == address,
@@ -191,7 +190,7 @@ impl Network {
     }
 }
 
-/// The network state of one app's service. A basic read fills in `network` and `owner`, and a rollout adds the rest.
+/// The network state of one app's service. `network` and `owner` are always set. Only a rollout sets the other fields.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ServiceState {
     pub network: Arc<Network>,
@@ -201,7 +200,7 @@ pub struct ServiceState {
     pub nic: Option<Nic>,
     /// The static addresses of instances that don't belong to this app.
     pub taken: BTreeSet<Ipv4Addr>,
-    /// The NICs of all other instances, each with its member.
+    /// The NICs of the instances that don't belong to this app, each with the name of the instance's member.
     pub neighbours: Vec<(Option<String>, Link)>,
     /// The current address of each running workload.
     pub leases: BTreeMap<String, Ipv4Addr>,
@@ -209,7 +208,7 @@ pub struct ServiceState {
     pub awaits_lease: bool,
     /// The workloads whose connections have drained.
     pub drained: BTreeSet<String>,
-    /// The members whose bridge this process can't reach, because it has no route.
+    /// The members on which this process can't connect to workloads, because it has no route to the member's bridge.
     pub unrouted: BTreeSet<Option<String>>,
 }
 

@@ -19,15 +19,14 @@ const HWADDR: &str = "hwaddr";
 /// The address that an exclusive app keeps in all generations.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FixedAddress {
-    /// The managed bridge.
+    /// The name of the managed bridge that the address is on.
     pub network: String,
     pub ipv4: Ipv4Addr,
-    /// The MAC address of the NIC.
     pub hwaddr: Mac,
 }
 
 impl FixedAddress {
-    /// Whether a NIC on the same network has this IP address or MAC address.
+    /// Whether `link` is on the same network as `self` and has the same IP address or MAC address.
     pub(crate) fn collides(&self, link: &Link) -> bool {
         link.network == self.network
             && (link.fixed == Some(self.ipv4) || link.hwaddr == Some(self.hwaddr))
@@ -56,7 +55,7 @@ impl<'a> AddressAllocator<'a> {
         }
     }
 
-    /// Returns the NIC of a new workload with a free address; `None` if the declared NIC stays unchanged.
+    /// Returns the NIC for a new workload, with a free IP address filled in; `None` to use the NIC as declared.
     pub(crate) fn new_nic(&mut self, workload: &str) -> Option<Nic> {
         let mut nic = self.unpinned_nic()?.clone();
         let address = self.allocate(&nic.network, workload)?;
@@ -64,8 +63,8 @@ impl<'a> AddressAllocator<'a> {
         Some(nic)
     }
 
-    /// Returns the NIC and address for an exclusive app's next workload on `member`. Prefers declared addresses, then
-    /// the `kept` ones unless another instance there uses them, then new ones.
+    /// Returns the NIC and addresses (IP and MAC) for an exclusive app's next workload. A declared address wins.
+    /// Otherwise the previous address in `kept` is reused, or a new one is chosen if an instance on `member` has it.
     pub(crate) fn exclusive_nic(
         &mut self,
         workload: &str,
@@ -139,12 +138,12 @@ impl<'a> AddressAllocator<'a> {
                 .any(|other| other.network == link.network && other.fixed == Some(address))
         };
         let address = match workload.status {
-            // Pin the leased address: the workload predates the service, or DHCP couldn't give it the chosen address.
+            // Make the DHCP lease the fixed address. The workload has no fixed address yet, or DHCP gave it another.
             Status::Running if has_service || link.fixed.is_some() => {
                 let lease = *self.service_state.leases.get(&workload.name)?;
                 (has_service || !is_taken(lease)).then_some(lease)?
             }
-            // Another apply chose the same address at the same time, and Incus starts neither instance.
+            // A concurrent apply gave another instance the same address. Incus starts neither, so pick a new address.
             Status::Stopped
                 if !workload.ever_started
                     && !self.observation.is_creating(workload)
@@ -172,7 +171,7 @@ impl<'a> AddressAllocator<'a> {
             .map(|(_, link)| link)
     }
 
-    /// Returns the NIC for new workloads, unless the user has declared its address.
+    /// Returns the NIC for new workloads; `None` if the user has set `ipv4.address` on that NIC.
     fn unpinned_nic(&self) -> Option<&'a Nic> {
         let nic = self.service_state.nic.as_ref();
         nic.filter(|nic| nic.settings.get(ADDRESS).is_none_or(String::is_empty))

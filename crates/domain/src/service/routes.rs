@@ -12,7 +12,7 @@ use crate::app::spec::Strategy;
 use crate::store::rollout_record::RolloutRecord;
 use crate::value::moment::Moment;
 
-/// The ports for health checks. Linux doesn't use them for outgoing connections.
+/// The listen ports of temporary forwards for health checks. They lie above Linux's range of ephemeral ports.
 pub const CHECK_PORTS: RangeInclusive<u16> = 61_000..=65_535;
 
 /// A change of the app's rules in one network forward.
@@ -27,7 +27,7 @@ pub struct Route {
     pub successor: Option<String>,
     /// Whether the listen address is the member's own, so that programs on the member may already use the ports.
     pub is_on_host: bool,
-    /// Whether the address moves to another member before this forward is removed.
+    /// Whether this change removes the forward of a `service.address` that must first move to another member.
     pub hands_over: bool,
 }
 
@@ -96,7 +96,7 @@ impl Router<'_> {
         wanted.into_iter().map(route).collect()
     }
 
-    /// Returns a workload that should get traffic but can't, because it or its member has no address.
+    /// Returns a workload that should get traffic but can't, because the workload or its member has no IP address.
     pub(crate) fn without_address(&self) -> Option<&Workload> {
         let service = self.inputs.spec.service.as_ref()?;
         let mut targets = self.targets(service).into_values();
@@ -123,8 +123,8 @@ impl Router<'_> {
             || !workloads.iter().any(is_proven);
         let rank = |one: &Workload| {
             let is_healthy = runs(one) && one.healthy_since.is_some();
-            // Prefer the current target over a replica that an evacuation moved here. Incus stops that replica again
-            // when it restores the evacuated member.
+            // Prefer the workload that already gets this member's traffic over a replica that an evacuation moved here.
+            // Incus stops the moved replica when the evacuated member is restored.
             let is_current = in_place.contains(&(&one.member, &one.name));
             (
                 is_proven(one),
@@ -181,10 +181,10 @@ impl Router<'_> {
         let before = self.service_state.rules().map(|(_, rule)| rule);
         let before = before.filter(|rule| rule.workload == workload.name && !rule.is_check);
         let mut ports: Vec<Port> = before.map(|rule| rule.port).collect();
-        // The old and the new listen address can both lead to the workload for a moment, so remove duplicates.
+        // While `service.address` changes, two forwards list the same ports for this workload. Keep each port once.
         let mut listed = BTreeSet::new();
         ports.retain(|port| listed.insert((port.listen, port.protocol)));
-        // An outdated workload keeps its old ports, because it may not listen on the new ones.
+        // A workload of an older spec keeps its forwarded ports, because it may not listen on the newly declared ports.
         if ports.is_empty() || self.inputs.is_up_to_date(workload) {
             ports.clone_from(&service.ports);
         }
@@ -197,7 +197,7 @@ impl Router<'_> {
         Some((listen, ports.into_iter().map(rule).collect()))
     }
 
-    /// Adds a temporary forwarded port for the health check of a workload that this process has no route to.
+    /// If this process has no route to `workload`, forwards a temporary port of the member to the health check's port.
     fn add_check(&self, wanted: &mut Wanted, workload: &Workload, now: Moment) -> Option<()> {
         self.service_state.unrouted.get(&workload.member)?;
         let checked = self.inputs.spec.health.check.port()?;
@@ -208,7 +208,7 @@ impl Router<'_> {
         let forward = self.service_state.network.forwards.get(&listen);
         let mut before = self.service_state.rules().map(|(_, rule)| rule);
         let before = before.find(|rule| rule.is_check && rule.workload == workload.name);
-        // The port depends on the time, so the next pass tries another port if the member already uses this one.
+        // Hash the time into the port number, so that the next pass tries another port if the chosen port is in use.
         let start =
             stable_hash(&format!("{} {}", workload.name, now.0)) as usize % CHECK_PORTS.len();
         let numbers = before.map(|rule| rule.port.listen).into_iter();
@@ -236,7 +236,7 @@ impl Router<'_> {
     }
 }
 
-/// Whether Incus can change a forward now. An evacuated member may be switched off.
+/// Whether the forward's member is online, and so can change the forward. An evacuated member may be switched off.
 fn is_reachable(observation: &Observation, ForwardKey { member, .. }: &ForwardKey) -> bool {
     let mut workloads = observation.workloads.iter();
     member
@@ -245,8 +245,8 @@ fn is_reachable(observation: &Observation, ForwardKey { member, .. }: &ForwardKe
         && !workloads.any(|one| one.member == *member && !one.status.is_reachable())
 }
 
-/// Returns the changes that remove a destroyed app's ports. Forwards on possibly unreachable members wait until the
-/// last workload is deleted.
+/// Returns the changes that remove a destroyed app's ports from all forwards. Skips members that may be unreachable,
+/// as long as the app still has workloads.
 pub(crate) fn removals(observation: &Observation) -> Vec<Route> {
     let shares = observation
         .service_state

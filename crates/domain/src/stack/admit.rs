@@ -13,7 +13,8 @@ use crate::value::issue::Issue;
 pub use member::{check_move, choose_member};
 pub use volumes::{conflicts, with_pools};
 
-/// Returns the next revision number. `owner` is `None` for a create, which may take over any unfinished create.
+/// Returns the stack's next revision number. Pass `None` as `owner` to create the stack, which also succeeds if any
+/// configuration began to create the stack and didn't finish.
 ///
 /// # Errors
 /// If the stack belongs to another configuration, is gone, or fails [`check_entry`].
@@ -36,7 +37,7 @@ pub fn next_revision(
     Ok(entry.revision + 1)
 }
 
-/// Returns the entry's spec. Fails if it can't be parsed, or if the stack is in another project than `project`.
+/// Returns the spec in a stack's entry. Fails if the spec can't be parsed, or if the stack is not in `project`.
 pub fn check_entry<'a>(
     name: &str,
     entry: &'a Entry<StackSpec>,
@@ -66,8 +67,8 @@ pub fn check_entry<'a>(
     })
 }
 
-/// Fills in the member and pools that `declared` omits from the `published` spec. A volume thus keeps its pool when the
-/// provider's default changes.
+/// Returns `declared`, with an omitted member or pool copied from `published`. So an existing volume keeps its pool
+/// when the provider's default pool changes.
 pub fn with_published_defaults(declared: &StackSpec, published: Option<&StackSpec>) -> StackSpec {
     let mut spec = declared.clone();
     let Some(published) = published else {
@@ -84,8 +85,7 @@ pub fn with_published_defaults(declared: &StackSpec, published: Option<&StackSpe
     spec
 }
 
-/// Reports the changes that would leave data or workloads behind, or that a volume doesn't support. Both plan and apply
-/// call this.
+/// Reports changes to a stack that would leave its data or workloads behind, or that an existing volume can't make.
 pub fn check_change(
     declared: &StackSpec,
     published: Option<&StackSpec>,
@@ -104,7 +104,7 @@ pub fn check_no_apps(name: &str, fleet: &Fleet) -> Option<Issue> {
             [],
             format!("Stack {name} still has apps"),
             format!(
-                "These apps are in it: {}. Nothing was changed. Destroy them first, or remove their `stack` and apply. If they are in \
+                "The stack contains these apps: {}. Nothing was changed. Destroy them first, or remove their `stack` and apply. If they are in \
                  this configuration, write `stack = homelab_stack.NAME.name`, so that OpenTofu destroys them before the stack.",
                 apps.join(", ")
             ),
@@ -133,6 +133,6 @@ fn gone(name: &str) -> Issue {
     Issue::new(
         [],
         format!("Stack {name} doesn't exist any more"),
-        "It was removed outside of this configuration. Run `tofu plan` again to create it again.",
+        "The stack was removed outside of this configuration. Run `tofu apply` to create it again.",
     )
 }

@@ -12,7 +12,7 @@ use crate::app::spec::{AppSpec, Owner, Placement, Strategy};
 use crate::store::Fleet;
 use crate::value::issue::{Issue, attribute};
 
-/// The known attributes of an app that matter to its stack.
+/// The attributes of an app that are checked against its stack. Values that OpenTofu doesn't know yet are left out.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct StackApp {
     pub app: String,
@@ -27,7 +27,7 @@ pub struct StackApp {
 }
 
 impl StackApp {
-    /// Returns `None` if the app is not in a stack.
+    /// Extracts the stack-related attributes from `spec`; `None` if the app is not in a stack.
     pub fn of(spec: &AppSpec) -> Option<Self> {
         let mounts = spec.stack_volumes.iter();
         let of_image = || spec.image.config.as_ref()?.user.clone();
@@ -54,7 +54,8 @@ impl StackApp {
         all.filter(|_| self.is_exclusive).map(String::as_str)
     }
 
-    /// Reports duplicate host names and, if `stack` is known, missing volumes and conflicting writers.
+    /// Reports host names that another app in the stack also uses. If `stack` is given, also reports mounts of volumes
+    /// that the stack lacks, and volumes to which apps write as different users.
     pub fn check(&self, stack: Option<&StackSpec>, apps: &[&StackApp]) -> Vec<Issue> {
         let others = || {
             apps.iter()
@@ -85,7 +86,8 @@ impl StackApp {
                     at(key, "from_stack"),
                     format!("The writers of volume {volume} run as different users"),
                     format!(
-                        "Apps {} and {} both write to it. Set `owner` and `mode` of the volume in the `homelab_stack`, so that both may write.",
+                        "Apps {} and {} both write to this volume. Set `owner` and `mode` of the volume in the \
+                         `homelab_stack`, so that both may write.",
                         self.app, rival.app
                     ),
                 )
@@ -94,7 +96,7 @@ impl StackApp {
         issues
     }
 
-    /// Returns the user as which the app writes to `volume`. Ignores root, which can write anywhere.
+    /// Returns the app's user if the app writes to `volume`. Returns `None` for root, which needs no write permission.
     fn writer(&self, volume: &str) -> Option<&str> {
         let user = self.user.as_deref()?.split(':').next()?;
         let writes = self
@@ -116,8 +118,7 @@ impl StackApp {
     }
 }
 
-/// Whether two users certainly differ. A name and a uid may be the same user, because only the image maps names to
-/// uids.
+/// Whether two users certainly differ. False for a name and a uid, such as `postgres` and `999`, which may be one user.
 fn differ(one: &str, other: &str) -> bool {
     one != other && one.parse::<Owner>().is_ok() == other.parse::<Owner>().is_ok()
 }
@@ -155,7 +156,7 @@ pub fn find<'a>(fleet: &'a Fleet, name: &str, project: &str) -> Result<&'a Stack
 }
 
 impl AppSpec {
-    /// Returns the spec with the stack's member as its placement. The hash stays the same.
+    /// Returns a copy of the spec that is placed on the stack's member. Placement doesn't affect the spec's hash.
     #[must_use]
     pub fn placed_in(&self, stack: &StackSpec) -> Self {
         Self {
@@ -190,7 +191,7 @@ pub fn preflight(
             issues.push(Issue::new(
                 at(key, "from_stack"),
                 summary,
-                "Restore it, or apply the `homelab_stack` to create an empty one.",
+                "Restore the volume, or apply the `homelab_stack` to create an empty volume.",
             ));
         }
     }
@@ -209,7 +210,7 @@ pub fn preflight(
     {
         refuse(
             format!("The member of stack {name} does not exist"),
-            "Apply the `homelab_stack`, which then chooses another one.",
+            "Apply the `homelab_stack`, so that the provider chooses another member for the stack.",
         );
     } else if let Some(home) = data.find_map(|one| {
         one.member
@@ -234,7 +235,8 @@ pub fn preflight(
         refuse(
             format!("The project {:?} forbids raw.lxc", facts.project),
             &format!(
-                "The hosts file of an OCI container needs that key. Run `incus project set {} restricted.containers.lowlevel=allow`.",
+                "A stack needs `raw.lxc` to mount the hosts file of an OCI container. Run `incus project set {} \
+                 restricted.containers.lowlevel=allow`.",
                 facts.project
             ),
         );

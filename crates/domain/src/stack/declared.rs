@@ -23,7 +23,6 @@ pub struct Declared {
     pub volumes: Given<BTreeMap<String, Given<DeclaredVolume>>>,
 }
 
-/// An element of `volumes`.
 #[derive(Debug, Clone, Default)]
 pub struct DeclaredVolume {
     pub class: Given<String>,
@@ -94,15 +93,14 @@ impl DeclaredVolume {
     }
 }
 
-/// Reads the attributes of one volume.
 struct Reader<'a> {
     name: &'a str,
     issues: &'a mut Vec<Issue>,
 }
 
 impl Reader<'_> {
-    /// Returns `None` if the value is unknown or invalid, and `Some(None)` if it is not set. The error of `parse` must
-    /// say what is expected.
+    /// Parses one attribute. Returns `None` if the value is unknown or invalid, and `Some(None)` if it is not set.
+    /// The user sees the error text of `parse`, so that text must describe a valid value.
     fn read<T>(
         &mut self,
         attribute: &'static str,

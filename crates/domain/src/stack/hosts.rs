@@ -20,11 +20,11 @@ pub(crate) const OCI_MOUNT: &str =
 /// The suffix of each line that homelab manages.
 const MARK: &str = " # homelab";
 
-/// The interval at which the agent rechecks hosts files while nothing changes. Each read starts a process on the
-/// member.
+/// How often the agent rereads hosts files while nothing changes. The interval is long, because Incus starts a process
+/// on the member for each read.
 pub const CHECK_INTERVAL: Duration = Duration::from_secs(120);
 
-/// The address of each name.
+/// Maps each host name in a stack to its IP address.
 pub type Names = BTreeMap<String, Ipv4Addr>;
 
 /// Returns the path at which homelab writes the hosts file in the app's workloads.
@@ -61,14 +61,14 @@ pub fn names(fleet: &Fleet, stack: &str) -> Names {
 /// A change of a hosts file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Edit {
-    /// Append this text. No lookup fails during the write.
+    /// Append this text to the file. Existing host names keep resolving during the write.
     Append(String),
     /// Replace the content, because a name is gone or has another address. The file is empty for a moment.
     Replace(String),
 }
 
-/// Returns the edit that gives the hosts file of `instance` exactly these names, if one is needed. Keeps unmanaged
-/// lines.
+/// Returns the edit that makes homelab's lines in the hosts file `content` match `names`; `None` if they already do.
+/// Lines without the suffix `# homelab` are kept.
 pub fn edit(content: &str, instance: &str, names: &Names) -> Option<Edit> {
     let line = |(name, address)| format!("{address} {name}{MARK}");
     let wanted: Vec<String> = names.iter().map(line).collect();

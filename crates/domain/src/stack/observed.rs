@@ -1,4 +1,4 @@
-//! The state of one stack as read from Incus. The provider keeps it for its plan.
+//! The state of one stack as read from Incus. The provider saves this state to compute the stack's next plan.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,7 +9,7 @@ use crate::app::spec::{Mode, Owner};
 /// The volumes, workloads and members that Incus reports for one stack.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ObservedStack {
-    /// The stack's shared volumes in all pools, recognised by their keys and names.
+    /// The stack's shared volumes in all pools, recognised by their Incus config keys and volume names.
     pub volumes: Vec<ObservedVolume>,
     /// The volumes that belong to the stack's apps.
     pub app_volumes: Vec<Located>,
@@ -19,7 +19,7 @@ pub struct ObservedStack {
     pub members: Vec<Member>,
     /// The server's name, if it is not clustered.
     pub standalone: Option<String>,
-    /// The version of Incus, if it can't change the owner or the mode of an existing volume.
+    /// The Incus version, set only if that version can't change the owner or mode of an existing volume.
     pub version_without_sftp: Option<String>,
 }
 
@@ -45,13 +45,13 @@ pub struct ObservedVolume {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Located {
     pub name: String,
-    /// As in [`ObservedVolume::member`].
+    /// The member's name; `None` for a volume in a shared pool, and on a standalone server.
     pub member: Option<String>,
 }
 
 impl ObservedStack {
-    /// Returns the volume that holds a published stack's data. A volume with the same name in another pool or on
-    /// another member is a copy.
+    /// Finds `volume` in the pool and on the member that `published` names. Ignores volumes with the same name
+    /// elsewhere, because those are copies.
     pub fn volume(&self, published: &StackSpec, volume: &str) -> Option<&ObservedVolume> {
         let pool = published.volumes.get(volume)?.pool.as_ref()?;
         self.volumes.iter().find(|one| {
@@ -68,7 +68,7 @@ impl ObservedStack {
 }
 
 impl ObservedVolume {
-    /// Returns the declared owner and mode, each only if it differs from the volume's.
+    /// Returns the owner and the mode to set on this volume. Each is `None` if it is undeclared or already set.
     pub fn owner_and_mode_changes(&self, declared: &SharedVolume) -> (Option<Owner>, Option<Mode>) {
         (
             declared

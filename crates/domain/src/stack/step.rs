@@ -6,8 +6,8 @@ use super::observed::{ObservedStack, ObservedVolume};
 use super::{SharedVolume, StackSpec};
 use crate::app::spec::{AppSpec, Mode, Owner};
 
-/// The mode that Docker gives a volume. With Incus's default mode, an app that runs as another user couldn't list the
-/// volume's root folder.
+/// The default mode of a volume's root folder, as in Docker. With Incus's default mode, only the folder's owner could
+/// list the folder.
 const DEFAULT_MODE: Mode = Mode(0o755);
 
 /// The mode bits that Incus can set when it creates a volume. A later step adds the others, such as setgid.
@@ -27,8 +27,8 @@ pub enum Step {
     SetOwner(ObservedVolume, Option<Owner>, Option<Mode>),
 }
 
-/// Returns the steps that make the volumes match `spec`, whose member and pools must be filled in. Keeps undeclared
-/// volumes.
+/// Returns the steps that make the stack's volumes match `spec`. The caller must have filled in the member and pools.
+/// No step deletes a volume that `spec` no longer declares.
 pub fn steps(spec: &StackSpec, observed: &ObservedStack) -> Vec<Step> {
     let mut steps = Vec::new();
     for (volume, declared) in &spec.volumes {
@@ -55,7 +55,7 @@ pub fn steps(spec: &StackSpec, observed: &ObservedStack) -> Vec<Step> {
     steps
 }
 
-/// Returns the ownerless shared volumes that an app writes to. The user of the app's process becomes their owner.
+/// Returns the shared volumes that `app` writes to and that have no owner yet. The app's user will become their owner.
 pub fn unowned<'a>(
     app: &AppSpec,
     stack: &StackSpec,
@@ -66,7 +66,7 @@ pub fn unowned<'a>(
     volumes.filter(|volume| volume.owner.is_none()).collect()
 }
 
-/// Returns the volumes that a destroy with `delete_volumes` deletes. Omits those that may be copies.
+/// Returns the volumes to delete when a stack is destroyed with `delete_volumes`. Spares possible copies of a volume.
 pub fn to_delete<'a>(spec: &StackSpec, observed: &'a ObservedStack) -> Vec<&'a ObservedVolume> {
     let volumes = || observed.volumes.iter();
     let is_data = |one: &&ObservedVolume| {

@@ -21,7 +21,7 @@ pub use admit::{
 };
 pub use resume_info::ResumeInfo;
 
-/// Returns the digest that the last revision resolved for the declared image; see docs/decisions/images.md.
+/// Returns the image digest in `published`, if `declared` names the same image; see docs/decisions/images.md.
 ///
 /// Returns `None` after a failed rollout of that image, because the user may have rebuilt it under the same name.
 pub fn previous_digest(
@@ -47,7 +47,7 @@ pub enum Kind {
     Work,
     /// The secrets of an app.
     Secret,
-    /// The record that names the acting agent. A fleet has only one, so it has no name.
+    /// The record that names the acting agent. A fleet has only one such record, so its profile is just `lead.r<N>`.
     Lead,
 }
 
@@ -133,9 +133,9 @@ pub struct Entry<D = AppSpec> {
     pub unread: Option<String>,
     /// The random id of the OpenTofu configuration that owns the entry.
     pub owner: String,
-    /// The time at which the create finished; `None` while it is running or after it was interrupted.
+    /// When the provider finished creating the resource; `None` while the creation runs, or if it was interrupted.
     pub created: Option<Moment>,
-    /// The last declaration that converged. A new revision inherits this from its predecessor.
+    /// The last declaration that was applied successfully. Each new revision starts with the previous revision's value.
     pub applied: Option<Applied>,
     /// The process that executes the rollout.
     pub executor: Executor,
@@ -148,8 +148,7 @@ pub struct Entry<D = AppSpec> {
 }
 
 impl<D> Entry<D> {
-    /// Whether the last change has finished and the provider is the executor, so that no process is working on the
-    /// entry.
+    /// Whether no process is working on the entry: this revision is fully applied, and the agent is not its executor.
     pub fn is_idle(&self) -> bool {
         let applied = self.applied.as_ref().map(|applied| applied.revision);
         applied == Some(self.revision)
@@ -158,10 +157,10 @@ impl<D> Entry<D> {
     }
 }
 
-/// The last converged declaration.
+/// The last declaration of a resource that was applied successfully.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Applied {
-    /// The revision that converged.
+    /// The revision that was applied.
     pub revision: u64,
     /// All attributes of the resource as the user spelled them, except write-only ones. An import restores them.
     pub declaration: serde_json::Value,
@@ -187,18 +186,18 @@ impl Executor {
     }
 }
 
-/// The retention time of a tombstone. It is long enough for every executor to see the tombstone.
+/// How long the last revision of a destroyed app is kept, so that every apply and agent can notice the destroy.
 pub const TOMBSTONE_RETENTION: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// Returns the revisions to delete after publishing `revision`: all below its predecessor. They are sorted lowest
-/// first, so that an interrupted clean-up leaves no gap in the numbers.
+/// Returns the revisions to delete after publishing `revision`. For example, publishing 5 keeps 4 and deletes 1 to 3.
+/// The lowest comes first, so that an interrupted clean-up leaves no gap in the numbers.
 pub fn to_prune(mut revisions: Vec<u64>, revision: u64) -> Vec<u64> {
     revisions.retain(|older| older.saturating_add(1) < revision);
     revisions.sort_unstable();
     revisions
 }
 
-/// Whether a tombstone is old enough for the next write to remove it.
+/// Whether `entry` is a tombstone that is older than [`TOMBSTONE_RETENTION`], and so may be deleted.
 pub fn is_expired<D>(entry: &Entry<D>, now: Moment) -> bool {
     entry
         .deleted

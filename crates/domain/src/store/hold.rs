@@ -27,7 +27,7 @@ pub struct Hold {
     /// The reason that the user gave.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
-    /// Whether an apply set it because it was interrupted. The next successful apply of the app ends such a hold.
+    /// Whether an interrupted apply set this hold. The next successful apply of the app removes such a hold.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub interrupted: bool,
 }

@@ -18,20 +18,20 @@ const INCREMENT_INTERVAL: Duration = Duration::from_secs(25);
 pub struct LeadRecord {
     /// The name of the agent's instance.
     pub instance: String,
-    /// The start time of that instance. An agent that has restarted must claim the role again.
+    /// The start time of `instance`. A restart changes that time, so a restarted agent must claim the lead again.
     pub start: String,
     /// The acting agent increments this after a complete pass, about every 30 seconds.
     pub counter: u64,
     /// The time of the last write, by the writer's clock.
     pub at: Moment,
-    /// The revision of the agent app whose upgrade has failed: its new agent got the role, but never acted.
+    /// The revision of a failed agent upgrade, in which the upgraded agent took the lead but never completed a pass.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rejected: Option<u64>,
 }
 
 impl LeadRecord {
-    /// Returns the record with its counter incremented, if an increment is due. Each write costs every member a disk
-    /// write.
+    /// Returns the record with its counter incremented; `None` if the last increment is too recent. Increments are
+    /// limited because storing the record causes a disk write on every member.
     pub(crate) fn incremented(&self, now: Moment) -> Option<Self> {
         let is_due = self.counter == 0 || now < self.at || now.since(self.at) >= INCREMENT_INTERVAL;
         is_due.then(|| Self {

@@ -16,7 +16,7 @@ use crate::value::moment::Moment;
 
 pub use notes::{FailedAttempt, Stop, StopCause};
 
-/// The size limit of a stored error in bytes. It fits the last lines of a workload's output and keeps the record small.
+/// The size limit of a stored error, in bytes. The limit leaves room for the last lines of a workload's output.
 pub const MAX_ERROR_BYTES: usize = 4096;
 
 /// Matches no revision, because revisions start at 1.
@@ -25,7 +25,7 @@ const NO_REVISION: u64 = 0;
 /// The rollout record of one app.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RolloutRecord {
-    /// The revision of the app that these decisions are for.
+    /// The revision of the app that this record's rollout is for.
     pub revision: u64,
     #[serde(default)]
     pub slots: BTreeMap<Place, Slot>,
@@ -35,7 +35,7 @@ pub struct RolloutRecord {
     /// The last failed rollout. A successful rollout clears it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<FailureRecord>,
-    /// Whether the app may have network forwards. They must be removed even if it no longer declares a service.
+    /// Whether the app may have network forwards. If set, a rollout cleans them up even if the spec has no `service`.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub has_forwards: bool,
     /// Whether the agent has written this record.
@@ -54,19 +54,19 @@ pub struct RolloutRecord {
 pub struct Slot {
     /// The highest generation ever used at this place. It never decreases.
     pub generation: u64,
-    /// The serving generation. It is set when its health trial ends, or at the latest when a newer one is created. A
-    /// process that resumes the rollout uses it to know which workload must stay.
+    /// The generation that serves at this place, which a resumed rollout must keep. A generation is recorded here when
+    /// it passes its health trial, or at the latest when the next generation is created.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub serving: Option<u64>,
-    /// The workloads that were created at this place and may still exist. Incus lists the instances of an unreachable
-    /// member without their keys, so only this list identifies them.
+    /// The workloads that were created at this place and may still exist. When a member is unreachable, Incus lists its
+    /// instances without their config, so only this list shows which instances are the app's workloads.
     #[serde(default)]
     pub workloads: Vec<WorkloadRecord>,
     /// The last failure at this place. A successful rollout clears it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed: Option<FailureRecord>,
-    /// The address that all generations of an exclusive app have here. An older release drops it, and the next rollout reads it
-    /// from the workload again.
+    /// The address that an exclusive app keeps at this place across generations. Older homelab releases drop this field
+    /// when they write the record. The next rollout then reads the address from the workload.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub address: Option<FixedAddress>,
 }
@@ -79,18 +79,18 @@ pub struct WorkloadRecord {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub member: Option<String>,
     pub generation: u64,
-    /// The start of the health trial; `None` until the executor first sees the workload after its start.
+    /// When the health trial began; `None` until an apply or the agent has observed the started workload.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trial: Option<TrialStart>,
-    /// Whether an executor has decided to delete the workload. A paused process may still delete it, so it must neither
-    /// serve nor take over.
+    /// Whether an apply or the agent has decided to delete the workload. Such a workload must never become the serving
+    /// one, because the process that decided may only be paused and may still delete it.
     #[serde(
         rename = "doomed",
         default,
         skip_serializing_if = "core::ops::Not::not"
     )]
     pub pending_delete: bool,
-    /// The instance's `volatile.uuid`. An instance with the same keys and another uuid is a copy.
+    /// The instance's `volatile.uuid`. It tells the workload from a copy, which has the same `user.*` keys.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub uuid: Option<String>,
     /// The cause and time of the last stop.
@@ -105,7 +105,7 @@ pub struct WorkloadRecord {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TrialStart {
     pub began_at: Moment,
-    /// The revision that began the trial. A later revision restarts it, because no checks run between two applies.
+    /// The revision that began the trial. A later revision restarts the trial, because health checks paused in between.
     pub revision: u64,
 }
 
@@ -115,7 +115,7 @@ pub struct FailureRecord {
     #[serde(alias = "ordinal")]
     pub place: Place,
     pub generation: u64,
-    /// The revision that failed. Only a later revision tries again.
+    /// The revision that failed. The rollout is tried again only after a new revision is published.
     #[serde(default)]
     pub revision: u64,
     /// The name of the Incus instance that failed.
@@ -131,13 +131,13 @@ pub struct FailureRecord {
 impl RolloutRecord {
     /// Whether this record is for an older revision than `revision`.
     ///
-    /// An executor that loses the race to write a record continues only if this is true, because the older executor
-    /// stops as soon as it sees the newer revision. Otherwise the winner continues.
+    /// When two processes race to write a record, the loser calls this on the winner's record. If true, the loser
+    /// continues, because the winner will see the newer revision and stop. If false, the loser stops.
     pub fn is_older_than(&self, revision: u64) -> bool {
         self.revision < revision
     }
 
-    /// Returns the start of a workload's health trial, if this revision began it.
+    /// Returns when a workload's health trial began; `None` if it hasn't begun, or began under another revision.
     pub fn trial_since(&self, place: &Place, generation: u64) -> Option<Moment> {
         let clock = self.workload_record(place, generation)?.trial?;
         (clock.revision == self.revision).then_some(clock.began_at)
@@ -161,8 +161,8 @@ impl RolloutRecord {
         });
     }
 
-    /// Records a workload as observed, and clears its trial and its pending deletion. The trial begins at the next
-    /// observation.
+    /// Adds or replaces the record of `workload`. The new record has no health trial and no pending deletion, but keeps
+    /// the uuid and the last stop.
     pub(crate) fn record_workload(&mut self, workload: &Workload) -> &mut WorkloadRecord {
         let known = self.workload_record(&workload.place, workload.generation);
         let known = known.filter(|made| made.name == workload.name);
@@ -204,8 +204,7 @@ impl RolloutRecord {
         slot.and_then(|slot| slot.serving) == Some(workload.generation)
     }
 
-    /// Whether the workload has begun a health trial and not yet passed it. A workload without a record counts as
-    /// passed.
+    /// Whether the workload has begun a health trial and not yet passed it. False for a workload without a record.
     pub(crate) fn is_on_trial(&self, workload: &Workload) -> bool {
         let made = self.workload_record(&workload.place, workload.generation);
         made.is_some_and(|made| made.trial.is_some()) && !self.serves(workload)
@@ -217,8 +216,8 @@ impl RolloutRecord {
         (failure.revision == self.revision).then_some(failure)
     }
 
-    /// Records a failure at its place. The app-wide `failure` keeps the revision's first error and appends the names of
-    /// later ones.
+    /// Stores a failure in its place's slot and in `self.failure`. If another place already failed in this revision,
+    /// `self.failure` keeps that error and gains a line such as "web-1 failed, too".
     pub(crate) fn record_failure(&mut self, record: FailureRecord) {
         match &mut self.failure {
             Some(told) if told.revision == self.revision && told.place != record.place => {
@@ -231,7 +230,7 @@ impl RolloutRecord {
         slot.failed = Some(record);
     }
 
-    /// Restarts every health trial after a gap in the checks. The record still shows that the trials have begun.
+    /// Makes every health trial start over, after a gap in the health checks. The workloads still count as on trial.
     pub fn restart_trials(&mut self) {
         let made = self.slots.values_mut().flat_map(|slot| &mut slot.workloads);
         for clock in made.filter_map(|made| made.trial.as_mut()) {
@@ -252,14 +251,14 @@ impl RolloutRecord {
         let mut names = BTreeMap::new();
         for (place, slot) in &self.slots {
             for made in &slot.workloads {
-                // As in `by_name`, the first workload with a name wins.
+                // If two workloads have the same name, keep the first, as `by_name` does.
                 names.entry(made.name.as_str()).or_insert((place, made));
             }
         }
         names
     }
 
-    /// Finds a workload by instance name. This is a linear search, so use `by_names` for many lookups.
+    /// Finds a workload by instance name. This is a linear search, so use `index_by_name` for many lookups.
     pub fn by_name(&self, name: &str) -> Option<(Place, &WorkloadRecord)> {
         self.slots.iter().find_map(|(place, slot)| {
             let made = slot.workloads.iter().find(|made| made.name == name)?;

@@ -1,6 +1,6 @@
-//! A run tells the agents that an apply is still alive. Each apply keeps one profile `run.<id>` and increments its
-//! counter. The agents take over only when the counter stops. Each agent times the pause with its own clock, because
-//! the clocks of two machines differ.
+//! A run is the heartbeat of an apply. Each apply keeps a profile `run.<id>` and regularly increments a counter in it.
+//! The agents take over the apply's rollouts only when the counter stops changing. Each agent measures that time with
+//! its own clock, because the clocks of different machines may disagree.
 
 use core::time::Duration;
 
@@ -14,7 +14,7 @@ pub const KEY: &str = "user.homelab-ops.run";
 /// How often the provider increments the counter.
 pub const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(10);
 
-/// The time without an increment after which the agents consider an apply dead.
+/// If an apply doesn't increment its heartbeat counter for this long, the agents consider the apply dead.
 pub const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// The age after which the agents delete the run of a dead apply.
@@ -23,7 +23,7 @@ pub const RETENTION: Duration = Duration::from_secs(24 * 60 * 60);
 /// One running apply.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Run {
-    /// The provider increments it every [`HEARTBEAT_INTERVAL`].
+    /// The heartbeat: the provider increments this number every [`HEARTBEAT_INTERVAL`].
     pub counter: u64,
     /// The user who runs the apply, for display: `anna@laptop`.
     pub by: String,
@@ -40,7 +40,6 @@ impl Run {
         }
     }
 
-    /// Increments the counter.
     #[must_use]
     pub fn beat(mut self) -> Self {
         self.counter = self.counter.saturating_add(1);

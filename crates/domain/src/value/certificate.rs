@@ -105,7 +105,7 @@ pub(crate) fn to_pem(der: &[u8]) -> String {
     text + "\n" + END + "\n"
 }
 
-/// Reformats the certificates unless each BEGIN marker is on its own line, which Go's PEM parser requires.
+/// Reformats PEM text if a BEGIN marker shares its line with other text, because Go's PEM parser rejects that.
 pub(crate) fn reformat_if_needed(text: &str) -> String {
     let Ok(certificates) = parse_all(text) else {
         return text.to_owned();
@@ -168,7 +168,7 @@ mod tests {
         }
     }
 
-    /// A client that scrapes metrics from 127.0.0.1 needs this name to verify the certificate.
+    /// A client that connects to an IP address which the certificate doesn't cover must verify a DNS name instead.
     #[test]
     fn finds_the_tls_server_name_of_a_certificate() {
         for (body, expected) in [

@@ -105,7 +105,7 @@ fn unit_length(unit: &str) -> Option<u64> {
         .map(|(_, length)| *length)
 }
 
-/// Multiplies `whole.fraction` by `length`. Uses integers to avoid floating-point rounding errors.
+/// Converts the decimal number `whole.fraction` to nanoseconds, exactly. `length` is the unit in nanoseconds.
 fn scaled(whole: &str, fraction: &str, length: u64) -> Option<u64> {
     let whole: u64 = if whole.is_empty() {
         0

@@ -5,8 +5,8 @@ use crate::value::issue::{Issue, Step};
 /// The maximum length of a hostname label (RFC 1123), and of an Incus instance name.
 pub const LABEL_LENGTH: usize = 63;
 
-/// The maximum length of the name of an app, a machine or a member. Entries in the fleet project and workloads add
-/// prefixes and counters, and the result must fit into 64 characters.
+/// The maximum length of the name of an app, a machine or a member. Profile and instance names are built from it,
+/// as in `app.<name>.r7`, and must fit into 64 characters.
 pub const NAME_LENGTH: usize = 48;
 
 /// The reason why a name is invalid. Each message completes the sentence "The name "…" …".

@@ -32,7 +32,7 @@ pub enum Error {
     TooLong { length: usize },
     #[error("The token is not base64: character {position} of {length} is invalid")]
     Character {
-        /// Counted from 1.
+        /// The position of the invalid character, counted from 1.
         position: usize,
         length: usize,
     },
@@ -75,7 +75,7 @@ impl JoinToken {
         if !fields.contains_key("server_name") && fields.contains_key("client_name") {
             return Err(Error::TrustToken);
         }
-        // Incus refuses a token without a secret, so check that it exists, but don't keep it.
+        // Incus refuses a token without a secret. So check that the secret exists, but don't keep its value.
         non_empty(&fields, "secret")?;
         Ok(JoinToken {
             server_name: non_empty(&fields, "server_name")?.to_owned(),

@@ -260,7 +260,7 @@ fn is_word(text: &str) -> bool {
     ["dhcp4", "dhcp6", "slaac"].contains(&text)
 }
 
-/// Parses the address. IncusOS checks only its characters, but rendered files must not rely on that.
+/// Checks an address such as `10.0.0.2/24`. This is stricter than IncusOS, which checks only the characters.
 fn address(text: &str) -> Verdict {
     let parts = text.split_once('/');
     let is_address = parts.is_some_and(|(ip, prefix)| {

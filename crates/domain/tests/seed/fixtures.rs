@@ -104,7 +104,7 @@ pub(crate) fn update() -> DeclaredUpdate {
     }
 }
 
-/// Returns a window from Saturday evening to Sunday morning.
+/// Returns a maintenance window from Saturday evening to Sunday morning.
 pub(crate) fn window() -> DeclaredWindow {
     DeclaredWindow {
         start_day_of_week: known("Saturday"),
@@ -128,7 +128,7 @@ pub(crate) fn changed(mut seed: Declared, change: impl FnOnce(&mut Declared)) ->
     seed
 }
 
-/// Returns the nested value, after setting it to its default if it is absent or unknown.
+/// Returns the value inside `given`. If `given` is absent or unknown, first sets it to `T::default()`.
 pub(crate) fn get_or_default<T: Default>(given: &mut Given<T>) -> &mut T {
     if given.known().is_none() {
         *given = Given::Known(T::default());

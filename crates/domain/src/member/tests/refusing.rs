@@ -117,7 +117,7 @@ fn an_unlisted_machine_with_the_cluster_certificate_is_refused() {
     }
 }
 
-/// This happened on a real cluster when the database leader died during a join.
+/// A real machine got stuck like this when the database leader died during the machine's join.
 #[test]
 fn a_machine_that_got_stuck_in_its_join_is_not_waited_for() {
     let after = |asked_to_join, seconds| History {

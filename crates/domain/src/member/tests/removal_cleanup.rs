@@ -54,7 +54,7 @@ fn leftovers_of_a_removed_member_are_deleted_or_reported() {
     }
 }
 
-/// A member keeps acting as one if it crashed during its removal, or was unreachable during a forced removal.
+/// A removed machine still acts as a member if it crashed during its removal, or was unreachable during a forced one.
 #[test]
 fn warns_about_a_member_that_missed_its_removal() {
     let after = |candidate, forced_out, seconds| {
@@ -85,7 +85,7 @@ fn warns_about_a_member_that_missed_its_removal() {
     );
 }
 
-/// If the member were removed first and the apply interrupted, the next apply could not find the leftovers.
+/// Otherwise an interrupted apply could leave the token and certificate of a member that the next apply can't find.
 #[test]
 fn token_and_certificate_are_removed_before_the_member() {
     let with_metrics = with(|spec| spec.metrics_certificate = Some(metrics()));

@@ -45,7 +45,7 @@ fn no_member_leaves_while_votes_are_reassigned() {
     check(c_is_dead(without_vote(empty())), NOTHING, "do: remove b");
     let no_quorum = "refuse: without it the cluster would lose its quorum";
     check(c_is_dead(empty()), BOTH, no_quorum);
-    // We measured that the database may still count a leader that has left, and then reassigns no votes.
+    // Incus may still count a departed leader and never reassign its vote. So two voters of two wait only 30 seconds.
     for (case, observation, seconds, expected) in [
         ("both of two, for a moment", two(), 29, choosing),
         ("both of two, for good", two(), 30, "do: remove b"),
@@ -56,7 +56,7 @@ fn no_member_leaves_while_votes_are_reassigned() {
     }
 }
 
-/// A leader that is removed together with other members can be left behind in the Raft configuration.
+/// If the leader is removed at the same time as other members, Raft may keep listing the leader as a member.
 #[test]
 fn the_database_leader_leaves_last() {
     let leads = || no_volumes(b(|member| member.leads = true));

@@ -8,8 +8,8 @@ use crate::stack::observed::{Located, ObservedStack};
 use crate::store::Fleet;
 use crate::value::issue::{Issue, attribute};
 
-/// Returns the member for the next revision; `None` on a standalone server. `cluster` supplies the load and the
-/// forbidden members.
+/// Chooses the member that runs the stack; `None` on a standalone server. `cluster` says how busy each member is, and
+/// which members the project may not use.
 ///
 /// # Errors
 /// If the declared member doesn't exist, if the stack's data is on several members, or if no member takes workloads.
@@ -59,7 +59,7 @@ pub fn check_move(
     if observed.members.is_empty() || before == Some(member) {
         return None;
     }
-    // A replicated volume has no member. Count it as on the stack's current member, if that still exists.
+    // A replicated volume has no member, so count it as being on the stack's current member, if that member exists.
     let before = before.filter(|before| observed.has_member(Some(before)));
     let elsewhere = |all: Vec<Located>| -> Vec<String> {
         let is_here = |name: &str| {

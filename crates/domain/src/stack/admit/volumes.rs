@@ -38,7 +38,7 @@ pub fn with_pools(
     (spec, issues)
 }
 
-/// Returns the summary and detail of an issue if the volume's pool can't be used.
+/// If the volume's storage pool can't be used, returns the summary and the detail for an [`Issue`].
 fn pool_error(volume: &SharedVolume, facts: &Facts) -> Option<(String, String)> {
     let Some(name) = &volume.pool else {
         return Some((
@@ -147,7 +147,8 @@ fn check_not_shrinking(volume: &SharedVolume, seen: &ObservedVolume) -> Option<I
             at(&seen.volume, "size"),
             "A volume can't shrink",
             format!(
-                "The volume {} has {present} bytes, and `size` is {declared} bytes. Set at least its present size.",
+                "The volume {} has {present} bytes, and `size` is {declared} bytes. Set `size` to at least the \
+                 volume's current size.",
                 seen.name
             ),
         )

@@ -1,5 +1,5 @@
 //! Decides whether a provider may write the next revision of an app's entry, and returns the revision number.
-//! A workload's keys don't name its fleet, so a workload without an entry may belong to another fleet.
+//! Workloads of an app without an entry are refused, because their config keys don't say which fleet owns them.
 
 use super::{Entry, Executor, Kind, RevisionName};
 use crate::app::observation::{Observation, Workload};
@@ -13,7 +13,7 @@ pub enum Refusal {
     /// The app has no entry.
     #[error("no app of this name exists any more")]
     Gone,
-    /// The app has no entry, but instances with its keys exist.
+    /// The app has no entry, but the config keys of some instances mark them as workloads of the app.
     #[error("the fleet project has no entry for this app, but these instances carry its keys: {}", workloads.join(", "))]
     StrayWorkloads {
         /// Each instance as "name on member".
@@ -28,7 +28,7 @@ pub enum Refusal {
     /// The current revision can't be parsed, so it must not be replaced.
     #[error("{profile} of the fleet project cannot be read: {reason}")]
     Unreadable {
-        /// The highest revision.
+        /// The name of the profile that can't be parsed, such as `app.web.r7`.
         profile: RevisionName,
         reason: String,
     },
@@ -42,10 +42,10 @@ pub enum Refusal {
     },
 }
 
-/// Returns the revision number for a create. Fails if the app already exists.
+/// Returns the revision number with which to create an app. Fails if the app already exists.
 ///
-/// Any create may take over an unfinished one, so that a killed apply can be repeated. A tombstone counts as no app,
-/// but the numbering continues after it.
+/// An app whose creation never finished doesn't count as existing, so a killed apply can be repeated. Neither does a
+/// destroyed app. In both cases, the numbering continues after `highest`.
 pub fn admit_create(highest: Option<&Entry>) -> Result<u64, Refusal> {
     match highest {
         None => Ok(1),
@@ -66,7 +66,7 @@ pub fn admit_adoption(highest: Option<&Entry>, owner: &str) -> Result<u64, Refus
 
 /// Returns the revision number for an update. Fails if the entry is missing or has another owner.
 ///
-/// The owner's own tombstone comes from an interrupted destroy, which the update undoes.
+/// A tombstone of the same `owner` is accepted: a destroy was interrupted, and the update brings the app back.
 pub fn admit_change(highest: Option<&Entry>, owner: &str) -> Result<u64, Refusal> {
     match highest {
         Some(entry) if entry.owner != owner => Err(Refusal::OtherOwner),
@@ -75,10 +75,10 @@ pub fn admit_change(highest: Option<&Entry>, owner: &str) -> Result<u64, Refusal
     }
 }
 
-/// Refuses workloads of an app that has no entry, except those that an import adopts.
+/// Fails if an app has workloads but no entry. Instances in `adopts` are exempt, because the user is importing them.
 ///
-/// The entry is published before the first workload is created, and stays until the last one is deleted. So workloads
-/// without an entry belong to another fleet project, unless the fleet project was lost.
+/// An app's entry exists for as long as any of its workloads does. So workloads without an entry belong to another
+/// fleet project, or their fleet project was lost.
 pub fn check_strays(
     highest: Option<&Entry>,
     workloads: &[Workload],
@@ -96,7 +96,7 @@ pub fn check_strays(
     }
 }
 
-/// Refuses a destroy if a workload is protected against deletion. The destroy would stop it and then fail to delete it.
+/// Refuses to destroy an app with a delete-protected workload, which would be stopped but could not be deleted.
 pub fn check_protected(observation: &Observation) -> Result<(), Refusal> {
     let workloads = observation.workloads.iter().map(|one| &one.name);
     let protected = workloads.filter(|name| observation.protected.contains(*name));
@@ -114,7 +114,7 @@ pub struct AdmissionState<'a> {
     pub app: &'a str,
     /// The highest revision.
     pub highest: Option<&'a Entry>,
-    /// Whether the app has a rollout record. The record exists from before the first workload until after the last one.
+    /// Whether the app has a rollout record. An app without one normally has no workloads.
     pub has_record: bool,
 }
 

@@ -7,24 +7,24 @@ use serde::{Deserialize, Serialize};
 use crate::app::spec::{AppSpec, Volume};
 use crate::image::login::Logins;
 
-/// The inputs of a rollout that only the apply knows. Revisions from the first release don't have them.
+/// The rollout inputs that an apply stores for the agent. Revisions written by homelab's first release lack them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ResumeInfo {
     /// The run id of the apply; `None` if the apply doesn't wait and the agent executes all steps.
     pub run: Option<String>,
-    /// The owner id of the fleet's agent app when the revision was published.
+    /// The id of the OpenTofu configuration that owned the agent's app when this revision was published.
     pub agent: Option<String>,
-    /// Every attribute as the user spelled it. It becomes `.applied` when the rollout has succeeded.
+    /// The resource's attributes as the user wrote them. A successful rollout copies them to the entry's `applied`.
     pub declaration: serde_json::Value,
     /// The provider's pool for root disks and local volumes.
     pub storage_pool: String,
     /// The provider's pool for replicated volumes.
     pub shared_pool: Option<String>,
-    /// The registry logins for the images of this revision and of `last_good`. They are stored under a separate config
-    /// key.
+    /// The registry logins for the images of this revision and of `last_good`. Serde skips them, because the profile
+    /// stores them under a config key of their own.
     #[serde(skip)]
     pub logins: Logins,
-    /// The last declaration that succeeded. If this revision fails, the agent creates lost workloads from that one.
+    /// The last spec whose rollout succeeded. If this revision fails, the agent recreates workloads from that spec.
     pub last_good: Option<AppSpec>,
     /// Only in a tombstone: the volumes to delete with the app.
     pub delete_volumes: Option<BTreeMap<String, Volume>>,

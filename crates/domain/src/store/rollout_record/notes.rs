@@ -11,7 +11,7 @@ use crate::app::observation::{Observation, Status, Workload};
 use crate::app::rollout::step::Step;
 use crate::value::moment::Moment;
 
-/// The pause before the agent repeats a failed rollout. It doubles with each attempt, up to 64 times as long.
+/// The pause before the agent retries a failed rollout. The pause doubles with each attempt, up to 64 minutes.
 const INITIAL_BACKOFF: Duration = Duration::from_secs(60);
 
 /// A rollout that has ended with an error.
@@ -38,10 +38,10 @@ impl FailedAttempt {
 pub struct Stop {
     pub by: StopCause,
     pub at: Moment,
-    /// The instance's last start time before the stop, as Incus writes it. After another start, this record is
-    /// outdated.
+    /// When the instance last started before this stop, in Incus's format. If Incus reports another start time, the
+    /// instance has restarted and this `Stop` is outdated.
     pub start: String,
-    /// The revision of the app at that time.
+    /// The app's revision when the workload stopped.
     pub revision: u64,
 }
 
@@ -51,9 +51,9 @@ pub struct Stop {
 pub enum StopCause {
     /// A step of a rollout.
     Rollout,
-    /// The workload itself: it crashed, was killed or powered off.
+    /// The workload stopped without a request to Incus: it crashed, its process was killed, or it powered itself off.
     Itself,
-    /// An Incus client, as named in the lifecycle event.
+    /// A user stopped the workload through Incus. Holds the requestor's name from the lifecycle event.
     Person(String),
 }
 
@@ -76,7 +76,7 @@ impl RolloutRecord {
         made.stop = Some(stop);
     }
 
-    /// Records the stops in `steps`, and clears the recorded stops of all other running workloads.
+    /// Records a stop for each `Step::Stop` in `steps`. Clears the recorded stop of every other running workload.
     pub fn record_stops(&mut self, steps: &[Step], observation: &Observation, now: Moment) {
         let running = observation
             .workloads
@@ -102,8 +102,8 @@ impl RolloutRecord {
         }
     }
 
-    /// Records the uuids that Incus has generated. The provider can't choose them, because a project with limits
-    /// refuses `volatile.uuid` in a create.
+    /// Records each workload's `volatile.uuid` after Incus has generated it. The provider can't choose the uuid itself,
+    /// because Incus refuses to create an instance with that key in a project that has limits.
     pub fn record_uuids(&mut self, observation: &Observation) {
         let made = self.slots.values_mut().flat_map(|slot| &mut slot.workloads);
         for made in made.filter(|made| made.uuid.is_none()) {

@@ -39,7 +39,7 @@ fn a_change_needs_the_owner() {
         (None, Err(Refusal::Gone)),
         (Some(entry(3, "a", true, false)), Ok(4)),
         (Some(entry(3, "a", false, false)), Ok(4)),
-        // The owner may update an app after its own destroy, whether that finished or was interrupted.
+        // The configuration that destroyed an app may still update it, even if the destroy was interrupted.
         (Some(entry(3, "a", true, true)), Ok(4)),
         (Some(entry(3, "b", true, true)), Err(Refusal::OtherOwner)),
         (Some(entry(3, "b", true, false)), Err(Refusal::OtherOwner)),
@@ -154,7 +154,7 @@ fn refuses_unreadable_and_agent_executed_entries() {
         (unread(entry(3, "a", false, false)), false, not_read),
         (agents(entry(3, "a", true, false)), recorded, not_ours),
         (agents(entry(3, "a", false, false)), false, not_ours),
-        // The checks still apply during an unfinished destroy, but not after a finished one.
+        // An unreadable or agent-executed entry is refused during a destroy, and accepted after the destroy has ended.
         (unread(entry(3, "a", true, true)), recorded, not_read),
         (agents(entry(3, "a", true, true)), recorded, not_ours),
         (unread(entry(3, "a", true, true)), false, "may"),
@@ -185,14 +185,14 @@ fn an_app_stays_in_its_project() {
     let recorded = true;
     for (entry, has_record, expected) in [
         (of(Some("default"), true, false), recorded, "may"),
-        // Published by an earlier version.
+        // An earlier provider version published this entry, so the entry names no project.
         (of(None, true, false), recorded, "may"),
         (of(Some("other"), true, false), recorded, other),
         (of(Some("other"), true, true), recorded, other),
         (of(Some("other"), false, false), recorded, other),
-        // A finished app whose record was lost still has its workloads.
+        // A fully created app still has workloads, even if its rollout record was lost.
         (of(Some("other"), true, false), false, other),
-        // The destroy has finished, or the create has created nothing yet.
+        // No workloads exist: the app is fully destroyed, or its creation stopped before the first workload.
         (of(Some("other"), true, true), false, "may"),
         (of(Some("other"), false, false), false, "may"),
     ] {

@@ -51,7 +51,7 @@ pub fn fault_tolerance(members: &[Voter]) -> usize {
 pub struct ConflictingSetting {
     /// The server configuration key.
     pub key: &'static str,
-    /// The effect of the setting, worded to follow "Incus" in a message.
+    /// What the setting makes Incus do, such as "moves instances between members by itself".
     pub effect: &'static str,
 }
 

@@ -1,5 +1,5 @@
-//! Decides which configuration may write or delete a member's entry in the fleet project. Unlike an app, a member
-//! exists when the cluster lists it, with or without an entry.
+//! Decides which OpenTofu configuration may write or delete a member's entry (its stored spec in the fleet project). An
+//! entry doesn't determine whether a member exists: only the cluster's member list does.
 
 use super::document::{MemberDocument, MemberEntry};
 use crate::store::entry::{Entry, Executor};
@@ -10,7 +10,7 @@ use crate::value::moment::Moment;
 pub struct Claimant<'a> {
     /// The random id that identifies the configuration.
     pub owner: &'a str,
-    /// Whether the configuration has never owned the member: it is creating it, or imported it without an entry.
+    /// True if the configuration is creating the member, or has imported a member that had no entry.
     pub is_new: bool,
 }
 
@@ -19,8 +19,8 @@ pub struct Claimant<'a> {
 pub enum EntryAction {
     /// Write nothing yet: the cluster does not list the member, and no old entry exists.
     Wait,
-    /// Keep the latest revision: it belongs to the claimant, matches the declaration and has converged. An unconverged
-    /// revision is published again, because only the process that publishes a revision marks it as applied.
+    /// Keep the latest revision: the claimant owns it, it matches the declaration, and it is marked as applied. A
+    /// revision without that mark is published again, because a process marks only revisions that it published.
     Keep(Box<MemberEntry>),
     /// Publish this new revision.
     Publish(Box<MemberEntry>),
@@ -30,9 +30,9 @@ pub enum EntryAction {
 
 /// Decides whether to publish a new revision of a member's entry.
 ///
-/// Only its owner may change the entry of a listed member. An entry whose create never finished has no owner, so the
-/// user can repeat a killed apply. A create may also take over the entry of a member that was removed by hand. A
-/// tombstone counts as no entry, but the revision numbers continue.
+/// While the cluster lists a member, only the entry's owner may change the entry. If the member was removed by hand,
+/// another configuration may create it again and take the entry over. An entry from an unfinished create has no owner,
+/// so the user can repeat a killed apply. After a tombstone, anyone may publish the next revision number.
 pub fn claim(
     highest: Option<&MemberEntry>,
     is_listed: bool,
@@ -80,7 +80,7 @@ pub enum RemovalAction {
     Nothing,
     /// A tombstone with this revision number already exists.
     AlreadyDeleted(u64),
-    /// Publish this tombstone first.
+    /// Publish this tombstone before removing the member.
     WriteTombstone(Box<MemberEntry>),
     /// Another configuration owns the entry, and therefore the member.
     Foreign,
@@ -122,8 +122,8 @@ pub fn is_foreign(highest: Option<&MemberEntry>, owner: Option<&str>) -> bool {
     highest.is_some_and(|entry| has_other_owner(entry, owner))
 }
 
-/// Whether another configuration owns the entry. An entry whose create never finished is in no OpenTofu state, so it
-/// has no owner.
+/// Whether a configuration other than `owner` owns the entry. If the member's create never finished, no OpenTofu state
+/// records the entry, so nobody owns it.
 fn has_other_owner(entry: &MemberEntry, owner: Option<&str>) -> bool {
     let counts = entry.deleted.is_none() && entry.created.is_some();
     counts && Some(entry.owner.as_str()) != owner

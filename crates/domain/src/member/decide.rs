@@ -23,7 +23,7 @@ use super::step::{AddressKey, Step};
 /// The caller must observe after the previous step, and must read the machine before the cluster.
 pub fn decide(spec: &MemberSpec, observation: &Observation, history: &History) -> Decision {
     let candidate = &observation.candidate;
-    // During a join or bootstrap, the machine and the member list show inconsistent intermediate states.
+    // Wait while the machine runs a join or bootstrap, because its state may contradict the member list until then.
     if matches!(candidate, Candidate::Trusting(server) if server.busy) {
         return Decision::Wait(Waiting::Joining);
     }
@@ -49,7 +49,7 @@ fn decide_without_cluster(spec: &MemberSpec, candidate: &Candidate, history: &Hi
         Err(decision) => return decision,
     };
     if server.clustered || spec.role == Role::Join {
-        // If the machine is clustered, the cluster becomes visible as soon as its database answers.
+        // Wait for the cluster to be created or, if the machine is already in it, for its database to answer.
         return Decision::Wait(Waiting::Cluster);
     }
     match server.system {
@@ -101,7 +101,7 @@ fn decide_listed(
     if member.server.is_none() {
         return Decision::Wait(Waiting::Unanswered { member: name() });
     }
-    // The seed is about to create the missing storage, and would fail permanently if we created it first.
+    // Let the first member's seed create the storage pool. If we created the pool first, the seed would fail for good.
     if cluster.is_initializing() {
         return Decision::Wait(Waiting::Initializing);
     }
@@ -138,7 +138,7 @@ fn check_identity(
     other_member(spec, candidate)
 }
 
-/// Explains why the cluster lists this name at another address: another machine has the name, or the address changed.
+/// Explains why `listed` isn't the declared address: another machine has this name, or the user changed the address.
 fn address_mismatch(
     spec: &MemberSpec,
     cluster: &Cluster,

@@ -67,8 +67,8 @@ pub enum Waiting {
         member: String,
         theirs: Version,
     },
-    /// The cluster refused the machine's version, although the versions looked equal. That can happen because members
-    /// of a mixed-version cluster list only the API extensions that all of them have.
+    /// The cluster refused the join because of the machine's version, although our own version check passed. That check
+    /// can miss a difference: members of a mixed-version cluster list only the API extensions that they share.
     #[error("the machine and all members need the same version of Incus: {0}")]
     VersionRefused(String),
     /// No machine can join until the outdated member is updated.
@@ -121,7 +121,7 @@ pub enum Refusal {
     Distrusted { name: String, address: Address },
     /// The major versions differ, which automatic updates won't fix.
     #[error(
-        "the machine has Incus {machine}, and member {member} has {theirs}: a machine can only join members of its own major version. Install the same version on it"
+        "the machine has Incus {machine}, and member {member} has {theirs}: a machine can only join members of its own major version. Install the member's version on the machine"
     )]
     MajorVersion {
         machine: String,
@@ -138,7 +138,7 @@ pub enum Refusal {
         "the machine behaves like a member of this cluster, but the cluster does not list it: it was removed while it was offline, or an earlier join stopped half-way. It may still read and write the cluster's database. Switch it off and reset it, then apply again"
     )]
     RemovedAlive,
-    /// Like `RemovedAlive`, but this process has just asked the machine to join.
+    /// This process has just asked the machine to join. The machine acts as a member, but the cluster doesn't list it.
     #[error(
         "the join stopped half-way: the machine behaves like a member, but the cluster does not list it. Reset the \
          machine, then apply again. If an earlier member had the same address, the database may still list that \

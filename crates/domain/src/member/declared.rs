@@ -118,7 +118,7 @@ impl Declared {
         }
     }
 
-    /// Parses every attribute, so that all issues are reported together. An unknown value yields no spec and no issue.
+    /// Parses all attributes and collects all issues. An unknown value makes the spec `None`, but adds no issue.
     fn read(&self) -> (Option<MemberSpec>, Vec<Issue>) {
         let mut issues = Vec::new();
         let name = read_name(&self.name, &mut issues);

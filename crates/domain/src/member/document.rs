@@ -1,6 +1,6 @@
-//! A member's spec as stored in the fleet project, for processes without the OpenTofu configuration. It omits
-//! `server_fingerprint`, which is irrelevant after the join, and `on_destroy`, which a destroy takes from the last
-//! apply.
+//! A member's spec as stored in the fleet project, for processes that don't have the OpenTofu configuration.
+//! `server_fingerprint` isn't stored, because only the join needs it.
+//! `on_destroy` isn't stored, because a destroy reads it from the OpenTofu state.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -64,8 +64,8 @@ impl From<&MemberSpec> for MemberDocument {
 }
 
 impl MemberDocument {
-    /// Converts the document back into a spec. Returns `None` if a newer version wrote a value that this one can't
-    /// parse.
+    /// Converts the document back into a spec. Returns `None` if a value can't be parsed, which can happen if a newer
+    /// provider wrote the document.
     pub fn spec(&self, name: &str) -> Option<MemberSpec> {
         let certificate = self.metrics_certificate.as_deref();
         Some(MemberSpec {

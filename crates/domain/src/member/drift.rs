@@ -1,5 +1,5 @@
-//! Lists the differences between a member and its spec, each with the step that repairs it, in the order of repair. A
-//! storage key that the user has pointed elsewhere is left alone.
+//! Lists the differences between a member and its spec, each with the step that repairs it, in the order of repair. If
+//! the user has set a key such as `storage.images_volume` to another volume, that doesn't count as a difference.
 
 use std::collections::BTreeMap;
 
@@ -54,8 +54,8 @@ pub(super) fn differences(
     gaps
 }
 
-/// Changes a joined member's listen address to a wildcard if another member uses one, for example to serve the overlay.
-/// The seed can't do this, because Incus 6.0 refuses to join with a wildcard address.
+/// If another member listens on a wildcard such as `:8443`, adds a repair that makes `member` do so too. The seed can't
+/// set the wildcard, because Incus 6.0 refuses to join a machine that listens on one.
 fn listening(spec: &MemberSpec, cluster: &Cluster, member: &Member, gaps: &mut Vec<Difference>) {
     let core = |member: &Member| {
         let server = member.server.as_ref()?;
@@ -85,7 +85,7 @@ fn metrics(spec: &MemberSpec, cluster: &Cluster, gaps: &mut Vec<Difference>) {
     let Some(certificate) = &spec.metrics_certificate else {
         return;
     };
-    // A certificate of any other type can read metrics too, and Incus refuses to add it twice.
+    // Any type of trust store entry will do: every type can read metrics, and Incus refuses to add a certificate twice.
     if !cluster
         .trusted
         .iter()
@@ -101,7 +101,8 @@ fn metrics(spec: &MemberSpec, cluster: &Cluster, gaps: &mut Vec<Difference>) {
     }
 }
 
-/// Returns the step that removes the metrics certificate, unless it is trusted as another type and so is not ours.
+/// Returns the step that removes the metrics certificate from the trust store. Returns `None` if the entry's type is
+/// not `metrics`, because the provider didn't add such an entry.
 pub(super) fn remove_metrics_trust(spec: &MemberSpec, cluster: &Cluster) -> Option<Step> {
     let fingerprint = &spec.metrics_certificate.as_ref()?.fingerprint;
     let ours = cluster

@@ -332,7 +332,7 @@ pub(super) fn trusting(observation: Observation, name: &str, kind: TrustKind) ->
     changed(observation, |cluster| cluster.trusted.push(certificate))
 }
 
-/// Returns member `a` as the machine that answers at the declared address.
+/// Returns a candidate for the case that member `a` answers at the address declared for `b`.
 pub(super) fn other_member() -> Candidate {
     open(Server {
         name: "a".to_owned(),

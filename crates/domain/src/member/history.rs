@@ -11,7 +11,7 @@ pub struct History {
     pub last_failed_fingerprint: Option<String>,
     /// The error message of the last failed join.
     pub last_failure: String,
-    /// The cluster's error message, if it refused the machine's version in this pass. The next pass retries.
+    /// The error with which the cluster refused the machine's version in this pass. The next pass tries to join again.
     pub version_error: Option<String>,
     /// How long the machine has been missing from the member list and unable to read its database.
     pub unlisted_for: Duration,
@@ -23,7 +23,7 @@ pub struct History {
     pub both_voted_for: Duration,
     /// Whether other members are being removed at the same time.
     pub others_leave: bool,
-    /// How long this member has waited for those members to leave first.
+    /// How long this member's removal has waited for the removals of other members.
     pub waited_for_others: Duration,
     /// Whether this process removed the member by force. The cluster keeps no record of that.
     pub forced_out: bool,
@@ -32,13 +32,13 @@ pub struct History {
 /// The number of failed joins after which the apply gives up. Each attempt uses a token and needs a clean-up.
 pub const MAX_FAILED_JOINS: u32 = 3;
 
-/// How long a machine may present the cluster's certificate without being listed. That is normal for a few seconds
-/// during a join or a removal, but permanent for a member that never learned of its removal.
+/// How long a machine may present the cluster's certificate while it is missing from the member list. During a join or
+/// a removal, this state lasts a few seconds. It lasts forever if the machine never learned that it was removed.
 pub(super) const SETTLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How long a reachable machine may distrust the provider. A seed adds the provider's certificate seconds after Incus
 /// starts to listen. After this timeout, only the user can add the certificate.
 pub(super) const TRUST_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// How long the database leader waits for other members to leave first, so that a stuck removal can't block it forever.
+/// The longest time for which the removal of the database leader waits for the removals of other members.
 pub(super) const LEADER_WAIT_TIMEOUT: Duration = Duration::from_secs(120);

@@ -16,7 +16,7 @@ pub(super) fn decide(
     candidate: &Candidate,
     history: &History,
 ) -> Decision {
-    // Revoke first: the waits below may take hours, and another machine could use the token meanwhile.
+    // Revoke an unused join token first. The waits below may take hours, in which another machine could use the token.
     if let Some(step) = revoke_unused_token(spec, cluster) {
         return Decision::Do(step);
     }
@@ -39,7 +39,7 @@ pub(super) fn decide(
     if let Some(step) = next_cleanup_step(spec, cluster, server) {
         return Decision::Do(step);
     }
-    // This wait may be long, so it comes after the clean-up of the failed attempt.
+    // Waiting for matching Incus versions may take long, so the failed join is cleaned up first (above).
     if let Some(said) = &history.version_error {
         return Decision::Wait(Waiting::VersionRefused(said.clone()));
     }
@@ -64,7 +64,7 @@ fn check_preconditions(
             seen: server.name.clone(),
         }));
     }
-    // The machine has a listed member's certificate: it was that member, and was reinstalled without a removal.
+    // Refuse a machine that has the certificate of a listed member. That member was reinstalled without being removed.
     if let Some(seen) = member_with_same_certificate(cluster, server) {
         return Some(Decision::Refuse(Refusal::OtherMember { seen }));
     }
@@ -87,7 +87,7 @@ fn check_preconditions(
     if !holds.is_empty() {
         return Some(Decision::Refuse(Refusal::NotEmpty { holds }));
     }
-    // The first member's seed can't create its pool once a second member exists, and the joiner would lack the pool.
+    // Wait until the first member's seed has created the storage pool. A second member would make that step fail.
     if cluster.is_initializing() {
         return Some(Decision::Wait(Waiting::Cluster));
     }
@@ -114,7 +114,8 @@ fn other_major(cluster: &Cluster, server: &Server) -> Option<Refusal> {
     })
 }
 
-/// Looks for a version mismatch. Incus also compares with unreachable members, which this check can't see.
+/// Returns a reason to wait if the Incus versions of the machine and the members differ. Skips unreachable members, so
+/// Incus may still refuse the join because of their version.
 fn other_version(cluster: &Cluster, server: &Server) -> Option<Waiting> {
     let blocked = cluster
         .members
@@ -166,8 +167,8 @@ fn existing_data(cluster: &Cluster, server: &Server, history: &History) -> Vec<S
     holds
 }
 
-/// Whether this machine has attempted a join before. Incus sets `cluster.https_address` before any step that can fail,
-/// and keeps it. The fingerprint rules out another machine that has taken over the address.
+/// Whether this machine has tried to join before. Either `history` has its fingerprint from a failed join, or it has
+/// `cluster.https_address`. Incus sets that key at the start of a join, and keeps the key if the join fails.
 fn has_tried(server: &Server, history: &History) -> bool {
     history.last_failed_fingerprint.as_ref() == Some(&server.fingerprint)
         || server.cluster_address.is_some()
@@ -189,8 +190,8 @@ fn join(spec: &MemberSpec, cluster: &Cluster, server: &Server) -> Join {
     }
 }
 
-/// Returns the `member_config` of the join request: the pool's `source`, if the cluster asks for it and it is known.
-/// Incus chooses all other values.
+/// Returns the `member_config` of the join request. It holds only the storage pool's `source`, and only if we know the
+/// `source` and the cluster asks for it. Incus chooses all other values.
 fn member_config(spec: &MemberSpec, cluster: &Cluster, server: &Server) -> Vec<MemberSetting> {
     let on_incusos = server.system != System::Other;
     let storage = spec

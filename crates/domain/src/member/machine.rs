@@ -37,7 +37,7 @@ pub(super) fn trusted_server<'a>(
     }
 }
 
-/// Whether the machine might be in a cluster. It then presents the cluster's certificate instead of its own.
+/// Whether the machine might be in a cluster. A clustered machine presents the cluster's certificate, not its own.
 fn is_clustered(candidate: &Candidate) -> bool {
     match candidate {
         Candidate::Trusting(server) => server.clustered,

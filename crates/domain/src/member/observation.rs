@@ -1,5 +1,5 @@
-//! The observed state of a cluster and of one machine. The caller reads the machine first, so that a machine that has
-//! just joined is in the member list. `None` means that a value could not be read, not that it is empty.
+//! The observed state of a cluster and of one machine. The caller reads the machine before the cluster, so a machine
+//! that reports a finished join is also in the member list. `None` means "could not be read", never "empty".
 
 use core::fmt;
 use std::collections::{BTreeMap, BTreeSet};
@@ -45,7 +45,7 @@ pub struct Cluster {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Member {
     pub name: String,
-    /// The address at which the other members reach it. `None` if it can't be parsed.
+    /// The address at which the other members reach this member. `None` if the address can't be parsed.
     pub address: Option<Address>,
     pub status: Status,
     /// Whether the member is a database voter.
@@ -59,7 +59,7 @@ pub struct Member {
     pub failure_domain: String,
     /// The member's server information. `None` if the member does not answer.
     pub server: Option<MemberServer>,
-    /// The member's instances in all projects, except those in `workloads`.
+    /// The member's instances in all Incus projects, except the instances listed in the field `workloads`.
     pub instances: BTreeSet<String>,
     /// The member's workloads of per-node apps, which can't move to another member.
     pub workloads: BTreeSet<String>,
@@ -114,7 +114,7 @@ impl Version {
         self.text.split('.').next()?.parse().ok()
     }
 
-    /// Whether this version refuses to join while it listens on a wildcard address, as 6.0.0 to 6.0.5 do.
+    /// Whether a server of this version can't join a cluster while it listens on a wildcard. True for 6.0.0 to 6.0.5.
     pub fn joins_only_from_one_address(&self) -> bool {
         let numbers: Option<Vec<u32>> =
             self.text.split('.').map(|part| part.parse().ok()).collect();

@@ -1,5 +1,5 @@
-//! Orders the membership changes of one process. OpenTofu starts many at once, but only one may change the cluster at a
-//! time. A change that waits for its machine stays out of the queue, so that it doesn't block the others.
+//! Orders the joins and removals of one process. OpenTofu starts many at once, but only one may change the cluster at a
+//! time. A join enters the queue only when its machine is ready, so that a slow machine doesn't block other changes.
 
 /// A queued membership change. Changes sort by kind, then by name.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

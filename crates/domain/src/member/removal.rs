@@ -1,5 +1,5 @@
-//! Chooses the next step that removes a member, or refuses the removal. A destroy has no configuration, so `on_destroy`
-//! counts only if it was applied earlier.
+//! Chooses the next step that removes a member, or refuses the removal. OpenTofu passes no configuration to a destroy,
+//! so a change to `on_destroy` takes effect only after an apply has stored it in the state.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,12 +16,12 @@ pub use decision::{Refusal, Removal, Waiting, Warning};
 
 /// Chooses the next step of a removal. `applied` is the `on_destroy` of the last apply.
 ///
-/// Without `force`, no data is lost: the removal is refused while the member has the user's instances, volumes or
-/// images. Otherwise it unsets the `storage.*_volume` keys, deletes the daemon volumes and per-node workloads, removes
-/// the member's token and metrics certificate, and then the member.
+/// Without `force`, the removal is refused while the member holds the user's instances, volumes or images. For an empty
+/// member, the steps unset the `storage.*_volume` keys and delete the daemon volumes and per-node workloads. They then
+/// remove the join token, the metrics certificate and finally the member.
 ///
-/// A member isn't notified if its removal is forced or crashes the server. While the member runs, it can still write to
-/// the cluster's database. [`Warning::Alive`] reports that, or [`Warning::MayBeAlive`] if the member is unreachable.
+/// A machine doesn't learn of a forced removal, or of a removal during which Incus crashes. Such a machine can still
+/// write to the cluster's database. The result then has [`Warning::Alive`], or [`Warning::MayBeAlive`] if unreachable.
 pub fn removal(
     spec: &MemberSpec,
     observation: &Observation,
@@ -65,7 +65,7 @@ fn decide_unlisted(
         return Removal::Do(step);
     }
     let lives = candidate.fingerprint() == Some(&cluster.fingerprint);
-    // Another member may have taken over the address.
+    // The machine that answers at the removed member's address may be a different member, which needs no warning.
     let is_another =
         matches!(candidate, Candidate::Trusting(server) if cluster.member(&server.name).is_some());
     let name = || spec.name.clone();
@@ -135,7 +135,7 @@ fn decide_online(
     applied: OnDestroy,
     history: &History,
 ) -> Removal {
-    // A running member can hand over its vote, but not to an offline member.
+    // The remaining voters need a quorum, because the leaving member can't hand its vote to an offline member.
     if other_votes(cluster, member).1 > 0 && !keeps_quorum(cluster, member) {
         return Removal::Refuse(Refusal::Quorum);
     }
@@ -193,7 +193,6 @@ fn decide_online(
     }
 }
 
-/// Returns the step that deletes the member's next per-node workload. The caller does this as late as possible.
 fn delete_next_workload(member: &Member) -> Option<Removal> {
     let workload = member.workloads.first()?;
     Some(Removal::Do(Step::DeleteWorkload {
@@ -202,14 +201,14 @@ fn delete_next_workload(member: &Member) -> Option<Removal> {
     }))
 }
 
-/// Whether the database leader should wait for other members to leave first. A leader removes itself while its
-/// successor reassigns the votes, so it can be left behind in the Raft configuration.
+/// Whether `member` is the database leader and should let other members be removed first. Removing the leader races
+/// with the new leader's reassignment of votes, which can leave the old leader in the Raft configuration.
 fn leader_should_wait(member: &Member, history: &History) -> bool {
     member.leads && history.others_leave && history.waited_for_others < LEADER_WAIT_TIMEOUT
 }
 
-/// Whether the database still counts a removed member as a voter. A cluster of two normally has one voter, so the sign
-/// is that both members stay voters. Waiting won't help then, and either member may leave.
+/// Whether the database still counts a removed member as a voter. We assume so if both members of a cluster of two
+/// remain voters for `SETTLE_TIMEOUT`, because such a cluster normally has one voter. A removal then stops waiting.
 fn has_stale_voter(cluster: &Cluster, history: &History) -> bool {
     both_vote(cluster) && history.both_voted_for >= SETTLE_TIMEOUT
 }
@@ -242,7 +241,7 @@ fn remove(spec: &MemberSpec, cluster: &Cluster, member: &Member, force: bool) ->
     )
 }
 
-/// Returns the next step that removes the member's join token or metrics certificate, which Incus would keep.
+/// Returns a step that removes the member's join token or metrics certificate. Removing a member leaves both behind.
 fn remove_token_or_certificate(spec: &MemberSpec, cluster: &Cluster) -> Option<Step> {
     revoke_unused_token(spec, cluster).or_else(|| drift::remove_metrics_trust(spec, cluster))
 }

@@ -17,7 +17,7 @@ pub struct MemberSpec {
     pub name: String,
     /// The address at which the other members reach this member.
     pub address: Address,
-    /// Irrelevant once the machine is a member.
+    /// Whether the machine creates the cluster or joins it. Ignored once the machine is a member.
     pub role: Role,
     /// The SHA-256 of the certificate that the machine presents before it joins, in lower-case hexadecimal.
     pub server_fingerprint: Option<String>,
@@ -114,7 +114,7 @@ impl fmt::Display for Address {
     }
 }
 
-/// The permissions for removing a member that isn't empty. The values of the last apply count.
+/// What a destroy may do to a member that still has instances or data. A destroy uses the values of the last apply.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct OnDestroy {
     /// Allows moving the member's instances to other members.

@@ -111,11 +111,11 @@ impl AddressKey {
 pub struct Join {
     pub name: String,
     pub address: Address,
-    /// The join is aborted unless both the cluster and the token have this fingerprint.
+    /// The expected fingerprint of the cluster certificate. The join aborts if the cluster or the token has another.
     pub cluster_fingerprint: String,
     /// The fingerprint that the machine must present when it receives the token.
     pub server_fingerprint: String,
-    /// The member to join through. If the token doesn't list this address, the token's first address is used.
+    /// The address of the member that handles the join. Falls back to the token's first address if not in the token.
     pub through: Option<Address>,
     /// The member-specific configuration of the join request.
     pub member_config: Vec<MemberSetting>,

@@ -11,7 +11,7 @@ pub struct Declared {
     pub machine: machine::Declared,
     /// The operator's client certificate for emergency access, in PEM form.
     pub break_glass_certificate: Given<String>,
-    /// The certificate of the client that joins the machine, in PEM form.
+    /// The certificate of the client that adds the machine to the cluster, in PEM form.
     pub joiner_certificate: Given<String>,
     pub wireguard: Given<DeclaredWireguard>,
     /// The applications that IncusOS installs, such as `incus`.
@@ -113,7 +113,7 @@ pub struct DeclaredTailscale {
     pub serve_enabled: Given<bool>,
     pub serve_port: Given<u64>,
     pub serve_service: Given<String>,
-    /// The port that Tailscale listens on. Needs the release [`super::NEWEST_FIELDS`] or later.
+    /// The port that Tailscale listens on. `incusos_release` must be [`super::NEWEST_FIELDS`] or later to set it.
     pub port: Given<u64>,
 }
 

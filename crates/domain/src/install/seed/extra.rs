@@ -1,5 +1,5 @@
-//! Validates and normalises `extra_files` against the schema of the IncusOS release. Unknown fields are refused,
-//! because IncusOS rejects the whole file for them, and does so silently on an external medium.
+//! Validates and normalises `extra_files` against the schema of the IncusOS release. A field outside the schema is an
+//! error, because IncusOS would reject the whole file. If the seed is on an external medium, IncusOS reports no error.
 
 use super::declared::Declared;
 use super::json::{self, Json};
@@ -42,7 +42,7 @@ pub(super) fn check(seed: &Declared, release: Option<Release>, issues: &mut Vec<
         return;
     };
     for (name, given) in files {
-        // Skip an unknown value, which may turn out to be null.
+        // Skip a file whose content OpenTofu doesn't know yet. The content may turn out to be null, meaning no file.
         let Given::Known(text) = given else {
             continue;
         };
@@ -69,7 +69,7 @@ pub(super) fn check(seed: &Declared, release: Option<Release>, issues: &mut Vec<
                     issues.push(Issue::new(
                         path(),
                         "Tailscale is declared twice in a seed",
-                        "tailscale is set, and the file services has it too. Remove one of the two.",
+                        "Both the attribute tailscale and the file services configure Tailscale. Remove one of the two.",
                     ));
                 }
             }
@@ -99,8 +99,8 @@ fn check_name(name: &str, release: Option<Release>) -> Result<(), (String, Strin
             Some(release) if release < file.since => Err((
                 format!("The release of IncusOS does not know the seed file {name}"),
                 format!(
-                    "This seed is rendered for release {release}. Expected incusos_release to be {} or later; remove \
-                     the file for an older one.",
+                    "This seed is rendered for release {release}. Expected incusos_release to be {} or later. To \
+                     install an older release, remove the file.",
                     file.since
                 ),
             )),

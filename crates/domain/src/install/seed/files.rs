@@ -1,5 +1,5 @@
-//! Renders a seed's files as JSON, which IncusOS parses unambiguously, with a fixed field order. Each file has its own
-//! type without the fields that must never be rendered, such as a join token or an overlay route.
+//! Renders a seed's files as JSON, which IncusOS parses unambiguously. The field order is fixed. Each file has its own
+//! struct. Fields that must never be in a seed, such as a join token, don't exist in these structs.
 
 use std::collections::BTreeMap;
 
@@ -71,8 +71,8 @@ fn to_json(file: &impl Serialize) -> Option<String> {
     Some(text + "\n")
 }
 
-/// Returns `None` for an unknown value and `Some(None)` for an absent one. Callers use `?` to make the whole file
-/// unknown.
+/// Returns `None` if OpenTofu doesn't know the value yet, and `Some(None)` if the value is unset. A renderer applies
+/// `?` to the result, so one unknown value makes the whole rendered file unknown.
 fn if_known<T>(given: &Given<T>) -> Option<Option<&T>> {
     match given {
         Given::Unknown => None,

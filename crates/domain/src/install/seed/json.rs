@@ -1,5 +1,5 @@
-//! A JSON value that keeps the order of keys and duplicate keys, regardless of the enabled `serde_json` features. Parse
-//! errors give only a position, because a value may be a secret.
+//! A JSON value whose objects keep their key order and any duplicate keys, whichever `serde_json` features are enabled.
+//! A parse error gives a position and never quotes the input, which may hold a secret.
 
 use core::fmt;
 
@@ -15,7 +15,7 @@ pub(super) enum Json {
     Bool(bool),
     /// An integer that fits into an `i64`, as IncusOS requires.
     Integer(i64),
-    /// Any other number. No field accepts one.
+    /// A fraction, or an integer too large for an `i64`. No field of a seed file accepts such a number.
     OtherNumber,
     Text(String),
     List(Vec<Json>),

@@ -4,14 +4,14 @@ use core::fmt;
 
 use crate::value::given::Given;
 
-/// The oldest supported release, and the default. It is only a date, so no such release has to exist. Later releases
-/// also accept seeds that are rendered for it.
+/// The default and minimum of `incusos_release`. It is a cut-off date, and need not be a real release of IncusOS. A
+/// seed that is rendered for this date also works on all later releases.
 pub const OLDEST_SUPPORTED: &str = "202608220000";
 
 /// The first release that supports the file `storage` and Tailscale's `port`.
 pub const NEWEST_FIELDS: &str = "202610161222";
 
-/// The set of seed fields that a release supports, oldest first.
+/// The releases of IncusOS, grouped by the seed fields that they support. Older groups sort first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Release {
     /// The fields as of August 2026.
@@ -22,7 +22,7 @@ pub(super) enum Release {
 
 impl Release {
     /// Parses a release of the form `YYYYMMDDHHMM`. Future releases count as `Newest`, because IncusOS has only ever
-    /// added fields. An error message follows the quoted input in a sentence.
+    /// added fields. The error is the end of a sentence about the input, such as "is not twelve digits".
     pub(super) fn parse(text: &str) -> Result<Release, &'static str> {
         if text.len() != 12 || !text.bytes().all(|byte| byte.is_ascii_digit()) {
             return Err("is not twelve digits");

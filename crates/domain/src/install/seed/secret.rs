@@ -9,7 +9,7 @@ use crate::value::issue::Issue;
 /// The maximum number of characters that a message quotes.
 const MAX_QUOTE_LENGTH: usize = 60;
 
-/// The minimum length of a base64 run that counts as a key. It is longer than any word.
+/// This many base64 characters in a row count as a secret key. Ordinary words are shorter.
 const MIN_KEY_LENGTH: usize = 40;
 
 /// Quotes a value for a message and shortens it if needed. Returns a placeholder if the value looks like a key.
@@ -49,7 +49,7 @@ pub(crate) fn is_private_key(text: &str) -> bool {
     text.contains("PRIVATE KEY")
 }
 
-/// Replaces the issue's detail, which would quote a key, with a generic text.
+/// Replaces `issue.detail` with a text that quotes no value. Used when the invalid value looks like a secret key.
 pub(super) fn redacted(mut issue: Issue) -> Issue {
     issue.detail = "The value looks like a key, so it is not repeated here. Expected no secret in this attribute. If \
     this configuration was shared, also rotate the key."

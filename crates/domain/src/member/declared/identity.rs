@@ -33,7 +33,7 @@ pub(super) fn read_certificate(
         let refuse = |error: certificate::Error| {
             let remedy = match error {
                 certificate::Error::PrivateKey => {
-                    " Remove the key from it. Only your metrics collector needs the key."
+                    " Remove the private key from the text. Only your metrics collector needs the key."
                 }
                 _ => "",
             };

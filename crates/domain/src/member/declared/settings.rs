@@ -43,7 +43,7 @@ pub(super) fn read_groups(
                 Some(name) if !groups.insert(name.clone()) => issues.push(Issue::new(
                     item("groups", index),
                     "A cluster group is named twice",
-                    format!("It is {name:?}. Expected each group once; remove one of them."),
+                    format!("{name:?} is listed twice. Expected each group once; remove the duplicate."),
                 )),
                 Some(_) => {}
                 None => known = false,

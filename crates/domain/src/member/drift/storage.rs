@@ -50,7 +50,7 @@ pub(super) fn pool(
     let is_noted = pool.members.contains(&member.name);
     match (pool.created, is_noted) {
         (true, true) => {}
-        // Incus creates a pool on all members at once, so it can't be added to a single member later.
+        // The pool exists, but not on this member. No step repairs that: Incus creates a pool on all members at once.
         (true, false) => lack(format!("storage pool {name}"), None),
         (false, false) => lack(format!("storage pool {name}"), Some(note())),
         (false, true) => {
@@ -92,7 +92,7 @@ pub(super) fn volumes(
             .get(&key)
             .is_some_and(|value| !value.is_empty());
         if is_set && server.config[&key] != path {
-            // The user has pointed the key at another volume, so ours is not needed.
+            // The user has set `storage.*_volume` to another volume, so don't create the default volume.
             continue;
         }
         if !exists {

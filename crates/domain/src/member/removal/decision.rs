@@ -11,7 +11,7 @@ pub enum Removal {
     Do(Step),
     /// Fail, and keep the member.
     Refuse(Refusal),
-    /// The removal is finished: the member is gone, or it is the last one and is only dropped from the state.
+    /// The member is removed. The cluster's last member can't be removed, and only leaves the OpenTofu state.
     Gone { warnings: Vec<Warning> },
 }
 

@@ -12,8 +12,8 @@ fn declared() -> MemberDocument {
     MemberDocument::from(&spec())
 }
 
-/// Returns revision 3 of an entry owned by "a", with a spec that differs from [`declared`]. `mark` is `f` (finished),
-/// `u` (unfinished) or `t` (tombstone).
+/// Returns revision 3 of an entry owned by "a", with a spec that differs from [`declared`]. `mark` selects the entry's
+/// state: `f` (the create finished), `u` (the create didn't finish) or `t` (tombstone).
 fn entry(mark: char) -> MemberEntry {
     let applied = Applied {
         revision: 3,
@@ -35,7 +35,7 @@ fn entry(mark: char) -> MemberEntry {
     }
 }
 
-/// Formats a claim. A publish becomes `OWNER rREVISION`, with `+` if it continues a finished entry.
+/// Formats an action. `Publish` becomes `a r4` (owner, revision), or `a r4+` if it keeps `created` and `applied`.
 fn describe(claim: &EntryAction) -> String {
     match claim {
         EntryAction::Wait => "wait".to_owned(),
@@ -60,7 +60,7 @@ fn only_the_owner_may_change_a_finished_entry() {
         (Some('u'), listed, new, "b r4"),
         (Some('t'), listed, new, "b r4"),
         (Some('f'), listed, new, "foreign"),
-        // Creating an unlisted member: only an entry left by an earlier member is taken over.
+        // Creating a member that the cluster doesn't list: take over an old entry if one exists, otherwise wait.
         (None, false, new, "wait"),
         (Some('t'), false, new, "wait"),
         (Some('u'), false, new, "b r4"),

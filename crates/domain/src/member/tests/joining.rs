@@ -50,7 +50,7 @@ fn a_joiner_waits_for_temporary_conditions() {
     expect(unreachable, "joining: join b at 10.0.0.2:8443");
 }
 
-/// A seed makes the machine trust the provider within seconds. Later only the user can add the trust, so joining fails.
+/// A seed adds the provider's certificate within seconds. If the trust is still missing after 120 s, the join fails.
 #[test]
 fn lasting_distrust_is_an_error() {
     let after = |seconds| History {
@@ -162,7 +162,7 @@ fn gives_up_after_three_failed_joins_but_cleans_up_first() {
     // A pool left by this process's own attempt is deleted.
     let pool = machine(|server| server.pools = set(&["local"]));
     assert!(decision_text_with(&spec(), &pool, &failed(1)).contains("delete pool local"));
-    // The pool of another machine that has taken over the address is not deleted.
+    // A different machine now answers at the address. Its pool is no leftover of the failed join, so it is kept.
     let other = machine(|server| {
         server.fingerprint = "other".to_owned();
         server.pools = set(&["local"]);
@@ -174,7 +174,7 @@ fn gives_up_after_three_failed_joins_but_cleans_up_first() {
     );
 }
 
-/// Members of a mixed-version cluster list only their common API extensions, so different versions can look equal.
+/// The cluster can refuse a version that passed our check, because members list only the API extensions they share.
 #[test]
 fn a_refused_version_causes_a_clean_up_and_then_a_wait() {
     let refused = History {

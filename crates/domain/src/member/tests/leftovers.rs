@@ -44,7 +44,7 @@ fn leftovers_of_a_failed_join_are_cleaned_up_first() {
     expect(with_token(before(), "x"), "joining: join b");
 }
 
-/// Another machine could use the token during the wait.
+/// While the provider waits, another machine could join the cluster with the unused token.
 #[test]
 fn an_unused_token_is_revoked_before_any_wait() {
     for waiting in [

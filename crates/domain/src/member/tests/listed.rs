@@ -28,7 +28,7 @@ fn the_seed_bootstraps_on_incusos_and_the_provider_on_linux() {
         "refused: the machine has applied its seed, but has not created a cluster",
     );
 
-    // The new cluster doesn't answer yet. A fingerprint that was pinned before clustering changes nothing.
+    // The machine has created the cluster, which doesn't answer yet. Wait, even if `server_fingerprint` differs.
     let clustered = alone(|server| server.clustered = true);
     expect(clustered.clone(), "waiting-for-cluster");
     let mut pinned = bootstrap();

@@ -25,7 +25,7 @@ pub(super) enum Kind {
     /// One or more certificates in PEM form.
     Certificate,
     OneOf(&'static [&'static str]),
-    /// A field that the user may not set, because it is generated from this attribute of `homelab_seed`.
+    /// A field that the user may not set. The provider generates it from the `homelab_seed` attribute named here.
     Attribute(&'static str),
     Bool,
     Integer,
@@ -224,7 +224,7 @@ const PROVIDER: &[Field] = &[
     field("config", Kind::Object(PROVIDER_CONFIG)),
 ];
 
-/// IncusOS declares this as a string map. These are the keys that its providers read.
+/// The keys that IncusOS reads from `config` in the seed file `provider`. IncusOS types `config` as a string map.
 const PROVIDER_CONFIG: &[Field] = &[
     field("server_url", Kind::Text),
     field("server_token", Kind::Text),

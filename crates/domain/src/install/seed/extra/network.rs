@@ -9,7 +9,7 @@ use crate::install::seed::json::Json;
 use crate::value::given::Given;
 use crate::value::mac::Mac;
 
-/// The interface name of the NIC with `machine.mac`. An extra interface with this name adds settings to that NIC.
+/// The name of the NIC with `machine.mac`. To configure that NIC, `extra_files` declares an interface of this name.
 pub(in crate::install::seed) const UPLINK: &str = "uplink";
 /// The interface name of the WireGuard tunnel.
 pub(in crate::install::seed) const TUNNEL: &str = "wg0";
@@ -102,7 +102,7 @@ fn check_uplink_fields(device: &Json, at: &str, faults: &mut Vec<String>) {
     }
 }
 
-/// Requires the canonical notation, because IncusOS compares MAC addresses as strings.
+/// Requires `hwaddr` to be in lower case with colons, because IncusOS compares MAC addresses as strings.
 fn check_hwaddr(device: &Json, at: &str, faults: &mut Vec<String>) {
     let hwaddr = text(device, "hwaddr");
     match Mac::parse(hwaddr) {
@@ -116,7 +116,7 @@ fn check_hwaddr(device: &Json, at: &str, faults: &mut Vec<String>) {
     }
 }
 
-/// Returns an error message if another device uses the NIC with `machine.mac`.
+/// Returns an error message if a device in `file` has `machine.mac` as its `hwaddr` or among its `members`.
 pub(super) fn check_uplink_not_reused(file: &Json, mac: &Given<String>) -> Option<String> {
     let own = Mac::parse(mac.known()?).ok()?.to_string();
     let is_own = |(_, device, _): &(_, &Json, String)| {
@@ -140,7 +140,7 @@ fn check_addresses(device: &Json, at: &str, faults: &mut Vec<String>) {
     for (index, address) in items(device, "addresses").iter().enumerate() {
         if !matches!(address, Json::Text(text) if is_word(text) || is_network(text)) {
             faults.push(format!(
-                "{at}.addresses[{index}] is not an address. Expected \"dhcp4\", \"dhcp6\", \"slaac\" or one with its prefix \
+                "{at}.addresses[{index}] is not an address. Expected \"dhcp4\", \"dhcp6\", \"slaac\" or an IP with a prefix \
                  length, such as \"192.168.2.9/24\"."
             ));
         }
@@ -149,7 +149,7 @@ fn check_addresses(device: &Json, at: &str, faults: &mut Vec<String>) {
         let (to, via) = (text(route, "to"), text(route, "via"));
         if !is_network(to) || !(is_word(via) || via.parse::<IpAddr>().is_ok()) {
             faults.push(format!(
-                "{at}.routes[{index}] is not a route. Expected a network in `to`, \"0.0.0.0/0\" for all, and an address in `via`."
+                "{at}.routes[{index}] is not a route. Expected a network in `to` (such as \"0.0.0.0/0\") and a gateway in `via`."
             ));
         }
     }

@@ -1,4 +1,4 @@
-//! Checks the rules that span several fields of an extra file. IncusOS would refuse a violation, or only log it.
+//! Checks rules that span several fields of a file in `extra_files`, such as "an enabled `ovn` needs a `database`".
 
 use super::network;
 use crate::install::seed::json::Json;
@@ -22,7 +22,7 @@ fn check_services(file: &Json, faults: &mut Vec<String>) {
         );
     }
     if part("ovn", "enabled") == Some(&Json::Bool(true)) && part("ovn", "database").is_none() {
-        faults.push("ovn.database is missing, which an enabled ovn needs. Set it.".to_owned());
+        faults.push("ovn.database is missing. Set it, or disable ovn.".to_owned());
     }
 }
 
@@ -37,7 +37,7 @@ fn check_provider(file: &Json, faults: &mut Vec<String>) {
             .is_none()
         {
             faults.push(format!(
-                "config.{field} is missing, which the provider operations-center needs. Set it."
+                "config.{field} is missing. Set it, because the provider operations-center needs it."
             ));
         }
     }

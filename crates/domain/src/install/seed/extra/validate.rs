@@ -155,7 +155,7 @@ impl Walk<'_> {
             } else if name == "encryption_recovery_keys" {
                 self.fault(
                     &child_path(at, name),
-                    "is refused by IncusOS in a seed: it makes the recovery keys itself. Remove the field",
+                    "is not allowed in a seed, because IncusOS generates the recovery keys. Remove the field",
                 );
             } else if let Some(field) = fields
                 .iter()
@@ -191,7 +191,7 @@ fn child_path(at: &str, name: &str) -> String {
     }
 }
 
-/// Formats a user-supplied field name for a message. The name could be anything, even a key.
+/// Formats a user-supplied field name for a message. Hides the name if it looks like a secret key.
 fn display_name(name: &str) -> String {
     let is_plain = |character: char| character.is_ascii_alphanumeric() || "_-".contains(character);
     if name.chars().all(is_plain) && name.len() <= 40 && !name.is_empty() {

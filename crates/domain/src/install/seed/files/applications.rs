@@ -16,7 +16,6 @@ struct Application {
     name: String,
 }
 
-/// Defaults to `incus` alone.
 pub(super) fn render(seed: &Declared) -> Option<String> {
     let names = match if_known(&seed.applications)? {
         None => vec!["incus".to_owned()],

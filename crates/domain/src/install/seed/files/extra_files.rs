@@ -35,7 +35,7 @@ pub(super) fn render(seed: &Declared) -> BTreeMap<String, Given<String>> {
     files
 }
 
-/// Renders one extra file in normalised form. Returns an invalid file unchanged, because validation refuses it.
+/// Renders a file of `extra_files` in normalised form. An invalid file stays unchanged; validation reports its errors.
 pub(super) fn passed(seed: &Declared, name: &str, declared: &Given<String>) -> Option<String> {
     let declared = if_known(declared)??;
     if seed.incusos_release.is_unknown() {

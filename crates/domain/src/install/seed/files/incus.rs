@@ -1,5 +1,5 @@
-//! Renders `incus.json`, the preseed that Incus applies at its first start. A preseed that fails halfway can't be
-//! retried, because Incus refuses certificates that it already trusts. So all certificates and their names must differ.
+//! Renders `incus.json`, the preseed that Incus applies at its first start. Its certificates and their names must be
+//! unique. A duplicate fails the preseed halfway, and a retry then fails on the certificates that Incus already added.
 
 use std::collections::BTreeMap;
 
@@ -13,8 +13,8 @@ use crate::value::certificate;
 /// refuses such a proxy device for a virtual machine.
 pub const SOCKET_PROFILE: &str = "incus-socket";
 
-/// The socket's path inside the workload. `/dev` exists before the image starts and stays mounted, whereas systemd
-/// mounts over `/run`, and an image may lack `/var/lib/incus`.
+/// The path of the Incus socket inside a workload. It is in `/dev`, which exists at start and stays mounted. In `/run`,
+/// a mount by systemd would hide the socket, and `/var/lib/incus` may be missing from the image.
 pub const SOCKET_PATH: &str = "/dev/incus-socket";
 
 /// The socket's path on the IncusOS host.
@@ -65,7 +65,7 @@ struct Cluster {
 enum BootRole<'a> {
     /// Creates the storage pool, a cluster of one member and the socket profile.
     Bootstrap { address: &'a str },
-    /// Trusts the joiner certificate and stays empty, because a join discards all existing data.
+    /// Trusts `joiner_certificate`. Creates no pool or network, because joining a cluster discards the machine's data.
     Join { address: &'a str },
     /// Runs as a standalone server, because the machine has no role or no static address.
     Standalone,
@@ -98,8 +98,7 @@ pub(super) fn render(seed: &Declared, keys: Option<&Keys>) -> Option<String> {
     ));
     to_json(&File {
         version: VERSION,
-        // Always set `apply_defaults`, because IncusOS has one default for a missing field and another for a missing
-        // file.
+        // Always set `apply_defaults`. Its default in IncusOS depends on whether `incus.json` exists.
         apply_defaults: !matches!(start, BootRole::Join { .. }),
         preseed: Preseed {
             config: config(&start, has_overlay),
@@ -119,9 +118,9 @@ pub(super) fn render(seed: &Declared, keys: Option<&Keys>) -> Option<String> {
     })
 }
 
-/// Returns the listen addresses. A member needs a specific address that the others can reach. A bootstrap machine with
-/// an overlay also listens on a wildcard. Incus refuses that for a joining machine, which gets the wildcard after the
-/// join.
+/// Returns the config keys for the listen addresses. Every member gets a specific address for the other members. A
+/// bootstrap machine with a WireGuard overlay also listens on the wildcard `:8443`. A joining machine gets `:8443` only
+/// after the join, because Incus refuses to join a machine that listens on a wildcard.
 fn config(start: &BootRole<'_>, has_overlay: bool) -> BTreeMap<&'static str, String> {
     match start {
         BootRole::Bootstrap { address } if has_overlay => BTreeMap::from([

@@ -1,5 +1,5 @@
-//! Renders `install.json`, whose presence starts the installation. It selects the disk and declares a missing TPM or
-//! Secure Boot. It never forces the installation, so only the operator can overwrite a disk that holds data.
+//! Renders `install.json`, which makes IncusOS install itself. The file selects the disk, and says if the machine lacks
+//! a TPM or Secure Boot. It never forces the installation, so only the operator can overwrite a disk that holds data.
 
 use serde::Serialize;
 
@@ -68,8 +68,8 @@ fn security(declared: &DeclaredSecurity) -> Option<Option<Security>> {
     }))
 }
 
-/// Renders the disk selector, always with a `min_size`. IncusOS selects a disk before it checks the size, so an SD card
-/// or a second USB stick would otherwise make the choice ambiguous, or win as the smallest disk.
+/// Renders the disk selector. It always has a `min_size`, which excludes SD cards and USB sticks that are too small.
+/// Without `min_size`, IncusOS could find several matching disks, or select a small disk and then reject its size.
 fn target(declared: &disk::Declared) -> Option<Target> {
     let min_size = if_known(&declared.min_size)?.cloned();
     Some(Target {

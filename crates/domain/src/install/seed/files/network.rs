@@ -18,7 +18,7 @@ use crate::value::mac::Mac;
 /// The MTU of WireGuard over IPv6 on a 1500-byte link. IncusOS would default to 1500.
 const TUNNEL_MTU: u16 = 1420;
 
-/// The default keepalive in seconds. NAT routers may drop a mapping after 30 idle seconds, which cuts off the hub.
+/// The default keepalive in seconds. After 30 idle seconds, a NAT router may block packets from the WireGuard hub.
 const KEEPALIVE: u64 = 25;
 
 #[derive(Serialize)]
@@ -57,11 +57,11 @@ struct Interface {
     addresses: Vec<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     routes: Vec<Route>,
-    /// Always set, because IncusOS would otherwise also use the overlay for cluster traffic. Never includes `instances`,
-    /// which would create an Incus network that every joining machine must match.
+    /// Always `management` and `cluster`. Without roles, IncusOS would also send cluster traffic over WireGuard. The
+    /// role `instances` is left out, because it creates an Incus network that every joining machine would need too.
     roles: [&'static str; 2],
-    /// Always "no". A required NIC without a carrier stops the boot permanently, for example when the switch starts
-    /// slowly after a power cut. At first boot, IncusOS retries a DNS lookup until the network is up anyway.
+    /// Always "no". Otherwise a NIC without a link stops the boot for good, such as when a switch starts slowly after a
+    /// power cut. The first boot still waits for the network, because IncusOS retries a DNS lookup until it succeeds.
     required_for_online: &'static str,
 }
 
@@ -71,7 +71,8 @@ struct Route {
     via: String,
 }
 
-/// Needs no port and no routes: the machine connects to the hub, and the prefix of its address provides the route.
+/// The WireGuard interface. It needs no listen port, because the machine opens the connection to the hub. It needs no
+/// routes, because the prefix length in `addresses` creates the route to the hub.
 #[derive(Serialize)]
 struct Tunnel {
     name: &'static str,
@@ -132,13 +133,13 @@ pub(super) fn render(seed: &Declared, keys: Option<&Keys>) -> Option<String> {
         Some(further) => match extra::read("network", further, Release::of(&seed.incusos_release)?)
         {
             Ok(further) => merge_extra(&file, further),
-            // Validation reports the error.
+            // Ignore an invalid `network` in `extra_files`. Validation reports its errors.
             Err(_) => Some(file),
         },
     }
 }
 
-/// Merges the extra file `network` into the generated file. Added devices default to not being required at boot.
+/// Merges `network` from `extra_files` into the generated `file`. By default, booting doesn't wait for added devices.
 fn merge_extra(file: &str, further: Json) -> Option<String> {
     let (Ok(Json::Object(mut file)), Json::Object(further)) = (json::parse(file), further) else {
         return None;
@@ -165,7 +166,7 @@ fn merge_extra(file: &str, further: Json) -> Option<String> {
                 let devices = devices.into_iter().map(not_required).collect();
                 file.insert(tunnel.unwrap_or(file.len()), (name, Json::List(devices)));
             }
-            // Only `version` gets here, and the generated file already has it.
+            // Only the field `version` reaches this arm. The generated file already has a `version`.
             _ => {}
         }
     }
@@ -192,7 +193,7 @@ fn not_required(mut device: Json) -> Json {
     device
 }
 
-/// Omits an empty `time` section, so that existing seeds don't change.
+/// Renders the `time` section, or `Some(None)` if it is empty. Adding an empty section would change existing seeds.
 fn time(declared: &DeclaredTime) -> Option<Option<Time>> {
     let time = Time {
         ntp_servers: list_if_known(&declared.ntp_servers)?,
@@ -219,7 +220,7 @@ fn interface(machine: &machine::Declared) -> Option<Interface> {
         .map(|address| with_prefix(address, cidr))
         .into_iter()
         .collect();
-    // DHCP is on by default only without a static address. The user may enable both, to get DNS or a gateway.
+    // `dhcp` defaults to true if the machine has no static address. A user may set both, to get DNS or a gateway.
     if dhcp.unwrap_or(address.is_none()) {
         addresses.push("dhcp4".to_owned());
     }

@@ -5,7 +5,6 @@ use crate::install::seed::declared::DeclaredTailscale;
 use crate::install::seed::json::Json;
 use crate::value::given::Given;
 
-/// Renders the fields in the same order as in an extra file. `enabled` defaults to `true`.
 pub(super) fn render(declared: &DeclaredTailscale) -> Option<Json> {
     let routes = list_if_known(&declared.advertised_routes)?;
     let routes: Vec<Json> = routes.into_iter().map(Json::Text).collect();

@@ -33,7 +33,8 @@ pub(in crate::install::seed) fn application(seed: &Declared) -> Given<&'static s
     }
 }
 
-/// Renders that application's file. While the applications are unknown, both files are listed as unknown.
+/// Renders `operations-center.json` or `migration-manager.json`, if the seed installs that application. While OpenTofu
+/// doesn't know `applications` yet, returns both files with unknown content.
 pub(super) fn render(seed: &Declared) -> BTreeMap<String, Given<String>> {
     let file = |name: &str, text| (format!("{name}.json"), text);
     match application(seed) {
@@ -47,7 +48,7 @@ pub(super) fn render(seed: &Declared) -> BTreeMap<String, Given<String>> {
     }
 }
 
-/// Renders the application's file from `extra_files`, and adds the break-glass certificate if it is missing.
+/// Renders `{name}.json`, starting from its entry in `extra_files`, if any. Adds `break_glass_certificate` if missing.
 fn render_with_certificate(seed: &Declared, name: &str) -> Option<String> {
     let files = if_known(&seed.extra_files)?;
     let declared = files
@@ -57,7 +58,7 @@ fn render_with_certificate(seed: &Declared, name: &str) -> Option<String> {
         None => vec![("version".to_owned(), Json::Text(VERSION.to_owned()))],
         Some(declared) => match extra::read(name, declared, Release::of(&seed.incusos_release)?) {
             Ok(Json::Object(fields)) => fields,
-            // Validation reports the error.
+            // Pass an invalid file through unchanged. Validation reports its errors.
             _ => return extra_files::passed(seed, name, &Given::Known(declared.clone())),
         },
     };

@@ -8,7 +8,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Aim for about 250 lines.
+/// The hard limit for the length of a source file. Aim for about 250 lines.
 const MAX_LINES: usize = 500;
 
 /// Each crate's folder, and the crates of this workspace that its product code may import.
@@ -25,7 +25,8 @@ const CRATES: [(&str, &[&str]); 10] = [
     ),
     ("agent", &["domain", "incus", "reconcile"]),
     ("cli", &["domain", "incus", "media", "reconcile"]),
-    // Scenarios read raw HTTP and JSON. With the product's types they would share its mistakes.
+    // Acceptance tests parse raw HTTP and JSON. If they used the product's types, bugs in those types would go
+    // unnoticed.
     ("acceptance", &[]),
 ];
 
@@ -45,7 +46,7 @@ fn crates_import_only_what_is_below_them() {
     assert_none("CRATES doesn't allow these imports:", &wrong);
 }
 
-/// This rule keeps a change of the plugin protocol within one crate.
+/// A change of OpenTofu's plugin protocol should affect only `tfplugin`.
 #[test]
 fn only_tfplugin_imports_the_protocol_crates() {
     let protocol = [
@@ -63,7 +64,7 @@ fn only_tfplugin_imports_the_protocol_crates() {
     );
 }
 
-/// This rule ensures that logging, certificate checks and failover apply to every request.
+/// All requests must go through the crate `incus`, which adds logging, certificate checks and failover.
 #[test]
 fn only_incus_imports_an_http_client() {
     let http = [
@@ -81,7 +82,7 @@ fn only_incus_imports_an_http_client() {
     );
 }
 
-/// Clippy bans the side effects of the standard library in `domain`. This test keeps out those of other crates.
+/// `domain` must have no side effects. Clippy checks its calls to `std`, and this test checks its dependencies.
 #[test]
 fn domain_imports_only_pure_crates() {
     let pure = [
@@ -119,7 +120,7 @@ fn files_have_a_header_and_are_short() {
     assert_none("these files lack a header or are too long:", &wrong);
 }
 
-/// Each numbered item names, in backticks, a test as `path/to/file.rs::test_name`, or a `clippy.toml` or `deny.toml`.
+/// Each invariant in `docs/architecture.md` must name its check: `file.rs::test_name`, `clippy.toml` or `deny.toml`.
 #[test]
 fn every_invariant_names_a_test_that_exists() {
     let invariants = invariants(&read("docs/architecture.md"));
@@ -175,7 +176,7 @@ fn assert_none(advice: &str, findings: &[String]) {
     assert!(findings.is_empty(), "{advice}\n  {}", findings.join("\n  "));
 }
 
-/// Lists the imports of `names` by all crates except those in the `allowed` folders.
+/// Reports each crate that depends on one of `names`, unless the crate's folder is in `allowed`.
 fn imports_outside(allowed: &[&str], names: &[&str]) -> Vec<String> {
     let mut found = Vec::new();
     for (folder, _) in CRATES {
@@ -205,7 +206,7 @@ fn dependencies(folder: &str) -> Vec<String> {
     names
 }
 
-/// Lists the files of all crates whose names have this ending, relative to the root.
+/// Lists the files in all crates whose paths end with `ending`. The paths are relative to the workspace root.
 fn files(ending: &str) -> Vec<String> {
     let mut folders = ["crates", "provider", "agent", "cli", "acceptance"]
         .map(String::from)

@@ -80,8 +80,8 @@ impl Client {
         }
     }
 
-    /// Returns a client that rejects standalone servers. A machine that has not joined yet lists no members, and
-    /// callers must not conclude that the cluster has lost its members.
+    /// Returns a client that rejects standalone servers. A standalone server lists no members, so a caller could
+    /// otherwise conclude that the cluster has lost all its members.
     pub fn only_clusters(&self) -> Self {
         Self {
             choice: Arc::default(),
@@ -90,8 +90,8 @@ impl Client {
         }
     }
 
-    /// Returns a client for one other server, with the same client certificate. It pins `server`, or else trusts on
-    /// first use.
+    /// Returns a client for `endpoint` that reuses this client's certificate. The new client accepts only the server
+    /// certificate with the fingerprint `server`. If `server` is `None`, it trusts the first certificate that it sees.
     pub fn for_server(
         &self,
         endpoint: Endpoint,
@@ -106,13 +106,12 @@ impl Client {
         Self::with_trust(vec![endpoint], limits, trust)
     }
 
-    /// Returns the fingerprint of the cluster that has answered, or that was passed to [`Client::expect_cluster`].
+    /// Returns the fingerprint of the cluster's certificate, as learned from a server or [`Client::expect_cluster`].
     pub fn cluster(&self) -> Option<Fingerprint> {
         self.trusted.cluster().map(|known| known.certificate)
     }
 
-    /// Like [`Client::cluster`], but with all data that [`Client::expect_cluster`] needs to recognise the cluster
-    /// later.
+    /// Like [`Client::cluster`], but returns the full identity, which can be passed to [`Client::expect_cluster`].
     pub fn known_cluster(&self) -> Option<KnownCluster> {
         self.trusted.cluster()
     }
@@ -129,17 +128,17 @@ impl Client {
     /// # Errors
     /// [`Error::TwoClusters`] if another cluster is already expected.
     pub fn expect_cluster(&self, cluster: impl Into<KnownCluster>) -> Result<(), Error> {
-        // `choose` checks the current endpoint against the new expectation before the next request.
+        // The cached endpoint can stay: before the next request, `choose` checks that it belongs to `cluster`.
         let expected = self.trusted.expect(cluster.into());
         expected.map_err(Error::TwoClusters)
     }
 
-    /// Returns the new warnings about the servers in use, such as trust on first use. Each is returned only once.
+    /// Returns the warnings since the last call, for example that a server's certificate was trusted on first use.
     pub fn take_notices(&self) -> Vec<Notice> {
         self.trusted.take_notices()
     }
 
-    /// Sends a request to the last healthy endpoint and parses the response.
+    /// Sends a request to a healthy endpoint and parses the response.
     ///
     /// If the request could not be sent, the client tries the next healthy endpoint. After a broken connection or a
     /// timeout, it retries only reads. So a write reaches at most one server, once.
@@ -152,8 +151,8 @@ impl Client {
         self.send_while(&request, &|| true).await
     }
 
-    /// Like [`Client::send`], but sends only if `holds` returns true immediately before the attempt. Finding an
-    /// endpoint and connecting can take so long that the request is obsolete.
+    /// Like [`Client::send`], but sends only if `holds` returns true immediately before the attempt. A request can
+    /// become obsolete while the client is still looking for an endpoint or connecting.
     ///
     /// # Errors
     /// [`Error::Withheld`] if `holds` returns false. The request was not sent.
@@ -213,8 +212,7 @@ impl Client {
     ) -> Result<(usize, Reply), Error> {
         let mut attempts = Vec::new();
         let mut timeouts = 0;
-        // Allow one more attempt than there are endpoints, so that a broken read is retried even with a single
-        // endpoint.
+        // The one extra attempt lets a client with a single endpoint retry a failed read.
         for _ in 0..=self.links.len() {
             let Some(index) = self.choose(&mut attempts).await else {
                 break;

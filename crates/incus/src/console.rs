@@ -10,7 +10,7 @@ use crate::error::Error;
 use crate::instance;
 use crate::request::{Request, path};
 
-/// How many bytes a reader keeps to find its position in a whole log.
+/// How many bytes of recent output a reader remembers. If Incus resends the whole log, the new output follows them.
 const TAIL: usize = 4096;
 
 /// A reader of one instance's console.
@@ -39,8 +39,8 @@ impl Reader {
         if log.is_empty() || self.tail.is_empty() {
             return Ok(self.advance(&log));
         }
-        // Read the status after the log. If the container stopped just before the log was read, Incus has sent the
-        // whole log.
+        // Incus sends the whole log for a stopped container, and only new output for a running one. Read the status
+        // after the log, so that a container that stopped just before the log request counts as stopped.
         let instance = client.send(instance::get(&self.project, &self.name)).await;
         let is_whole = match instance {
             Ok(one) => one.status == "Stopped" || one.r#type == "virtual-machine",

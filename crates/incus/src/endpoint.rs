@@ -30,7 +30,7 @@ pub struct EndpointError {
 }
 
 impl Endpoint {
-    /// Returns the possible sockets of the local Incus. `variable` reads an environment variable.
+    /// Returns the sockets at which a local Incus may listen. `variable` looks up an environment variable by name.
     pub fn of_this_machine(variable: impl Fn(&str) -> Option<std::ffi::OsString>) -> Vec<Self> {
         let own = variable("INCUS_DIR").filter(|folder| !folder.is_empty());
         let folders = own
@@ -45,7 +45,7 @@ impl Endpoint {
     /// Parses `unix:///path` or `https://host[:port]`.
     pub fn parse(text: &str) -> Result<Self, EndpointError> {
         let refuse = |reason| EndpointError { reason };
-        // A value that was read from a file ends with a newline.
+        // Trim the text, because an address that was read from a file usually ends with a newline.
         let text = text.trim();
         if let Some(path) = text.strip_prefix("unix://") {
             return parse_socket(path).map_err(refuse);

@@ -63,14 +63,14 @@ impl Reply {
                 },
                 message: envelope.error,
             }),
-            // The error has no envelope, so it comes from something like a proxy. Quote its body.
+            // An error status without Incus's error envelope probably comes from a proxy. Quote the body in the error.
             _ if self.is_refusal() => Err(self.bare_refusal()),
             Ok(envelope) => Ok(envelope),
             Err(error) => Err(ResponseError::Malformed(error)),
         }
     }
 
-    /// Returns the error for a plain HTTP response to a websocket handshake.
+    /// Returns the error to report when the server answers a websocket handshake without upgrading the connection.
     pub(crate) fn no_websocket(&self) -> ResponseError {
         match self.envelope() {
             Err(unusable) => unusable,
@@ -122,7 +122,7 @@ pub(crate) fn names(reply: &Reply) -> Result<Vec<String>, ResponseError> {
     Ok(addresses.iter().map(|address| name_in(address)).collect())
 }
 
-/// Checks for a synchronous response. An unexpected operation is an error, because it may not have finished.
+/// Parses a response whose content isn't needed. Fails if Incus started a background operation, which may still run.
 pub(crate) fn nothing(reply: &Reply) -> Result<(), ResponseError> {
     synchronous(reply).map(|_| ())
 }
@@ -155,7 +155,7 @@ pub(crate) fn text(reply: &Reply) -> Result<String, ResponseError> {
     raw(reply).map(|body| String::from_utf8_lossy(body).into_owned())
 }
 
-/// Returns the body of a response without an envelope. Error responses still have an envelope.
+/// Returns the raw body of a successful response, such as a file's content. Converts an error status to `Err`.
 pub(crate) fn raw(reply: &Reply) -> Result<&Bytes, ResponseError> {
     if reply.is_refusal() {
         return Err(match reply.envelope() {

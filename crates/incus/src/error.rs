@@ -1,6 +1,5 @@
 //! The errors of the client. Each message starts with the request's description (`doing`), such as "creating instance
-//! web".
-//! A message does not repeat its `source`.
+//! web". A message omits the text of the underlying error, which `source()` returns.
 
 use std::fmt;
 
@@ -97,8 +96,8 @@ impl Error {
         matches!(self, Self::Refused { code: 500.., .. })
     }
 
-    /// Whether the devices folder of a running instance is missing on the host. Incus creates that folder when the
-    /// instance starts.
+    /// Whether the request failed because the host lacks the instance's folder under Incus's `devices/`. Incus creates
+    /// that folder when the instance starts.
     pub fn lacks_device_folder(&self) -> bool {
         matches!(self, Self::Refused { message, .. } if message.contains("/devices/") && message.contains("no such file or directory"))
     }
@@ -134,7 +133,7 @@ impl Error {
         };
         let told = || {
             let message = message.to_lowercase();
-            // Incus uses the last two messages for storage pools.
+            // "already defined on" and "is already created" are Incus's messages for storage pools.
             let words = [
                 "already exists",
                 "unique constraint",
@@ -147,7 +146,7 @@ impl Error {
         *code == 409 || matches!(code, 400 | 500) && told()
     }
 
-    /// Whether no server answered, or only servers that can't reach their database.
+    /// Whether every endpoint either did not answer or can't reach its database.
     pub fn is_unreachable(&self) -> bool {
         match self {
             Self::Unreachable { .. } => true,
@@ -196,8 +195,8 @@ impl Error {
         }
     }
 
-    /// Whether no endpoint was usable and none reported being a cluster member. This is also the case while the
-    /// machines of a new cluster are not installed yet.
+    /// Whether the cluster may not exist yet: all endpoints failed, and no server said that it is in a cluster. Unlike
+    /// [`Self::is_no_cluster`], this includes endpoints that don't answer, such as machines that aren't installed yet.
     pub fn may_be_no_cluster(&self) -> bool {
         let in_one = |one: &Attempt| {
             let cause = &one.cause;
@@ -206,7 +205,7 @@ impl Error {
         matches!(self, Self::Unreachable { attempts, .. } if !attempts.iter().any(in_one))
     }
 
-    /// Whether the request may or may not have taken effect. Read the object again before acting.
+    /// Whether it is unknown if the request took effect. The caller must then read the object again before acting.
     pub fn is_interrupted(&self) -> bool {
         matches!(self, Self::Interrupted { .. } | Self::OperationLost { .. })
     }
@@ -223,7 +222,7 @@ pub(crate) fn is_outage(code: u16, message: &str) -> bool {
 struct Attempts<'a>(&'a [Attempt]);
 
 impl fmt::Display for Attempts<'_> {
-    /// An error has only one source, so this text lists all attempts with their causes.
+    /// Lists every attempt with its chain of causes, because `Error::source` could return only one attempt.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.0.is_empty() {
             return f.write_str("none is configured");

@@ -35,7 +35,6 @@ pub struct Event {
     pub payload: EventPayload,
 }
 
-/// The payload of an event.
 #[derive(Debug, Clone, PartialEq)]
 pub enum EventPayload {
     Lifecycle(Lifecycle),

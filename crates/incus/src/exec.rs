@@ -49,7 +49,7 @@ pub async fn exec_recorded(
     let outcome = outcome(client, project, name, &doing, &operation, ended).await;
     for output in OUTPUTS {
         let request = delete_output(project, name, &operation.id, output);
-        // A failed delete only leaves a small file behind, so it must not hide the command's outcome.
+        // Ignore a failed delete. It only leaves a small file behind, and the caller needs the command's outcome.
         let _ = client.send(request).await;
     }
     outcome
@@ -82,8 +82,8 @@ async fn exit_code(
     Ok(match ended {
         Ok(ended) => match return_code(&ended) {
             Some(code) => code,
-            // Some `/wait` responses lack the exit code, so read the operation. Wrap a 404 in `OperationLost`, so that
-            // callers don't conclude that the instance is missing.
+            // Some `/wait` responses lack the exit code, so read the operation. If that read fails, return
+            // `OperationLost`, because callers would take a plain 404 to mean that the instance is missing.
             None => {
                 let asked = client.send(get_return_code(operation)).await;
                 asked.map_err(|cause| Error::OperationLost {
@@ -113,7 +113,7 @@ fn return_code(operation: &Operation) -> Option<i64> {
     operation.metadata.get("return").and_then(Value::as_i64)
 }
 
-/// Reads the exit code of a command. A missing code must not count as 0.
+/// Reads a command's exit code from its operation. Fails if the operation has no exit code.
 fn get_return_code(operation: &Operation) -> Request<i64> {
     operation::get_as(operation, |reply| {
         return_code(&envelope::metadata(reply)?)

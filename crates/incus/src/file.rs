@@ -35,12 +35,12 @@ pub struct Owner {
     pub mode: Option<u32>,
 }
 
-/// The modification time of a file, and the server's time when it was read.
+/// The modification time of a file, and the server's current time to compare it with.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Age {
     /// `file`, `directory` or `symlink`; links are not followed.
     pub kind: String,
-    /// The modification time by the writer's clock, in whole seconds; `None` if the server omits it.
+    /// The modification time in whole seconds, by the clock of the machine that wrote the file; `None` if not reported.
     pub written_at: Option<Timestamp>,
     /// The time of the response by the server's clock, in whole seconds; `None` if the server omits it.
     pub read_at: Option<Timestamp>,
@@ -59,7 +59,7 @@ pub fn get(project: &str, instance: &str, file: &str) -> Request<File> {
     at(Request::get(files(instance), doing, read), project, file)
 }
 
-/// Writes a file and replaces an existing one. An existing folder is left unchanged.
+/// Creates or overwrites a file. If `new` is a folder that already exists, Incus leaves that folder unchanged.
 pub fn put(project: &str, instance: &str, file: &str, new: &File) -> Request<()> {
     let doing = format!("writing file {file} of instance {instance}");
     let (kind, body) = match &new.content {

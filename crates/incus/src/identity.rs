@@ -61,7 +61,7 @@ impl Identity {
         let expected = public_key(&first).ok_or(IdentityError::UnreadableCertificate)?;
         let key = crypto().key_provider.load_private_key(key);
         let key = key.map_err(|_| IdentityError::UnusableKey)?;
-        // Compare the public keys here, because `CertifiedKey::from_der` would reject X.509 version 1 certificates.
+        // Check by hand that the key matches the certificate. `CertifiedKey::from_der` rejects X.509 version 1.
         if key.public_key().is_some_and(|public| public != expected) {
             return Err(IdentityError::KeyDoesNotFit {
                 certificate: fingerprint,
@@ -77,7 +77,7 @@ impl Identity {
         Fingerprint::of_der(&self.certificate)
     }
 
-    /// Returns the reason if the certificate is not valid now.
+    /// Returns an error if the certificate has expired or is not valid yet.
     pub fn validity_error(&self) -> Option<ValidityError> {
         validity_error(&self.certificate, UnixTime::now())
     }

@@ -56,7 +56,6 @@ pub struct ImageAlias {
     pub description: String,
     /// The fingerprint of the image.
     pub target: String,
-    /// The image's type.
     pub r#type: String,
 }
 
@@ -164,8 +163,8 @@ pub fn patch_properties(
         .json(json!({ "properties": properties }))
 }
 
-/// Converts a Debian architecture name to the kernel's. Images often use Debian's names, and members always use the
-/// kernel's.
+/// Converts a Debian architecture name to the Linux kernel's name, such as `amd64` to `x86_64`. Images often use
+/// Debian's names, while cluster members always report the kernel's names.
 pub fn kernel_name(architecture: &str) -> &str {
     match architecture {
         "amd64" => "x86_64",

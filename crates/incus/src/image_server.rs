@@ -94,11 +94,11 @@ pub enum Error {
     },
 }
 
-/// The failure of a proxy. Messages name its environment variable, because its address may contain a password.
+/// The failure of a proxy. Messages name the variable, such as `HTTPS_PROXY`, because its value may contain a password.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ProxyError {
-    /// The variable holds an unsupported address, such as that of a SOCKS proxy.
+    /// The environment variable holds an unsupported proxy address, such as `socks5://…`.
     #[error("{variable} is not the address of an http:// or https:// proxy")]
     Invalid { variable: String },
     #[error("connecting to the proxy of {variable}")]

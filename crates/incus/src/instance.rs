@@ -65,7 +65,7 @@ pub enum Source {
     Alias(String),
 }
 
-/// The body of a request that creates an instance. `Debug` omits the values.
+/// The body of a request that creates an instance. `Debug` omits the config values, which may be secrets.
 #[derive(Clone, PartialEq)]
 pub struct InstancePost {
     pub name: String,
@@ -181,7 +181,7 @@ pub fn patch_devices(
         }))
 }
 
-/// Starts, stops, restarts, freezes or unfreezes an instance. `timeout` limits a clean shutdown, and `force` skips it.
+/// Starts, stops, restarts, freezes or unfreezes an instance. A stop waits up to `timeout`, unless `force` is set.
 pub fn set_state(
     project: &str,
     name: &str,

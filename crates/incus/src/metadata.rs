@@ -11,7 +11,6 @@ use crate::request::Request;
 /// The API extension that a server needs for [`configuration`].
 pub const EXTENSION: &str = "metadata_configuration";
 
-/// The documented keys.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub struct Configuration {

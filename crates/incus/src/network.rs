@@ -22,7 +22,7 @@ pub struct Network {
     /// `Created`, `Pending`, `Errored` or `Unknown`.
     pub status: String,
     pub project: String,
-    /// The config. It includes the member-specific keys only if the request has a target.
+    /// The config. It includes member-specific keys only if the request selects a member with `Request::target`.
     #[serde(deserialize_with = "texts")]
     pub config: BTreeMap<String, String>,
     /// The members on which the network exists.
@@ -69,13 +69,13 @@ impl Network {
     }
 }
 
-/// Reads a network. With `Request::target`, the config includes that member's specific keys.
+/// Reads a network. Add `Request::target` to also get the member-specific config keys of one member.
 pub fn get(project: &str, name: &str) -> Request<Network> {
     let doing = format!("reading network {name}");
     Request::get(path(&["networks", name]), doing, envelope::metadata).project(project)
 }
 
-/// Reads the state of a network on the member that gets the request, or on `Request::target`.
+/// Reads the state of a network on one member. That is the member that answers, unless `Request::target` is set.
 pub fn state(project: &str, name: &str) -> Request<NetworkState> {
     let doing = format!("reading the state of network {name}");
     let path = path(&["networks", name, "state"]);
@@ -90,7 +90,7 @@ pub fn list(project: &str) -> Request<Vec<Network>> {
         .recursive()
 }
 
-/// Lists the names of all networks and interfaces. Without Open vSwitch, [`list`] leaves out interfaces of unknown types.
+/// Lists the names of all networks and host interfaces. [`list`] omits some interfaces if Open vSwitch is missing.
 pub fn names(project: &str) -> Request<Vec<String>> {
     let read = |reply: &envelope::Reply| {
         let urls: Vec<String> = envelope::list(reply)?;

@@ -60,7 +60,7 @@ pub enum Progress {
 }
 
 impl Operation {
-    /// Returns a successful operation that stands in for a synchronous response.
+    /// Returns an operation that has already succeeded, for a request that Incus has completed synchronously.
     pub(crate) fn already_done() -> Self {
         Self {
             status: "Success".to_owned(),
@@ -69,8 +69,8 @@ impl Operation {
         }
     }
 
-    /// Sets the id and the project from a URL such as `/1.0/operations/ID?project=P`. Incus adds the query if another
-    /// member runs the operation.
+    /// Sets the id and the project from a URL such as `/1.0/operations/ID?project=P`. Incus appends `?project=P` if the
+    /// operation runs on a different member than the one that answered.
     pub(crate) fn at_address(mut self, address: &str) -> Option<Self> {
         let (path, query) = address.split_once('?').unwrap_or((address, ""));
         let id = path.strip_prefix("/1.0/operations/")?;
@@ -121,7 +121,7 @@ impl Operation {
         addresses.filter_map(|address| address.split('?').next()?.rsplit('/').next())
     }
 
-    /// Whether the operation moves instances off an offline member. `location` does not name that offline member.
+    /// Whether the operation moves instances off an offline member. Its `location` is the member that does the work.
     pub fn heals_cluster(&self) -> bool {
         self.description == "Healing cluster"
     }

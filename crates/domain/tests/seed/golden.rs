@@ -31,7 +31,8 @@ fn security(tpm: bool, secure_boot: bool) -> Declared {
     })
 }
 
-/// Returns all cases by the name of their directory. They are valid, so the property tests start from them too.
+/// Returns the example seeds, keyed by the folder of their golden files. The property tests also start from these
+/// seeds.
 pub(crate) fn cases() -> BTreeMap<&'static str, Declared> {
     let ca = serde_json::json!({ "custom_ca_certs": [METRICS] }).to_string();
     BTreeMap::from([

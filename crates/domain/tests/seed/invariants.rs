@@ -249,14 +249,14 @@ pub(crate) fn invariant_passed_files_say_what_they_said(seed: &Declared, files: 
         let Given::Known(text) = text else {
             continue;
         };
-        // This file is merged into the generated `network.json`.
+        // Skip the extra file `network`, because the provider merges it into the generated `network.json`.
         if name == "network" {
             continue;
         }
         let mut declared: Value = serde_json::from_str(text).expect("JSON");
         let mut rendered: Value =
             serde_json::from_str(&files[&format!("{name}.json")]).expect("JSON");
-        // Ignore the fields that the provider adds from attributes.
+        // Ignore the fields that the provider adds to an extra file, such as `tailscale` in `services.json`.
         let is_merged = name == "services" && seed.tailscale.is_set();
         let is_trusting = seed.trust_file() == Some(format!("{name}.json"));
         for file in [&mut declared, &mut rendered] {

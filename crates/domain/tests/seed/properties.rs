@@ -60,7 +60,7 @@ const VALUES: [&str; 48] = [
     "{}",
 ];
 
-/// Values that are valid for the given attribute, unless they conflict with another attribute.
+/// Valid values for each attribute path. A value may still conflict with another attribute of the seed.
 const VALID_VALUES: [(&str, &[&str]); 23] = [
     ("machine.name", &["a", "node-9"]),
     (
@@ -217,8 +217,7 @@ fn build(case: &str, actions: &[Action]) -> Declared {
 proptest! {
     #![proptest_config(ProptestConfig { cases: 2000, failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// Rendering is deterministic, and a seed that passes validation matches its configuration and the rules of
-    /// IncusOS.
+    /// Rendering is deterministic. If a seed is valid, its files contain the declared values and IncusOS accepts them.
     #[test]
     fn accepted_seeds_render_what_incusos_accepts((case, actions) in seed()) {
         let seed = build(&case, &actions);

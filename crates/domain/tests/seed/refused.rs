@@ -5,7 +5,7 @@ use domain::value::given::Given;
 
 use crate::fixtures::*;
 
-/// Asserts that the seed has exactly one issue, which suggests a fix. Returns the issue's path and summary.
+/// Asserts that the seed has exactly one issue and that the issue suggests a fix. Returns the issue's path and summary.
 pub(crate) fn only_issue(seed: &Declared) -> (String, String) {
     let issues = seed.check();
     let all: Vec<String> = issues.iter().map(ToString::to_string).collect();

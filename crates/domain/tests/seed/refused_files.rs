@@ -3,7 +3,7 @@
 use crate::fixtures::*;
 use crate::refused::only_issue;
 
-/// Covers the files that the provider generates, and names that IncusOS doesn't read.
+/// An extra file must not have the name of a generated file, such as `install`, or a name that IncusOS doesn't read.
 #[test]
 fn names_that_would_not_be_read_are_refused() {
     for (name, words) in [
@@ -29,8 +29,8 @@ fn names_that_would_not_be_read_are_refused() {
     assert!(detail.contains("Expected \"kernel\""), "{detail}");
 }
 
-/// IncusOS refuses unknown fields and wrong types. The provider also refuses duplicate names and names in the wrong
-/// case.
+/// IncusOS refuses unknown fields and wrong types. The provider also refuses a field name that appears twice or has the
+/// wrong letter case.
 #[test]
 fn invalid_contents_are_reported_with_their_path() {
     for (name, text, words) in [
@@ -275,7 +275,7 @@ fn tailscale_is_declared_once() {
     );
 }
 
-/// A private key in any other field is refused, and the issue doesn't quote it.
+/// A private key is refused outside of fields such as `tls_client_key`. The validation issue doesn't quote the key.
 #[test]
 fn private_keys_are_accepted_only_in_key_fields() {
     let key = "-----BEGIN PRIVATE KEY-----\nMC4CAQ==\n-----END PRIVATE KEY-----\n";

@@ -93,7 +93,7 @@ fn an_overlay_that_could_not_work_is_refused() {
     }
 }
 
-/// Tailscale or Incus would only log these errors on the machine.
+/// Validation must catch invalid Tailscale settings, because the installed machine would only log the error.
 #[test]
 fn a_tailnet_that_would_not_be_joined_is_refused() {
     let tailnet = || changed(join(), |seed| seed.tailscale = Given::Known(tailscale()));

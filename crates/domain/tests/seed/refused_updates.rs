@@ -94,7 +94,7 @@ fn proxies_that_incusos_would_not_reach_are_refused() {
     }
 }
 
-/// IncusOS either accepts these values without checking them, or refuses them although its documentation allows them.
+/// IncusOS accepts some of these update settings without a check. It refuses the rest, contrary to its documentation.
 #[test]
 fn updates_that_would_not_happen_are_refused() {
     let check = |attribute: &str, words: &str, change: fn(&mut DeclaredWindow)| {

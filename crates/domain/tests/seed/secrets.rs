@@ -9,10 +9,10 @@ use crate::fixtures::*;
 use crate::golden;
 
 proptest! {
-    // Few cases suffice, because each one tries every golden seed with three ways to paste the key.
+    // 100 cases suffice, because each case pastes the key into every golden seed in three ways.
     #![proptest_config(ProptestConfig { cases: 100, failure_persistence: None, ..ProptestConfig::default() })]
 
-    /// No issue quotes a key, whichever attribute it is pasted into.
+    /// A validation issue never quotes a secret key, even if the user pastes the key into the wrong attribute.
     #[test]
     fn no_issue_repeats_a_key(
         path in prop::sample::select(&TEXTS[..]),
@@ -32,7 +32,7 @@ proptest! {
     }
 }
 
-/// Detects whether `T` implements `Debug`. If it does, the inherent `PRINTS` shadows the trait's constant.
+/// `Probe::<T>::PRINTS` is true if `T` implements `Debug`. Otherwise it resolves to `Fallback::PRINTS`, which is false.
 struct Probe<T>(PhantomData<T>);
 
 trait Fallback {
@@ -45,7 +45,7 @@ impl<T: std::fmt::Debug> Probe<T> {
     const PRINTS: bool = true;
 }
 
-/// No log line can print a key by accident.
+/// Without `Debug`, a log line can't print a secret key by accident.
 #[test]
 fn types_with_keys_do_not_implement_debug() {
     let probes = [

@@ -6,7 +6,7 @@ use domain::value::given::Given;
 use crate::fixtures::*;
 use crate::golden;
 
-/// A file that is rendered as known doesn't change when an unknown attribute becomes known.
+/// If a file's content is known at plan time, it must stay the same once the unknown attributes get their values.
 #[test]
 fn a_file_is_unknown_while_one_of_its_inputs_is() {
     for (case, seed) in golden::cases() {

@@ -35,7 +35,7 @@ pub struct GeneratedCertificate {
     pub fingerprint: Fingerprint,
 }
 
-/// The step that failed. The library's error is dropped, because it could quote the key.
+/// Why generating a certificate failed. It omits the underlying error, which could quote the private key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum SelfSignedError {
     /// Key generation failed, for example because no random numbers were available.

@@ -24,7 +24,7 @@ pub(super) struct EndpointCache(Mutex<CachedEndpoint>);
 
 #[derive(Default)]
 struct CachedEndpoint {
-    /// The index and the cluster of the endpoint that passed the health check and has not failed since.
+    /// The endpoint in use, as its index and its cluster. `None` until a health check passes, and after a failure.
     good: Option<(usize, KnownCluster)>,
     /// The index at which the next search starts.
     first: usize,
@@ -82,8 +82,8 @@ impl Client {
         Some(index)
     }
 
-    /// Checks the endpoints in order and returns the first that passes. A slow check keeps running while the next check
-    /// starts, because a slow endpoint may still be alive: the whole cluster may be slow.
+    /// Starts the health checks of the endpoints one after another, and returns the first endpoint that passes. A slow
+    /// check is not cancelled when the next one starts, because all endpoints may be equally slow.
     async fn search(
         &self,
         known: &CachedEndpoint,
@@ -139,7 +139,8 @@ impl Client {
             None => KnownCluster {
                 certificate: Fingerprint::parse(&server.environment.certificate_fingerprint)
                     .map_err(|error| TransportError::Unreadable(malformed(&error.to_string())))?,
-                // With `acme.domain` set, each renewal changes the fingerprint, so the domain identifies the cluster.
+                // ACME renewals change the certificate's fingerprint, so also identify the cluster by its
+                // `acme.domain`.
                 host: server
                     .config
                     .get("acme.domain")
@@ -157,7 +158,7 @@ impl Client {
                 .await
                 .map(drop)
         };
-        // A client that is restricted to some projects gets 403 here, although the endpoint is healthy.
+        // A 403 counts as healthy: Incus denies the database check to clients that are restricted to some projects.
         let asked = match asked {
             Err(TransportError::Unavailable { code: 403, .. }) => Ok(()),
             asked => asked,
@@ -199,8 +200,8 @@ impl Client {
 }
 
 impl Reply {
-    /// Returns an error if the response is a 503 for the whole server, so that another endpoint is worth trying. A 503
-    /// for a storage pool, a network or a target member is an ordinary response.
+    /// Returns an error if the response is a 503 that means the whole server is unavailable. Returns `None` if the 503
+    /// concerns only a storage pool, a network or a target member.
     pub(super) fn outage(&self) -> Option<TransportError> {
         if self.status != http::StatusCode::SERVICE_UNAVAILABLE {
             return None;

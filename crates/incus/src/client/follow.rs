@@ -106,8 +106,8 @@ fn ended(doing: &str, operation: Operation) -> Result<Operation, Error> {
     }
 }
 
-/// Recovers the failure of a deleted operation from the error that `/wait` returned. Returns that error unchanged, as
-/// `Err`, if the wait only timed out or did not find the operation.
+/// Converts `told`, an error from `/wait`, to [`Error::OperationFailed`], for an operation that Incus has since
+/// deleted. Returns `Err(told)` if `told` only says that the wait timed out or that the operation was not found.
 fn failure_from_wait(doing: &str, operation: &Operation, told: Error) -> Result<Error, Error> {
     match told {
         Error::Refused { code, message, .. }

@@ -1,5 +1,5 @@
 //! Bootstraps a cluster or joins one: `/1.0/cluster`. A join replaces the database and the trust store of the joining
-//! server, so a client outside that server must send the request.
+//! server, so the program that sends the request must not run on that server.
 
 use std::fmt;
 
@@ -34,7 +34,7 @@ pub struct MemberKey {
     /// The name of the pool or the network.
     pub name: String,
     pub key: String,
-    /// Empty when Incus lists the keys that a joining server must supply.
+    /// The value for the joining server. It is empty in the response of [`get`], which only lists the required keys.
     pub value: String,
 }
 
@@ -43,7 +43,6 @@ pub struct MemberKey {
 /// `cluster_address` is mandatory. Without it the server would bootstrap its own cluster, and could never join another.
 #[derive(Clone, PartialEq)]
 pub struct Join {
-    /// The name of the new member.
     pub server_name: String,
     /// The `address:port` at which the other members reach the new member. It must not be a wildcard.
     pub server_address: String,
@@ -79,9 +78,9 @@ pub fn get() -> Request<Cluster> {
     Request::get(path(&["cluster"]), doing, envelope::metadata)
 }
 
-/// Turns the server into a cluster of one member, which changes its certificate.
+/// Turns the server into a cluster of one member. The server then presents a different certificate.
 ///
-/// Check with [`get`] first. Incus accepts a second bootstrap, which fails later but still changes the server's name.
+/// Call [`get`] first. If the server is already in a cluster, the operation fails but still renames the server.
 pub fn bootstrap(server_name: &str) -> Request<Operation> {
     let doing = format!("bootstrapping a cluster on server {server_name}");
     Request::put(path(&["cluster"]), doing, envelope::operation)

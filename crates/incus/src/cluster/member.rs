@@ -39,8 +39,8 @@ impl From<Member> for MemberPut {
     }
 }
 
-/// How to remove a member. Incus's `pending=1` for unfinished joins is not offered: in tests it removed active members
-/// too, and the next join replaces a pending member anyway.
+/// How to remove a member. There is no variant for `pending=1`, Incus's option to remove a half-joined member. In tests
+/// that option also removed active members, and a new join replaces a half-joined member anyway.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Removal {
     /// The member becomes a standalone server. Incus refuses this while the member is not empty.
@@ -106,7 +106,7 @@ pub fn remove(name: &str, removal: Removal) -> Request<()> {
     }
 }
 
-/// Parses the error of a refused graceful removal. No other API reports which images exist on only one member.
+/// Parses Incus's error for a refused graceful removal. Only this error reveals which images exist on no other member.
 pub fn parse_removal_blockers(refusal: &str) -> Option<RemovalBlockers> {
     let (_, behind) = refusal.split_once("ode still has the following ")?;
     let (what, names) = behind.split_once(": ")?;

@@ -93,8 +93,8 @@ fn parse_token(reply: &Reply) -> Result<Token, ResponseError> {
     })
 }
 
-/// Returns the unused join token that an operation represents, if any. Other tokens, such as those for clients, have no
-/// server name.
+/// Returns the unused join token that `operation` represents, or `None` for any other operation. Join tokens differ
+/// from other tokens, such as client tokens, in that their metadata has a server name.
 fn parse_pending(mut operation: Operation) -> Option<Pending> {
     let metadata = std::mem::take(&mut operation.metadata);
     let metadata: Metadata = serde_json::from_value(metadata.into_iter().collect()).ok()?;

@@ -27,10 +27,9 @@ pub enum TransportError {
         certificate: Fingerprint,
         lapse: ValidityError,
     },
-    /// The request is not valid HTTP.
     #[error("the request is not valid HTTP")]
     Unwritable(#[source] http::Error),
-    /// The caller's condition was false, so the request was not sent.
+    /// The `holds` callback of `Client::send_while` returned false, so the request was not sent.
     #[error("the request was cancelled before it was sent")]
     Withheld,
     #[error("the connection broke")]
@@ -42,13 +41,12 @@ pub enum TransportError {
     Websocket(#[source] Box<tokio_tungstenite::tungstenite::Error>),
     #[error("the SFTP session broke")]
     Sftp(#[source] std::io::Error),
-    /// The server closed the websocket.
     #[error("the server closed the websocket")]
     Closed,
     /// The websocket received nothing, not even a ping.
     #[error("the server sent nothing for {}", Seconds(*_0))]
     Silent(Duration),
-    /// The server cannot reach the cluster's database, or reports that it is unavailable.
+    /// The server reports that it is unavailable, or it can't reach the cluster's database.
     #[error("the server is not available (error {code}: {message})")]
     Unavailable { code: u16, message: String },
     /// The server answers but cannot query its database. In a cluster, the quorum is lost or the server was removed.

@@ -1,5 +1,5 @@
-//! Runs a command in an instance with its input and output attached, as `incus exec` does.
-//! Incus opens one websocket for control, and one for a terminal or three for pipes. Binary messages carry data, and a
+//! Runs a command in an instance with its input and output attached, as `incus exec` does. It uses a control websocket,
+//! plus either one websocket for a terminal or one each for stdin, stdout and stderr. Binary messages carry data, and a
 //! text message ends a stream. Incus kills the command when the control socket closes.
 
 use std::future::pending;
@@ -46,7 +46,7 @@ pub struct Streams {
     pub control: Receiver<Control>,
 }
 
-/// Runs a command and returns its exit code after all its output. Dropping the future kills the command.
+/// Runs a command, forwards all its output, and then returns its exit code. Dropping the future kills the command.
 ///
 /// # Errors
 /// Fails if the command cannot be started or a connection breaks. A non-zero exit code is not an error.
@@ -91,7 +91,7 @@ pub async fn exec_attached(
     let hang_up = Notify::new();
     let copying = async {
         let copied = try_join_all(outputs).await;
-        // Incus ends the operation only after the input of a terminal has ended.
+        // With a terminal, Incus finishes the operation only after stdin has ended, so end stdin now.
         if streams.terminal.is_some() {
             hang_up.notify_one();
         }
@@ -165,8 +165,8 @@ async fn send_controls(mut commands: Receiver<Control>, socket: &mut WebsocketWr
     }
 }
 
-/// Returns the URL path of one of an operation's websockets. If the operation has no secret for `stream`, Incus rejects
-/// the URL.
+/// Returns the URL path of the operation's websocket for `stream`, such as `control`. The path includes the websocket's
+/// secret. If the operation lists no such secret, the secret stays empty and Incus rejects the connection.
 fn socket_path(operation: &Operation, stream: &str) -> String {
     let secrets = operation.metadata.get("fds");
     let secret = secrets.and_then(|secrets| secrets[stream].as_str());

@@ -12,8 +12,8 @@ use crate::request::escape;
 /// The placeholder for a password in messages.
 const REDACTED: &str = "(secret)";
 
-/// The minimum length of a password that is redacted anywhere in a message. A shorter password also occurs inside
-/// ordinary words, so the redacted words would reveal it.
+/// Only passwords of at least this length are redacted wherever they occur in a message. Redacting a shorter password,
+/// such as `ag`, would turn "image" into "im(secret)e" and so reveal the password.
 const SHORTEST_REDACTED: usize = 4;
 
 /// A user name and a password. `Debug` shows neither.

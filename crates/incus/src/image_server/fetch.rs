@@ -118,7 +118,7 @@ async fn fetch_once(
     for (name, value) in headers {
         request = request.header(name, value);
     }
-    // Plain HTTP uses no tunnel, so the proxy reads the request and needs the absolute URL.
+    // For an http:// URL the proxy forwards the request itself, without a tunnel, so it needs the absolute URL.
     let forwarder = proxy.filter(|_| !connect::is_https(uri));
     if let Some(proxy) = &forwarder {
         request = request.uri(uri);

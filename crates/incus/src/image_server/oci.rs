@@ -18,7 +18,7 @@ pub use config::Config;
 const MANIFESTS: &str = "application/vnd.oci.image.index.v1+json, application/vnd.oci.image.manifest.v1+json, \
      application/vnd.docker.distribution.manifest.list.v2+json, application/vnd.docker.distribution.manifest.v2+json";
 
-/// Registries accept manifests of up to 4 MiB, and Incus's `skopeo` reads configurations of up to that size.
+/// The size limit of a manifest or an image configuration. Registries and `skopeo`, which Incus runs, also allow 4 MiB.
 const LARGEST_DOCUMENT: usize = 4 << 20;
 
 /// A repository of a registry. It caches its token for later requests.
@@ -136,8 +136,8 @@ impl Repository {
 
 /// Returns the base URL of the registry's API and the full name of the repository.
 ///
-/// Docker Hub's API has another host name, and its official images are under `library/`. A path in `server` becomes a
-/// prefix of the repository.
+/// For `docker.io`, the API is at `registry-1.docker.io`, and `nginx` becomes `library/nginx`. If `server` has a path,
+/// as in `https://host/team`, then `web` becomes `team/web`.
 fn address(server: &str, repository: &str) -> (String, String) {
     let (scheme, rest) = server.split_once("://").unwrap_or(("https", server));
     let (host, folder) = rest.split_once('/').unwrap_or((rest, ""));
@@ -215,7 +215,7 @@ mod tests {
         }
     }
 
-    /// The members must pull the same repository that the lookup has resolved.
+    /// Incus must pull from the same repository, such as `library/nginx`, in which this client has resolved the tag.
     #[test]
     fn images_of_docker_hub_are_pulled_under_a_name_that_its_server_knows() {
         for (server, repository, expected) in [

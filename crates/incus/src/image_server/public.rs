@@ -17,7 +17,7 @@ const PROJECT: &str = "default";
 /// Resolves a name to the image's current fingerprint.
 ///
 /// # Errors
-/// [`Error::NotFound`] also if the image is for another instance type or architecture.
+/// [`Error::NotFound`] if the image is missing, or if its instance type or architecture differs from `wanted`.
 pub async fn look_up(server: &str, wanted: &ImageQuery<'_>) -> Result<String, Error> {
     let fingerprint = match wanted.name {
         Name::Alias(alias) => {

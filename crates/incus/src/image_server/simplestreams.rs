@@ -50,7 +50,8 @@ struct Version {
     items: BTreeMap<String, Item>,
 }
 
-/// A file of a version. The entry of the metadata file also holds one combined hash for each of the other files.
+/// One file of an image version. A metadata file's `combined_*` hashes each cover the metadata and one root file
+/// system.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Item {
@@ -105,7 +106,7 @@ async fn read<T: DeserializeOwned>(url: &str) -> Result<T, Error> {
 struct Candidate<'a> {
     /// The version. It starts with the date, so the newest sorts last.
     serial: &'a str,
-    /// The rank of the file type within one version. Incus prefers the highest.
+    /// Ranks the image formats of the same version. Incus prefers the format with the highest number.
     preference: u8,
     fingerprint: &'a str,
 }
@@ -136,8 +137,8 @@ fn choose<'a>(
 }
 
 impl Product {
-    /// Whether this product can contain the wanted image. An alias that ends in `/ARCH` overrides the wanted
-    /// architecture.
+    /// Whether this product can contain the wanted image. If the wanted alias ends in an architecture, as in
+    /// `debian/12/arm64`, that architecture is used instead of `wanted.architecture`.
     fn may_be(&self, wanted: &ImageQuery<'_>) -> bool {
         let same_architecture = kernel_name(&self.arch) == wanted.architecture;
         let Name::Alias(alias) = wanted.name else {
@@ -172,7 +173,7 @@ impl Product {
 }
 
 impl Version {
-    /// Returns the preference and the fingerprint of each image in this version.
+    /// Returns each image of this version as the rank of its format (higher is better) and its fingerprint.
     fn images(&self, for_vms: bool) -> Vec<(u8, &str)> {
         let has = |kind: &str| self.items.values().any(|item| item.ftype == kind);
         let mut images = Vec::new();

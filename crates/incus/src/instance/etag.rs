@@ -54,7 +54,7 @@ pub fn remove_devices(
 
 fn read(reply: &Reply) -> Result<InstanceWithEtag, ResponseError> {
     let instance: Instance = envelope::metadata(reply)?;
-    // These fields are null if the member is unreachable. Writing the instance back would then erase them.
+    // Incus omits config, devices and profiles if the instance's member is unreachable. A PUT would then erase them.
     if instance.config.is_none() || instance.devices.is_none() || instance.profiles.is_none() {
         return Err(ResponseError::Malformed(envelope::malformed(
             "the member that hosts the instance does not answer",

@@ -15,7 +15,6 @@ pub struct InstanceState {
     pub status_code: u16,
     /// The host's PID of the instance's init process; 0 when stopped.
     pub pid: i64,
-    /// The number of processes.
     pub processes: i64,
     /// The network interfaces by name; none when stopped.
     #[serde(deserialize_with = "null_as_empty")]
@@ -30,7 +29,7 @@ pub struct InterfaceState {
     pub addresses: Vec<Address>,
     /// The MAC address.
     pub hwaddr: String,
-    /// The name of the peer interface on the host. Some guests report their own interface name here.
+    /// The name of the host's end of this interface, such as `veth1a2b`. Some guests report the guest's end instead.
     pub host_name: String,
     /// `up` or `down`.
     pub state: String,

@@ -44,12 +44,12 @@ pub struct Port {
     pub protocol: String,
     /// The ports to listen on, such as `80,8000-8010`.
     pub listen_port: String,
-    /// One target port for each listen port, or one for all. Empty means the same as the listen ports.
+    /// The ports to forward to: either a single port, or one per listen port. If empty, the listen ports are used.
     pub target_port: String,
     /// The address of the instance.
     pub target_address: String,
-    /// Unknown fields from newer Incus versions. They are written back, so that changing one rule doesn't erase these
-    /// fields from the other rules.
+    /// Fields that newer Incus versions have added. An update resends all rules of a forward, so it would erase these
+    /// fields if they were not kept here.
     #[serde(flatten)]
     pub further: Map<String, Value>,
 }

@@ -22,7 +22,6 @@ use crate::roots;
 /// The timeout of each step of connecting. A live server needs only milliseconds.
 const CONNECT_LIMIT: Duration = Duration::from_secs(5);
 
-/// A bidirectional byte stream.
 pub(super) trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Duplex for T {}
@@ -43,8 +42,8 @@ pub(super) fn port(uri: &Uri) -> u16 {
         .unwrap_or(if is_https(uri) { 443 } else { 80 })
 }
 
-/// Opens a connection for a request to `target`. With plain HTTP and a proxy, it connects only to the proxy. Errors
-/// name `url`.
+/// Opens a connection for a request to `target`. If `target` is an http:// URL and there is a proxy, the connection
+/// ends at the proxy. `url` is used only in error messages.
 pub(super) async fn open(url: &str, target: &Uri, proxy: Option<&Proxy>) -> Result<Stream, Error> {
     let unreachable = |cause| Error::Unreachable {
         url: url.to_owned(),

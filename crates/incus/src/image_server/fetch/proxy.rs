@@ -9,7 +9,6 @@ use hyper_util::client::proxy::matcher::Matcher;
 use super::connect::{host, is_https, port};
 use crate::image_server::ProxyError;
 
-/// An HTTP proxy.
 pub(super) struct Proxy {
     /// The environment variable that configures the proxy.
     pub(super) variable: String,
@@ -59,8 +58,8 @@ fn is_loopback(target: &Uri) -> bool {
     host.eq_ignore_ascii_case("localhost") || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
 }
 
-/// Whether `NO_PROXY` lists the target. `Matcher` handles domains, addresses and networks. This function also handles
-/// ports and `*.domain`.
+/// Whether `NO_PROXY` lists the target. `Matcher` doesn't support entries such as `host:443` and `*.domain`, so this
+/// function first strips the port and the `*`.
 fn is_exempt(target: &Uri, no_proxy: &str) -> bool {
     let port = format!(":{}", port(target));
     no_proxy.split(',').map(str::trim).any(|entry| {

@@ -24,12 +24,12 @@ pub struct Config {
     pub user: String,
     #[serde(deserialize_with = "null_as_empty")]
     pub stop_signal: String,
-    /// The keys are the paths of VOLUME.
+    /// The paths that the Dockerfile declares with `VOLUME`, as the keys of a map.
     #[serde(deserialize_with = "null_as_empty")]
     pub volumes: BTreeMap<String, IgnoredAny>,
 }
 
-/// A manifest has `config`, and an index has `manifests`.
+/// An OCI manifest or an OCI index. Only a manifest sets `config`, and only an index sets `manifests`.
 #[derive(Deserialize)]
 struct Manifest {
     config: Option<Descriptor>,
@@ -57,8 +57,8 @@ struct Blob {
 }
 
 impl Repository {
-    /// Reads the configuration of the image with this digest. `architecture` is the kernel's name, and selects an image
-    /// from an index.
+    /// Reads the configuration of the image with this digest. If the digest names a multi-architecture index,
+    /// `architecture`, such as `x86_64`, selects the image.
     ///
     /// # Errors
     /// [`Error::NotFound`] if the registry lacks the image, or has it for other architectures only.

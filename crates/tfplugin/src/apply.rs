@@ -104,7 +104,7 @@ fn check_applied(
         };
     }
     let mut state = normalize_state(schema, state, &mut diagnostics).unwrap_or_else(|| {
-        // The returned state doesn't fit the schema, but a created object must stay tracked. Store the planned state.
+        // The returned state doesn't fit the schema. After a create, store the planned state so the object isn't lost.
         if prior.is_null() {
             without_unknown(planned.clone())
         } else {
@@ -266,7 +266,7 @@ fn normalize_state(schema: &Schema, state: Value, diagnostics: &mut Diagnostics)
     };
     null_write_only(&schema.attributes, &mut state);
     if !state.is_wholly_known() {
-        // Unknown values are expected after a failure, so they need no error of their own then.
+        // A failed call may leave values unknown, so report unknown values only if there is no other error.
         if !diagnostics.has_errors() {
             for path in unknown_paths(&state) {
                 diagnostics.push(

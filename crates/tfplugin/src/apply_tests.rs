@@ -128,7 +128,7 @@ async fn unknown_values_after_apply_are_reported_and_nulled() {
     assert!(
         applied.state.attr("inner").attr("id").is_null() && !applied.state.attr("inner").is_null()
     );
-    // After a failure, unknown values cause no additional error.
+    // If the call has already failed, an unknown value in its result adds no second error.
     let applied = apply_with(unknown, failure(), Value::Null, thing("a", "1m")).await;
     assert_eq!(applied.diagnostics, failure());
     assert!(applied.state.is_wholly_known() && !applied.state.is_null());

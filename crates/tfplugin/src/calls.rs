@@ -40,7 +40,7 @@ impl Calls {
         self.run_with_parent(&self.current(), handler).await
     }
 
-    /// Like `run`, but ignores an earlier stop request. For cleanup, such as closing an ephemeral resource.
+    /// Like `run`, but the call isn't cancelled by an earlier `stop`. For cleanup, such as closing ephemeral resources.
     pub(crate) async fn run_also_when_stopped<T, F>(
         &self,
         handler: impl FnOnce(Call) -> F + Send + 'static,

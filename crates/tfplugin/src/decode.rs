@@ -9,8 +9,8 @@ use crate::{Path, PathStep};
 /// The maximum nesting depth of a value. Real schemas stay below 10.
 pub(crate) const MAXIMUM_DEPTH: usize = 100;
 
-/// The maximum number of nested values in one value. Real ones have thousands. A null takes one byte on the wire but
-/// many in memory, so a message full of nulls could exhaust memory.
+/// The maximum number of nested values in one decoded value. Real states have only thousands. Without a limit, a
+/// message full of nulls could exhaust memory, because a null takes one byte on the wire but many bytes in memory.
 pub(crate) const MAXIMUM_VALUES: usize = 1 << 20;
 
 /// An error for bytes that don't encode a value of the expected type.

@@ -29,13 +29,13 @@ pub(crate) struct HostEnvironment {
     pub(crate) client_certificate: Option<String>,
     /// The directory in which to create the socket's temporary directory.
     pub(crate) socket_folder: Option<PathBuf>,
-    /// Whether the client expects a seventh handshake field. Older clients would read it as part of the sixth.
+    /// Whether the client expects the seventh handshake field (multiplexing). Older clients can't parse that field.
     pub(crate) asks_for_multiplexing: bool,
 }
 
 impl HostEnvironment {
-    /// Reads the environment. Ignores the offered protocol versions: this crate supports only version 6, and a client
-    /// that can't use it reports a better error itself.
+    /// Reads the environment variables, except the list of protocol versions that the client offers. This crate always
+    /// answers with version 6. A client that doesn't support version 6 then reports a clear error itself.
     pub(crate) fn read(
         variable: impl Fn(&str) -> Option<OsString>,
     ) -> Result<HostEnvironment, MissingCookie> {

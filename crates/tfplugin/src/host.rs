@@ -14,8 +14,8 @@ use crate::calls::Calls;
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The time that OpenTofu has to reconnect after its connection broke during a call.
 const RECONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// If a connection closes within this time after a dropped RPC, it broke during that call. If it closes later, the
-/// client has only closed an idle connection.
+/// A connection that closes within this time after a dropped RPC counts as broken during that RPC. A connection that
+/// closes later counts as an idle connection that the client closed on purpose.
 const BROKEN_CALL_WINDOW: Duration = Duration::from_secs(5);
 
 /// Tracks the liveness of the OpenTofu process that started this provider.
@@ -59,8 +59,8 @@ impl Host {
         ConnectionGuard(self.clone())
     }
 
-    /// Waits until there is no connection and the parent process has exited. The parent may be a wrapper that outlives
-    /// OpenTofu, so this also returns if the connection broke during a call and OpenTofu didn't reconnect.
+    /// Waits until no connection is open and OpenTofu is gone. It counts as gone if the parent process has exited, or
+    /// if a connection broke during a call and wasn't reopened. The latter covers a parent that only wraps OpenTofu.
     pub(crate) async fn wait_until_gone(&self) {
         while !self.is_gone(parent_id() != self.parent) {
             tokio::time::sleep(POLL_INTERVAL).await;
@@ -109,7 +109,7 @@ mod tests {
         assert!(cut_off.is_err());
     }
 
-    /// OpenTofu keeps a provider until the whole apply is done, and may need it only at the end.
+    /// OpenTofu may leave a provider idle for hours and call it at the end of an apply, so the provider must not exit.
     #[tokio::test(start_paused = true)]
     async fn a_live_host_may_stay_disconnected_for_hours() {
         let host = Host::new(Calls::default());

@@ -90,7 +90,7 @@ impl IdentitySchema {
             .any(|attribute| attribute.required_for_import)
         {
             faults.push(Diagnostic::error(
-                "The identity has no attribute that is required for import",
+                "The identity schema must have at least one attribute with `required_for_import`",
             ));
         }
         for attribute in &self.attributes {
@@ -126,8 +126,8 @@ pub(crate) fn by_name(schema: Option<IdentitySchema>, state: &Value) -> Value {
     Value::Object(members)
 }
 
-/// Derives the identity from a state, and fails if it contradicts `before`. Returns `before` while the identity is
-/// unknown, and null for a null state.
+/// Derives an object's identity from its state. Fails if that changes a known attribute of the previous identity,
+/// `before`. Returns `before` if the derived identity is partly unknown or all null. Returns null for a null state.
 pub(crate) fn of_state(
     resource: &dyn Resource,
     schema: &IdentitySchema,
@@ -163,7 +163,7 @@ fn attributes_of(identity: &Value) -> impl Iterator<Item = &Value> {
 }
 
 fn changed(name: &str) -> Diagnostic {
-    Diagnostic::error(format!("The identity of the object changed in {name:?}")).detail(
+    Diagnostic::error(format!("The object's identity attribute {name:?} changed")).detail(
         "An object's identity must never change. Either a different object now has the same name, or the provider has a \
          bug: a change of this attribute should replace the object.",
     )

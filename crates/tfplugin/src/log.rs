@@ -65,9 +65,9 @@ pub fn error(message: &str, fields: &[Field<'_>]) {
     log(Level::Error, message, fields);
 }
 
-/// Longer texts are truncated, so that a line stays under OpenTofu's 64 KiB limit even if every character is escaped.
+/// Texts are cut to this many characters, so that even a fully escaped line stays under OpenTofu's 64 KiB limit.
 const MAX_TEXT_CHARS: usize = 500;
-/// Further fields are dropped, so that a line stays under OpenTofu's 64 KiB limit.
+/// A log line keeps at most this many fields, so that it stays under OpenTofu's 64 KiB limit.
 const MAX_FIELDS: usize = 8;
 
 fn log(level: Level, message: &str, fields: &[Field<'_>]) {
@@ -82,8 +82,8 @@ fn log(level: Level, message: &str, fields: &[Field<'_>]) {
     let _ = std::io::stderr().lock().write_all(line.as_bytes());
 }
 
-/// Returns the minimum log level, parsed as OpenTofu does: an empty variable counts as unset, and an unknown level
-/// means trace. The default is warn. OpenTofu hides those lines without `TF_LOG`, but writing them costs little.
+/// Returns the minimum log level from `TF_LOG_PROVIDER` or `TF_LOG`. As in OpenTofu, an empty variable counts as unset
+/// and an unknown level means trace. The default is warn, which is cheap even though OpenTofu then hides the lines.
 fn min_level(variable: impl Fn(&str) -> Option<String>) -> Level {
     let set = |name| variable(name).filter(|wish| !wish.is_empty());
     let wish = set("TF_LOG_PROVIDER").or_else(|| set("TF_LOG"));

@@ -1,6 +1,6 @@
-//! Applies the schema's plan rules in the order that OpenTofu expects: fill in defaults, null write-only values, and
-//! keep the prior spelling of equivalent values. If the result differs from the prior state, the rules then mark
-//! computed values unknown and find replacements. Without that condition, no plan would ever be empty.
+//! Applies the schema's plan rules. The first rules fill in defaults, set write-only values to null, and keep the prior
+//! spelling of equivalent values. The remaining rules mark computed values unknown and find replacements. They run only
+//! if the planned state differs from the prior state, because otherwise every plan would show a change.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -82,9 +82,9 @@ pub(crate) fn null_write_only(attributes: &[Attribute], value: &mut Value) {
     }
 }
 
-/// Restores the old value wherever `same_meaning` finds the new value equivalent. Nested attributes are compared leaf
-/// by leaf. Plain maps and lists are compared whole, because OpenTofu rejects a mix of prior and configured elements in
-/// them.
+/// Copies a value from `old` to `new` wherever the attribute's `same_meaning` says that both are equivalent. Recurses
+/// into nested attributes. A plain map or list is copied whole or not at all, because OpenTofu rejects a collection
+/// that mixes prior and configured elements.
 pub(crate) fn keep_spelling(attributes: &[Attribute], old: &Value, new: &mut Value) {
     let Value::Object(members) = new else { return };
     for attribute in attributes {
@@ -162,7 +162,7 @@ fn find_replacements(
     }
 }
 
-/// The position of an object within a nested attribute.
+/// Where an object is in a nested attribute: the attribute's value itself, under a map key, or at a list index.
 enum Position {
     Itself,
     Key(String),
@@ -175,7 +175,7 @@ impl Position {
         match self {
             Position::Itself => value,
             Position::Key(key) => value.attr(key),
-            // Without such an element, `attr("")` yields unknown for an unknown list and null otherwise.
+            // If the element is missing, `attr("")` gives the fallback: unknown if the list is unknown, else null.
             Position::Index(index) => value
                 .as_list()
                 .and_then(|elements| elements.get(*index))

@@ -11,7 +11,7 @@ use crate::{
     UpdateRequest, same_duration, timeouts_attribute,
 };
 
-/// A resource with an attribute for each plan rule. `own` replaces its `plan` method.
+/// A resource with one attribute for each plan rule. Its `plan` method calls `own`, which each test can set.
 struct Thing {
     own: fn(&mut Plan<'_>),
 }

@@ -15,7 +15,7 @@ use crate::story::{GOOD, Kind, Setup};
 /// Longer than the health window of the stories.
 const WINDOW: Duration = Duration::from_secs(6);
 
-/// A judge, and the forwards that it sees next.
+/// The `Judge` under test, and the network forwards (as JSON) that the next call of `see` shows to it.
 struct History(Judge, Value);
 
 impl History {
@@ -26,8 +26,8 @@ impl History {
         Self(judge, json!([]))
     }
 
-    /// Shows the judge these instances, each written as `replica generation` with `+` if it runs. Any other text names
-    /// a foreign instance.
+    /// Shows the judge a list of instances. `"0 1"` is replica 0 in generation 1, stopped, and `"0 1+"` is the same
+    /// instance running. Any other text is the name of an instance that doesn't belong to the app.
     fn see(&mut self, instances: &[&str]) -> Judged {
         let seen = instances.iter().map(|text| {
             let one = instance(text);
@@ -48,7 +48,7 @@ impl History {
         self.see(instances).expect("a good beginning");
     }
 
-    /// Sets the forward of `m1` to port 53 of these workloads.
+    /// Replaces all forwards with one on member `m1`, which has an entry for port 53 for each of `workloads`.
     fn forward(&mut self, workloads: &[&str]) -> &mut Self {
         let port = |name: &&str| {
             let description = format!(
@@ -81,7 +81,7 @@ impl History {
         self.0.check_request('A', line, body)
     }
 
-    /// Records and sends the create of this generation.
+    /// Shows the judge a rollout that records the step "create generation" and then sends the create request.
     fn create(&mut self, replica: u32, generation: u64) -> Judged {
         self.record(&[&format!(
             "replica {replica}: create generation {generation}"

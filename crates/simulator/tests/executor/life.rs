@@ -26,7 +26,7 @@ fn spec() -> AppSpec {
     declare("web", AppType::GenericStateless, Replicas::Count(2), "good")
 }
 
-/// Waits until Incus has finished the killed process's requests, then resumes the app as a new process.
+/// Waits until Incus has finished any requests of a killed apply, then resumes the rollout of the app `web`.
 async fn resume(cluster: &Cluster) {
     sleep(Duration::from_secs(90)).await;
     let record = store::read_fleet(cluster)

@@ -54,8 +54,8 @@ fn with_paused_clock<F: Future<Output = ()>>(test: impl Fn() -> F + Sync) {
             .start_paused(true)
             .build();
         runtime.expect("a runtime").block_on(async {
-            // Tie the product's clock to tokio's. Otherwise health windows would take real time while timeouts expire
-            // at once.
+            // Make the product's clock follow the paused tokio clock. Otherwise health windows would pass in real time,
+            // while tokio's timeouts would expire at once.
             reconcile::context::clock::set(domain::value::moment::Moment(1_800_000_000_000));
             test().await;
         });
@@ -87,7 +87,7 @@ fn for_each(numbers: core::ops::Range<u64>, play: impl Fn(u64) + Sync) {
     });
 }
 
-/// Each entry lists the fragments of a log line that the default seeds must produce.
+/// Events that the default seeds must cover. For each entry, some log line must contain all of the entry's strings.
 const COVERED: [&[&str]; 9] = [
     &["PUT networks", "/forwards/"],
     &["DELETE networks", "/forwards/"],
@@ -131,7 +131,7 @@ fn every_story_of_the_real_executor_ends_well() {
     );
 }
 
-/// Cuts the power before or after every 29th request of a rollout. `EXECUTOR_CUTS=1` cuts at every request.
+/// Repeats a rollout with a power cut at request N, and raises N in steps of 29. `EXECUTOR_CUTS` sets another step.
 #[test]
 fn a_power_cut_at_any_request_is_healed_by_the_next_apply() {
     let every = std::env::var("EXECUTOR_CUTS").ok();

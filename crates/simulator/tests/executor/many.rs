@@ -1,4 +1,4 @@
-//! Many apps in one apply: how many requests each of them costs, which is what a cluster has to bear.
+//! Measures how many requests Incus receives per workload when one process applies many apps.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -13,13 +13,13 @@ use crate::fixtures::declare;
 use crate::process::{apply_to, cluster};
 use crate::site::Site;
 
-/// As many as OpenTofu applies at the same time.
+/// The number of apps that are applied concurrently. It equals OpenTofu's default `-parallelism`.
 const AT_A_TIME: usize = 10;
 
-/// How long a cluster takes for a list.
+/// The delay added to every response. It imitates the time that a real cluster takes to answer a list request.
 const LIST: Duration = Duration::from_millis(20);
 
-/// The milliseconds that creating and starting a container takes.
+/// How long the simulator takes to create or start a container, in milliseconds.
 const CHANGE: u64 = 800;
 
 #[derive(Default)]
@@ -33,7 +33,7 @@ impl FaultInjector for Counter {
     }
 }
 
-/// `GET /1.0/instances/NAME/state`: everything that is a name of ours is left out.
+/// Replaces names and IDs in a request line with `NAME`, as in `GET /1.0/instances/NAME/state`, to group requests.
 fn kind(line: &str) -> String {
     let is_name = |part: &&str| {
         let is_ours = ["many-", "app.", "work.", "status."];
@@ -55,7 +55,7 @@ fn spec(name: &str, replicas: u32) -> AppSpec {
     spec
 }
 
-/// Applies all of them in one process: how many requests there were for each workload.
+/// Applies all `specs` in one process, and returns the average number of requests per workload.
 async fn measure(specs: &[AppSpec], workloads: f64) -> f64 {
     let mut site = Site::start(CHANGE, &["good"]).await;
     let counter = Arc::new(Counter::default());

@@ -1,5 +1,5 @@
-//! Tests an apply that is paused, as by a closed laptop, while another apply updates the same app. The pause comes
-//! after each write and each read of the fleet project in turn.
+//! Pauses an apply, as closing a laptop would, while a second apply updates the same app. The test repeats this for
+//! every pause point: after each write request, and after each read of the fleet project.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -21,7 +21,7 @@ use crate::site::Site;
 
 const IMAGES: [&str; 3] = ["v1", "v2", "v3"];
 
-/// Signals a pause after `after` matching requests, counted from the one that publishes the revision.
+/// Signals a pause after `after` requests. Counts writes and profile reads, from the POST that publishes the revision.
 struct Pause {
     after: u64,
     done: AtomicU64,
@@ -64,8 +64,8 @@ async fn running(socket: &Path) -> Vec<String> {
     running.map(|one| one.name).collect()
 }
 
-/// Pauses an update to `v2` after `after` requests, and applies `v3` meanwhile. Returns false if the update ended
-/// earlier.
+/// Pauses the apply of image `v2` after `after` requests, and applies `v3` during the pause. Returns false if the apply
+/// of `v2` ended before it could be paused.
 async fn play(r#type: AppType, after: u64) -> bool {
     clock::set(Moment(1_800_000_000_000));
     let mut site = Site::start(20, &IMAGES).await;
@@ -110,14 +110,14 @@ async fn play(r#type: AppType, after: u64) -> bool {
         ended = goes_on => ended,
         () = looks => unreachable!(),
     };
-    // If the apply sent no further request, it had finished before the pause.
+    // If the paused apply sent no request after the pause, its work was already done, so it may succeed.
     let had_ended = ended.is_ok() && pause.done.load(Ordering::Relaxed) == after;
     let is_told = had_ended || matches!(ended, Err(Error::Store(StoreError::Overtaken { .. })));
     assert!(is_told, "{type:?}, paused after {last}: {ended:?}");
     true
 }
 
-/// The resumed apply changes none of the other apply's workloads, and fails with `Overtaken`.
+/// When the paused apply continues, it fails with `Overtaken` and leaves the newer apply's workloads unchanged.
 #[tokio::test(start_paused = true)]
 async fn an_apply_that_was_paused_does_no_harm() {
     for r#type in [AppType::GenericStateless, AppType::GenericExclusive] {

@@ -21,7 +21,7 @@ pub(crate) async fn plan(socket: &Path, spec: &AppSpec) -> Result<Vec<String>, E
     let mut observation = observe::list(cluster).await?.of_app(&spec.name, &work);
     observation.volumes = observe::volumes(cluster, &spec.name).await?;
     let steps = forecast::steps(&Inputs::new(&spec, &observation, &work, clock::now()));
-    // A plan adds the image to a step, but a record doesn't.
+    // Planned steps can end in " from IMAGE", but steps in a rollout record don't. Cut that suffix off.
     let recorded = |step: &String| step.split(" from ").next().map(str::to_owned);
     Ok(steps.iter().filter_map(recorded).collect())
 }

@@ -12,10 +12,10 @@ use crate::declared::APP;
 
 type Config = BTreeMap<String, String>;
 
-/// The name prefix of manual copies in a story.
+/// The name prefix of instances that a story creates to imitate a user who copies a workload by hand.
 pub(crate) const COPY: &str = "copy-of-";
 
-/// An instance in a list.
+/// One entry of the response to `GET /1.0/instances`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub(crate) struct Instance {
     pub(crate) name: String,
@@ -42,7 +42,7 @@ pub(crate) struct Forward {
 
 #[derive(Debug, Deserialize)]
 pub(crate) struct Port {
-    /// `homelab service PROJECT/APP WORKLOAD`.
+    /// Names the port's owner and target, in the format `homelab service PROJECT/APP WORKLOAD`.
     description: String,
     pub(crate) listen_port: String,
     pub(crate) target_address: String,
@@ -69,7 +69,7 @@ pub(crate) fn read(list: &[u8]) -> BTreeMap<String, Instance> {
 }
 
 impl Instance {
-    /// Whether this is a workload of the story's app. A manual copy has the same keys, but is not a workload.
+    /// Whether this is a workload of the app under test. A user's copy has the same config keys, but doesn't count.
     pub(crate) fn is_ours(&self) -> bool {
         self.config.get(key::APP).is_some_and(|app| app == APP) && !self.name.starts_with(COPY)
     }

@@ -1,4 +1,4 @@
-//! Tests of stacks: their member, shared volume and host names, and the addresses that exclusive apps keep.
+//! Tests where a stack is placed, its shared volume and host names, and that exclusive apps keep their addresses.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -59,7 +59,7 @@ impl Site {
         ["ipv4.address", "hwaddr"].map(|key| card[key].as_str().expect(key).to_owned())
     }
 
-    /// Asserts that the hosts file of each of `apps` has exactly these pairs of host name and target app.
+    /// Asserts that each of `apps` has exactly `names` in its hosts file. Each pair is (host name, target app).
     async fn expect_names(&self, apps: &[&str], names: &[(&str, &str)]) {
         let line = |(name, app): &(&str, &str)| format!("{} {name}", self.address(app)[0]);
         for app in apps {
@@ -105,7 +105,7 @@ struct Killer {
 
 impl FaultInjector for Killer {
     fn fate(&self, asked: &RequestView<'_>) -> Fate {
-        // A kill at a read has the same effect as a kill before the next write, so only `make sim` counts reads.
+        // Killing at a GET equals killing before the next write, so skip GETs unless `EXECUTOR_CUTS` is set.
         let counts =
             std::env::var_os("EXECUTOR_CUTS").is_some() || !asked.line().starts_with("GET");
         let before = self.count.fetch_add(usize::from(counts), Ordering::Relaxed);
@@ -136,8 +136,8 @@ fn a_create_that_is_killed_before_or_after_any_request_is_finished_by_the_next_a
     });
 }
 
-/// Kills an apply at request `at` and checks that the next apply finishes. Returns false if the first apply ended
-/// earlier.
+/// Kills an apply at request number `at`, and checks that a second apply finishes the work. Returns false if the first
+/// apply ended before it sent that request.
 async fn kill_and_finish(at: usize, fate: Fate) -> bool {
     let mut site = Site::start(0, &IMAGES).await;
     let killer = Arc::new(Killer {
@@ -299,7 +299,7 @@ fn a_stack_is_destroyed_after_its_apps_and_returns_to_their_volumes() {
             };
             stack::destroy(&Context::new(cluster, &ends()), &destroy).await
         };
-        // This stack takes the emptiest member, so `feeds` goes to one that a new stack would not choose.
+        // Put `other` on the emptiest member first, so that `feeds` lands on a member that is not the default choice.
         apply_stack(cluster, "other").await.expect("a stack");
         apply_feeds(cluster).await;
         let home = site.workload("feeds-db")["location"].clone();

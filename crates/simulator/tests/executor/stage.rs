@@ -41,7 +41,7 @@ struct Stage {
     site: Site,
     witness: Arc<Monitor>,
     processes: u8,
-    /// Whether an external event has not been repaired yet. The result of an apply is not checked meanwhile.
+    /// Whether an external event or a delayed write may have damaged the app. If so, apply results are not checked.
     is_disturbed: bool,
 }
 
@@ -218,7 +218,7 @@ impl Stage {
             Act::Repair => {
                 self.witness.notes().log("machines are repaired");
                 self.witness.notes().judge.disturb(None);
-                // Let delayed requests arrive first.
+                // Wait until Incus has handled all delayed requests, so that none of them arrives after the repair.
                 sleep(SETTLE_TIME).await;
                 repair(&self.witness.control).await;
                 ensure_images(&cluster(&self.site.socket).client, &IMAGES).await;
@@ -229,13 +229,13 @@ impl Stage {
         }
     }
 
-    /// Marks the cluster as disturbed if the faults can have lasting effects.
+    /// Sets `is_disturbed` if `trouble` includes external events or delayed writes, whose effects outlast the process.
     fn note(&mut self, trouble: Faults) {
         let is_held = trouble.network_seed > 0 && trouble.requests_are_held;
         self.is_disturbed |= is_held || trouble.meanwhile.iter().any(Option::is_some);
     }
 
-    /// If the kill came with a power cut, switches all members off and on again.
+    /// If the process was killed and `trouble.power_cut` is set, switches all members off and on again.
     async fn power_returns(&self, end: &End, trouble: Faults) {
         if !trouble.power_cut || !matches!(end, End::Killed) {
             return;

@@ -1,5 +1,5 @@
-//! Generates a story from a seed: the applies and destroys of one app, and the faults during them. Shrinks a failing
-//! story.
+//! Generates a story from a seed. A story is a sequence of applies and destroys of one app, with injected faults.
+//! If a story fails, this module searches for a shorter story that fails too.
 
 use core::fmt;
 use std::time::Duration;
@@ -30,7 +30,7 @@ pub(crate) enum Kind {
     PerNode,
 }
 
-/// The app's surroundings.
+/// Whether the app under test has a network, and whether it is in a stack.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Setup {
     /// The app has no NIC.
@@ -86,7 +86,7 @@ pub(crate) const GOOD: [&str; 2] = ["good-1", "good-2"];
 /// Images whose workloads exit or fail to start.
 pub(crate) const BAD: [&str; 2] = ["ends", "fails"];
 
-/// Faults hit one of a process's first `REQUESTS` requests. A whole rollout has about that many.
+/// Each fault is injected at a request number below this limit. A whole rollout sends about this many requests.
 const REQUESTS: u64 = 150;
 
 pub(crate) fn story(seed: u64) -> Story {
@@ -108,7 +108,7 @@ pub(crate) fn story(seed: u64) -> Story {
     }
 }
 
-/// Returns a story with one upgrade, during which all members lose power at this request.
+/// Returns a story with one upgrade. All members lose power before or after the request that `killed` selects.
 pub(crate) fn cut(kind: Kind, setup: Setup, replicas: u32, killed: (u64, Moment)) -> Story {
     let [before, after] = GOOD.map(|image| setup.wish(image, replicas));
     let trouble = Faults {
@@ -230,7 +230,7 @@ fn with_one_fault_less(trouble: Faults) -> impl Iterator<Item = Faults> {
     parts.into_iter().filter(move |part| *part != trouble)
 }
 
-/// A story's broken invariant and log.
+/// The result of a failed story: the invariant that it broke, and its log.
 #[derive(Debug)]
 pub(crate) struct Failure {
     pub(crate) violation: Violation,

@@ -1,4 +1,4 @@
-//! Tests that a workload is not replaced when one list omits it, as Incus can while the instance moves.
+//! Incus can omit an instance from a list while the instance moves. Tests that such a workload is not replaced.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI32, Ordering::Relaxed};

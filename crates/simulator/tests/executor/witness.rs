@@ -56,7 +56,7 @@ pub(crate) struct Notes {
     pub(crate) judge: Judge,
     /// The first broken invariant.
     pub(crate) violation: Option<Violation>,
-    /// The previous instance list, kept to skip unchanged lists.
+    /// The previous response to the instance list. If the next response is identical, the judge doesn't see it.
     last: Bytes,
     /// The number of requests so far, including successful reads, which are not logged.
     requests: u64,
@@ -167,7 +167,7 @@ impl Process {
             0 => Fate::RequestLost,
             1 => Fate::ResponseLost,
             2 if changes && self.trouble.requests_are_held => {
-                // A held request can undo later changes, so allow outages.
+                // A request that Incus handles late can undo newer changes, so tell the judge to tolerate outages.
                 self.witness.notes().judge.disturb(None);
                 Fate::Held(Duration::from_millis(random.below(HELD)))
             }

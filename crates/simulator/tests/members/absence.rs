@@ -1,4 +1,4 @@
-//! Tests that an unreachable cluster is not mistaken for a missing one when another endpoint is a standalone machine.
+//! Tests that an unreachable cluster is not reported as nonexistent just because a standalone machine still answers.
 
 use incus::Fingerprint;
 use reconcile::member::read_cluster;
@@ -7,7 +7,7 @@ use tokio::net::TcpSocket;
 
 use crate::fleet::Fleet;
 
-/// Otherwise a bootstrap machine would create a second cluster.
+/// If the provider took the cluster for absent, it would create a second cluster on the bootstrap machine.
 #[tokio::test(start_paused = true)]
 async fn a_cluster_that_has_lost_its_database_is_not_taken_for_absent() {
     let fleet = Fleet::with_cluster(&["attic", "basement", "garage"]).await;
@@ -33,8 +33,8 @@ async fn a_cluster_that_has_lost_its_database_is_not_taken_for_absent() {
     assert_eq!(fleet.writes().len(), before, "the pass must not write");
 }
 
-/// A client that knows the cluster's certificate treats an unreachable endpoint as a member. Any other client treats it
-/// as a machine that is not installed yet.
+/// A client that has pinned a cluster certificate assumes that an unreachable endpoint is a member of that cluster.
+/// A client without a pinned certificate assumes that the endpoint is a machine that is not installed yet.
 #[tokio::test(start_paused = true)]
 async fn a_silent_endpoint_of_a_known_cluster_is_not_taken_for_its_absence() {
     let fleet = Fleet::fresh(&["garage"]).await;
@@ -50,7 +50,7 @@ async fn a_silent_endpoint_of_a_known_cluster_is_not_taken_for_its_absence() {
     ] {
         let cluster = fleet.cluster_beside(is_silent.then_some(&silent));
         if is_known {
-            // Pin this machine's own certificate, so that the client knows a cluster and still accepts the machine.
+            // The client needs some pinned cluster certificate. Use that of `garage`, so that `garage` is accepted.
             let fingerprint = fleet["garage"].certificate().fingerprint;
             let fingerprint = Fingerprint::parse(&fingerprint).expect("a fingerprint");
             cluster

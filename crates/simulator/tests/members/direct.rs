@@ -4,7 +4,7 @@ use futures_util::FutureExt as _;
 use serde_json::{Value, json};
 use simulator::server::{Machine, System};
 
-/// Sends a request. Returns `None` if the response is not immediate, as without quorum or for an operation.
+/// Sends a request. Returns `None` if the response would have to wait, for example for quorum or for an operation.
 pub(crate) fn send(machine: &Machine, line: &str, body: &Value) -> Option<Value> {
     machine.control().ask(line, body).now_or_never()
 }
@@ -90,8 +90,8 @@ pub(crate) async fn add_instance(machine: &Machine, name: &str, config: Value) {
     assert_eq!(machine.control().ask(&line, &instance).await["error"], "");
 }
 
-/// Creates the default pool, volumes and network, as IncusOS does after creating the cluster. On IncusOS this fails if
-/// a pool or a second member already exists.
+/// Creates the default pool, volumes and network, as IncusOS does after it has created the cluster. The real IncusOS
+/// fails at this step if a pool or a second member already exists.
 pub(crate) fn apply_defaults(machine: &Machine) {
     let pool = json!({ "name": "local", "driver": "zfs" });
     let define = format!("POST /1.0/storage-pools?target={}", machine.name);

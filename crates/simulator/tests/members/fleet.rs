@@ -156,7 +156,7 @@ impl Fleet {
         .await
     }
 
-    /// Continues a member from its entry in the fleet project, without an OpenTofu configuration.
+    /// Resumes the join of member `name` from its stored `entry` alone, without an OpenTofu configuration.
     pub(crate) async fn resume(
         &self,
         name: &str,
@@ -188,14 +188,14 @@ impl Fleet {
         writes.iter().map(|one| one.line.clone()).collect()
     }
 
-    /// Returns the bodies of all write requests with this line.
+    /// Returns the bodies of all write requests that match `line`, such as `b: PUT /1.0/cluster`.
     pub(crate) fn bodies(&self, line: &str) -> Vec<Value> {
         let writes = &self.traffic().writes;
         let such = writes.iter().filter(|one| one.line == line);
         such.map(|one| one.body.clone()).collect()
     }
 
-    /// Returns the body of the only write request with this line.
+    /// Returns the body of the write request that matches `line`. Panics unless exactly one request matches.
     pub(crate) fn body(&self, line: &str) -> Value {
         let [body] = self.bodies(line).try_into().expect("one such request");
         body

@@ -8,7 +8,7 @@ use crate::fleet::Fleet;
 use crate::site::NAMES;
 use crate::traffic::Request;
 
-/// Checks a request before Incus handles it: `machine` gets only one token, and joins only when it is empty and ready.
+/// Asserts that `request` neither creates a second join token for `machine`, nor joins it unless it is empty and ready.
 pub(crate) fn invariant_only_an_empty_and_ready_machine_joins(
     request: &Request,
     machine: &Machine,
@@ -74,7 +74,7 @@ pub(crate) fn invariant_settled_means_complete(fleet: &Fleet) {
     }
 }
 
-/// The foreign objects that `Site::furnish` added still exist.
+/// Asserts that the certificates, token and volume from `Site::add_foreign_objects` still exist.
 pub(crate) fn invariant_others_keep_what_they_have(first: &Machine) {
     let all = [trusted(first), tokens(first), volumes(first)].concat();
     for theirs in ["client b", "server z", "z", "a data"] {

@@ -21,7 +21,7 @@ async fn a_machine_that_is_still_applying_its_seed_is_waited_for() {
             application,
             initialized,
         };
-        // An IncusOS machine that doesn't list an application yet must not be mistaken for plain Linux.
+        // IncusOS may not list its Incus application yet. Such a machine must not be mistaken for plain Linux.
         let unlisted = System::IncusOs {
             application: "unlisted",
             initialized: true,
@@ -44,7 +44,7 @@ async fn a_machine_that_is_still_applying_its_seed_is_waited_for() {
     }
 }
 
-/// The join request sets only the pool's `source`, and nothing is created on the machine before that request.
+/// The join request's `member_config` holds only the pool's `source`. The volumes are created after the join.
 #[tokio::test(start_paused = true)]
 async fn a_join_sets_the_pool_source_and_then_creates_the_daemon_volumes() {
     let fleet = Fleet::with_cluster(&["a", "b"]).await;
@@ -78,8 +78,8 @@ async fn a_join_sets_the_pool_source_and_then_creates_the_daemon_volumes() {
     assert_eq!(fleet.body(keys), expected);
 }
 
-/// A machine without IncusOS needs neither a pool source nor daemon volumes. Incus 6 and 7 answer the probe
-/// differently.
+/// A machine without IncusOS needs neither a pool source nor daemon volumes. The test covers Incus 6 and 7, because
+/// they answer differently when the provider asks whether the machine runs IncusOS.
 #[tokio::test(start_paused = true)]
 async fn a_plain_linux_machine_joins_without_incusos_defaults() {
     for version in ["7.0.1", "6.0.6"] {
@@ -115,14 +115,14 @@ async fn leftovers_of_a_failed_join_are_deleted_before_the_retry() {
     let once = [&JOIN[..], &clean].concat();
     assert_eq!(fleet.writes(), once.repeat(3));
 
-    // A new process knows of the failed attempts only from the machine's `cluster.https_address`.
+    // A new process has no record of the failed joins. It detects them because `cluster.https_address` is set on `b`.
     fleet["b"].host().join_fails_at = None;
     assert_eq!(fleet.describe_pass(&fleet.joiner("b")).await, "joined");
     assert_eq!(Vec::from_iter(&fleet["b"].host().datasets), ["local/incus"]);
     assert!(tokens(&fleet["a"]).is_empty());
 }
 
-/// The leftovers come from a process that was killed before its cleanup.
+/// Imitates a process that was killed after a failed join, before it could delete the pool that the join left behind.
 #[tokio::test(start_paused = true)]
 async fn leftovers_of_another_process_are_deleted_before_the_join() {
     let fleet = Fleet::with_cluster(&["a", "b"]).await;
@@ -137,8 +137,8 @@ async fn leftovers_of_another_process_are_deleted_before_the_join() {
     );
 }
 
-/// Another machine that takes over the address between the read and the join gets no request, with or without a pinned
-/// certificate.
+/// A different machine takes over the address of `b` after the pass has inspected `b`. The new machine must get no
+/// join request, whether or not `server_fingerprint` is set.
 #[tokio::test(start_paused = true)]
 async fn a_machine_that_was_swapped_after_the_read_gets_no_token() {
     for is_pinned in [true, false] {

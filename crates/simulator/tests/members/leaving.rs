@@ -70,7 +70,7 @@ async fn a_removal_that_was_overtaken_takes_no_further_step() {
     assert_eq!(fleet.writes()[before..], ["a: PATCH /1.0?target=b"]);
 }
 
-/// No agent could act if the member that the agent app names as `primary` were removed.
+/// The agent app names one member as its `primary`. Removing that member would leave no agent that is allowed to act.
 #[tokio::test(start_paused = true)]
 async fn the_primary_of_the_agent_is_not_removed() {
     let (fleet, joiner) = Fleet::with_joined_member().await;

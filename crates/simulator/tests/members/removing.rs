@@ -14,7 +14,7 @@ use crate::invariants::invariant_others_keep_what_they_have;
 use crate::random::Random;
 use crate::site::{Fault, Site, is_thorough};
 
-/// Removes member `b`. Each bit of `case` turns on one of the conditions below.
+/// Tests one removal of member `b`. The bits of `case` set the flags `evacuate` (bit 0) to `dead` (bit 7).
 async fn remove(case: u8) {
     let [
         evacuate,

@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 
 use crate::fleet::Fleet;
 
-/// The apply creates the volumes before the settings that refer to them. It also makes the joiner listen on all
-/// addresses, because the first machine does.
+/// The apply creates the missing volumes first, and then the `storage.*` settings that refer to them. It also makes
+/// `b` listen on all addresses, because `a` listens on `:8443`.
 #[tokio::test(start_paused = true)]
 async fn missing_volumes_and_settings_are_planned_and_then_added() {
     let (fleet, joiner) = Fleet::with_joined_member().await;
@@ -65,7 +65,7 @@ async fn missing_volumes_and_settings_are_planned_and_then_added() {
     assert_eq!(missing(&joiner, &seen.seen), [""; 0]);
 }
 
-/// If a user has pointed a setting at another volume, the default volume is not recreated.
+/// If a user has set `storage.images_volume` to another volume, the apply doesn't recreate the default volume.
 #[tokio::test(start_paused = true)]
 async fn a_key_that_points_elsewhere_is_left_alone() {
     let fleet = Fleet::with_cluster(&["a", "b"]).await;

@@ -40,7 +40,7 @@ async fn a_declared_machine_joins_without_its_configuration() {
     assert_eq!(entries, ["member.b.r1"], "nothing is published");
 }
 
-/// A newer revision may declare something else, so the resumed join must stop.
+/// A join that resumes from revision 1 must stop if revision 2 exists, because the declaration may have changed.
 #[tokio::test(start_paused = true)]
 async fn a_newer_revision_stops_the_resume_before_any_change() {
     let fleet = Fleet::with_cluster(&["a", "b"]).await;

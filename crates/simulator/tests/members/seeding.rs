@@ -45,7 +45,7 @@ async fn nothing_is_written_while_the_first_machine_applies_its_seed() {
     assert_eq!(fleet.describe_pass(&fleet.joiner("b")).await, "joined");
 }
 
-/// Only some IncusOS releases create the volume for logs.
+/// Some IncusOS releases don't create the `logs` volume, so the apply must add it.
 #[tokio::test(start_paused = true)]
 async fn default_volumes_are_kept_and_missing_ones_are_added() {
     let fleet = Fleet::with_cluster(&["a"]).await;
@@ -59,7 +59,7 @@ async fn default_volumes_are_kept_and_missing_ones_are_added() {
     assert_eq!(fleet.body(keys), expected);
 }
 
-/// A seed from another tool may not apply the IncusOS defaults.
+/// A seed that another tool wrote may skip the IncusOS defaults. The apply must then create the storage pool itself.
 #[tokio::test(start_paused = true)]
 async fn a_first_machine_without_pool_gets_the_one_that_incusos_makes() {
     let fleet = Fleet::fresh(&["a"]).await;

@@ -131,7 +131,7 @@ impl Site {
     /// Applies all members with new processes and without faults, until every member is complete.
     pub(crate) async fn settle(&mut self) {
         self.memory.clear();
-        // If the pool is created late, each member needs a second pass.
+        // A member stays incomplete if its pass runs before the storage pool exists, so repeat the passes.
         for _ in 0..3 {
             let mut are_complete = true;
             for name in NAMES {
@@ -156,7 +156,7 @@ impl Site {
             eprintln!("  {}", request.line);
             judge(request);
             let (machine, line) = request.line.split_once(": ").expect("a machine");
-            // Token and join requests are not idempotent, so `Twice` skips them.
+            // `Fault::Twice` doesn't repeat token and join requests, because they are not idempotent.
             let joins = ["PUT /1.0/cluster", "POST /1.0/cluster/members"].contains(&line);
             let write = writes.next();
             match fault {

@@ -73,7 +73,7 @@ impl TestServer {
         answer.document()["metadata"].take()
     }
 
-    /// Waits for the operation that a response refers to, and returns the wait's response.
+    /// Calls `/wait` on the operation that `answer` refers to, and returns the JSON response of that call.
     pub(crate) fn end_of(&self, answer: &Response) -> Value {
         let document = answer.document();
         let address = document["operation"].as_str().expect("an operation");

@@ -74,7 +74,7 @@ async fn a_silent_member_is_waited_for_until_it_is_called_offline() {
     assert_eq!(site.get("/1.0/instances/web").await["status"], "Running");
 }
 
-/// Requests wait for the election, and then the cluster briefly reports every member as Offline.
+/// After the leader is cut off, requests block until a new one is elected. All members then briefly show as Offline.
 #[tokio::test(start_paused = true)]
 async fn a_cluster_without_its_leader_answers_nothing_for_a_while() {
     let site = Site::new().await;

@@ -43,7 +43,7 @@ fn of_many_creations_of_a_profile_one_succeeds() {
     assert_eq!((count(201), count(500)), (1, WRITERS - 1), "{statuses:?}");
 }
 
-/// Each patch reads the profile before the latency and writes it afterwards, so the last writer drops the others' keys.
+/// Each PATCH reads the profile, waits for the simulated latency, and then writes. So the last one undoes the others.
 #[test]
 fn concurrent_patches_of_a_profile_lose_updates_and_later_ones_do_not() {
     let served = slow();

@@ -28,8 +28,8 @@ impl Boxes {
         Ok(self.folder.path()?.join(name))
     }
 
-    /// Writes the state to the box's file, plus the write-only `key` as `lock`. The key comes from the configuration,
-    /// because the state must never hold it.
+    /// Writes the state to the box's JSON file, and adds the write-only attribute `key` as the field `lock`. The key is
+    /// read from `config`, because the state must never hold it.
     fn write(&self, state: &Value, config: &Value) -> Result<(), Diagnostic> {
         let name = state.attr("name").as_str().unwrap_or_default();
         let mut content = state.to_json().unwrap_or_default();
@@ -251,7 +251,7 @@ impl Resource for Boxes {
             Value::Bool(!key.is_null())
         };
         plan.set("locked", locked);
-        // The schema's rules ran before this method, so dependent attributes must be marked unknown here.
+        // `revision` changes with `locked`. The schema's rules ran before `locked` was set, so mark `revision` here.
         if plan.attr_changed("locked") {
             plan.set_unknown("revision");
         }

@@ -15,7 +15,7 @@ use crate::count::Count;
 use crate::keys::Keys;
 use crate::label::Label;
 
-/// A shared handle to the provider's settings. The path is unset before `configure`, and while it is unknown in a plan.
+/// A shared handle to the provider's settings. They have no path before `configure`, or while `folder` is unknown.
 #[derive(Clone, Default)]
 pub(crate) struct Folder(Arc<Mutex<Settings>>);
 
@@ -36,7 +36,7 @@ impl Folder {
         })
     }
 
-    /// Waits for the simulated latency. Nothing has changed yet, so cancellation is safe at any time.
+    /// Sleeps for the simulated latency. Returns an error at once if the call is cancelled.
     pub(crate) async fn simulate_latency(&self, call: &Call) -> Result<(), Diagnostic> {
         tokio::select! {
             () = tokio::time::sleep(self.settings().latency) => Ok(()),
@@ -84,7 +84,7 @@ impl Provider for Toy {
     }
 
     async fn configure(&self, config: Value, _: &Call) -> Diagnostics {
-        // Settings may be unknown during a plan. That is an error only when they are used.
+        // Settings may be unknown during a plan. Accept that here: `Folder::path` fails later if the path is needed.
         let way = config.attr("way").as_str();
         self.folder.set(Settings {
             path: config.attr("folder").as_str().map(PathBuf::from),

@@ -11,7 +11,7 @@ use crate::seen::{Forward, Port};
 /// The step that a rollout records before it changes forwards.
 pub(super) const STEP: &str = "service: update the network forwards";
 
-/// Returns every port with its member.
+/// Returns every port of these forwards, each with the name of the cluster member that has the forward.
 fn ports(forwards: &[Forward]) -> impl Iterator<Item = (&String, &Port)> {
     forwards.iter().flat_map(|forward| {
         forward
@@ -21,7 +21,7 @@ fn ports(forwards: &[Forward]) -> impl Iterator<Item = (&String, &Port)> {
     })
 }
 
-/// Returns the members on which the app has a port, each with the workload that gets the traffic.
+/// Returns a (member, target workload) pair for each forwarded port of the app under test.
 fn targets(forwards: &[Forward]) -> impl Iterator<Item = (&String, &str)> {
     ports(forwards).filter_map(|(member, port)| Some((member, port.workload()?)))
 }
@@ -45,7 +45,7 @@ impl Judge {
         })
     }
 
-    /// A forward leaves a serving workload only for one that has run for its whole health window.
+    /// If a forward points at a serving workload, its next target must have run for the whole health window.
     pub(super) fn traffic_moves_only_to_a_proven_workload(&self, before: &[Forward]) -> Judged {
         let proven = |name: &str| self.seen.get(name).filter(|one| self.is_proven(one));
         let served = |member: &String| {
@@ -61,7 +61,7 @@ impl Judge {
         })
     }
 
-    /// A stateless workload is stopped only after its forward has moved on.
+    /// A rollout must not stop a stateless workload while a network forward still points at that workload.
     pub(super) fn traffic_leaves_before_a_stop(&self, act: &WorkloadChange) -> Judged {
         let is_target = targets(&self.forwards).any(|(_, name)| name == act.name);
         let drops_traffic = is_target && act.verb == "stop" && self.strategy == Strategy::BlueGreen;
@@ -95,8 +95,8 @@ impl Judge {
         )
     }
 
-    /// After a successful apply, each member with a running workload forwards the declared port to such a workload. The
-    /// app has no other port, so none remains after a destroy. No forward is empty or half written.
+    /// After a successful apply, each member that runs a workload forwards the `declared` port to a local workload.
+    /// The app has no other port, and none after a destroy. No forward is empty or has a `pending` config key.
     pub(crate) fn forwards_are_as_declared(&self, declared: Option<u16>) -> Judged {
         let own: Vec<_> = ports(&self.forwards)
             .filter(|(_, port)| port.workload().is_some())

@@ -27,7 +27,7 @@ impl Judge {
         })
     }
 
-    /// Only a destroy that asks for it deletes a volume, and only one of its own app.
+    /// A process may delete a volume only if it is a destroy with volume deletion on, and the volume belongs to `web`.
     pub(super) fn a_volume_is_deleted_only_on_request(&self, who: char, line: &str) -> Judged {
         let is_allowed = self.may_delete_volumes.contains(&who) && line.contains("/custom/web-");
         let holds = is_allowed || !line.starts_with("DELETE");
@@ -36,7 +36,7 @@ impl Judge {
         })
     }
 
-    /// A replica that has a volume gets no empty one on another member or under another name.
+    /// If a replica already has a volume, no request creates a second one for it, on any member or under any name.
     pub(super) fn a_replica_gets_no_second_volume(&self, line: &str, body: &Value) -> Judged {
         let is_orphaned = |old: &&Volume| {
             let is_same = |key: &str| {

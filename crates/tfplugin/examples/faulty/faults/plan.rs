@@ -103,7 +103,7 @@ pub(super) fn damage(fault: &str, request: &Request, answer: &mut Response, memo
         }
         "dies" if creates => std::process::exit(101),
         "prints-while-it-plans" => {
-            // A failed print only means that the fault isn't injected.
+            // Ignore a write error. Its only effect is that this fault isn't injected.
             let _ = crate::print("planning\n");
         }
         "logs-a-secret" => {

@@ -27,7 +27,7 @@ use crate::observe::Listing;
 use crate::store::Fleet;
 use crate::store::run::RunState;
 
-/// How many apps change workloads at the same time; waiting does not count.
+/// How many apps may execute steps at the same time. An app that is only waiting doesn't count.
 const APPS_AT_A_TIME: usize = 10;
 
 /// The supported versions of Incus. API extensions show the features within a version.
@@ -75,8 +75,8 @@ pub struct Cluster {
     pub(crate) logins: Logins,
     /// The folder with the images of the agent that ship with this program.
     pub(crate) agent_images: Option<PathBuf>,
-    /// The client for member changes, which ignores standalone servers. It may connect to a different server than
-    /// `client` does, so it has its own caches.
+    /// The client and caches for joining, updating and removing members. This client ignores standalone servers, so it
+    /// may connect to a different server than `client` does and can't share its caches.
     for_members: (Client, Arc<Shared>),
     /// An app holds one permit while it executes steps.
     pub(crate) permits: Arc<Semaphore>,
@@ -92,7 +92,7 @@ pub struct Cluster {
     known: Arc<Mutex<CachedServer>>,
 }
 
-/// Reads, locks and events that concurrent apps share. The lists grow with the fleet, so callers share one request.
+/// Reads, locks and events that concurrent apps share. For example, one list request serves all apps that wait for it.
 #[derive(Default)]
 pub(crate) struct Shared {
     pub(crate) listing: SingleFlight<Listing>,
@@ -105,7 +105,7 @@ pub(crate) struct Shared {
     pub(crate) sweeps: SingleFlight<()>,
     /// Bridges and network forwards.
     pub(crate) services: crate::service::Shared,
-    /// Held while a stack chooses and publishes its member, so that the next stack sees the choice.
+    /// A stack holds this lock while it picks and stores its member, so that the next stack sees that choice.
     pub(crate) placing: Mutex<()>,
     /// One lock per stack for writing its hosts files.
     pub(crate) stacks: crate::stack::hosts::Locks,
@@ -129,7 +129,7 @@ impl Cluster {
         self.storage_pool.get_or_init(|| pool.to_owned());
     }
 
-    /// Returns a copy with the pools and logins of the apply that published a revision.
+    /// Returns a copy that uses the pools and registry logins in `resume_info`, which an earlier apply has stored.
     pub(crate) fn with_resume_info(&self, resume_info: &ResumeInfo) -> Self {
         Self {
             storage_pool: Arc::new(resume_info.storage_pool.clone().into()),
@@ -151,7 +151,7 @@ impl Cluster {
     /// Returns the pool for root disks. An app with replicated volumes uses their pool, so that its root disk doesn't
     /// tie it to one member.
     pub(crate) fn root_pool<'a>(&'a self, volumes: &'a BTreeMap<String, Volume>) -> &'a str {
-        // An app has volumes of one class only.
+        // An app's volumes are either all replicated or all local.
         let mut replicated = volumes.values();
         let replicated = replicated.find(|volume| volume.class == VolumeClass::Replicated);
         let pool = replicated.and_then(|volume| self.pool_of(volume));
@@ -258,7 +258,7 @@ impl Cluster {
 mod tests {
     use super::*;
 
-    /// Concurrent joins share their reads. Apps don't share those, because they may connect to a different server.
+    /// All member changes share one read cache. Apps have a separate cache, because they may use a different server.
     #[test]
     fn all_changes_of_members_share_their_reads() {
         let cluster = Cluster::new(Client::new(Vec::new()), Settings::default());

@@ -61,7 +61,7 @@ fn summaries(issues: &[Issue]) -> String {
 }
 
 impl Error {
-    /// [`Error::Preflight`] if there are issues.
+    /// Fails with [`Error::Preflight`] unless `issues` is empty.
     pub(crate) fn unless_empty(app: &str, issues: Vec<Issue>) -> Result<(), Self> {
         if issues.is_empty() {
             return Ok(());
@@ -107,7 +107,7 @@ impl Error {
         self.cause().and_then(incus::Error::status) == Some(503)
     }
 
-    /// Whether another process has continued with the app.
+    /// Whether another process has taken over the app.
     pub fn is_overtaken(&self) -> bool {
         matches!(
             self,

@@ -23,7 +23,7 @@ use dialer::Dialer;
 /// Longest part of a command's output, or of a web server's error, that a failure quotes.
 const LONGEST_QUOTE: usize = 500;
 
-/// A workload to check, with the facts that distinguish its responses from those of other workloads.
+/// A workload to check. Its start time and NICs keep a check from accepting another workload's heartbeat or response.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ProbeTarget {
     pub(crate) name: String,
@@ -47,7 +47,7 @@ enum Access {
     Direct,
     /// Through a temporary network forward on the workload's member. `None` until the forward exists.
     Forwarded(Option<SocketAddr>),
-    /// The workload has no DHCP lease yet, which its service or the temporary forward needs.
+    /// Not reachable yet: the workload has no DHCP lease, and a network forward to it needs the leased address.
     NoLease,
 }
 

@@ -35,7 +35,7 @@ pub(crate) use sweep::{discard, sweep, sweep_after_rollout};
 /// The feature of Incus that OCI images need.
 const OCI_EXTENSION: &str = "instance_oci";
 
-/// Adds the digest of its image to a declaration. A known digest stays, even if the reference has moved.
+/// Sets `spec.image.digest` if it is missing. Keeps an existing digest, even if the tag now points to another image.
 pub(crate) async fn pin(cluster: &Cluster, mut spec: AppSpec) -> Result<AppSpec, Error> {
     if spec.image.digest.is_none() {
         spec.image.digest = Some(resolve(cluster, &spec).await?);
@@ -51,8 +51,8 @@ pub async fn resolve(cluster: &Cluster, spec: &AppSpec) -> Result<String, Error>
     }
 }
 
-/// Returns the digest for new workloads. That is `digest`, unless it names a local image that was deleted. The alias is
-/// then resolved again.
+/// Returns the image digest for new workloads, normally `digest`. If `digest` names a local image that has been
+/// deleted, resolves the app's image reference again.
 pub async fn renew(cluster: &Cluster, spec: &AppSpec, digest: String) -> Result<String, Error> {
     let image = &spec.image;
     if image.server.is_some() || keep::find(cluster, image, &digest).await?.is_some() {

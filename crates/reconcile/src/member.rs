@@ -56,7 +56,7 @@ pub struct ApplyRequest {
     pub spec: MemberSpec,
     /// The random id of the configuration that owns the member.
     pub owner: String,
-    /// Whether `owner` has never owned the member so far.
+    /// Whether the configuration with the id `owner` is claiming this member for the first time.
     pub is_new: bool,
     /// Whether this is a create rather than an update.
     pub creates: bool,
@@ -71,7 +71,7 @@ pub struct Settled {
     pub missing: Vec<String>,
     /// The last snapshot of the cluster.
     pub view: ClusterSnapshot,
-    /// The per-node apps that a new member did not get, or the error that prevented reading them.
+    /// The per-node apps that were not rolled out to a new member. `Err` if the apps could not be read.
     pub left: Result<Vec<SkippedApp>, Error>,
 }
 
@@ -83,7 +83,7 @@ pub enum MemberError {
     /// The machine can't join or match its declaration until a user acts.
     #[error("{0}")]
     Refused(Refusal),
-    /// The removal was refused, because it would lose something.
+    /// The removal was refused, for example because it would lose data.
     #[error("{0}")]
     Stays(removal::Refusal),
     /// None of the endpoints is a clustered server.
@@ -153,11 +153,10 @@ pub async fn apply(call: &Call<'_>, wanted: ApplyRequest) -> Result<Settled, Mem
     Ok(settled)
 }
 
-/// Continues the latest revision of a member, which another process has published. Returns `None` if it finished a
-/// removal.
+/// Finishes the change to a member that another process has published. Returns `None` if that change was a removal.
 ///
-/// Publishes no declaration, and leaves it to the next apply to mark the revision as applied. A removal uses the
-/// default `on_destroy`, which deletes and moves nothing, because only the OpenTofu state holds the user's setting.
+/// Publishes no declaration. The next apply marks the revision as applied. A removal uses the default `on_destroy`,
+/// which deletes and moves nothing. The user's own `on_destroy` is unknown here: only the OpenTofu state holds it.
 ///
 /// # Errors
 /// `StoreError::Overtaken` as soon as a newer revision exists.

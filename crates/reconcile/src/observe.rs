@@ -42,7 +42,7 @@ pub struct Listing {
     pub urls: BTreeMap<String, String>,
     /// The name of the only server, where Incus is not clustered.
     pub standalone: Option<String>,
-    /// The volumes that instances have attached, as device and source, by instance name.
+    /// The device name and `source` of each attached volume, by instance name.
     pub attached: Attached,
     /// Built by the first call of `of_app`.
     pub index: OnceLock<Index>,
@@ -121,8 +121,8 @@ impl Listing {
     }
 }
 
-/// Whether any of these instances exists. A list can miss an instance that is moving, because the new member may answer
-/// before the move and the old member after it.
+/// Whether any of these instances exists. Asks for each by name, because a list can miss an instance that is moving:
+/// the target member may be listed before the move, and the source member after it.
 pub(crate) async fn has_any(cluster: &Cluster, names: &[String]) -> Result<bool, Error> {
     for name in names {
         match cluster
@@ -138,8 +138,8 @@ pub(crate) async fn has_any(cluster: &Cluster, names: &[String]) -> Result<bool,
     Ok(false)
 }
 
-/// Returns the members that are being evacuated or restored, which are the locations of those operations. A healing
-/// operation runs on a healthy member that still accepts workloads, so it adds an empty name instead.
+/// Returns the names of the members that are being evacuated or restored. For a cluster healing operation the name is
+/// empty, because its `location` is a healthy member that still accepts workloads.
 async fn moving(cluster: &Cluster) -> Result<BTreeSet<String>, Error> {
     let operations = operation::list(&cluster.project);
     let operations = cluster.client.send(operations).await?.into_iter();
@@ -168,7 +168,7 @@ pub async fn volumes_of_apps(
     Ok(group_volumes(&cluster.project, custom_volumes(cluster).await?).0)
 }
 
-/// The storage volumes of an app, and those of other projects that share their volumes with this one.
+/// Returns the storage volumes of `app`, and the volumes that our project can see but other projects own.
 pub(crate) async fn volumes_and_others(
     cluster: &Cluster,
     app: &str,
@@ -220,8 +220,8 @@ pub(crate) fn group_volumes(
     (found, others)
 }
 
-/// Returns the project that owns a volume, unless it is `ours`. Projects without volumes of their own share those of
-/// the project `default`.
+/// Returns the project that a volume belongs to, or `None` if that project is `ours`. Several projects can see one
+/// volume, because all projects with `features.storage.volumes=false` use the volumes of the project `default`.
 pub(crate) fn other_project(ours: &str, volume: &volume::Volume) -> Option<String> {
     if ours != "default" && volume.project == ours {
         return None;
@@ -240,7 +240,7 @@ pub(crate) fn other_project(ours: &str, volume: &volume::Volume) -> Option<Strin
     if users.iter().any(|user| user == ours) {
         return None;
     }
-    // Volumes from older versions lack the project key. If no instance uses such a volume, it counts as ours.
+    // Older versions of homelab didn't set `key::PROJECT`. Then go by an instance that uses the volume, or assume ours.
     let recorded = volume.config.get(key::PROJECT).cloned();
     recorded
         .or_else(|| users.into_iter().next())
@@ -342,17 +342,17 @@ fn member(member: incus::cluster::Member) -> Member {
 mod tests {
     use super::*;
 
-    /// A project without volumes of its own sees those of the project `default`, and so those of every other such
-    /// project.
+    /// Projects with `features.storage.volumes=false` all keep their volumes in the project `default`, so they see each
+    /// other's volumes.
     #[test]
     fn volumes_of_another_project_are_told_apart() {
         for (ours, of, noted, user, expected) in [
-            // The project has its own volumes, so a stale key from before a rename is ignored.
+            // The volume is stored in our project, so its outdated project key ("old") is ignored.
             ("prod", "prod", Some("old"), None, None),
             ("prod", "default", Some("prod"), None, None),
             ("prod", "default", Some("staging"), None, Some("staging")),
             ("default", "default", Some("staging"), None, Some("staging")),
-            // Volumes from older versions lack the key.
+            // Older versions of homelab didn't set the project key on volumes.
             ("prod", "default", None, None, None),
             ("prod", "default", None, Some("db-g0?project=prod"), None),
             (

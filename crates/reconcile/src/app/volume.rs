@@ -1,7 +1,7 @@
-//! Changes of a custom volume that apps and stacks have in common: its size, and the owner and mode of its top folder.
+//! Changes the size of a custom volume, and the owner and mode of its top folder. Used for both apps and stacks.
 //!
-//! Incus applies the keys `initial.uid`, `initial.gid` and `initial.mode` only when it creates a volume. We keep them up to
-//! date, so a list of volumes shows what we have set last.
+//! Incus applies the keys `initial.uid`, `initial.gid` and `initial.mode` only when it creates a volume. We still
+//! update these keys on each change, so that listing the volumes shows the owner and mode that we last set.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,7 +18,7 @@ const UID: &str = "initial.uid";
 const GID: &str = "initial.gid";
 const MODE: &str = "initial.mode";
 
-/// The ids that a host gives to containers start here or higher.
+/// The lowest host uid or gid to which Incus maps the ids of a container.
 const FIRST_HOST_ID: u32 = 100_000;
 
 /// Incus ends the SFTP server of a volume at most this long after its last use.
@@ -79,10 +79,10 @@ pub(crate) async fn set_owner(
     configure(fence, at, &initial_keys(owner, mode)).await
 }
 
-/// Waits until a volume's SFTP server uses the ids of containers.
+/// Waits for Incus to end a volume's SFTP server, if that server shows host ids instead of container ids.
 ///
-/// The first container that starts with a volume shifts its files to host ids. An SFTP server that Incus started before
-/// that doesn't translate ids, and would give the folder an owner that no container knows. Such a server shows host ids.
+/// Incus shifts a volume's files to host ids when a container first starts with the volume. An SFTP server that was
+/// started earlier doesn't translate ids, so a chown through it would set an owner that no container knows.
 async fn wait_for_id_map(fence: &Fence<'_>, at: Location<'_>) -> Result<(), Error> {
     let (client, project) = (&fence.cluster().client, &fence.cluster().project);
     let request = volume::top_folder_uid(project, at.pool, at.name);
@@ -92,8 +92,8 @@ async fn wait_for_id_map(fence: &Fence<'_>, at: Location<'_>) -> Result<(), Erro
     Ok(())
 }
 
-/// The user of an OCI container's process, which Incus looks up when it creates the instance. `None` for root, which needs no
-/// volume of its own and may hand the folder to a user of the image.
+/// Returns the user that an OCI container runs as (`oci.uid`, `oci.gid`). Returns `None` for root, so the volume's
+/// owner stays unchanged: root can write anyway, and the entrypoint may chown the volume to another user.
 pub(crate) fn process_user(instance: &Instance) -> Option<Owner> {
     let id = |key: &str| instance.expanded_config.as_ref()?.get(key)?.parse().ok();
     let uid = id("oci.uid").filter(|uid| *uid != 0)?;

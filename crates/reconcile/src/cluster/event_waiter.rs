@@ -148,7 +148,7 @@ impl EventWaiter {
                     }
                 }
                 Err(RecvError::Lagged(_)) => return,
-                // The stream has closed and events may be lost. Wake now, and only sleep from here on.
+                // The stream has closed, so events may be lost. Return now; later calls of `wait` only sleep.
                 Err(RecvError::Closed) => {
                     self.events = None;
                     return;

@@ -1,5 +1,5 @@
-//! Lets concurrent callers share one request. Callers that arrive during a request share the next one, so each caller
-//! sees its own earlier writes.
+//! Lets concurrent callers share one read request. A caller that arrives while a request is in flight waits for the
+//! next request, so that the response always includes the caller's earlier writes.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -46,12 +46,12 @@ impl<T> SingleFlight<T> {
             if let Some(response) = &last.1 {
                 return Ok(Arc::clone(response));
             }
-            // After a failure all waiting callers send at once, instead of waiting for a dead endpoint in turn.
+            // The shared request failed. Unlock and send our own, so that callers don't time out one after another.
             drop(last);
             return request.await.map(Arc::new);
         }
         let number = self.sent.fetch_add(1, Ordering::SeqCst) + 1;
-        // Free the old list before the new one arrives.
+        // Drop the previous response first, so that two large responses are not in memory at once.
         last.1 = None;
         let response = request.await.map(Arc::new);
         *last = (number, response.as_ref().ok().map(Arc::clone));
@@ -97,7 +97,7 @@ mod tests {
             .map(|one| one.map(|answer| *answer));
         let mut expected = vec![Ok(2); 10];
         expected[0] = Ok(1);
-        // All ten have asked before the first read was sent or while it was on its way.
+        // All ten callers arrived before the first request ended, so at most two requests were needed.
         assert!(server.asked.load(Ordering::SeqCst) <= 2);
         let answers: Vec<_> = answers.collect();
         assert!(

@@ -1,7 +1,7 @@
 //! Cancellation and timeout of a call.
 //!
-//! The caller creates one [`Deadline`], and publishing, image pulls and rollout steps each stop at a safe point when it
-//! expires. Decisions are recorded by then, Incus finishes its running operations, and the next apply continues.
+//! The caller creates one [`Deadline`]. When it expires, publishing, image pulls and rollouts stop at a safe point. The
+//! next apply continues from the stored rollout record, and Incus finishes running operations on its own.
 
 use core::time::Duration;
 
@@ -142,7 +142,6 @@ mod tests {
         }
     }
 
-    /// Stopping between two steps of a pass is safe.
     #[tokio::test]
     async fn starts_no_step_after_the_deadline() {
         for (limit, is_stopped, begins) in [

@@ -1,9 +1,9 @@
-//! The steps of apps, members and stacks send their changes through the fence. Image pulls, preflight probes and
-//! status notes do not.
+//! The fence blocks the write requests of a process that another process has replaced. The steps of apps, members and
+//! stacks send their writes through it. Image pulls, preflight probes and status notes do not.
 //!
-//! A process can be suspended at any moment and resume minutes later, when another process has taken over. So the fence
-//! lists the profile names in the fleet project before each request. It sends nothing if the app has a newer revision
-//! or record, or if the caller is an agent that has lost its role.
+//! A process can be suspended and resume minutes later. So before each request, the fence lists the profile names in
+//! the fleet project. It sends nothing if they show a newer revision or rollout record of the app, or if the caller is
+//! an agent that is no longer the acting agent.
 
 use core::time::Duration;
 
@@ -40,7 +40,7 @@ pub(crate) struct AppLease<'a> {
 }
 
 impl<'a> Fence<'a> {
-    /// Returns a fence that checks only the role of an agent.
+    /// Returns a fence whose only check is that a calling agent is still the acting agent.
     pub(crate) fn new(context: &'a Context) -> Self {
         Self {
             context,
@@ -49,7 +49,7 @@ impl<'a> Fence<'a> {
         }
     }
 
-    /// Also checks that no other process has continued with the app.
+    /// Makes the fence also check that no other process has taken over the app.
     pub(crate) fn with_lease(self, lease: AppLease<'a>) -> Self {
         Self {
             lease: Some(lease),
@@ -83,8 +83,8 @@ impl<'a> Fence<'a> {
         }
     }
 
-    /// Sends a read-modify-write request. `build` reads the current value and returns the request, and runs after the
-    /// check so that the value is fresh. Returns false if `build` returns no request.
+    /// Sends a read-modify-write request. `build` reads the current value and builds the request. It runs after the
+    /// fence's check, so that the value is as fresh as possible. Returns false if `build` returns no request.
     ///
     /// # Errors
     /// Those of [`Fence::send`] and of `build`.

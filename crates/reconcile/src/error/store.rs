@@ -39,7 +39,7 @@ pub enum StoreError {
     NoSecretsYet { app: String, machine: String },
 }
 
-/// The message differs for a lost race and for a newer revision.
+/// Formats the message of `StoreError::Overtaken`. `ours` and `newest` are revision numbers.
 fn overtaken(of: &str, ours: u64, newest: u64) -> String {
     match newest {
         // No revision is left, which happens only after an expired tombstone was deleted.

@@ -40,7 +40,7 @@ impl Dialer<'_> {
         service::get(address, self.tunnel(address).await?.as_deref(), path, limit).await
     }
 
-    /// Returns the local socket that leads to `address`, if the connection needs one.
+    /// For `Tunnel`, returns the path of a Unix socket that forwards to `address`. For `Direct`, returns `None`.
     async fn tunnel(self, address: SocketAddr) -> Result<Option<PathBuf>, TransportError> {
         let Self::Tunnel(cluster, agent) = self else {
             return Ok(None);

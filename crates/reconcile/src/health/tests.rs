@@ -309,7 +309,7 @@ async fn a_workload_without_an_address_is_not_healthy_yet() {
     assert_eq!(why(http(&incus, 80).await), expected);
 }
 
-/// The checking machine often has the same address on its own Docker bridge, and would answer the check itself.
+/// A Docker bridge inside the workload often has the same address as one on this machine, which would then answer.
 #[tokio::test]
 async fn ignores_addresses_of_guest_created_interfaces() {
     let incus = Incus::start(ONLY_DOCKER, &[]);
@@ -318,7 +318,7 @@ async fn ignores_addresses_of_guest_created_interfaces() {
     assert_eq!(why(http(&incus, port).await), expected);
 }
 
-/// The file is on a volume to which the previous generation wrote until a moment ago.
+/// An old and a new workload share a volume, so the new one may find a fresh heartbeat file that the old one wrote.
 #[tokio::test]
 async fn a_heartbeat_of_the_generation_before_does_not_count() {
     let headers = [
@@ -424,8 +424,8 @@ async fn a_heartbeat_is_judged_by_the_clock_of_its_server() {
     }
 }
 
-/// Incus may still list the workload as running, another instance may have its address, and its heartbeat may still be
-/// fresh.
+/// A workload that has exited can look healthy: Incus may still list it as running, another instance may answer at its
+/// address, and its heartbeat file may still be fresh.
 #[tokio::test]
 async fn exited_workload_fails_every_check() {
     let now = clock::rfc3339(clock::now()).replace('T', " ");
@@ -448,7 +448,7 @@ async fn exited_workload_fails_every_check() {
     assert_eq!(incus.seen(), vec![state; 4]);
 }
 
-/// A restarted daemon does not know its workloads for a moment, although they keep running.
+/// Just after a restart, Incus briefly returns errors for workloads that are still running.
 #[tokio::test]
 async fn incus_error_gives_no_result() {
     let incus = Incus::start(BUSY, &[]);

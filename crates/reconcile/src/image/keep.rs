@@ -17,8 +17,8 @@ use crate::cluster::Cluster;
 use crate::context::deadline::Deadline;
 use crate::error::{Error, ImageError};
 
-/// The maximum number of pulls. One retry is for a conflicting image with the same layers, and one for a race with
-/// another process.
+/// How often an image is pulled at most. One retry follows the deletion of another image with the same layers, and one
+/// follows a race with another process.
 const ATTEMPTS: usize = 3;
 
 /// The poll interval while another rollout still uses a conflicting image.
@@ -163,7 +163,7 @@ impl PullContext<'_> {
     }
 }
 
-/// Pulls an image. Returns the conflicting image if Incus kept one with the same layers instead, and otherwise `None`.
+/// Pulls an image. Returns `Some(other)` if the pull collided with an existing image `other` that has the same layers.
 async fn pull(
     cluster: &Cluster,
     image: &Image,
@@ -191,7 +191,7 @@ async fn pull(
             Kind::Vm => "virtual-machine",
         },
     };
-    // Don't mark an OCI image yet: its pull may yield another image with the same layers.
+    // Mark an OCI image as ours only later, because Incus may return an existing image with the same layers.
     let properties = if is_oci(image) {
         BTreeMap::new()
     } else {
@@ -239,8 +239,8 @@ fn pull_error(image: &Image, server: &ImageServer, cause: incus::Error) -> Error
     })
 }
 
-/// Finds the image with the same layers that made a pull fail. Incus copies that image's aliases to the new image, so
-/// the error ends with one of the aliases. `None`: another process pulled the declared image first.
+/// Finds the existing image that made a pull fail by having the same layers. The error message of Incus ends with an
+/// alias of that image. Returns `None` if no alias matches: another process has then pulled the wanted image first.
 async fn find_conflicting(
     cluster: &Cluster,
     cause: &incus::Error,
@@ -254,8 +254,8 @@ async fn find_conflicting(
     Ok(images.iter().find(is_conflicting).cloned())
 }
 
-/// Marks a pulled OCI image that has no mark yet, for example after an interrupted pull. Skips an image that has an
-/// alias or that Incus has cached, because homelab's pulls create neither.
+/// Marks an OCI image as pulled by homelab if an interrupted pull has left it unmarked. Skips an image that has an
+/// alias or the `cached` flag, because an image that homelab pulls has neither.
 async fn adopt(cluster: &Cluster, image: &Image, found: &image::Image) -> Result<(), Error> {
     let ours = is_oci(image) && !found.cached && found.aliases.is_empty();
     let Some(mark) = Mark::of(image).filter(|_| ours && Mark::on(found).is_none()) else {

@@ -31,14 +31,14 @@ pub(super) fn repository(cluster: &Cluster, server: &ImageServer, name: &str) ->
     Repository::new(&server.url, name).with_credentials(credentials(cluster, server))
 }
 
-/// Returns the registry of the app's image if this process has a different login for it than `record` has stored.
+/// Returns the registry of the app's image if our login for that registry differs from the login stored in `record`.
 pub fn changed_login(cluster: &Cluster, spec: &AppSpec, record: &AppRecord) -> Option<String> {
     let stored = record.resume_info().map(|resume_info| &resume_info.logins);
     cluster.logins.changed_for(spec, stored)
 }
 
-/// Tests a new or changed login against the registry. A pinned image needs no lookup, so a wrong password would
-/// otherwise show only when the agent has to pull.
+/// Tests a new or changed login against the registry. If the image's digest is already known, the apply may never log
+/// in otherwise, and a wrong password would go unnoticed until the agent pulls the image.
 pub(crate) async fn check_login(
     cluster: &Cluster,
     spec: &AppSpec,

@@ -51,8 +51,8 @@ pub(crate) async fn of_members(
     Ok(fingerprints)
 }
 
-/// Returns the fingerprint of the agent image for the architecture `of`, or else for that of most members. Uploads the
-/// image if the cluster lacks it. `None` if `image` is not the agent that ships with this program.
+/// Uploads the shipped agent image if the cluster lacks it, and returns its fingerprint. `of` is the architecture, by
+/// default the most common one among the members. Returns `None` if `image` is not the shipped agent image.
 pub(super) async fn ensure(
     cluster: &Cluster,
     image: &Image,

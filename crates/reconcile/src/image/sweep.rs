@@ -54,8 +54,8 @@ async fn run(cluster: &Cluster) -> Result<(), Error> {
     let Ok(_guard) = cluster.pulls.pull_lock.try_lock() else {
         return Ok(());
     };
-    // List images before apps. An app is published before its image is pulled, so the later read includes the app of
-    // every listed image.
+    // List images before apps. An apply publishes its app before it pulls the image, so an image that was just pulled
+    // can't look unused.
     let ours = pulled(&all(cluster).await?);
     if ours.is_empty() {
         return Ok(());
@@ -99,7 +99,7 @@ async fn delete(cluster: &Cluster, fingerprint: &str) -> Result<(), Error> {
     }
 }
 
-/// The fingerprints and digests of the images that we have pulled. An image to which a user has given an alias stays.
+/// Returns the fingerprint and digest of each image that homelab has pulled, unless a user has given it an alias.
 fn pulled(images: &[image::Image]) -> Vec<(String, String)> {
     let unnamed = images.iter().filter(|image| image.aliases.is_empty());
     unnamed
@@ -123,8 +123,8 @@ fn declared(fleet: &Fleet) -> Option<BTreeSet<&str>> {
     Some(digests?.into_iter().chain(last_good).flatten().collect())
 }
 
-/// Returns the fingerprints in `ours` that no app declares and no instance was created from. The caller skips the sweep
-/// if an offline member hides the configuration of an instance.
+/// Returns the fingerprints in `ours` that no app declares and no instance was created from. `running` must hold the
+/// base image of every instance, including those on offline members.
 fn unused<'a>(
     ours: &'a [(String, String)],
     declared: &BTreeSet<&str>,

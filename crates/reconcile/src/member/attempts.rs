@@ -67,7 +67,7 @@ impl Attempts {
         self.history.waited_for_others = waited.unwrap_or_default();
     }
 
-    /// Runs the timer while the removal waits for other removals, and resets it otherwise.
+    /// Starts or continues `waiting_since` if this removal waits for other members' removals. Otherwise clears it.
     pub(super) fn waits_for(&mut self, waiting: &Waiting) {
         since(&mut self.waiting_since, *waiting == Waiting::Others);
     }
@@ -91,8 +91,8 @@ impl Attempts {
         }
     }
 
-    /// Records a failed step for the next decision. Returns the error if decisions can't use it; the caller then
-    /// decides whether to retry.
+    /// Records a failed step. Returns `Ok` if the next decision can react to the failure, such as a volume in use.
+    /// Otherwise returns the error, and the caller decides whether to retry.
     pub(super) fn record_failure(&mut self, step: &Step, error: Error) -> Result<(), Error> {
         let message = error.describe();
         match step {
@@ -113,7 +113,7 @@ impl Attempts {
         Ok(())
     }
 
-    /// Records the images that a refused removal names as existing only on this member. Returns whether there were any.
+    /// Parses Incus's refusal to remove a member, and records the images that only this member has. False if none.
     fn record_sole_images(&mut self, message: &str) -> bool {
         let images =
             parse_removal_blockers(message).filter(|blockers| blockers.what.contains("image"));
@@ -122,7 +122,7 @@ impl Attempts {
         !names.is_empty()
     }
 
-    /// Counts a failed join. A version mismatch doesn't count, because the pass waits for an update.
+    /// Counts a failed join, unless the Incus versions differ. In that case the join waits for an Incus update.
     fn join_failed(&mut self, machine: &str, error: &Error, message: String) {
         if join::failure(&message) == join::Failure::Version {
             self.history.version_error = Some(message);

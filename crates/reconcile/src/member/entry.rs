@@ -26,7 +26,7 @@ pub struct Publication {
     /// Whether publishing has to wait until the cluster lists the member.
     waits_for_list: bool,
     entry: Option<MemberEntry>,
-    /// Whether this continues another process's revision. It then publishes nothing, and stops at a newer revision.
+    /// Whether another process published the revision. If so, `publish_if_listed` only checks for a newer revision.
     continues: bool,
     has_per_node_apps: bool,
 }
@@ -60,7 +60,8 @@ impl Publication {
         self.has_per_node_apps
     }
 
-    /// Publishes the declaration once, as soon as the cluster lists the member. Before that, it checks ownership once.
+    /// Publishes the declaration if the cluster lists the member. Only the first call checks an unlisted member's
+    /// owner.
     ///
     /// # Errors
     /// `StepError::OtherOwner` if another configuration owns the member. `StoreError::Overtaken` if another apply was
@@ -105,7 +106,7 @@ impl Publication {
         Ok(())
     }
 
-    /// Marks the revision as created, and also as applied if `declaration` is given.
+    /// Records in the revision that the member's create has finished. If given, stores `declaration` as applied.
     ///
     /// # Errors
     /// `StoreError::Overtaken` if a newer revision was published meanwhile.

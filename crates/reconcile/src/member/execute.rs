@@ -137,7 +137,7 @@ async fn distrust(incus: Fence<'_>, fingerprint: &str) -> Done {
         Ok(fingerprint) => {
             ignore_not_found(incus.send(certificate_store::delete(&fingerprint)).await)
         }
-        // Incus lists only valid fingerprints, so there is nothing to delete.
+        // The trust store can't contain an invalid fingerprint, so there is nothing to delete.
         Err(_) => Ok(()),
     }
 }
@@ -156,7 +156,7 @@ async fn change_member(incus: Fence<'_>, name: &str, change: impl FnOnce(&mut Me
     incus.send(member::replace(name, &put)).await
 }
 
-/// An empty value removes a key.
+/// Applies `changes` to `config`. An empty value removes its key.
 fn merge(config: &mut BTreeMap<String, String>, changes: &BTreeMap<String, String>) {
     for (key, value) in changes {
         match value.as_str() {

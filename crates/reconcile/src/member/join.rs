@@ -1,7 +1,7 @@
 //! Bootstraps a cluster or joins one.
 //!
-//! Both requests go to the machine itself, whose certificate changes meanwhile. So a lost response is not a failure:
-//! the next observation shows the result.
+//! A bootstrap or join request goes to the new machine, and replaces that machine's certificate. The response can get
+//! lost in the process. That is not a failure: the next pass reads the result from Incus.
 
 use domain::member::spec::MemberSpec;
 use domain::member::step::Join;
@@ -35,8 +35,8 @@ pub(super) async fn bootstrap(
 /// Pins the new cluster certificate, which replaces the machine's own.
 async fn pin(cluster: &Cluster, machine: &Client) {
     let Ok(server) = machine.send(server::get()).await else {
-        // The server may be restarting its listener. Without a pin, the client trusts the first clustered server that
-        // answers.
+        // The machine may be restarting its listener, so skip pinning its certificate. The client then trusts the first
+        // clustered server that answers.
         return;
     };
     if let (true, Some(fingerprint)) = (server.environment.server_clustered, machine.cluster()) {

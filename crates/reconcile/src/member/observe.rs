@@ -82,7 +82,7 @@ pub(super) async fn all(
     Ok((observation, view))
 }
 
-/// Returns the `primary` of the agent app.
+/// Returns the agent app's `primary` attribute: the member on which the acting agent should run.
 pub(super) async fn primary(cluster: &Cluster) -> Result<Option<String>, Error> {
     let fleet = store::read_fleet(cluster).await?;
     Ok(fleet
@@ -138,7 +138,7 @@ async fn candidate(cluster: &Cluster, address: &Address) -> Result<Candidate, Er
 async fn read_machine(client: &Client, server: Server) -> Result<Machine, incus::Error> {
     let fingerprint = client.cluster().map(|fingerprint| fingerprint.to_string());
     let operations = client.send(operation::list("default")).await?;
-    // Only bootstrap and join operations list `cluster` among their resources.
+    // Detect a running bootstrap or join: only those operations have the key `cluster` in `resources`.
     let busy = operations.iter().any(|one| {
         let runs = one.class == "task" && one.progress() == Progress::Running;
         runs && one.resources.contains_key("cluster")
@@ -289,7 +289,7 @@ fn belongs_to(instance: &Instance, project: &str, member: &str) -> bool {
     instance.project == project && key(key::APP).is_some() && key(key::NODE) == Some(member)
 }
 
-/// Records whether a sole IncusOS member is still applying its seed. Other members joined after their seed was applied.
+/// If the cluster has one member and it runs IncusOS, records whether that member is still applying its seed.
 async fn initializing(client: &Client, seen: &mut ObservedCluster) -> Result<(), Error> {
     if let [
         Member {

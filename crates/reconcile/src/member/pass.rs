@@ -88,7 +88,7 @@ pub async fn pass(
         Role::Join => Kind::Join,
     };
     let permit = acquire_permit(changes, kind, spec, deadline).await?;
-    // The observation is still valid unless another change held the permit first.
+    // Reuse the observation, unless we waited for the permit: another member's change may have altered the cluster.
     let mut observed = Some(observed).filter(|_| !permit.has_waited());
     loop {
         let observed = match observed.take() {
@@ -104,8 +104,8 @@ pub async fn pass(
     }
 }
 
-/// Decides the next step, and publishes the declaration. Publishes nothing after a refusal, if the deadline has expired
-/// with work left, or while the first machine is still applying its seed.
+/// Decides the next step, and publishes the member's declaration. Skips publishing if the decision is a refusal, if the
+/// deadline has expired with work left, or if the cluster's only member is still applying its seed.
 async fn decide_and_publish(
     context: &Context,
     spec: &MemberSpec,

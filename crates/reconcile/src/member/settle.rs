@@ -70,7 +70,7 @@ async fn succeed_if_listed(
     publication: &mut Publication,
     error: MemberError,
 ) -> Result<Settled, MemberError> {
-    // After a refusal or an ownership error, the listed member with this name may be another machine.
+    // Keep a refusal or an ownership error: the cluster may list a different machine under this member's name.
     if matches!(error, MemberError::Refused(_)) || error.is_foreign() {
         return Err(error);
     }
@@ -80,7 +80,7 @@ async fn succeed_if_listed(
     if view.seen.member(&spec.name).is_none() {
         return Err(error);
     }
-    // The last step may have completed the join. If publishing fails now, the next apply publishes the declaration.
+    // The member has joined despite the error, so publish its declaration. If that fails, the next apply publishes it.
     if let Err(error) = publication
         .publish_if_listed(&call.context.cluster, Some(&view))
         .await

@@ -12,7 +12,7 @@ use crate::cluster::Cluster;
 use crate::context::clock;
 use crate::error::Error;
 
-/// Volumes as device and source, by instance name.
+/// The device name and `source` of each attached volume, by instance name.
 pub(super) type Attached = BTreeMap<String, Vec<(String, String)>>;
 
 #[derive(Deserialize)]
@@ -72,7 +72,7 @@ fn nics(instance: &Instance) -> Nics {
 }
 
 fn seen(mut instance: Instance) -> ListedInstance {
-    // These keys count even if a profile sets them.
+    // Read these keys from the expanded config, because a profile may set them.
     for key in [PROTECTION, SHUTDOWN_TIMEOUT] {
         let expanded = instance
             .expanded_config
@@ -93,8 +93,8 @@ fn seen(mut instance: Instance) -> ListedInstance {
         power: match instance.status.as_str() {
             "Running" | "Ready" => Power::Running,
             "Stopped" => Power::Stopped,
-            // Incus also reports "Error", without a config, if the instance's member doesn't answer. That state is
-            // unknown.
+            // "Error" without a config only means that the instance's member doesn't answer. The power state is then
+            // unknown, not failed.
             "Error" if instance.config.is_some() => Power::Failed,
             _ => Power::Other,
         },

@@ -69,7 +69,7 @@ async fn read_once(cluster: &Cluster) -> Result<Snapshot, Error> {
 
 /// Reads a snapshot without volumes and forwards: members, profiles and instances, in three requests.
 pub async fn read_basic(cluster: &Cluster) -> Result<Snapshot, Error> {
-    // This call makes the client choose a server, so the cluster is known afterwards.
+    // Call `server()` first: it connects the client, which `known_cluster()` needs.
     let server = cluster.server().await?;
     let of = cluster.client.known_cluster();
     let (fleet, listing) = tokio::try_join!(store::read_fleet(cluster), observe::list(cluster))?;

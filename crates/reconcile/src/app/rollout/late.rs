@@ -8,8 +8,8 @@ use domain::store::rollout_record::RolloutRecord;
 /// How many more times a removal lists the instances, a second apart, while a recorded workload has not appeared.
 const LATE_READS: u32 = 5;
 
-/// The workloads that are in the rollout record but have never been listed. The process that recorded them may still
-/// send one create request, before its fence finds the tombstone.
+/// The workloads that the rollout record names, but that Incus has not listed yet. Another process may still send a
+/// create request for one of them, before that process notices that the app is being destroyed.
 pub(super) struct LateCreates {
     names: BTreeSet<String>,
     reads: u32,

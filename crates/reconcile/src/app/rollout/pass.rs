@@ -42,7 +42,7 @@ pub(super) struct Outcome {
     pub(super) observation: Observation,
     /// The addresses that the last health checks have seen.
     pub(super) addresses: Addresses,
-    /// Whether the agent's policy has skipped a place.
+    /// Whether the agent has left a replica unchanged because its policy forbids the change.
     pub(super) is_partial: bool,
 }
 
@@ -55,7 +55,7 @@ pub(super) struct Passes<'r, 'a> {
     limits: Option<Limits>,
     /// The start of this pass.
     now: Moment,
-    /// The deadline for restarting a stopped workload after the caller's deadline has expired.
+    /// Extra time for a rollback to restart the old workload, once the caller's own deadline has expired.
     rollback_deadline: Option<Deadline>,
     permit: Permit<'a>,
     retries: RetryBudget,
@@ -65,7 +65,7 @@ pub(super) struct Passes<'r, 'a> {
     hosts: hosts::Hosts,
     records: record::Attempts,
     addresses: Addresses,
-    /// The workloads whose create is known to have ended.
+    /// The names of the workloads that Incus is known to be no longer creating.
     created: BTreeSet<String>,
     /// The errors of failed creates, by instance name.
     create_errors: BTreeMap<String, incus::Error>,
@@ -124,7 +124,7 @@ impl<'r, 'a> Passes<'r, 'a> {
 
     async fn new(rollout: &'r mut Rollout<'a>, goal: Goal<'r>) -> Self {
         let mut memory = Memory::default();
-        // If another process has worked on this revision, the health stamps come from that process's clock.
+        // If another process began this rollout, restart the health timers: that process used its own clock.
         memory.health.has_gap = rollout.found.work.revision == rollout.revision;
         Self {
             goal,

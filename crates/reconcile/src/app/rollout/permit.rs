@@ -4,7 +4,7 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 
 use crate::context::deadline::Deadline;
 
-/// One app's handle on the semaphore. It may or may not hold a permit.
+/// One app's access to the semaphore that limits concurrent rollouts, with the permit if the app holds one.
 pub(super) struct Permit<'a> {
     steps: &'a Semaphore,
     held: Option<SemaphorePermit<'a>>,
@@ -15,11 +15,11 @@ impl<'a> Permit<'a> {
         Self { steps, held: None }
     }
 
-    /// Returns true if a permit is held or free. Otherwise waits for a permit or the deadline and returns false: the
-    /// decision is stale then, and the caller must observe again.
+    /// Returns true if this app has a permit or gets one at once. Otherwise waits for a permit or the deadline, and
+    /// returns false. The caller must then read the app again, because its decision is stale.
     ///
-    /// Acquire the permit before writing the record. Otherwise a newer apply could finish during the wait, before this
-    /// apply has executed its recorded steps.
+    /// Call this before writing the rollout record. Otherwise a newer apply could finish during the wait, and this
+    /// apply would then execute outdated steps.
     pub(super) async fn acquire(&mut self, deadline: &Deadline) -> bool {
         if self.held.is_none() {
             self.held = self.steps.try_acquire().ok();

@@ -49,8 +49,8 @@ impl Rollout<'_> {
         mut self,
         volumes: Option<BTreeMap<String, Volume>>,
     ) -> Result<Removed, Error> {
-        // Sweep unused images before the removal as well as after it. If the second sweep is interrupted, the app is
-        // already gone and no later destroy repeats the sweep.
+        // Delete unused images now, and again at the end. If the final clean-up is interrupted, OpenTofu doesn't repeat
+        // the destroy, because the app is already gone.
         self.deadline().run_step(image::sweep(self.cluster())).await;
         let mut removal = Removal {
             volumes,
@@ -75,7 +75,7 @@ impl Removal {
     /// Reads the app's workloads, volumes and pending creates.
     pub(super) async fn observe(&mut self, rollout: &Rollout<'_>) -> Result<Observation, Error> {
         let (cluster, app, work) = (rollout.cluster(), &rollout.spec.name, &rollout.work);
-        // Read the operations first, so an instance that is created between the two reads appears in one of them.
+        // Read Incus's operations before its instances, so that a create that ends in between is not missed.
         let busy = busy_instances(cluster, app, work).await?;
         let listing = observe::list(cluster).await?;
         let mut observation = listing.of_app(app, work);
@@ -112,8 +112,8 @@ impl Removal {
     }
 }
 
-/// Fails if an unreachable member has an instance that may belong to the app. If the record was lost, only the instance
-/// name can show that.
+/// Fails if an unreachable member has an instance that may belong to the app. Incus can't show the config of such an
+/// instance, so without a rollout record the instance's name is the only evidence.
 async fn check_silent_members(
     cluster: &Cluster,
     app: &str,

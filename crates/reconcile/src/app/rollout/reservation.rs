@@ -26,14 +26,14 @@ struct State {
     addresses: BTreeMap<String, (Ipv4Addr, Instant)>,
 }
 
-/// Counts the workloads of one decision towards the load of their members, until it is dropped.
+/// A guard. While it lives, the workloads that a decision creates count towards the load of their members.
 pub(super) struct Reservation<'a> {
     reservations: &'a Reservations,
     members: Vec<String>,
 }
 
 impl Reservations {
-    /// Calls `decide` with the reservations of other apps, and reserves what it chooses. Both happen under one lock.
+    /// Calls `decide` with other apps' reservations, and reserves the members and addresses it picks, under one lock.
     pub(super) fn decide(
         &self,
         own: &Observation,

@@ -74,7 +74,7 @@ async fn a_cancel_and_a_timeout_are_told_apart_and_say_what_was_awaited() {
     }
 }
 
-/// Two reasons may share a keyword, such as a machine that trusts no client yet and a machine that applies its seed.
+/// Two different wait reasons are both reported, even if they share a keyword such as `initializing`.
 #[tokio::test]
 async fn reports_each_reason_once() {
     let reported = waiting(HOUR, CancellationToken::new(), async |wait| {
@@ -91,7 +91,7 @@ async fn reports_each_reason_once() {
     assert_eq!(reported.await, expected);
 }
 
-/// A step may take ten minutes, so an error after it gets a fresh retry budget.
+/// A step may take ten minutes. That time must not count against the retries for a later error.
 #[tokio::test]
 async fn progress_resets_the_retry_budget() {
     for (steps, is_tried_again) in [(2, false), (3, true)] {

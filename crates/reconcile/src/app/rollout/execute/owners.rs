@@ -14,7 +14,7 @@ use crate::app::volume::{self, Location};
 use crate::context::fence::Fence;
 use crate::error::Error;
 
-/// The owner changes of one start.
+/// Sets the owners of a workload's volumes, before and after the workload starts.
 pub(super) struct Owners<'a> {
     pub(super) fence: &'a Fence<'a>,
     pub(super) target: &'a Target,
@@ -30,7 +30,7 @@ impl Owners<'_> {
             let Some(owner) = self.owner(change).await? else {
                 continue;
             };
-            // At the start, Incus gives a new volume the content and the owner of this folder.
+            // When the workload starts, Incus copies the content and owner of the mount path into a new volume.
             if change.is_new && self.target.has(Extension::INITIAL_COPY) {
                 for folder in parents(&change.path).chain([change.path.as_str()]) {
                     create_folder(self.fence, self.workload, folder, Owner::ROOT).await?;
@@ -44,8 +44,8 @@ impl Owners<'_> {
         Ok(())
     }
 
-    /// Sets the owners through the running workload if Incus lacks SFTP for volumes. Clears the "new" mark of each
-    /// volume.
+    /// If Incus lacks SFTP for volumes, sets each volume's owner through the file API of the running workload. In any
+    /// case, removes the config key `key::NEW` from new volumes.
     pub(super) async fn after_start(&self) -> Result<(), Error> {
         for (at, change) in self.changes() {
             if !self.target.has(Extension::VOLUME_SFTP)
@@ -69,7 +69,7 @@ impl Owners<'_> {
         })
     }
 
-    /// The declared owner, or the user of the process.
+    /// Returns the volume's declared owner, or else the user that the workload's process runs as.
     async fn owner(&self, change: &OwnerChange) -> Result<Option<Owner>, Error> {
         if change.declared.is_some() {
             return Ok(change.declared);

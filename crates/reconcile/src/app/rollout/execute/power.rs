@@ -59,8 +59,8 @@ pub(crate) async fn delete(
     }
 }
 
-/// Stops a workload gracefully, and kills it if that fails. The inner error comes from the kill, which also fails if
-/// the workload has already stopped.
+/// Stops a workload gracefully, and kills it if that fails. Returns `Ok(Err(_))` if the kill fails too, for example
+/// because the workload has already stopped.
 async fn stop_or_kill(
     fence: &Fence<'_>,
     name: &str,
@@ -76,7 +76,7 @@ async fn stop_or_kill(
             Err(Error::Incus(error)) if !(error.is_interrupted() || error.is_busy()) => {
                 forced = StepOutput::Killed
             }
-            // The workload may still be shutting down, so the next pass repeats the step.
+            // The graceful stop may still be in progress, so don't kill. The next pass repeats the step.
             Err(error) => return Err(error),
         }
     }

@@ -1,5 +1,5 @@
-//! Moves fixed addresses and volumes from a workload to its successor, and back on rollback. The removed settings are
-//! saved in a config key of the instance, so any later process can restore them, even an older provider.
+//! Moves fixed addresses and volumes from a workload to its successor, and back on rollback. The old workload keeps its
+//! removed device settings in a config key, so any later process can restore them, even an older provider.
 
 use std::collections::BTreeMap;
 
@@ -15,8 +15,8 @@ type Device = BTreeMap<String, String>;
 /// Devices by name.
 type Devices = BTreeMap<String, Device>;
 
-/// Removes device settings from a stopped workload and saves them. `split` divides a device into kept and removed
-/// settings. Settings that an earlier call has saved stay saved.
+/// Removes device settings from a stopped workload, and adds them to those already saved in its config. `split` divides
+/// the settings of a device into those to keep and those to remove.
 pub(super) async fn release(
     fence: &Fence<'_>,
     name: &str,

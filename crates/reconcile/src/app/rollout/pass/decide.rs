@@ -81,7 +81,7 @@ impl<'a> Passes<'_, 'a> {
             );
             health.probes.insert(target.name, probe);
         }
-        // A running agent may still be unable to work, so `domain` can override the result of its check.
+        // An agent can pass its health check and still be unable to work. `domain` overrides such results.
         if spec.r#type == AppType::Agent && !health.probes.is_empty() {
             if let Ok(fleet) = store::read_fleet(cluster).await {
                 let agents = Agents {
@@ -105,8 +105,8 @@ impl<'a> Passes<'_, 'a> {
         }
     }
 
-    /// Returns `decision` unless the deadline has expired. After the deadline, returns the rollback that restarts a
-    /// workload stopped for its successor, or else the deadline's error.
+    /// Returns `decision` if the app has converged or time is left. After the deadline, returns a rollback if an old
+    /// workload was stopped for its successor and must be restarted. Otherwise fails with the deadline's error.
     fn unless_expired(
         &mut self,
         decision: Decision,

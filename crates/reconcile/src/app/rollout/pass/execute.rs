@@ -22,12 +22,12 @@ const MAX_UNANSWERED: u32 = 3;
 /// How many places are worked on at a time. This equals OpenTofu's default `-parallelism`.
 const MAX_LANES: usize = 10;
 
-/// How many places are deleted at a time. A stop can take its whole grace period, and an app may have hundreds of
-/// workloads.
+/// How many replicas are deleted concurrently. The limit is high because each stop can take its whole grace period, and
+/// an app may have hundreds of workloads.
 const MAX_DELETE_LANES: usize = 32;
 
 impl Passes<'_, '_> {
-    /// Executes a recorded decision, and returns what follows it.
+    /// Executes the steps of a decision that is already stored. Returns what the rollout does next.
     pub(super) async fn execute(
         &mut self,
         decision: Decision,
@@ -53,7 +53,7 @@ impl Passes<'_, '_> {
             return Ok(Next::Wait(PROBE_INTERVAL));
         }
         self.memory.steps.reset_failed_passes();
-        // The candidates that were checked in this pass now have a current stamp.
+        // Clear `has_gap` (a pause in the health checks) once a pass has checked every candidate.
         let is_checked = |name: &String| self.memory.health.probes.contains_key(name);
         let has_gap = self.memory.health.has_gap
             && !to_probe(&self.inputs(observation))
@@ -67,7 +67,7 @@ impl Passes<'_, '_> {
         Ok(decision.next)
     }
 
-    /// Returns the results of the steps that have ended. A failed step ends its lane, and the deadline ends all lanes.
+    /// Runs the lanes (lists of steps) concurrently, each up to its first failure or the deadline. Returns the results.
     async fn run_lanes(&self, lanes: Vec<Vec<Step>>) -> Vec<(Step, Result<StepOutput, Error>)> {
         let (rollout, deadline) = (&*self.rollout, self.deadline());
         let create = match self.goal {
@@ -117,8 +117,8 @@ impl Passes<'_, '_> {
             .await
     }
 
-    /// Adds the results to the memory. Returns an error that interrupted a step without counting as a failure of the
-    /// workload.
+    /// Records the step results in `self.memory`. Returns `Ok(Some(error))` if a step was interrupted through no fault
+    /// of the workload, for example because another process has taken over the app.
     ///
     /// # Errors
     /// If steps have failed in too many passes in a row.
@@ -142,11 +142,11 @@ impl Passes<'_, '_> {
                 {
                     interruption = Some(error)
                 }
-                // The agent waits for a member that shuts down or boots.
+                // A member is shutting down or booting. The agent doesn't count that as a failure of the workload.
                 Err(error) if error.is_unavailable() && self.rollout.context.agent().is_some() => {
                     interruption = Some(error)
                 }
-                // The next observation shows whether the request has arrived.
+                // No response came. Don't count a failure: the next pass sees whether Incus ran the request.
                 Err(error)
                     if error.is_unanswered() && steps.failed_pass_count() < MAX_UNANSWERED => {}
                 Err(error) => {

@@ -11,7 +11,7 @@ use super::{Goal, Passes, Rollout};
 use crate::error::Error;
 use crate::stack::hosts;
 
-/// The addresses of the app, and its running workloads with the times of their starts.
+/// What the hosts files depend on: the app's addresses, and the name and start time of each running workload.
 type Inputs = (Vec<Ipv4Addr>, Vec<(String, String)>);
 
 #[derive(Default)]
@@ -21,8 +21,8 @@ pub(super) struct Hosts {
 }
 
 impl Passes<'_, '_> {
-    /// Updates the hosts files. The next pass repeats a failed update, so only the last pass retries and returns the
-    /// error.
+    /// Updates the hosts files of the app's stack. Ignores an error if another pass follows, because that pass tries
+    /// again. The last pass retries here, and returns the error if the retries fail.
     pub(super) async fn sync_hosts(
         &mut self,
         observation: &Observation,
@@ -41,7 +41,7 @@ impl Passes<'_, '_> {
 impl Hosts {
     /// Updates the hosts files if they may need it. After an error, the next call tries again.
     async fn sync(&mut self, rollout: &Rollout<'_>, seen: &Observation) -> Result<(), Error> {
-        // Include the previous stack, which must drop the names of an app that has left it.
+        // If the app has left a stack, update that stack too, to remove the app's names from its hosts files.
         let specs = [Some(rollout.spec), rollout.found.last_good()]
             .into_iter()
             .flatten();

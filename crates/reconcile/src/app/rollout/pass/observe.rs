@@ -62,7 +62,7 @@ impl Passes<'_, '_> {
 
     async fn read(&mut self, target: &Target) -> Result<Observation, Error> {
         let (cluster, spec) = (self.rollout.cluster(), self.rollout.spec);
-        // Read the operations first, so an instance that is created between the two reads appears in one of them.
+        // Read Incus's operations before its instances, so that a create that ends in between is not missed.
         let pending = if self.recorded().all(|one| self.created.contains(&one.name)) {
             BTreeSet::new()
         } else {
@@ -74,14 +74,14 @@ impl Passes<'_, '_> {
         target.facts.annotate(spec, &mut observation);
         if !spec.volumes.is_empty() {
             observation.volumes = observe::volumes(cluster, &spec.name).await?;
-            // Volumes in the expected pool come first. A volume with the same name in another pool is a backup.
+            // Sort volumes in the expected pool first, because a volume of the same name in another pool is a backup.
             observation.volumes.sort_by_key(|seen| {
                 let declared = spec.volumes.get(&seen.volume);
                 declared.and_then(|declared| cluster.pool_of(declared)) != Some(seen.pool.as_str())
             });
         }
         if is_exclusive(spec) {
-            // Other apps take host ports and addresses during the rollout, so this needs current facts.
+            // Read the facts again in each pass, because other apps may take host ports and addresses meanwhile.
             let facts = preflight::facts(cluster).await?;
             observation.occupied = occupied_members(spec, &facts, &observation);
         }

@@ -14,12 +14,12 @@ use crate::error::{Error, StoreError};
 pub(super) struct Attempts {
     /// Whether this rollout has written the newest record.
     owns_record: bool,
-    /// How often a process of an older revision has written its record first.
+    /// How often another process has written the next rollout record before this process could.
     lost: u32,
 }
 
 impl Passes<'_, '_> {
-    /// Adds the kills, stops and instance uuids to the decision's record, and removes secrets from it.
+    /// Completes the rollout record in `decision`: adds killed and stopped workloads and uuids, and redacts secrets.
     pub(super) fn annotate(&self, decision: Decision, observation: &Observation) -> Decision {
         let rollout = &*self.rollout;
         let mut decision = decision.redact_secrets(&rollout.secrets, &rollout.work);
@@ -37,7 +37,7 @@ impl Passes<'_, '_> {
         decision
     }
 
-    /// Takes the permit that steps need. Returns false after a wait, because the decision is stale then.
+    /// Takes a concurrency permit if `decision` has steps. Returns false if it had to wait: `decision` is then stale.
     pub(super) async fn acquire_permit(&mut self, decision: &Decision) -> bool {
         if decision.steps.is_empty() {
             self.permit.release();
@@ -47,11 +47,11 @@ impl Passes<'_, '_> {
         self.permit.acquire(&deadline).await
     }
 
-    /// Stores the record if it has changed. Returns false if another process wrote first, because the decision is stale
-    /// then.
+    /// Stores the rollout record of `decision` if the record has changed. Returns false if another process wrote a
+    /// record first, which makes `decision` stale.
     ///
-    /// A process writes a record before its first change, even if the previous record has the same content. Otherwise
-    /// two processes could act on one record.
+    /// Before its first change to Incus, a process stores even an unchanged record. Otherwise two processes could both
+    /// execute the steps of the same record.
     pub(super) async fn record(&mut self, decision: &Decision) -> Result<bool, Error> {
         let has_changes = decision.steps.iter().any(Step::needs_record);
         if decision.work == self.rollout.work && (self.records.owns_record || !has_changes) {
@@ -64,7 +64,7 @@ impl Passes<'_, '_> {
         Ok(self.records.owns_record)
     }
 
-    /// Continues from another process's record if `error` says that such a record exists. Returns any other error.
+    /// If `error` is `RecordTaken`, loads the other process's rollout record to continue from it. Returns other errors.
     pub(super) async fn catch_up(&mut self, error: Error) -> Result<(), Error> {
         self.records.owns_record = false;
         self.records.lost += 1;

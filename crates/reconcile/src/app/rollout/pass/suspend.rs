@@ -26,7 +26,7 @@ impl SuspendDetector {
     }
 }
 
-/// Whether the computer was suspended. On Linux, `awake` (monotonic time) excludes a suspend, but includes a slow pass.
+/// Whether wall time exceeds `awake` by at least `GAP`. `awake` is monotonic time, which Linux pauses during a suspend.
 fn is_gap(wall_time: Duration, awake: Duration) -> bool {
     wall_time.saturating_sub(awake) >= GAP
 }
@@ -35,7 +35,7 @@ fn is_gap(wall_time: Duration, awake: Duration) -> bool {
 mod tests {
     use super::*;
 
-    /// The health deadline counts only time in which checks ran.
+    /// A suspend must not count towards the health deadline, because no health check runs during it.
     #[test]
     fn detects_a_suspend_but_not_a_slow_pass() {
         for (wall_time, awake, expected) in [

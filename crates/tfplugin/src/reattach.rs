@@ -4,7 +4,7 @@ use std::path::Path;
 
 use serde_json::json;
 
-/// Returns the variable assignment for a shell. `Test: true` stops OpenTofu from killing the process.
+/// Returns the shell assignment of `TF_REATTACH_PROVIDERS`. `"Test": true` keeps OpenTofu from killing the provider.
 pub(crate) fn line(address: &str, process: u32, socket: &Path) -> String {
     let provider = json!({
         "Protocol": "grpc",
@@ -13,7 +13,7 @@ pub(crate) fn line(address: &str, process: u32, socket: &Path) -> String {
         "Test": true,
         "Addr": { "Network": "unix", "String": socket.display().to_string() },
     });
-    // Inside single quotes, only the single quote needs escaping.
+    // The shell gets the JSON in single quotes, so escape each single quote in the JSON.
     let providers = json!({ address: provider })
         .to_string()
         .replace('\'', r"'\''");

@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use crate::path::PathStep;
 use crate::{Diagnostic, Diagnostics, Value};
 
-/// Redacts URL credentials in the diagnostics' texts. If a diagnostic points to an attribute that contains credentials,
-/// moves the path into the detail, so that OpenTofu doesn't print that line.
+/// Redacts URL credentials in each diagnostic. If the diagnostic's path names an attribute with credentials, removes
+/// the path and mentions it in the detail text, because OpenTofu would print that attribute's source line.
 pub(crate) fn redact_credentials(config: &Value, diagnostics: Diagnostics) -> Diagnostics {
     let mut found = BTreeMap::new();
     for (name, value) in config.as_map().into_iter().flatten() {
@@ -25,7 +25,7 @@ pub(crate) fn redact_credentials(config: &Value, diagnostics: Diagnostics) -> Di
         let mut diagnostic = diagnostic;
         for text in found.values().flatten() {
             let shown = without_login(text);
-            // A message may quote the string verbatim or with `Debug` escapes.
+            // A diagnostic may quote `text` verbatim or with `Debug` escapes, so replace both forms.
             let quoted = format!("{text:?}");
             for written in [*text, quoted.trim_matches('"')] {
                 diagnostic.summary = diagnostic.summary.replace(written, &shown);
@@ -86,7 +86,7 @@ fn masked(word: &str) -> Option<String> {
     if scheme.is_empty() {
         return None;
     }
-    // Catch `scheme://me:password` without a host. A real port has only digits, and an IPv6 address has brackets.
+    // Redact `scheme://me:password`, which lacks `@host`. Unlike in `host:443` or `[::1]`, a non-number follows `:`.
     let authority = rest
         .split(['/', '?', '#'])
         .next()

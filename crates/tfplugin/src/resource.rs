@@ -16,8 +16,8 @@ pub trait Resource: Send + Sync + 'static {
     /// not be configured yet.
     fn validate(&self, _config: &Value, _diagnostics: &mut Diagnostics) {}
 
-    /// Modifies the [`Plan`] after the schema's rules have run, also for a destroy. OpenTofu plans each change twice
-    /// and requires the same result, so this method may depend only on its argument.
+    /// Modifies the [`Plan`] after the schema's rules have run. Destroy plans call this method too. It must depend only
+    /// on its argument, because OpenTofu plans each change twice and requires the same result.
     fn plan(&self, _plan: &mut Plan<'_>) {}
 
     /// Reports problems that would make a planned create or update fail. `prior` is null for a create. This method may
@@ -38,7 +38,7 @@ pub trait Resource: Send + Sync + 'static {
     /// Deletes the object. Must succeed if the object is already gone.
     async fn delete(&self, request: DeleteRequest, call: &Call) -> Applied;
 
-    /// Imports an existing object by ID or identity. OpenTofu calls `read` next, so the identifying attributes suffice.
+    /// Imports an existing object by ID or identity. Return at least the attributes that `read` needs to find it.
     async fn import(&self, request: ImportRequest, _call: &Call) -> Imported {
         let error = Diagnostic::error(format!("The object {:?} cannot be imported", request.id))
             .detail("This kind of resource does not support import.");
@@ -49,8 +49,8 @@ pub trait Resource: Send + Sync + 'static {
         }
     }
 
-    /// Upgrades a state from an older schema version. Not called for the current version, where removed attributes are
-    /// dropped and added ones become null automatically.
+    /// Upgrades a state from an older schema version. A state of the current version skips this method: this crate
+    /// drops the attributes that the schema lacks, and sets missing attributes to null.
     fn upgrade(&self, version: i64, _raw: Json) -> Result<Json, Diagnostic> {
         Err(Diagnostic::error(format!("A state of schema version {version} cannot be read"))
             .detail("This version of the provider cannot upgrade it. Apply once with an intermediate provider version."))
@@ -61,8 +61,8 @@ pub trait Resource: Send + Sync + 'static {
         None
     }
 
-    /// Returns the identity for this state, which may be unknown. By default, copies the attributes with the same
-    /// names.
+    /// Returns the object's identity. `state` may contain unknown values. By default, each identity attribute is copied
+    /// from the state attribute of the same name.
     fn identity_of(&self, state: &Value) -> Value {
         identity::by_name(self.identity(), state)
     }
@@ -85,7 +85,7 @@ pub trait Resource: Send + Sync + 'static {
 pub struct CreateRequest {
     /// The fully known configuration, including write-only values.
     pub config: Value,
-    /// The planned state. Its known values must be unchanged in the result.
+    /// The planned state. `create` must return each of its known values unchanged.
     pub planned: Value,
     /// The private state from the plan.
     pub private: Vec<u8>,
@@ -98,7 +98,7 @@ pub struct UpdateRequest {
     pub config: Value,
     /// The prior state.
     pub prior: Value,
-    /// The planned state. Its known values must be unchanged in the result.
+    /// The planned state. `update` must return each of its known values unchanged.
     pub planned: Value,
     /// The private state from the plan.
     pub private: Vec<u8>,
@@ -159,9 +159,9 @@ pub struct Moved {
 
 /// The result of a create, update or delete.
 ///
-/// Return the actual state even with an error, or OpenTofu loses track of a half-created object. For a delete, `state`
-/// is ignored: success clears the state, and failure keeps the prior state. A failure with empty private state keeps
-/// the planned private state.
+/// Return the actual state even with an error, or OpenTofu loses track of a half-created object. A delete ignores
+/// `state`: success clears the state, and failure keeps the prior state. If an operation fails and `private` is empty,
+/// OpenTofu receives the private state from the plan.
 #[derive(Clone)]
 pub struct Applied {
     /// The actual state after the operation.
@@ -229,7 +229,7 @@ debug_without_private! {
     Applied { state, diagnostics }
     ReadState { state, diagnostics }
     Imported { state, diagnostics }
-    // Omits the raw JSON state, because JSON doesn't redact its strings as `Value` does.
+    // Omits `state`, because raw JSON would print secrets. Only `Value` hides its strings in `Debug` output.
     MoveRequest { source_provider, source_type, source_version }
     Moved { state }
 }

@@ -1,6 +1,6 @@
-//! Schemas and their attributes. The wire schema, plan rules, validation and documentation are all derived from them,
-//! so all fields are public. Nested attributes are supported, but the protocol's older nested blocks deliberately are
-//! not.
+//! Schemas and their attributes. All fields are public, because the protobuf schema, plan rules, validation and
+//! documentation are derived from them. A schema can have nested attributes (`a = { … }`), but deliberately no nested
+//! blocks (`a { … }`).
 
 use std::collections::BTreeMap;
 
@@ -127,7 +127,7 @@ pub struct Attribute {
     pub keep_prior: bool,
     /// The planned value when the configuration omits the attribute.
     pub default: Option<Value>,
-    /// The equivalence check. If a new value is equivalent to the prior one, the prior one stays.
+    /// Compares the configured value with the prior value. If they are equivalent, the plan keeps the prior value.
     pub same_meaning: Option<SameMeaning>,
     /// The validator for configured values.
     pub validator: Option<Validator>,
@@ -312,14 +312,13 @@ impl Attribute {
         self
     }
 
-    /// Sets the planned value for when the configuration omits the attribute. OpenTofu allows this only for computed
-    /// attributes.
+    /// Sets the value to plan if the configuration omits the attribute. The attribute must be optional and computed.
     pub fn default(mut self, value: impl Into<Value>) -> Attribute {
         self.default = Some(value.into());
         self
     }
 
-    /// Sets an equivalence check. If a new value is equivalent to the prior one, the plan keeps the prior one.
+    /// Makes the plan keep the prior value if `same_meaning` says that the configured value is equivalent to it.
     pub fn same_meaning(mut self, same_meaning: SameMeaning) -> Attribute {
         self.same_meaning = Some(same_meaning);
         self

@@ -21,7 +21,7 @@ use crate::server::{Controller, Server};
 use crate::socket::{Socket, Stream};
 use crate::{Provider, log, panics, socket, tls};
 
-/// The time that connections get to close after the last response. OpenTofu kills the process after two seconds.
+/// How long shutdown waits for connections to close. OpenTofu kills a provider that takes two seconds to exit.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// An error that ends the provider process.
@@ -104,13 +104,13 @@ fn exit_code(served: Result<(), Error>) -> ExitCode {
 fn fail(error: &(dyn StdError + 'static)) -> ExitCode {
     let causes = std::iter::successors(Some(error), |&error| error.source());
     let text: Vec<String> = causes.map(ToString::to_string).collect();
-    // If this write fails, the process has no way left to report it.
+    // Ignore a write error, because there is nowhere else to report it.
     let _ = writeln!(io::stderr(), "{}", text.join(": "));
     ExitCode::FAILURE
 }
 
 fn run(serving: impl Future<Output = Result<(), Error>>) -> Result<(), Error> {
-    // Handlers mostly wait for I/O. The second thread stays free to handle a stop request.
+    // Handlers mostly wait for I/O, so two threads suffice: while one is busy, the other can handle a stop request.
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(2)
         .thread_name("provider")
@@ -128,7 +128,7 @@ async fn handshake_and_serve(
     greeting: HostEnvironment,
 ) -> Result<(), Error> {
     let signals = Signals::listen().map_err(Error::Signals)?;
-    // Record the parent PID before the handshake, because OpenTofu may exit right after the handshake.
+    // `Host::new` records the parent's PID. Call it now, because OpenTofu may exit right after the handshake.
     let host = Host::new(Calls::default());
     let identity = greeting
         .client_certificate
@@ -155,7 +155,7 @@ async fn serve_debug(provider: Arc<dyn Provider>, options: ServeOptions) -> Resu
     serve_host(provider, socket, None, signals, host, StartedBy::User).await
 }
 
-/// How the process was started, which decides whether Shutdown or Ctrl-C ends it.
+/// Who started the provider. If OpenTofu (`Host`) did, the Shutdown RPC ends it. If a user did, Ctrl-C ends it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum StartedBy {
     Host,
@@ -210,8 +210,8 @@ fn router(provider: Arc<dyn Provider>, calls: Calls, shutdown: CancellationToken
 
 struct Signals {
     terminate: Signal,
-    /// Handling SIGINT stops it from killing the process. Ctrl-C reaches the whole process group, and the provider must
-    /// survive so that OpenTofu can stop it gracefully.
+    /// Catches SIGINT, which would otherwise kill the provider. Ctrl-C signals both OpenTofu and the provider, and the
+    /// provider must keep running so that OpenTofu can stop it gracefully.
     interrupt: Signal,
 }
 

@@ -26,7 +26,7 @@ use crate::{
 
 pub(crate) use controller::Controller;
 
-/// The size limit for requests and responses. A value is held in memory several times, so the size must be bounded.
+/// The size limit in bytes for requests and responses. The server holds several copies of a value in memory.
 const LARGEST_MESSAGE: usize = 256 << 20;
 
 /// The gRPC service that wraps a provider.
@@ -369,7 +369,7 @@ impl ProviderService for Server {
         request: Request<message::read_resource::Request>,
     ) -> RpcResult<message::read_resource::Response> {
         let (shared, request) = (self.shared.clone(), request.into_inner());
-        // If the read fails or panics, respond with the current state.
+        // If the read fails or panics, respond with the unchanged state from the request.
         let (current, noted) = (request.current_state.clone(), request.private.clone());
         let identity = request.current_identity.clone();
         let read = self.shared.calls.run(move |call| async move {

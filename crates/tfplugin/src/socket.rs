@@ -45,7 +45,7 @@ pub(crate) struct Socket {
 }
 
 impl Socket {
-    /// Binds a socket in a new directory under `wanted`, or else under the system's temporary directory.
+    /// Binds a socket in a new subdirectory of `wanted`, or of the system's temporary directory if `wanted` is `None`.
     pub(crate) fn bind(wanted: Option<&Path>) -> Result<Socket, Error> {
         let folder = match wanted {
             Some(parent) => {
@@ -72,7 +72,7 @@ impl Socket {
         })
     }
 
-    /// Accepts connections until the receiver is dropped. Dropping the returned directory removes the socket.
+    /// Sends new connections to the returned receiver until it is dropped. Dropping the `TempDir` removes the socket.
     pub(crate) fn accept(
         self,
         acceptor: Option<TlsAcceptor>,
@@ -122,14 +122,14 @@ async fn accept(
             }
             Err(error) => {
                 log::warn("accepting a connection failed", &[("error", &error)]);
-                // This usually means that file descriptors ran out, so back off before retrying.
+                // `accept` usually fails because the process has run out of file descriptors, so wait before retrying.
                 tokio::time::sleep(Duration::from_millis(100)).await;
             }
         }
     }
 }
 
-/// Runs the TLS handshake for one connection and passes the stream to the server. Logs and drops it on failure.
+/// Runs a connection's TLS handshake and sends the stream to the server. Logs a failure and drops the connection.
 async fn finish_handshake(
     stream: UnixStream,
     acceptor: Option<TlsAcceptor>,
@@ -163,7 +163,7 @@ trait Io: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Io for T {}
 
-/// An accepted connection, which counts as open until it is dropped.
+/// An accepted connection. `Host` counts the connection as open until this value is dropped.
 pub(crate) struct Stream {
     io: Box<dyn Io>,
     _presence: Arc<ConnectionGuard>,

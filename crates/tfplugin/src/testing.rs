@@ -23,11 +23,11 @@ pub use crate::planning::{PlanRequest, Planned};
 
 use crate::{Diagnostic, Diagnostics, Provider, Resource, Value, planning, validate};
 
-/// Plans a change in process: proposes a state as OpenTofu does, then applies the schema's rules and the resource's
-/// `plan`.
+/// Plans a change without starting a provider process. Computes the proposed new state as OpenTofu does, then applies
+/// the schema's rules and [`Resource::plan`].
 ///
-/// `prior` is null for a create, and `config` is null for a destroy. Omitted attributes become null. Fails if either
-/// value doesn't match the schema.
+/// `prior` is null for a create, and `config` is null for a destroy. Omitted attributes become null. Fails if `prior`
+/// or `config` doesn't match the schema.
 pub fn plan(
     resource: &dyn Resource,
     config: Value,

@@ -1,6 +1,6 @@
-//! Mutual TLS with the OpenTofu process that started the provider. The server pins the client certificate from the
-//! environment, so other local programs are rejected. rustls' own verifier can't be used, because OpenTofu's client
-//! certificate has the CA flag.
+//! Mutual TLS with the OpenTofu process that started the provider. The server accepts only the client certificate in
+//! `PLUGIN_CLIENT_CERT`, so other local programs can't connect. This needs a custom verifier, because OpenTofu's client
+//! certificate is marked as a CA, and rustls' verifier rejects such a certificate.
 
 use std::sync::Arc;
 
@@ -95,7 +95,7 @@ struct PinnedClientVerifier {
 
 impl ClientCertVerifier for PinnedClientVerifier {
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        // Send no CA hints. With hints, OpenTofu would look for a matching chain and send no certificate.
+        // Name no accepted CAs. Otherwise OpenTofu would send its certificate only if one of those CAs had issued it.
         &[]
     }
 

@@ -94,7 +94,7 @@ impl Type {
                 _ => Err(ParseTypeError),
             };
         }
-        // An object type may have a third element that lists optional attributes. It doesn't affect values.
+        // Ignore a third array element. In `["object", {…}, ["a"]]`, it only lists the optional attributes.
         let Some([Json::String(name), argument, ..]) = json.as_array().map(Vec::as_slice) else {
             return Err(ParseTypeError);
         };

@@ -1,5 +1,5 @@
-//! Decodes a stored state. OpenTofu requests this for every state. At the current schema version, extra attributes are
-//! ignored and missing ones become null. Only other versions go through `Resource::upgrade`.
+//! Decodes a stored state for UpgradeResourceState, which OpenTofu calls even if the schema version is current. If it
+//! is, extra attributes are dropped and missing ones become null. Otherwise `Resource::upgrade` converts the state.
 
 use crate::plan_rules::null_write_only;
 use crate::{Diagnostic, Resource, Schema, Value, json};

@@ -9,7 +9,7 @@ pub(crate) fn validate(schema: &Schema, config: &Value) -> Diagnostics {
     diagnostics
 }
 
-/// Rejects write-only values. For clients that don't support them and would store them in the state.
+/// Adds an error for each write-only value. Call this if the client is too old to keep such values out of the state.
 pub(crate) fn refuse_write_only(schema: &Schema, config: &Value, diagnostics: &mut Diagnostics) {
     for path in write_only_paths(&schema.attributes, config) {
         let error = Diagnostic::error(format!("The write-only attribute {path} is not supported"));

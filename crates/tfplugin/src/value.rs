@@ -1,5 +1,5 @@
-//! Values, which are null, unknown or known. A value doesn't carry its type; [`Value::conform`] matches it to the
-//! schema before it is sent. Strings are in Unicode NFC, because OpenTofu compares them in that form.
+//! Values, which are null, unknown or known. A value doesn't carry its type, so [`Value::conform`] must adapt it to the
+//! schema's type before OpenTofu gets it. Strings are in Unicode NFC, because OpenTofu compares them in that form.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -37,7 +37,7 @@ pub enum Value {
     Map(BTreeMap<String, Value>),
     /// The attributes of an object.
     Object(BTreeMap<String, Value>),
-    /// The value of a dynamic attribute, with its actual type. A null or unknown value may omit this wrapper.
+    /// The actual type and the value of a dynamic attribute. Such an attribute may also be `Null` or `Unknown`.
     Dynamic(Box<Type>, Box<Value>),
 }
 
@@ -68,7 +68,7 @@ impl Value {
         }
     }
 
-    /// Sets an object's attribute or a map's element. Any other value is first replaced with an empty object.
+    /// Sets an object's attribute or a map's element. If `self` is neither, it first becomes an empty object.
     pub fn set_attr(&mut self, name: &str, value: impl Into<Value>) {
         if !matches!(self, Value::Object(_) | Value::Map(_)) {
             *self = Value::Object(BTreeMap::new());
@@ -162,7 +162,7 @@ impl Value {
     }
 }
 
-/// Converts a string to Unicode NFC. Doesn't allocate if the quick check passes, as it does for most strings.
+/// Converts a string to Unicode NFC. Most strings already are in NFC and need no allocation.
 pub(crate) fn normalise(text: String) -> String {
     match is_nfc_quick(text.chars()) {
         IsNormalized::Yes => text,

@@ -8,7 +8,7 @@ mod faults;
 use tfplugin::Value;
 use tfplugin::testing::{Conformance, Launch};
 
-/// Builds a conformance run for a toy provider that stores its boxes in this folder.
+/// Builds a conformance run for the toy provider, which stores its `toy_box` objects in `folder`.
 fn conformance(launch: Launch, folder: &tempfile::TempDir) -> Conformance {
     let durations = ["0s", "10ms", "0.01s", "1h30m", "90m"];
     Conformance::new(launch)

@@ -65,7 +65,7 @@ fn random_inputs_satisfy_all_properties() {
             "{:10} {accepted:>10} accepted {refused:>10} refused",
             target.name()
         );
-        // If a decoder rejects nearly all inputs, the fuzzer only exercises its first checks.
+        // Each decoder must accept some inputs. Otherwise the fuzzer never gets past that decoder's first checks.
         assert!(
             inputs < 10_000 || accepted * 10 > refused,
             "{target:?} rejects nearly all inputs"

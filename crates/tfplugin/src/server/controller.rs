@@ -26,7 +26,7 @@ impl Controller {
 #[async_trait]
 impl GrpcController for Controller {
     async fn shutdown(&self, _: Request<Empty>) -> RpcResult<Empty> {
-        // The response is still delivered, because the server shuts down gracefully.
+        // OpenTofu still gets the response to this RPC, because the server finishes running calls before it stops.
         self.shutdown.cancel();
         Ok(Response::new(Empty {}))
     }

@@ -35,8 +35,7 @@ impl Server {
             let succeeded = !opened.diagnostics.has_errors();
             let (result, mut diagnostics) =
                 apply::check_result(kind.schema(), opened.result, opened.diagnostics);
-            // The resource is open, but its result is invalid. OpenTofu doesn't call close after an error, so close it
-            // here.
+            // If `open` succeeded with an invalid result, close the resource here. OpenTofu won't, as it gets an error.
             if succeeded && diagnostics.has_errors() {
                 diagnostics.extend(kind.handler.close(private.clone(), &call).await);
             }
@@ -61,7 +60,7 @@ impl Server {
         request: message::renew_ephemeral_resource::Request,
     ) -> message::renew_ephemeral_resource::Response {
         let shared = self.shared.clone();
-        // If the renewal panics or fails to run, return the old private data, which close still needs.
+        // If `renew` panics or can't run, respond with the request's private data, because `close` needs that data.
         let noted = request.private.clone();
         let renewed = self.shared.calls.run(move |call| async move {
             let kind = shared.ephemeral_resources.find(&request.type_name)?;

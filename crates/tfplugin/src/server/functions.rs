@@ -1,5 +1,5 @@
-//! The RPCs for provider functions. A function's error or panic is returned as a text and an argument index, because
-//! the protocol has no diagnostics here.
+//! The RPCs for provider functions. Their responses can't hold diagnostics, so an error or a panic in a function is
+//! returned as a message with an optional argument index.
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -14,8 +14,7 @@ impl Server {
             let kind = shared.resources.find(&request.type_name)?;
             let before = request.prior_identity.clone();
             let request = kind.plan_request(request)?;
-            // Terraform sends the old object's identity when it plans the create half of a replacement. Ignore that
-            // identity.
+            // Ignore the prior identity in a create. In a replacement, Terraform sends the old object's identity there.
             let before = before.filter(|_| !request.prior.is_null());
             let (config, prior) = (request.config.clone(), request.prior.clone());
             let mut planned = planning::plan(&*kind.handler, kind.schema(), request);

@@ -1,5 +1,5 @@
-//! A test client that calls a provider's RPCs with `Value`s instead of protobuf messages. It conforms each value to the
-//! provider's schema, so a test can omit irrelevant attributes.
+//! A test client that calls a provider's RPCs with `Value`s instead of protobuf messages. A test can omit irrelevant
+//! attributes, because the client sets them to null.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -65,7 +65,7 @@ struct Types {
     ephemeral_resources: BTreeMap<String, Type>,
 }
 
-/// The limit of go-plugin's clients, so that tests hit only the provider's own limit.
+/// The message size limit that go-plugin's clients use. It is so high that tests reach the provider's limit first.
 pub(super) const LARGEST_MESSAGE: usize = i32::MAX as usize;
 
 impl Client {

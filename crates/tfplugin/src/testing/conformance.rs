@@ -31,7 +31,7 @@ pub enum Walk {
     /// Creates, updates, replaces, imports and destroys real objects.
     #[default]
     WithApply,
-    /// Only validates and plans, with a null or a generated prior state. For resources that a test can't create.
+    /// Validates and plans, but never applies. Use this for a resource whose objects a test can't create.
     ValidateAndPlan,
 }
 
@@ -129,9 +129,9 @@ impl Conformance {
         self
     }
 
-    /// Supplies valid values for an attribute or a function parameter. The path consists of attribute names, with `*`
-    /// for the elements of a plain collection: `lid.period`, `claims.*`. The path may also name a whole nested
-    /// attribute.
+    /// Supplies valid values for the attribute or function parameter at `path`, in the type or function `name`. A path
+    /// joins attribute names with dots (`lid.period`) and may end at a nested attribute (`lid`). `*` stands for the
+    /// elements of a list, set or map that isn't a nested attribute (`claims.*`).
     pub fn hint<V: Into<Value>>(
         mut self,
         name: &str,
@@ -175,8 +175,8 @@ impl Conformance {
         self
     }
 
-    /// Sets the fraction of a hinted resource's cases that must reach apply, or plan if nothing is applied. The default
-    /// is 0.25.
+    /// Sets the fraction of cases that must reach apply, for each resource that has hints. The default is 0.25. With
+    /// [`Walk::ValidateAndPlan`], the cases only have to reach plan.
     pub fn minimum_share(mut self, share: f64) -> Conformance {
         self.settings.minimum_share = share;
         self

@@ -1,5 +1,5 @@
-//! Creates a TLS client certificate like the one that go-plugin generates for each provider process. It has a P-521 key
-//! and the CA flag, both of which break some TLS servers.
+//! Creates a TLS client certificate like the one that go-plugin generates for each provider process. The certificate
+//! has a P-521 key and is marked as a CA. Some TLS servers reject either property.
 
 use std::sync::Arc;
 
@@ -61,7 +61,7 @@ impl HostIdentity {
     }
 }
 
-/// Returns a TLS configuration without a client certificate, as any other local program could use.
+/// Returns a TLS configuration without a client certificate, to imitate a local program other than OpenTofu.
 pub(super) fn anonymous_client_config(
     provider: CertificateDer<'static>,
 ) -> Result<ClientConfig, rustls::Error> {

@@ -117,7 +117,7 @@ impl Launch {
         let errors = child.stderr.take().map(collect);
         let (line, output) = read_line(&mut child);
         let Some(line) = line else {
-            // Kill the process, so that its standard error ends and can be returned.
+            // Kill the provider first, because the `errors` thread reads until the provider's standard error closes.
             let _ = child.kill();
             let said = errors
                 .and_then(|thread| thread.join().ok())
@@ -217,7 +217,7 @@ impl Host {
     pub async fn ended(mut self, patience: Duration) -> Result<Ended, HostError> {
         let begun = Instant::now();
         loop {
-            // Errors from `try_wait` are ignored and end in the timeout.
+            // If `try_wait` fails, retry until `patience` runs out.
             if let Ok(Some(status)) = self.child.try_wait() {
                 let join = |thread: Option<JoinHandle<String>>| {
                     thread.and_then(|thread| thread.join().ok())
@@ -280,7 +280,7 @@ fn read_line(child: &mut Child) -> (Option<String>, Option<JoinHandle<String>>) 
         let mut reader = BufReader::new(output);
         let mut line = String::new();
         if reader.read_line(&mut line).is_ok_and(|length| length > 0) {
-            // This fails if the test has stopped waiting.
+            // Sending fails only if `recv_timeout` below has already timed out.
             let _ = sender.send(line);
         }
         drop(sender);

@@ -1,6 +1,6 @@
 //! Computes the proposed new state as OpenTofu does: configured values win, and omitted computed attributes keep their
-//! prior values. Nested map elements are paired by key and list elements by index. A set element is paired with the
-//! first prior element that its configuration could have produced.
+//! prior values. In a nested attribute, an element's prior value is found by key in a map and by index in a list. In a
+//! set, it is the first prior element that differs only in omitted computed attributes.
 
 use crate::{Attribute, Kind, Nesting, Schema, Value};
 
@@ -67,8 +67,8 @@ fn propose_attribute(attribute: &Attribute, before: &Value, configured: &Value) 
     }
 }
 
-/// Whether the prior value of an optional computed attribute must have come from a configuration. If so, omitting the
-/// attribute removes the value instead of keeping it.
+/// Whether `before`, the prior value of a nested attribute, has a non-null child that only a configuration can set. If
+/// so and the configuration now omits the attribute, OpenTofu proposes null instead of `before`.
 fn was_configured(attribute: &Attribute, before: &Value) -> bool {
     let Kind::Nested(_, nested) = &attribute.kind else {
         return false;
@@ -93,8 +93,8 @@ fn objects(value: &Value) -> Box<dyn Iterator<Item = &Value> + '_> {
     }
 }
 
-/// Whether this configuration could have produced the prior object: they may differ only in omitted computed
-/// attributes.
+/// Whether applying `config` could have produced `prior`. That is true if the two differ only in computed attributes
+/// that `config` omits.
 fn could_come_from(attributes: &[Attribute], prior: &Value, config: &Value) -> bool {
     prior == config
         || attributes.iter().all(|attribute| {

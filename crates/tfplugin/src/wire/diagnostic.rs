@@ -14,7 +14,7 @@ pub(crate) fn to_wire(diagnostics: impl IntoIterator<Item = Diagnostic>) -> Vec<
         };
         let path = diagnostic.path.filter(|path| !path.steps.is_empty());
         let shown = path.as_ref().map(resolvable);
-        // If the path was shortened, put the full path in the detail.
+        // If `resolvable` shortened the attribute path, mention the full path in the diagnostic's detail.
         let detail = match &path {
             Some(whole) if shown.as_ref() != Some(whole) => {
                 format!("At `{whole}`: {}", diagnostic.detail)
@@ -31,8 +31,8 @@ pub(crate) fn to_wire(diagnostics: impl IntoIterator<Item = Diagnostic>) -> Vec<
     diagnostics.into_iter().map(encode).collect()
 }
 
-/// Truncates a path before its first nested attribute. OpenTofu finds the source line for keys and indexes, but for a
-/// nested attribute it would point to the whole resource.
+/// Cuts a path before its first nested attribute: `a["k"].b` becomes `a["k"]`. OpenTofu can show the source line of
+/// `a["k"]`, but for `a["k"].b` it would point to the whole resource.
 fn resolvable(path: &Path) -> Path {
     let is_attribute = |step: &PathStep| matches!(step, PathStep::Attribute(_));
     let inner = path.steps.iter().skip(1).position(is_attribute);

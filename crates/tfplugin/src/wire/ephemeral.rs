@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 
 pub(crate) fn timestamp_to_wire(moment: Timestamp) -> prost_types::Timestamp {
-    // Protobuf requires non-negative nanos, but jiff's are negative before 1970, which a wrong clock can produce.
+    // Round the seconds down, so that `nanos` isn't negative if a wrong clock is before 1970. Protobuf forbids that.
     let nanoseconds = moment.as_nanosecond();
     let second = nanoseconds.div_euclid(1_000_000_000);
     prost_types::Timestamp {

@@ -90,7 +90,7 @@ impl Kind<dyn Resource> {
         })
     }
 
-    /// Derives and encodes the identity for a response. If the identity changed, adds an error and keeps the old one.
+    /// Encodes the identity of `state`. If that identity differs from `before`, adds an error and returns `before`.
     pub(crate) fn identity(
         &self,
         state: &Value,
@@ -133,7 +133,7 @@ impl Kind<dyn Resource> {
         mut planned: Planned,
         before: Option<&message::ResourceIdentityData>,
     ) -> message::plan_resource_change::Response {
-        // A replacement may change the identity, so don't compare it with the old one.
+        // A replacement may get a new identity, so drop `before` to skip the check that the identity is unchanged.
         let before = before.filter(|_| planned.requires_replace.is_empty());
         let identity = self.identity(&planned.state, before, &mut planned.diagnostics);
         let paths = planned.requires_replace.iter();

@@ -211,7 +211,7 @@ const FAULTS: &[(&str, &str, Rule)] = &[
 
 /// Enough cases to trigger each fault. A run stops at its first failing case.
 const CASES: u32 = 64;
-/// The number of cases for runs that don't stop early: process-level faults, and runs without a fault.
+/// The number of cases if no case will fail and end the run early: with no fault, or with a process-level fault.
 const FEW_CASES: u32 = 24;
 
 async fn run(fault: &str, only: &str, cases: u32) -> Report {
@@ -273,7 +273,7 @@ async fn a_run_with_too_few_valid_cases_fails() {
     let folder = tempfile::tempdir().expect("a folder");
     let launch = Launch::new(env!("CARGO_BIN_EXE_tfplugin-toy"));
     let run = conformance(launch, &folder).cases(16).only("toy_box");
-    // The toy rejects both names, so too few cases pass validation.
+    // The toy provider rejects the names "" and "a/b", so too few cases pass validation.
     let report = run
         .hint("toy_box", "name", ["", "a/b"])
         .run()

@@ -43,7 +43,7 @@ pub(crate) fn deep(rng: &mut Rng) -> (Type, Vec<u8>, Vec<u8>) {
 pub(crate) fn set_tree(rng: &mut Rng, levels: usize, out: &mut Vec<u8>) -> Type {
     let leaves = 1usize << levels;
     for leaf in 0..leaves {
-        // Open an array for each subtree that begins at this leaf.
+        // Write an array header (0x92: two elements) for each subtree whose first leaf is `leaf`.
         let begins = (leaf | leaves).trailing_zeros() as usize;
         out.extend(std::iter::repeat_n(0x92, begins));
         out.push(rng.byte() & 1);

@@ -1,5 +1,5 @@
-//! Sends the RPCs for one resource type and checks the rules that apply to every response. Unlike the test client,
-//! these calls also handle identities, deferrals and the legacy type system flag.
+//! Sends the RPCs for one resource type and checks the rules that apply to every response. Unlike `Client`, this module
+//! also handles the identity, `deferred` and `legacy_type_system` fields.
 
 use tonic::{Response, Status};
 
@@ -52,8 +52,8 @@ pub(super) struct Plan {
     pub(super) diagnostics: Diagnostics,
 }
 
-/// Unwraps an RPC response and extracts its diagnostics. Fails on a gRPC error, a panic, a leaked secret or an invalid
-/// path.
+/// Returns an RPC's response and its diagnostics. Fails on a gRPC error, or if a diagnostic reports a panic, contains a
+/// secret or has an invalid attribute path.
 pub(super) fn check_response<T>(
     schema: &Schema,
     answer: Result<Response<T>, Status>,
@@ -143,7 +143,7 @@ pub(super) fn typed(value: Option<&DynamicValue>, of: &Type) -> Result<Value, Fi
         .map_err(|error| Finding::new(Rule::DoesNotFit, error.problem).at(&error.path))
 }
 
-/// Conforms and encodes a generated value. Only a bad hint can make this fail.
+/// Encodes a generated value as type `of`. Fails only if the test gave `Conformance::hint` a value of the wrong type.
 pub(super) fn encoded(value: &Value, of: &Type) -> Result<Option<DynamicValue>, Finding> {
     match value.clone().conform(of) {
         Ok(value) => Ok(Some(dynamic::to_wire(&value, of))),

@@ -1,4 +1,4 @@
-//! One generated test case: an initial configuration, an updated one, and the parts that are unknown in the first plan.
+//! Generates test cases. Each has two configurations (create and update) and a choice of values to make unknown.
 
 use std::fmt;
 
@@ -10,14 +10,14 @@ use super::finding::short;
 use super::generate::{self, Hints};
 use crate::{Schema, Value};
 
-/// A test case. Only resources use the second configuration.
+/// A generated test case. Only tests of managed resources use the field `second`.
 #[derive(Clone, Debug)]
 pub(super) struct Case {
     /// The configuration for the create.
     pub(super) first: Value,
     /// The configuration for the update.
     pub(super) second: Value,
-    /// Stand-ins for computed values, used to build a state when nothing is applied.
+    /// Made-up values for computed attributes. A run that never applies uses them to build a prior state.
     pub(super) filling: Value,
     /// Selects the parts of a configuration that are unknown in the first plan.
     hidden: Vec<Index>,
@@ -28,7 +28,6 @@ impl Case {
     pub(super) fn of(schema: &Schema, hints: &Hints) -> BoxedStrategy<Case> {
         let config = || generate::config(schema, hints);
         let mixed = vec(proptest::bool::weighted(0.3), schema.attributes.len());
-        // proptest shrinks the parts in tuple order.
         let hidden = vec(any::<Index>(), 0..=2);
         let filling = generate::state(schema, hints).no_shrink();
         let parts = (hidden, mixed, config(), config(), filling);
@@ -48,7 +47,7 @@ impl Case {
     pub(super) fn with_unknowns(&self, config: &Value) -> Value {
         let mut config = config.clone();
         for hidden in &self.hidden {
-            // The root object itself always stays known.
+            // Pick only among nested values, so that the configuration as a whole never becomes unknown.
             let places = count_nested(&config);
             if places > 0 {
                 let mut place = hidden.index(places);
@@ -77,7 +76,7 @@ impl fmt::Display for Case {
     }
 }
 
-/// Returns `first` with some attributes taken from `other`, because most real changes are small.
+/// Returns `first`, with the attributes that `mixed` selects taken from `other`. This imitates a small, typical edit.
 fn mix(first: &Value, other: &Value, mixed: &[bool]) -> Value {
     let (Value::Object(first), Value::Object(other)) = (first, other) else {
         return first.clone();
@@ -103,8 +102,8 @@ fn count_nested(value: &Value) -> usize {
     }
 }
 
-/// Makes the nested value at depth-first index `place` unknown, and returns whether it was found. Decrements `place`
-/// for each value that it skips.
+/// Walks the known, non-null values inside `value` depth-first, and makes the one at index `place` unknown. Decrements
+/// `place` for each skipped value. Returns `false` if there are too few values.
 fn hide(value: &mut Value, place: &mut usize) -> bool {
     let mut one = |value: &mut Value| {
         if matches!(value, Value::Null | Value::Unknown) {

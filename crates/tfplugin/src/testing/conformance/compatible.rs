@@ -1,5 +1,5 @@
-//! Checks that a result matches its plan: known values must be equal, and unknown values may become anything. OpenTofu
-//! applies this check to the state after apply, and to the final plan against the first plan.
+//! Checks that a result matches its plan: known values must stay equal, and unknown values may become anything.
+//! OpenTofu makes this check twice: on the final plan against the first, and on the new state against the final plan.
 
 use super::Rule;
 use super::finding::{Finding, short};
@@ -50,7 +50,7 @@ fn check_value(planned: &Value, result: &Value, path: &Path) -> Result<(), (Path
             let judged = elements.try_for_each(|(index, (before, after))| {
                 check_value(before, after, &path.clone().index(index as i64))
             });
-            // Report a reordered list as a whole, which is clearer than its first differing element.
+            // If only the order differs, report the whole list. That is clearer than reporting one element.
             if matches!(classify_difference(planned, result), Difference::Order) && judged.is_err()
             {
                 differs()
@@ -58,7 +58,7 @@ fn check_value(planned: &Value, result: &Value, path: &Path) -> Result<(), (Path
                 judged
             }
         }
-        // A set may shrink, because unknown elements may turn out equal. It must not grow.
+        // A set must not grow after the plan. It may shrink, because two unknown elements may turn out equal.
         (Value::Set(planned), Value::Set(result)) => {
             let suits =
                 |planned: &Value, result: &Value| check_value(planned, result, path).is_ok();

@@ -33,7 +33,7 @@ impl Finding {
         self
     }
 
-    /// Sets the step, unless an inner call has already set it.
+    /// Records the step that revealed the violation, such as "planning". Keeps a step that is already recorded.
     pub(super) fn after(mut self, step: &'static str) -> Finding {
         if self.step.is_empty() {
             self.step = step;

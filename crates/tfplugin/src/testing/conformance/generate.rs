@@ -1,5 +1,5 @@
-//! Generates configurations from a schema. Providers reject most random values, so three in four configurations use
-//! only hinted values wherever hints exist. Generated secrets have a fixed prefix, so that leaks can be detected.
+//! Generates configurations from a schema. Providers reject most random values, so three in four configurations prefer
+//! the valid values from `Conformance::hint`. Generated secrets have a fixed prefix, so that leaks can be detected.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,7 +28,7 @@ const MOST_ELEMENTS: usize = 3;
 pub(super) fn config(schema: &Schema, hints: &Hints) -> BoxedStrategy<Value> {
     let configs = |tidy| object(&schema.attributes, "", hints, tidy, false);
     let of = schema.object_type();
-    // Fill in the attributes that hinted objects omit. A type mismatch is reported later, when the value is encoded.
+    // Set the attributes that a hint's object omits to null. If a hint has the wrong type, `encoded` reports it later.
     let shaped = move |config: Value| config.clone().conform(&of).unwrap_or(config);
     let configs = prop_oneof![3 => configs(true), 1 => configs(false)];
     configs.prop_map(shaped).boxed()
@@ -104,7 +104,7 @@ fn member(
         Some(values) => prop_oneof![select(values.clone()), any].boxed(),
         None => any,
     };
-    // Set hinted attributes more often, because one attribute often requires another.
+    // Make an attribute with hints non-null in 4 of 5 cases, because other attributes often require it.
     let given = if hints.values.contains_key(path) {
         4
     } else {
@@ -120,7 +120,6 @@ fn member(
 fn secret() -> BoxedStrategy<Value> {
     let digits = any::<u64>();
     let secret = digits.prop_map(|digits| Value::from(format!("{SECRET}{digits:016x}")));
-    // Shrinking a random secret wouldn't simplify the case.
     secret.no_shrink().boxed()
 }
 
@@ -187,7 +186,7 @@ fn text() -> BoxedStrategy<Value> {
 /// Generates small integers, and numbers that an f64 or a 64-bit integer can't hold exactly.
 fn number() -> BoxedStrategy<Value> {
     let awkward = select(vec!["0.1", "1.50", "-0.3", "18446744073709551616", "1e30"]);
-    // All of these strings parse, so the fallback is unreachable.
+    // Every string in `awkward` is a valid number, so the default of 0 is never used.
     let parse = |text: &str| Number::parse(text).map_or(Value::from(0i64), Value::from);
     prop_oneof![(-3i64..100).prop_map(Value::from), awkward.prop_map(parse)].boxed()
 }

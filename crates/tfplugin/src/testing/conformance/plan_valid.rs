@@ -97,7 +97,7 @@ fn check_nested(
                 judge(before, wanted, got, &path.clone().index(index as i64))
             });
             let judged: Result<(), Finding> = judged.try_for_each(|one| one);
-            // Report a reordered list as a whole, which is clearer than its first differing element.
+            // If only the order differs, report the whole list. That is clearer than reporting one element.
             judged.map_err(|finding| {
                 if is_reordered(configured, planned) {
                     differs(configured, planned, path)
@@ -132,7 +132,7 @@ fn same_keys(
     left.keys().eq(right.keys())
 }
 
-/// Builds a finding, and picks the rule by how the two values differ.
+/// Reports that `planned` differs from `configured`. The kind of difference decides which rule the finding names.
 fn differs(configured: &Value, planned: &Value, path: &Path) -> Finding {
     let rule = match classify_difference(configured, planned) {
         Difference::Emptiness => Rule::PlanConfusesNullAndEmpty,

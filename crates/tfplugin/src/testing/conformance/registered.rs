@@ -1,5 +1,5 @@
-//! Discovers a provider's types at the start of a run. Checks that the schemas are valid and that all listing RPCs
-//! agree.
+//! Discovers a provider's types at the start of a conformance run. Checks that the schemas are valid, and that the
+//! schema, identity, function and metadata RPCs agree with each other.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -11,7 +11,7 @@ use super::walk::Reached;
 pub struct Report {
     /// The case counts for each registered type.
     pub tallies: Vec<Tally>,
-    /// The first violation for each registered type, and the violations of the process itself.
+    /// The first violation for each registered type, and process-level violations such as a missing handshake.
     pub failures: Vec<Failure>,
     /// The duration of the run.
     pub time: Duration,

@@ -63,7 +63,7 @@ rules! {
     RegistryDisagrees "registry-disagrees" 22
         "The schema, metadata and function RPCs must list the same names."
     UnknownSettingRefused "unknown-setting-refused" 21
-        "The provider must accept unknown settings, and may fail only when it uses them."
+        "The provider must accept unknown values in its block. Only a call that needs those values may fail."
     NeedsConfiguration "needs-configuration" 22
         "Validation and functions must give the same results before and after the provider is configured."
     TooFewCases "too-few-cases" 0
@@ -153,7 +153,7 @@ rules! {
     AnswerNotKnown "answer-not-known" 42
         "A successful result must be non-null and fully known."
     CloseNotRepeatable "close-not-repeatable" 43
-        "Renewing an open ephemeral resource and closing it twice must succeed."
+        "Renewing an open ephemeral resource must succeed. Closing the resource must succeed, even a second time."
     FunctionNotRepeatable "function-not-repeatable" 41
         "A function must return the same result for the same arguments."
     FunctionErrorMisplaced "function-error-misplaced" 41

@@ -1,5 +1,5 @@
-//! Drives a conformance run: starts the provider and runs the cases of each registered type. Functions and validation
-//! run before the provider is configured, because they must work then. Checks that reconfigure the provider run last.
+//! Starts the provider and runs the conformance cases of each registered type. It first calls functions and validation,
+//! which must work on an unconfigured provider. Checks that reconfigure the provider run last.
 
 use std::fmt;
 use std::time::Instant;
@@ -17,9 +17,9 @@ use super::{Rule, Settings, Walk};
 use crate::Value;
 use crate::testing::{Host, HostError, Launch};
 
-/// One in this many cases is run both before and after the provider is configured.
+/// One in every `EARLY_SHARE` cases runs twice: before and after the provider is configured.
 const EARLY_SHARE: u32 = 16;
-/// One in this many cases is run while the provider's settings are unknown.
+/// One in every `UNKNOWN_SHARE` cases also runs with unknown values in the provider block.
 const UNKNOWN_SHARE: u32 = 32;
 
 pub(super) async fn run(launch: Launch, settings: Settings) -> Result<Report, HostError> {
@@ -136,7 +136,7 @@ impl Runner {
             self.is_alive()?;
         }
         if self.settings.only.is_some() && !self.report.is_sound() {
-            // The selected type has already failed, so skip the remaining checks.
+            // The type that `Conformance::only` selected has broken a rule, so skip the remaining checks.
             return Ok(());
         }
         self.unknown_settings(registered, &config).await?;
@@ -148,8 +148,8 @@ impl Runner {
         self.is_alive()
     }
 
-    /// Records the validation and function results of the first cases, for comparison before and after configuring. The
-    /// main run reports any violations in them.
+    /// Returns the results of validation and function calls for the first few cases. The caller compares the results
+    /// from before and after it configures the provider. Rule violations are reported later, when all cases run.
     async fn sample_results(&self, registered: &Registered) -> Vec<String> {
         let mut heard = Vec::new();
         for kind in &registered.resources {
@@ -172,8 +172,8 @@ impl Runner {
         heard
     }
 
-    /// Checks that the provider accepts unknown settings, and that each plan then either succeeds or returns a
-    /// diagnostic.
+    /// Configures the provider with unknown values, which it must accept. Then checks that planning each resource
+    /// either succeeds or returns a diagnostic.
     async fn unknown_settings(
         &mut self,
         registered: &Registered,
@@ -279,8 +279,8 @@ impl Runner {
         self.report.failures.extend(failure);
     }
 
-    /// Generates the case with this index deterministically. Never returns `None` in practice, because no strategy
-    /// filters.
+    /// Generates case number `index` from the run's seed. Returns `None` only if a proptest filter rejects the value,
+    /// and our strategies have no filters.
     fn tree<C: fmt::Debug>(
         &self,
         cases: &BoxedStrategy<C>,
@@ -333,7 +333,7 @@ impl Runner {
     }
 }
 
-/// Shrinks a failing case while it still breaks the same rule.
+/// Simplifies a failing case, and returns the simplest variant found that breaks the same rule.
 async fn shrink<C: fmt::Debug>(
     mut tree: Box<dyn ValueTree<Value = C>>,
     case: C,

@@ -1,5 +1,5 @@
 //! Takes one case through a resource's lifecycle as OpenTofu would: validate, plan, create, read, update or replace,
-//! import, destroy. This module has the steps without side effects.
+//! import, destroy. The steps that change real objects are in the submodule `applied`.
 
 mod applied;
 
@@ -24,7 +24,7 @@ pub(super) struct Reached {
     pub(super) replaced: bool,
 }
 
-/// The reason that a case ended early: a rule violation, or an error diagnostic, which providers may return.
+/// Why a case ended early: the provider broke a rule (`Found`), or returned an error, which is allowed (`Refused`).
 pub(super) enum Stop {
     Found(Finding),
     Refused,
@@ -114,8 +114,8 @@ impl ResourceClient {
         Ok(())
     }
 
-    /// Plans the partly unknown configuration twice, then the fully known one, and checks that the plans are
-    /// consistent.
+    /// Plans `config` three times: twice with some values made unknown, then with all values known. Checks that the
+    /// three plans are consistent.
     async fn plan_twice(&self, case: &Case, config: &Value, prior: &Object) -> Result<Plan, Stop> {
         let known_first = case.with_unknowns(config);
         let first = self.plan_checked(&known_first, prior).await;
@@ -136,7 +136,7 @@ impl ResourceClient {
             .plan_checked(config, prior)
             .await
             .map_err(|one| one.after(step))?;
-        // The provider may reject a value once it is known.
+        // An error here breaks no rule: the provider may reject a value that was unknown in the first plan.
         unless_refused(&last.diagnostics)?;
         self.check_final(&first, &last, &prior.state)
             .map_err(|one| one.after(step))?;
@@ -185,7 +185,7 @@ impl ResourceClient {
         Ok(())
     }
 
-    /// Whether the plan is a replacement. OpenTofu replaces an object only if its state changes.
+    /// Whether the plan replaces the object. OpenTofu ignores `requires_replace` if the planned state equals `prior`.
     fn replaces(&self, plan: &Plan, prior: &Value) -> bool {
         !prior.is_null() && plan.object.state != *prior && !plan.requires_replace.is_empty()
     }
@@ -195,7 +195,7 @@ impl ResourceClient {
         let inconsistent = |seen: &str| Err(Finding::new(Rule::InconsistentFinalPlan, seen));
         let action = |plan: &Plan| (plan.object.state != *prior, self.replaces(plan, prior));
         match (action(first), action(last)) {
-            // The action may get weaker (replace, update, no-op), but never stronger.
+            // The final plan must not turn a no-op into a change, or an update into a replacement.
             ((false, _), (true, _)) => return inconsistent("The first plan had no change."),
             ((true, false), (true, true)) => {
                 return inconsistent("The first plan had no replacement.");
@@ -209,7 +209,7 @@ impl ResourceClient {
         )
     }
 
-    /// Plans the create half of a replacement, with a null prior state and the first plan's private state.
+    /// Plans the new object of a replacement. Sends a null prior state, and the private state from the plan `first`.
     async fn plan_replacement(&self, config: &Value, first: &Plan) -> Result<Plan, Stop> {
         let step = "planning the create half of a replacement";
         let nothing = Object {

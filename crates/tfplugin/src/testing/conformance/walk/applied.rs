@@ -27,7 +27,7 @@ impl ResourceClient {
 
         match self.change(case, object.clone(), reached).await {
             Ok(changed) => object = changed,
-            // The change failed and may be partly applied, so refresh the state.
+            // The provider returned an error and may have applied part of the change, so read the object again.
             Err(Stop::Refused) => {
                 let (left, said) = self.read(&object).await?;
                 unless_refused(&said)?;
@@ -95,10 +95,10 @@ impl ResourceClient {
                 ..Object::none()
             };
             let (seen, said) = self.read(&guess).await?;
-            // A read that only echoes its input doesn't prove that an object exists.
+            // `read` may just return `guess`, so only a different state proves that an object exists.
             if !said.has_errors() && !seen.state.is_null() && seen.state != guess.state {
                 let seen = format!(
-                    "The state is null, and a read finds {}.",
+                    "The failed create returned a null state, but a read finds {}.",
                     short(&seen.state)
                 );
                 return Err(Finding::new(Rule::ForgottenAfterFailure, seen));
@@ -248,7 +248,7 @@ impl ResourceClient {
             let applied = self.apply(&Value::Null, &planned, object).await;
             let (left, said) = applied.map_err(|one| one.after(step))?;
             if said.has_errors() && rule == Rule::StateLeft {
-                // A provider may refuse the first destroy with an error.
+                // This is the first of the two destroys. It may return an error without breaking a rule.
                 return Ok(());
             }
             if said.has_errors() || !left.state.is_null() {

@@ -1,5 +1,5 @@
-//! The IncusOS API at `/os/1.0`, which Incus proxies to the operating system for unrestricted clients only.
-//! On another operating system, Incus 6.0 returns 404 and Incus 7 returns 400. The requests return `None` for both.
+//! The IncusOS API at `/os/1.0`. Incus proxies this API, but only for unrestricted clients. If the host doesn't run
+//! IncusOS, Incus 6.0 returns 404 and Incus 7 returns 400. This module's requests turn both into `None`.
 
 use serde::Deserialize;
 
@@ -76,7 +76,7 @@ fn unless_another_system<T>(read: Result<T, ResponseError>) -> Result<Option<T>,
     match read {
         Ok(read) => Ok(Some(read)),
         Err(ResponseError::Refused { code: 404, .. }) => Ok(None),
-        // Any bad request gets a 400, so check the message too.
+        // Incus 7 returns 400 if the host doesn't run IncusOS. Only the message tells that from other bad requests.
         Err(ResponseError::Refused { code: 400, message }) if message.contains("IncusOS") => {
             Ok(None)
         }

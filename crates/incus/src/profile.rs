@@ -1,5 +1,5 @@
-//! Profiles: `/1.0/profiles`. Measured against Incus: of many concurrent creates of one name, exactly one succeeds.
-//! `If-Match` does not protect against concurrent writers, so no request sends it.
+//! Profiles: `/1.0/profiles`. If several clients create the same profile at once, exactly one succeeds (measured).
+//! No request sends `If-Match`, because that header does not protect a profile against concurrent writers.
 
 use std::collections::BTreeMap;
 use std::fmt;

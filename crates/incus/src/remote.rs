@@ -27,8 +27,8 @@ const LOCAL: &str = "local";
 pub struct Remote {
     /// The addresses in the order in which the `incus` client tries them; at least one.
     pub endpoints: Vec<Endpoint>,
-    /// The client certificate, and the server certificate that the user has accepted. The server certificate sets the
-    /// expected cluster. Unlike a pinned fingerprint, it does not override the cluster in the OpenTofu state.
+    /// The client certificate, and the server certificate that the user accepted when adding the remote.
+    /// The server certificate is not a pin: if the OpenTofu state names another cluster, the state takes precedence.
     pub trust: Trust,
 }
 
@@ -161,7 +161,7 @@ impl ClientPaths {
         })
     }
 
-    /// Looks up a remote by name. `given` overrides the client certificate of the `incus` client.
+    /// Looks up a remote by name. If `given` is set, it is used instead of the `incus` client's own certificate.
     ///
     /// # Errors
     /// Fails if the remote does not exist, is an image server, or needs an interactive login.
@@ -336,7 +336,7 @@ impl std::fmt::Display for Known<'_> {
     }
 }
 
-/// Displays the path of a certificate and mentions its key file.
+/// Displays a certificate's path as "client.crt with its .key".
 struct Both<'a>(&'a Path);
 
 impl std::fmt::Display for Both<'_> {

@@ -9,8 +9,8 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_perc
 
 use crate::envelope::{Reply, ResponseError};
 
-/// The default response timeout. While a member is dead, the other members hang for 10 to 40 seconds before they return
-/// an error. That error is more useful than a timeout.
+/// The default response timeout. While one member is dead, the others take 10 to 40 seconds to return an error.
+/// The timeout is longer than that, so that the user sees the error from Incus.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The default size limit of a response. A list of a thousand profiles has 2 MB.

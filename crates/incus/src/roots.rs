@@ -18,7 +18,7 @@ use crate::tls::crypto;
 
 /// Returns the root certificates, or `None` if this machine has none.
 fn authorities() -> Option<Arc<RootCertStore>> {
-    // Load them only once and on demand, because parsing hundreds of certificates takes milliseconds.
+    // Load the root certificates once and on demand, because parsing hundreds of them takes milliseconds.
     static LOADED: OnceLock<Option<Arc<RootCertStore>>> = OnceLock::new();
     LOADED.get_or_init(|| parse_roots(load())).clone()
 }
@@ -28,7 +28,7 @@ fn load() -> Vec<CertificateDer<'static>> {
     rustls_native_certs::load_native_certs().certs
 }
 
-/// Reads the CA bundle file of macOS. Reading the keychain needs Apple's SDK, which our Linux release builds lack.
+/// Reads the CA bundle file of macOS. The keychain would need Apple's SDK, but we cross-compile releases on Linux.
 #[cfg(target_os = "macos")]
 fn load() -> Vec<CertificateDer<'static>> {
     use rustls::pki_types::pem::PemObject as _;

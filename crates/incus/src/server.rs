@@ -14,7 +14,7 @@ use crate::request::Request;
 #[derive(Clone, Default, PartialEq, Deserialize)]
 #[serde(default)]
 pub struct Server {
-    /// `trusted` or `untrusted`. Only a trusted client sees the rest.
+    /// Whether the server trusts this client: `trusted` or `untrusted`. An untrusted client gets a reduced response.
     pub auth: String,
     #[serde(deserialize_with = "null_as_empty")]
     pub api_extensions: Vec<String>,

@@ -63,7 +63,7 @@ fn upgrade<T>(mut request: Request<T>, packet: Vec<u8>) -> Request<T> {
 /// Parses the user id in the response to STAT.
 fn uid(reply: &Reply) -> Result<u32, ResponseError> {
     let number = |at: usize| Some(u32::from_be_bytes(*reply.body.get(at..)?.first_chunk()?));
-    // The type and the request id are followed by the flags, and then by the attributes that the flags name.
+    // Packet layout: type (1 byte), request id (4), flags (4), size (8, only with `HAS_SIZE`), user id (4).
     let flags = number(5).filter(|flags| reply.body[0] == ATTRS && flags & HAS_OWNER != 0);
     match flags.and_then(|flags| number(if flags & HAS_SIZE == 0 { 9 } else { 17 })) {
         Some(uid) => Ok(uid),

@@ -1,5 +1,5 @@
-//! Storage pools: `/1.0/storage-pools`. In a cluster, create a pool first with each member as `Request::target`, which
-//! only records member-specific keys such as `source`. Then create it once without a target.
+//! Storage pools: `/1.0/storage-pools`. In a cluster, first send one create request per member (`Request::target`).
+//! These only record member-specific keys such as `source`. A last request without a target then creates the pool.
 
 use std::collections::BTreeMap;
 

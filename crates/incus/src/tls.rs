@@ -63,7 +63,7 @@ pub(crate) fn peer(
     now: UnixTime,
 ) -> Peer {
     let host = match endpoint {
-        // Identify a cluster only by a DNS name, because an IP address may be reassigned to another machine.
+        // A DNS name can identify a cluster. An IP address can't, because it may be reassigned to another machine.
         Endpoint::Https { host, .. } if host.parse::<IpAddr>().is_err() => {
             roots::is_ca_verified(host, certificate, intermediates, now)
                 .then(|| endpoint.authority())
@@ -133,7 +133,7 @@ impl ServerCertVerifier for Verifier {
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
         let algorithms = &self.crypto.signature_verification_algorithms;
         match public_key(certificate) {
-            // Verifying with the raw key also works for X.509 version 1 certificates.
+            // Prefer the raw public key, because `verify_tls13_signature` rejects X.509 version 1 certificates.
             Some(key) => verify_tls13_signature_with_raw_key(message, &key, signature, algorithms),
             None => verify_tls13_signature(message, certificate, signature, algorithms),
         }

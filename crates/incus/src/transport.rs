@@ -27,8 +27,8 @@ use connect::connect;
 pub(crate) use connect::{Duplex, to_socket};
 pub(crate) use websocket::{Messages, WebsocketOpenError, WebsocketReader, WebsocketWriter};
 
-/// How long an idle connection is reused. Incus closes it after 30 seconds, and a request sent at that moment would
-/// have an unknown outcome.
+/// How long a connection may be idle and still be reused. Incus closes idle connections after 30 seconds.
+/// If the client sent a request at that moment, it could not tell whether Incus has executed the request.
 const IDLE_LIMIT: Duration = Duration::from_secs(10);
 
 /// The maximum number of idle connections per endpoint.
@@ -70,7 +70,7 @@ impl ConnectionPool {
         }
     }
 
-    /// Sends a request and reads the response. Checks `holds` after connecting, and sends nothing if it returns false.
+    /// Sends a request and reads the response. Sends nothing if `holds()`, called after connecting, returns false.
     ///
     /// Dropping the future closes the connection, but the server may still execute the request.
     pub(crate) async fn exchange<T>(
@@ -111,8 +111,8 @@ impl ConnectionPool {
                 Ok(()) => {}
             }
             if !holds() {
-                // Drop the connection instead of pooling it. While a new connection has sent nothing, Incus serves no
-                // other client on its unix socket.
+                // Close the unused connection instead of pooling it. A new connection that sends nothing makes Incus
+                // block all other clients of its unix socket.
                 return Err(Failure::NotSent(TransportError::Withheld));
             }
             match connection.sender.try_send_request(message).await {
@@ -143,7 +143,7 @@ impl ConnectionPool {
             .await
             .map_err(TransportError::Broken)?;
         tokio::spawn(async move {
-            // Ignore the error, because the request on this connection gets it too.
+            // Ignore a connection error here, because the request that uses the connection fails with it too.
             let _ = driver.with_upgrades().await;
         });
         Ok(Connection {
@@ -205,8 +205,8 @@ fn message<T>(
 /// The body size above which the buffer grows to [`OWN_MAPPING`] in one step.
 const LARGE_ANSWER: usize = 1 << 20;
 
-/// A buffer size for which the allocator uses a separate `mmap`. Unused pages cost nothing, and freeing returns all
-/// memory to the system. Growing a smaller buffer would fragment the agent's heap.
+/// The buffer size for large responses. The allocator gives such a buffer its own `mmap`, so unused pages cost nothing
+/// and freeing returns the memory to the system. Growing a small buffer step by step would fragment the agent's heap.
 const OWN_MAPPING: usize = 64 << 20;
 
 /// Reads up to `limit` bytes of a response. Also returns whether the body is complete, since only then can the

@@ -1,5 +1,5 @@
-//! Decides which servers the client accepts: those with a pinned fingerprint, or else the first cluster that answers.
-//! The client rejects servers of other clusters, because our objects don't exist there and would seem deleted.
+//! Decides which servers the client accepts: those with a pinned fingerprint or, without pins, those of one cluster.
+//! On a server of another cluster, our instances and profiles don't exist, so they would seem to be deleted.
 
 use std::fmt;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -10,14 +10,14 @@ use crate::identity::Identity;
 
 /// The client certificate, and the servers that a client accepts.
 ///
-/// The default has no client certificate and trusts the first server on first use. `Client::take_notices` reports that.
+/// By default, a client has no certificate, trusts the first server that answers, and warns in `Client::take_notices`.
 #[derive(Debug, Clone, Default)]
 pub struct Trust {
     /// The client certificate for HTTPS endpoints.
     pub identity: Option<Identity>,
     /// The pinned fingerprints, of which any one must match. Empty means trust on first use.
     pub server_fingerprints: Vec<Fingerprint>,
-    /// The expected cluster, for example from a remote. Unlike a pin, it does not override `Client::expect_cluster`.
+    /// The fingerprint of the expected cluster, for example from a remote. `Client::expect_cluster` takes precedence.
     pub expected: Option<Fingerprint>,
 }
 
@@ -31,7 +31,7 @@ pub enum TrustError {
         seen: Fingerprint,
         expected: Vec<Fingerprint>,
     },
-    /// The server belongs to another cluster than the expected one or the one that answered first.
+    /// The server is not in the client's cluster, which is the expected cluster or else the first one that answered.
     #[error(
         "the server is part of another cluster (its certificate is {seen}, expected {expected})"
     )]
@@ -177,8 +177,8 @@ impl TrustState {
         let before = learnt.cluster.take().filter(|_| self.pins.is_empty());
         let is_first = before.is_none();
         learnt.cluster = Some(match before {
-            // The expected cluster has changed since this server was checked, because a bootstrap replaces the
-            // certificate. Keep the new expected cluster.
+            // A bootstrap has replaced the cluster's certificate since the client checked this server.
+            // `seen` is therefore outdated, so keep `cluster`.
             Some(cluster) if !cluster.known.is(seen) => cluster,
             // Keep the known host name if this endpoint has none, as with a unix socket or an IP address.
             Some(Cluster {
@@ -215,14 +215,14 @@ impl TrustState {
         }
     }
 
-    /// Sets the expected cluster. Does nothing if fingerprints are pinned, because a pin may be newer than the state.
+    /// Sets the expected cluster, unless fingerprints are pinned. A pin may be newer than the OpenTofu state.
     pub(crate) fn expect(&self, expected: KnownCluster) -> Result<(), TrustError> {
         if !self.pins.is_empty() {
             return Ok(());
         }
         let mut learnt = self.learnt();
         match &mut learnt.cluster {
-            // The same cluster. Keep its current certificate, which is newer than the stored one.
+            // The client already knows this cluster. Keep the known certificate, which is newer than `expected`.
             Some(cluster) if cluster.known.is(&expected) => {
                 cluster.is_expected = true;
                 cluster.known.host = cluster.known.host.take().or(expected.host);
@@ -267,7 +267,7 @@ impl TrustState {
 }
 
 impl TrustCache {
-    /// Adds a notice only once, although the client selects the same endpoint many times.
+    /// Adds a notice unless it is a duplicate. Duplicates arise each time the client selects an endpoint again.
     fn note(&mut self, notice: Notice) {
         if !self.notices.contains(&notice) {
             self.notices.push(notice);

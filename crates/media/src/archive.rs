@@ -91,8 +91,7 @@ fn entries(archive: &mut tar::Archive<impl Read>) -> Result<Files, UnpackError> 
         let mut entry = entry.map_err(UnpackError::Read)?;
         let name = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
         let is_file = entry.header().entry_type().is_file();
-        // `tar -C folder .` prefixes every name with `./` and adds an entry for the folder. IncusOS strips the prefix
-        // too.
+        // Strip `./` from the name, as IncusOS does. `tar -C folder .` adds that prefix, and an entry for `./` itself.
         let name = name.strip_prefix("./").unwrap_or(&name).to_owned();
         if name.is_empty() && entry.header().entry_type().is_dir() {
             continue;

@@ -1,5 +1,5 @@
 //! Encrypts and decrypts seeds with [age](https://age-encryption.org). Supports only the X25519 keys of `age-keygen`,
-//! because a provider can't prompt for a passphrase. Errors replace the library's messages, so they never contain keys.
+//! because a provider can't prompt for a passphrase. Errors omit the messages of the `age` crate, to never leak a key.
 
 use std::fmt;
 use std::io::{self, BufRead, BufReader, Read, Write};
@@ -113,8 +113,8 @@ impl FromStr for Recipient {
         }
         text.parse().map(Self).map_err(|_| {
             let shown = text.chars().take(80).collect();
-            // In Bech32, `1` ends the key type and never occurs in the data. A second `1` means a type such as
-            // `age1pq1…`.
+            // An X25519 recipient has no `1` after `age1`, because Bech32 data never contains that digit.
+            // Another `1` therefore means another key type, such as `age1pq1…`.
             if text
                 .strip_prefix("age1")
                 .is_some_and(|rest| rest.contains('1'))

@@ -1,5 +1,5 @@
-//! Writes a seed as a FAT16 volume labelled `SEED_DATA`, sequentially, following Microsoft's specification of 2000.
-//! FAT16 has a contiguous root directory and fits every seed (at least 8 MiB, with 2 KiB clusters).
+//! Writes a seed as a FAT16 volume labelled `SEED_DATA`, without seeking. Follows Microsoft's specification of 2000.
+//! FAT16 has a contiguous root directory and is large enough for any seed. The smallest volume has about 8 MiB.
 //!
 //! ```text
 //! boot sector │ table │ table again │ root, 32 sectors │ clusters 2, 3, …
@@ -20,7 +20,7 @@ const CLUSTER: u64 = SECTOR * SECTORS_PER_CLUSTER;
 /// The number of 32-byte root directory entries. 512 is usual, and 40 files with the longest names need only 280.
 const ROOT_ENTRIES: u64 = 512;
 const ROOT_SECTORS: u64 = ROOT_ENTRIES * 32 / SECTOR;
-/// Readers treat a volume with fewer than 4085 clusters as FAT12. The margin is for readers that count differently.
+/// FAT drivers treat a volume with fewer than 4085 clusters as FAT12. Some count differently, so add 32 as a margin.
 const MIN_CLUSTERS: u64 = 4085 + 32;
 /// The media descriptor of a non-removable disk, stored in the boot sector and in the FAT.
 const FIXED_DISK: u8 = 0xf8;

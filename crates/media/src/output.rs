@@ -124,7 +124,7 @@ pub fn sync_folder(folder: &Path) -> io::Result<()> {
         return Ok(());
     }
     match File::open(folder)?.sync_all() {
-        // EINVAL and ENOTSUP.
+        // EINVAL or ENOTSUP: the file system doesn't support fsync on a directory.
         Err(error)
             if matches!(
                 error.kind(),

@@ -45,8 +45,8 @@ pub fn pack(files: &Files, format: Format, sink: &mut impl Write) -> Result<(), 
     written.map_err(PackError::Write)
 }
 
-/// Validates the files. The tar size limit applies to every format, because the installer copies a volume's files into
-/// the seed partition.
+/// Validates the names and the total size of the files. Even for a FAT or ISO volume, the files must fit into the seed
+/// partition as a tar archive, because the IncusOS installer copies them there.
 fn check(files: &Files) -> Result<(), PackError> {
     if files.is_empty() {
         return Err(PackError::NoFiles);

@@ -30,10 +30,10 @@ use crate::store::{AppRecord, note};
 
 pub use tunnels::Tunnels;
 
-/// The time that one attempt gets in addition to the app's health deadline. The next attempt continues the work.
+/// One attempt at a job times out after this duration plus the app's health deadline. The next attempt continues.
 const ATTEMPT_TIME: Duration = Duration::from_secs(30 * 60);
 
-/// The acting agent, while it works on one app.
+/// The state that the leading agent needs while it works on one app.
 #[derive(Debug, Clone)]
 pub struct Acting {
     /// The number of the agent's `lead` record. The agent sends no change once a higher number exists.
@@ -46,7 +46,7 @@ pub struct Acting {
     pub tunnels: Arc<Tunnels>,
 }
 
-/// Runs one job of the agent, and returns when it may run again. `backoff` is the delay after a failure.
+/// Runs one job of the agent. The result says when to run the job again. `backoff` is the delay after a failure.
 pub async fn run_job(
     cluster: Cluster,
     acting: Acting,
@@ -103,8 +103,8 @@ async fn resume(context: &Context, record: &AppRecord, scope: Scope, backoff: Du
     }
 }
 
-/// Creates and starts the missing agents at a user's request. If the last upgrade of the agents has failed, they get
-/// the last good image.
+/// Creates and starts the missing agents at a user's request. If the last upgrade of the agents has failed, the new
+/// agents use the last image that was rolled out successfully.
 pub async fn deploy(cluster: &Cluster, app: &str, record: &AppRecord) -> Result<(), Error> {
     let scope = match (record.progress(), record.last_good()) {
         (Progress::Failed(_), Some(_)) => Scope::Repairs,
@@ -131,7 +131,7 @@ fn attempt_deadline(record: Option<&AppRecord>, stop: CancellationToken) -> Dead
     )
 }
 
-/// Marks the agent's own instance as ready (it has read the cluster since its start), and records its version there.
+/// Writes two config keys to the agent's instance: the agent's version, and that it has read the cluster since startup.
 pub async fn mark_ready(cluster: &Cluster, own: &Workload) -> Result<(), Error> {
     let ready = BTreeMap::from([
         (key::READY.to_owned(), own.started_at.clone()),

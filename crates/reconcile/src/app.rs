@@ -58,7 +58,7 @@ pub struct ApplyRequest {
     pub is_new: bool,
     /// The instances to adopt after an import.
     pub imported: Vec<String>,
-    /// Every attribute as the user wrote it. A successful apply stores this for a later import.
+    /// The resource's attributes as the user wrote them. A successful apply stores them, so an import can restore them.
     pub declaration: Json,
     /// Whether the apply runs the rollout itself even if an agent could.
     pub waits: bool,
@@ -71,7 +71,7 @@ pub struct App {
     pub observation: Observation,
     /// The addresses of each workload, by instance name.
     pub addresses: BTreeMap<String, Vec<String>>,
-    /// Whether the agent has skipped a place.
+    /// Whether the rollout has left out a replica that the agent was not allowed to change.
     pub is_partial: bool,
 }
 
@@ -138,7 +138,7 @@ async fn converge(context: &Context, published: &Published, scope: Scope) -> Res
     let cluster = &context.cluster;
     let mut spec = published.spec.clone();
     if published.record.progress() == Progress::Done || scope == Scope::Repairs {
-        // The successful rollout has already adopted the imported instances.
+        // Nothing is left to adopt, because an earlier, successful rollout has adopted the imported instances.
         spec.adopts.clear();
     }
     let stack =
@@ -171,8 +171,8 @@ async fn converge(context: &Context, published: &Published, scope: Scope) -> Res
     })
 }
 
-/// Marks a revision as applied. If `is_apply`, also marks it as created, which means that an OpenTofu state has the
-/// app. A resumed rollout writes no such state.
+/// Marks a revision as applied. If `is_apply`, also sets `created`, which means that the app is in an OpenTofu state.
+/// A resumed rollout doesn't set `created`, because it adds nothing to an OpenTofu state.
 async fn finish(cluster: &Cluster, mut app: App, is_apply: bool) -> Result<App, Error> {
     if let Some(entry) = &mut app.record.entry
         && let (Some(spec), Some(resume_info)) = (&entry.spec, &entry.resume_info)

@@ -1,5 +1,5 @@
-//! Resolves an image name with a remote, such as `images:alpine/3.22`, to a server address and a protocol.
-//! Only the `incus` client knows remotes, so they come from its configuration or from a list of well-known remotes.
+//! Resolves the remote in an image name (`images` in `images:alpine/3.22`) to a server address and a protocol.
+//! An Incus server knows no remotes, so this module uses the `incus` client's configuration and a built-in list.
 
 use super::{ClientPaths, RemoteError, read_config};
 
@@ -9,7 +9,7 @@ pub struct RemoteImage {
     pub remote: String,
     /// The image server. `None` if the remote is a private Incus server, whose images have to be copied first.
     pub server: Option<ImageAddress>,
-    /// The alias on that server.
+    /// The image's alias, such as `alpine/3.22` in `images:alpine/3.22`.
     pub alias: String,
 }
 

@@ -109,7 +109,7 @@ impl Messages {
             match message {
                 Message::Text(text) => return Ok(text.as_str().to_owned()),
                 Message::Close(_) => return Err(TransportError::Closed),
-                // The next read answers a ping. Events never use the other message types.
+                // The websocket library answers a ping during the next read. Incus sends events only as text.
                 Message::Ping(_) | Message::Pong(_) | Message::Binary(_) | Message::Frame(_) => {}
             }
         }

@@ -67,7 +67,7 @@ async fn a_renewed_certificate_is_accepted_for_the_name_that_an_authority_vouche
     let renewed = ask(&named, &kept).await.expect("the same cluster");
     assert_ne!(renewed.certificate, kept.certificate);
     assert_eq!(renewed.host, kept.host);
-    // States from before and after the renewal denote the same cluster.
+    // The client accepts both the old certificate (`kept`) and the renewed one as the same cluster.
     first.expect_cluster(renewed.clone()).expect("one cluster");
     first.expect_cluster(kept.clone()).expect("one cluster");
 
@@ -75,11 +75,11 @@ async fn a_renewed_certificate_is_accepted_for_the_name_that_an_authority_vouche
         let told = asked.expect_err("another cluster").to_string();
         assert!(told.contains("another cluster"), "{told}");
     };
-    // Earlier versions stored only the fingerprint, which no longer matches.
+    // Older homelab versions stored a fingerprint without a host name. The renewed certificate doesn't match it.
     is_refused(ask(&named, &kept.certificate.into()).await);
     // An IP address does not identify a cluster, because it may be reassigned.
     is_refused(ask(&at(&server, "127.0.0.1"), &kept).await);
-    // Another port may lead to another cluster, although the name and the authority are the same.
+    // A server on another port counts as another cluster, even with the same host name and the same CA.
     let other = Arc::new(SwappableCertificate(Mutex::new(authority.issue())));
     let other = Server::start_tls(other.configuration(), profiles).await;
     is_refused(ask(&at(&other, "localhost"), &kept).await);

@@ -202,7 +202,7 @@ impl ClientCertVerifier for AcceptAnyClient {
         _: &CertificateDer<'_>,
         _: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        // Skip the check, because rustls would reject version 1 certificates, which Incus accepts.
+        // Accept any signature, because rustls can't verify X.509 version 1 certificates, which Incus accepts.
         Ok(HandshakeSignatureValid::assertion())
     }
 

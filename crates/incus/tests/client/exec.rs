@@ -68,7 +68,7 @@ async fn a_missing_program_returns_exit_code_127() {
 
 #[tokio::test]
 async fn a_missing_exit_code_is_an_error() {
-    // The operation has no exit code, or is deleted. The client must not report exit code 0 or a missing instance.
+    // Two cases: the operation has no exit code, or is gone. Neither may look like success or a missing instance.
     for look in [
         || ended(200, json!({})),
         || error(404, "Operation not found"),

@@ -37,7 +37,7 @@ fn addresses(remote: &Remote) -> Vec<String> {
     remote.endpoints.iter().map(ToString::to_string).collect()
 }
 
-/// Writes a client configuration with [`CONFIG`], a shared client certificate, and the server certificate of `home`.
+/// Writes the `incus` client's files: [`CONFIG`], `client.crt`, and the server certificate of the remote `home`.
 fn user() -> (tempfile::TempDir, ClientPaths, String) {
     let folder = tempfile::tempdir().expect("a folder");
     let (user, global) = (folder.path().join("user"), folder.path().join("global"));

@@ -85,8 +85,8 @@ impl Server {
         }
     }
 
-    /// Starts a TLS server on localhost. It reports the fingerprint [`C1`], but the client uses the one from the
-    /// handshake.
+    /// Starts a TLS server on localhost. Its `/1.0` response has the fingerprint [`C1`], but the client identifies the
+    /// server by the certificate in the TLS handshake.
     pub(crate) async fn start_tls(
         configuration: ServerConfig,
         handler: impl Fn(&str) -> Option<Answer> + Send + Sync + 'static,
@@ -143,7 +143,7 @@ impl Server {
     }
 }
 
-/// Returns an empty record, and `handler` with the responses of a healthy member as fallback.
+/// Returns an empty `Record` and a handler that answers like a healthy member whenever `handler` returns `None`.
 fn with_healthy_fallback(
     cluster: &'static str,
     handler: impl Fn(&str) -> Option<Answer> + Send + Sync + 'static,

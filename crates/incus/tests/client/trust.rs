@@ -74,7 +74,7 @@ async fn pins_override_the_stored_cluster() {
         ..Trust::default()
     };
     let client = client_with_trust(&[&renewed.endpoint], trust);
-    // With a pin, stored states with different fingerprints don't conflict.
+    // A client with a pinned fingerprint ignores `expect_cluster`, so contradictory calls succeed.
     for kept in [C1, C2, C1] {
         let expected = client.expect_cluster(fingerprint(kept));
         expected.expect("pins override the stored cluster");

@@ -1,6 +1,6 @@
-//! Builds the two root directories of an ISO 9660 volume, Rock Ridge and Joliet. Records are sorted by name and never
-//! cross a sector boundary. Rock Ridge (RRIP 1.09) adds `NM` (name) and `PX` (mode) fields to a record, and `SP` and
-//! `ER` in the root's own record announce the extension.
+//! Builds the two root directories of an ISO 9660 volume: one for Rock Ridge and one for Joliet. Records are sorted by
+//! name and never cross a sector boundary. Rock Ridge (RRIP 1.09) adds the fields `NM` (name) and `PX` (mode) to a
+//! record. The root's `.` record also has the fields `SP` and `ER`, which say that the volume uses Rock Ridge.
 
 use crate::pack::Files;
 

@@ -14,8 +14,8 @@ use crate::error::Error;
 
 const PREFIX: &str = "homelab-tunnel-";
 
-/// The maximum number of proxy devices, because each is a process on the member. At the limit, a new device replaces
-/// the oldest.
+/// The maximum number of proxy devices. Each device costs one process on the member that hosts the agent.
+/// At the limit, a new device replaces the oldest one.
 const MAX_DEVICES: u16 = 64;
 
 /// The proxy devices of one agent.
@@ -27,7 +27,7 @@ pub struct Tunnels {
 
 #[derive(Debug, Default)]
 struct Open {
-    /// The number of the device and its socket, by target.
+    /// Maps each target address to a pair: (number of the proxy device, socket of that device).
     sockets: BTreeMap<SocketAddr, (u16, PathBuf)>,
     next: u16,
     /// Whether the container is known to have no tunnels. False at first, because devices survive a restart.
@@ -87,7 +87,7 @@ impl Tunnels {
         Ok(socket)
     }
 
-    /// Returns once adding a device has failed with an error that only a restart of the container fixes.
+    /// Waits until the agent's container needs a restart, because Incus can no longer add a proxy device to it.
     pub async fn broken(&self) {
         self.broken.notified().await;
     }

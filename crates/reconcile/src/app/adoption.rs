@@ -1,5 +1,5 @@
-//! Adopts existing instances before the rollout begins, by writing the app's config keys to them. The spec lists the
-//! instances until the app's create has finished, so the next apply continues an interrupted adoption.
+//! Adopts existing instances before the rollout begins, by writing the app's config keys to them. The instances stay in
+//! `spec.adopts` until the app is fully created, so the next apply can continue an interrupted adoption.
 
 use domain::app::adoption::{self, Adoption, KeyUpdate};
 use domain::app::spec::{AppSpec, key};
@@ -21,7 +21,7 @@ pub(crate) async fn run(rollout: &mut Rollout<'_>) -> Result<(), Error> {
     let listing = observe::list(cluster).await?;
     let Adoption { work, stamps } = decide(spec, &listing, &rollout.work)?;
     match rollout.record(work).await {
-        // A process with an older revision wrote its record first. That process stops before its next step.
+        // A process that rolls out an older revision wrote the record first. It will stop, so catch up and try again.
         Err(Error::Store(StoreError::RecordTaken { .. })) => {
             rollout.catch_up().await?;
             let again = decide(spec, &listing, &rollout.work)?;

@@ -1,8 +1,8 @@
-//! Keeps an apply from publishing a setting that an agent can't read. `domain::agent::compatibility` decides.
+//! Keeps an apply from publishing a setting that an agent is too old to read (see `domain::agent::compatibility`).
 //!
-//! The same apply may upgrade the agents, but OpenTofu doesn't tell a provider which other resources it will change. So
-//! the app waits while an upgrade runs or may still begin. The wait must end, because with `-parallelism=1` the upgrade
-//! can't begin while this app is waiting.
+//! The same apply may upgrade the agents, but OpenTofu doesn't tell a provider which other resources it will change.
+//! So the provider waits for an upgrade before it publishes the app. The provider gives up if no upgrade begins,
+//! because with `-parallelism=1` the waiting app blocks the upgrade.
 
 use core::time::Duration;
 
@@ -16,10 +16,10 @@ use crate::context::retry::retry_transient;
 use crate::error::Error;
 use crate::observe::snapshot::{Snapshot, read_basic};
 
-/// How long an app waits for an upgrade to begin, after the last rollout of this process has ended.
+/// How long to wait for an upgrade of the agents to begin. The time counts only while this process runs no rollout.
 const GRACE: Duration = Duration::from_secs(20);
 
-/// The time between two reads.
+/// The polling interval while waiting for an upgrade of the agents.
 const PAUSE: Duration = Duration::from_secs(2);
 
 /// Waits until every online agent can read `spec`. Returns true if it had to wait, which means that the snapshot

@@ -10,7 +10,7 @@ use crate::error::{Error, StoreError};
 use crate::observe::snapshot::read;
 use crate::store::{AppRecord, Fleet};
 
-/// The number of attempts when another process overtakes the rollout of an app.
+/// How often to try an app's rollout if another process keeps changing the app at the same time.
 const MAX_ATTEMPTS: usize = 3;
 
 /// Serializes the rollouts to new members, because two concurrent ones would compete for the same records.
@@ -29,7 +29,7 @@ pub struct SkippedApp {
 impl Arrivals {
     /// Rolls out the published revision of every per-node app. Returns the apps that failed.
     ///
-    /// Skips apps that another process is changing. The next plan of such an app shows the missing workloads.
+    /// Skips an app if another process is changing it. The next `tofu plan` then shows the app's missing workloads.
     pub(crate) async fn roll_out(&self, context: &Context) -> Result<Vec<SkippedApp>, Error> {
         let context = &context.with_cluster(context.cluster.for_members());
         let cluster = &context.cluster;

@@ -19,7 +19,7 @@ use crate::store::admission;
 use crate::store::{self, AppRecord, Fleet};
 use crate::store::{hold, run};
 
-/// The phase name for error messages.
+/// Completes error messages such as "the apply was stopped while app web was …".
 const PHASE: &str = "about to be deleted";
 
 /// The input of [`destroy`].
@@ -28,7 +28,7 @@ pub struct Destroy {
     pub app: String,
     /// The id of the configuration that requests the destroy.
     pub owner: Option<String>,
-    /// The volumes to delete, as last applied. `None` keeps all volumes.
+    /// The volumes to delete, as the last apply declared them. `None` keeps all volumes.
     pub volumes: Option<BTreeMap<String, Volume>>,
     /// Whether to keep an app whose create never finished, so that the next create can continue it.
     pub keeps_unfinished: bool,
@@ -37,7 +37,7 @@ pub struct Destroy {
 /// How a destroy ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Destroyed {
-    /// The app is gone, except for volumes that may be copies of its data.
+    /// The app is deleted. Volumes that may hold a copy of its data are kept, and listed in `Removed::left`.
     Gone(Removed),
     /// The fleet project has no such app.
     Absent,
@@ -47,11 +47,11 @@ pub enum Destroyed {
     Kept,
 }
 
-/// Deletes an app, if it still belongs to the configuration that asks for it.
+/// Deletes an app, unless it belongs to another OpenTofu configuration than `destroy.owner`.
 ///
 /// # Errors
-/// If the app may not be changed, or if workloads are on members that do not answer. The next destroy continues the
-/// work.
+/// Fails if this process may not change the app, or if a member with one of the app's workloads does not answer.
+/// The next destroy continues the work.
 #[tracing::instrument(name = "app", level = "error", skip_all, fields(name = %destroy.app))]
 pub async fn destroy(context: &Context, destroy: Destroy) -> Result<Destroyed, Error> {
     let Context {
@@ -61,7 +61,7 @@ pub async fn destroy(context: &Context, destroy: Destroy) -> Result<Destroyed, E
     let read = async {
         cluster.server().await?;
         if destroy.volumes.iter().flatten().next().is_some() {
-            // The volumes may be in the default pool.
+            // Reading the facts also sets the default storage pool, which may hold the volumes to delete.
             preflight::facts(cluster).await?;
         }
         store::read_fleet(cluster).await
@@ -86,7 +86,7 @@ pub async fn destroy(context: &Context, destroy: Destroy) -> Result<Destroyed, E
         .await;
     published.unwrap_or_else(|| Err(deadline.error(app, PHASE)))?;
     let removing = async {
-        // Another process may have recorded more workloads in between.
+        // Read the record again, because another process may have added workloads before the tombstone was published.
         let mut record = retry_transient(|| store::read_fleet(cluster))
             .await?
             .app(app);
@@ -112,7 +112,7 @@ pub async fn destroy(context: &Context, destroy: Destroy) -> Result<Destroyed, E
 
 /// Deletes the app whose tombstone is in `record`.
 pub(super) async fn remove(context: &Context, record: &AppRecord) -> Result<Removed, Error> {
-    // The spec is unreadable. Admission accepts that only if nothing of the app is left to delete.
+    // If the spec is unreadable, `admission` allows a destroy only when the app has nothing left to delete.
     let Some(spec) = record.spec() else {
         return Ok(Removed::default());
     };
@@ -131,7 +131,7 @@ fn tombstone(
     let ours = || Some(cluster.project.clone());
     Entry {
         revision: entry.revision + 1,
-        // A process that continues the destroy has to look in the same project.
+        // Store the workloads' project, so that another process can continue the destroy there.
         project: entry.project.clone().or_else(ours),
         deleted: entry.deleted.or_else(|| Some(clock::now())),
         resume_info: Some(Box::new(ResumeInfo {

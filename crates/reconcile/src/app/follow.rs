@@ -1,4 +1,4 @@
-//! Waits for the agent that has taken over the revision of an apply, for example while the apply was suspended.
+//! Lets an apply wait while an agent finishes its rollout. An agent takes over if the apply was suspended, for example.
 
 use core::time::Duration;
 
@@ -15,13 +15,13 @@ use crate::store::{self, AppRecord};
 /// The time between two reads of the fleet project.
 const PAUSE: Duration = Duration::from_secs(2);
 
-/// The phase name for error messages.
+/// Completes error messages such as "the apply was stopped while app web was …".
 const PHASE: &str = "being changed by the agent";
 
-/// Waits until the agent has finished or abandoned the revision. Returns the record from which the apply continues.
+/// Waits until the agent has finished or abandoned the rollout of `revision`. Returns the app's current record.
 ///
 /// # Errors
-/// If the rollout has failed, if a newer revision exists, or if the other process is not an agent.
+/// Fails if the rollout has failed, a newer revision exists, or the process that took over is not an agent.
 pub(super) async fn follow(
     context: &Context,
     app: &str,

@@ -78,12 +78,12 @@ pub(crate) async fn check(
     Ok(issues)
 }
 
-/// Reads the facts. Concurrent callers share one read.
+/// Reads the cluster's `Facts`, such as its pools, networks and profiles. Concurrent callers share one read.
 pub(crate) async fn facts(cluster: &Cluster) -> Result<Arc<Facts>, Error> {
     cluster.reads.facts.read(read_facts(cluster)).await
 }
 
-/// Returns the cached facts. Reads them only if there are none or the last read has failed.
+/// Returns the cached `Facts`. Asks Incus only if the cache is empty or the last read has failed.
 pub(crate) async fn known_facts(cluster: &Cluster) -> Result<Arc<Facts>, Error> {
     cluster.reads.facts.last_or_read(read_facts(cluster)).await
 }
@@ -173,7 +173,7 @@ async fn limits(cluster: &Cluster) -> Result<Option<Keys>, Error> {
     }
 }
 
-/// Empty if the project does not exist. `limits` reports that.
+/// Lists the project's profiles. A missing project gives an empty list, because the function `limits` detects that.
 async fn list_profiles(cluster: &Cluster) -> Result<Vec<profile::Profile>, Error> {
     match cluster.client.send(profile::list(&cluster.project)).await {
         Err(error) if error.is_not_found() => Ok(Vec::new()),
@@ -184,7 +184,7 @@ async fn list_profiles(cluster: &Cluster) -> Result<Vec<profile::Profile>, Error
 async fn pools(cluster: &Cluster) -> Result<Map<Pool>, Error> {
     let pools = cluster.client.send(storage::pools()).await?.into_iter();
     let pool = |pool: storage::Pool| {
-        // The status is unknown if a member does not answer. The rollout handles that case.
+        // "Unknown" counts as ready: it means that a member does not answer, and the rollout handles such members.
         let is_ready = !matches!(pool.status.as_str(), "Pending" | "Errored" | "Unavailable");
         let driver = pool.driver;
         (pool.name, Pool { driver, is_ready })
@@ -200,7 +200,7 @@ async fn groups(cluster: &Cluster) -> Result<Option<BTreeSet<String>>, Error> {
     Ok(Some(groups.into_iter().map(|group| group.name).collect()))
 }
 
-/// Empty if the project does not exist. `limits` reports that.
+/// Lists the project's networks. A missing project gives an empty list, because the function `limits` detects that.
 async fn networks(cluster: &Cluster) -> Result<Vec<network::Network>, Error> {
     match cluster.client.send(network::list(&cluster.project)).await {
         Err(error) if error.is_not_found() => Ok(Vec::new()),

@@ -24,7 +24,7 @@ use crate::observe::snapshot::{Snapshot, read_basic};
 use crate::store::admission;
 use crate::store::{self, AppRecord, Fleet};
 
-/// The phase name for error messages.
+/// Completes error messages such as "the apply was stopped while app web was …".
 const PHASE: &str = "being prepared";
 
 /// A revision that has passed all checks.
@@ -74,7 +74,7 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
         spec.adopts = adoption::pending(highest, Some(owner), wanted.imported.clone());
         admission::change(cluster, &before, listing, &spec, owner)?
     };
-    // A create ignores earlier revisions, because an unfinished create may belong to another configuration.
+    // A new app inherits nothing from earlier revisions, which may be from another configuration's unfinished create.
     let predecessor = predecessor(&before).filter(|_| !wanted.is_new);
     if let Some(published) = predecessor {
         spec = spec
@@ -126,8 +126,8 @@ async fn image_config(
         return Ok(Some(recorded));
     }
     match image::config(cluster, spec, digest).await {
-        // Continue, because the cluster may already have the image. This app needs only the stop signal from the
-        // image's configuration, and can run without that.
+        // Only warn if the registry can't be read, because the cluster may already have the image. This app would use
+        // only the stop signal from the image's configuration, and that signal is optional.
         Err(error) if !spec.workload.process.needs_image_config() => {
             tracing::warn!("{}", error.describe());
             Ok(None)
@@ -136,8 +136,8 @@ async fn image_config(
     }
 }
 
-/// Whether an agent can run the rollout. Agent apps and imports need the provider, which alone has the agent's image
-/// and adopts instances.
+/// Whether an agent can run the rollout. The provider must roll out the agents themselves, because only it has their
+/// image. The provider must also roll out an imported app, because agents don't adopt instances.
 fn can_leave_to_agent(cluster: &Cluster, snapshot: &Snapshot, spec: &AppSpec) -> bool {
     spec.r#type != AppType::Agent
         && spec.adopts.is_empty()
@@ -145,7 +145,7 @@ fn can_leave_to_agent(cluster: &Cluster, snapshot: &Snapshot, spec: &AppSpec) ->
         && matches!(snapshot.acting(&cluster.project), Some(Ok(_)))
 }
 
-/// Returns the settings that an agent needs to continue a revision of this process.
+/// Returns the provider settings that an agent needs to take over a rollout from this process.
 pub(super) fn resume_info(cluster: &Cluster, fleet: &Fleet) -> ResumeInfo {
     let agent = fleet.agent().and_then(|(_, record)| record.entry.as_ref());
     ResumeInfo {
@@ -250,7 +250,7 @@ async fn write(
     ))
 }
 
-/// Stores new secrets before a revision refers to them. Returns the number under which they are stored.
+/// Stores the secrets if they are new. Returns the number by which a revision refers to them, and their values.
 async fn store_secrets(
     cluster: &Cluster,
     before: &AppRecord,
@@ -262,7 +262,7 @@ async fn store_secrets(
         ResolvedSecrets::None => Ok((None, Secrets::default())),
         ResolvedSecrets::Stored(number, secrets) => Ok((Some(number), secrets)),
         ResolvedSecrets::New(secrets) => {
-            // An interrupted apply may already have stored secrets under this revision's number.
+            // Pick an unused number, because an interrupted apply may already have stored secrets under `revision`.
             let taken = before.secrets.last_key_value();
             let taken = taken.map_or(0, |(number, _)| *number);
             let number = revision.max(taken + 1);

@@ -33,7 +33,7 @@ pub(crate) async fn resume_within(
     scope: Scope,
 ) -> Result<(), Error> {
     let cluster = &context.cluster;
-    // If the app's workloads were in another project, all of them would seem to be missing.
+    // Refuse an app whose workloads are in another Incus project, because they would all seem to be missing.
     admission::check_may_change(cluster, record, app)?;
     let resumed = record
         .resume_info()
@@ -46,11 +46,10 @@ pub(crate) async fn resume_within(
     let Some((spec, mut work)) = scope.of(record) else {
         return Ok(());
     };
-    // No health checks have run since the other process stopped.
+    // Restart the health trials, because nobody has checked the workloads since the rollout was interrupted.
     work.restart_trials();
     let secrets = stored_secrets(cluster, spec, record).await?;
-    // Cache the facts, which say which members and names the project may use. If this read fails, the rollout repeats
-    // it.
+    // Prefetch the cluster's `Facts` for the rollout. Ignore an error, because the rollout then reads them again.
     let (pinned, _) = tokio::join!(
         retry_transient(|| image::pin(cluster, spec.clone())),
         preflight::facts(cluster)
@@ -86,8 +85,8 @@ async fn stored_secrets(
     if spec.node_secrets.is_some() {
         let members = observe::members(cluster).await?;
         let mut machines = members.into_iter().map(|member| member.name);
-        // Only an apply of the app stores the secrets of a new member. Fail until then, because nothing would replace a
-        // workload that was created without its secrets.
+        // Fail if a new member has no `node_secrets` yet, which only an apply of the app can store. A workload created
+        // now would lack its secrets, and no later rollout would replace that workload.
         if let Some(machine) = machines.find(|machine| !secrets.machines.contains_key(machine)) {
             return Err(Error::Store(StoreError::NoSecretsYet { app, machine }));
         }

@@ -60,14 +60,14 @@ pub(crate) struct Rollout<'a> {
     pub(crate) secrets: Secrets,
     /// The current rollout record.
     pub(crate) work: RolloutRecord,
-    /// The number of that record.
+    /// The sequence number of the rollout record in `work`.
     pub(crate) work_revision: u64,
     /// The app's stored state when the rollout began.
     pub(crate) found: &'a AppRecord,
     pub(crate) scope: Scope,
 }
 
-/// The inputs of a rollout that it reads once, before its first pass.
+/// The inputs that a rollout reads only once, before its first pass.
 struct Target {
     facts: Arc<Facts>,
     /// The architecture of the image, if known.
@@ -80,7 +80,7 @@ struct Target {
 pub(crate) struct CreateInputs {
     /// The fingerprint of the image in the cluster.
     pub(crate) fingerprint: String,
-    /// The fingerprints of the agent images for members of another architecture, by member.
+    /// Maps a member to its own agent image (a fingerprint), if the member needs another CPU architecture.
     pub(crate) member_fingerprints: BTreeMap<String, String>,
     pub(crate) render: RenderContext,
 }
@@ -92,11 +92,11 @@ pub(crate) struct Converged {
     pub(crate) observation: Observation,
     /// The addresses of each workload, by instance name.
     pub(crate) addresses: Addresses,
-    /// The last record.
+    /// The final rollout record.
     pub(crate) work: RolloutRecord,
-    /// The number of that record.
+    /// The sequence number of the rollout record in `work`.
     pub(crate) work_revision: u64,
-    /// Whether the agent has skipped a place.
+    /// Whether the rollout has left out a replica that the agent was not allowed to change.
     pub(crate) is_partial: bool,
 }
 
@@ -160,7 +160,7 @@ impl<'a> Rollout<'a> {
         if let Err(Error::Incus(error)) = &result
             && is_damaged(&error.to_string(), self.found.status.as_ref())
         {
-            // The next attempt pulls the image again.
+            // Discard the damaged image, so that the next attempt pulls it again.
             self.deadline()
                 .run_step(image::discard(
                     self.cluster(),
@@ -257,7 +257,7 @@ impl<'a> Rollout<'a> {
         Ok(())
     }
 
-    /// Continues from the record that a process with an older revision has written meanwhile.
+    /// Reloads the rollout record. Call this after a process that rolls out an older revision has written a record.
     pub(crate) async fn catch_up(&mut self) -> Result<(), Error> {
         let newest = store::catch_up(self.cluster(), &self.spec.name, self.revision).await?;
         (self.work_revision, self.work) = newest;
@@ -313,8 +313,8 @@ async fn more_addresses(
     known
 }
 
-/// Returns the app's instances that have a running operation. Incus lists a new instance only once its member has the
-/// image. Requests for the instance fail until the image is unpacked.
+/// Returns the app's instances on which an Incus operation is running. Such an instance may still be unusable: during a
+/// create, Incus lists it only after the image download, and rejects requests for it until the image is unpacked.
 async fn busy_instances(
     cluster: &Cluster,
     app: &str,

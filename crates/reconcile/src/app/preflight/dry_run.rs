@@ -57,7 +57,7 @@ async fn refusal(cluster: &Cluster, name: &str, trial: &DryRun) -> Result<Option
     };
     let create = || profile::create(&cluster.project, name, &content);
     let mut created = cluster.client.send(create()).await;
-    // Another apply of this app was interrupted, or is running its own dry run.
+    // A conflict means that another apply of this app has left the profile behind, or is using it right now.
     if created.as_ref().is_err_and(incus::Error::is_conflict) {
         delete(cluster, name).await;
         created = cluster.client.send(create()).await;
@@ -70,8 +70,8 @@ async fn refusal(cluster: &Cluster, name: &str, trial: &DryRun) -> Result<Option
         Err(incus::Error::Refused { code, message, .. }) if code == BAD_REQUEST => {
             Ok(Some(message))
         }
-        // 403: the client may not create profiles, so skip the check. A second conflict counts as a pass, because Incus
-        // validates the settings before it checks the name.
+        // After a 403, skip the dry run, because the client may not create profiles. After a second name conflict, the
+        // settings are valid, because Incus validates them before it checks the name.
         Err(error) if error.status() == Some(403) || error.is_conflict() => Ok(None),
         Err(error) => {
             delete(cluster, name).await;

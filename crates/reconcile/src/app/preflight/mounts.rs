@@ -49,7 +49,7 @@ async fn run(cluster: &Cluster, probe: Probe) -> Result<Option<Issue>, Error> {
         .iter()
         .fold(create, |request, member| request.target(member));
     match client.finish(create).await.map_err(Error::from) {
-        // This version of Incus checks folders only when the instance starts.
+        // The create succeeds if Incus checks folders only at instance start. The probe then proves nothing.
         Ok(_) => {
             client
                 .finish(instance::delete(project, &probe.name))

@@ -14,8 +14,7 @@ use crate::error::{Error, RolloutError};
 use crate::store::{AppRecord, note};
 
 impl Rollout<'_> {
-    /// Records that the rollout has failed. Otherwise the agent would take the rollout for interrupted, and continue
-    /// it.
+    /// Records that the rollout has failed. Without this record, the agent would assume an interruption and resume.
     pub(super) async fn record_failure(&mut self, error: &Error) {
         let is_agent = self.context.agent().is_some();
         let has_agent = self
@@ -23,9 +22,9 @@ impl Rollout<'_> {
             .resume_info()
             .is_some_and(|resume_info| resume_info.agent.is_some());
         let is_final = match error {
-            // After Ctrl-C the provider puts the app on hold instead.
+            // If an agent exists, Ctrl-C is not recorded as a failure, because the provider puts the app on hold.
             Error::Stopped { .. } => !is_agent && !has_agent,
-            // These errors end an apply. The agent tries again later, when the members may be back.
+            // These errors are final only for an apply. The agent retries, because offline members may come back.
             Error::TimedOut { .. }
             | Error::Rollout(RolloutError::NoMember { .. })
             | Error::Rollout(RolloutError::Irreplaceable { .. }) => !is_agent,
@@ -40,7 +39,7 @@ impl Rollout<'_> {
     }
 }
 
-/// Writes the status of an app after an error, and deletes it after a success.
+/// Stores `error` in the app's status. If there is no error, deletes the status.
 pub(crate) async fn write_status(
     cluster: &Cluster,
     app: &str,

@@ -44,7 +44,7 @@ pub(crate) struct Template<'a> {
     pub(crate) render: &'a RenderContext,
 }
 
-/// Executes one step. Returns the results that the next observation won't show.
+/// Executes one step. Returns what the next pass can't observe in Incus, such as a workload's console output.
 pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<StepOutput, Error> {
     let fence = &template.fence;
     let Cluster {
@@ -173,8 +173,8 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
                 }
             };
             let mut output = read(instance::console_log(project, name)).await;
-            // Use the start log of Incus only if the console is empty. A program that exits at once can make Incus
-            // report a device error, and then the console shows the real cause.
+            // Prefer the console output to the start log of Incus. If a program exits at once, the start log may show
+            // a misleading device error, while the console shows the real cause.
             if *never_ran && output.iter().all(|text| tail(text).is_empty()) {
                 let log = template.spec.workload.kind.start_log();
                 output = read(instance::log_file(project, name, log)).await;
@@ -213,7 +213,7 @@ fn on<T>(request: Request<T>, member: Option<&str>) -> Request<T> {
 }
 
 impl Template<'_> {
-    /// Prepares a workload for its stack, sets the owners of its volumes, and starts it.
+    /// Starts a workload. Before that, sets the owners of its volumes and, for an app in a stack, calls `before_start`.
     async fn start(&self, name: &str, volumes: &[AttachedVolume]) -> Result<(), Error> {
         if let Some(stack) = &self.render.stack {
             Box::pin(stack::app::before_start(
@@ -287,8 +287,8 @@ impl Template<'_> {
         post.config = rendered.config;
         post.devices = rendered.devices;
         post.profiles = rendered.profiles;
-        // Incus may execute a create request late. So the request starts the workload only if two generations of the
-        // app may run at once.
+        // Incus may execute a create request late, when another generation is already running. So the request may also
+        // start the workload only if the app allows two generations to run at once.
         let may_overlap = self.spec.r#type.strategy() == Strategy::BlueGreen;
         post.start = rendered.files.0.is_empty() && self.spec.stack.is_none() && may_overlap;
         (post, rendered.files)

@@ -32,7 +32,7 @@ pub(crate) use write::{forward, pin};
 /// The connect timeout, long enough for one lost packet.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(1500);
 
-/// A port on which no program listens.
+/// A port that should always be closed. If a connection to it succeeds, a proxy has accepted the connection.
 const UNASSIGNED_PORT: u16 = 4;
 
 /// The caches and locks that all services of one process share.
@@ -59,7 +59,7 @@ pub(crate) fn of_app(network: Arc<Network>, project: &str, app: &str) -> Service
     }
 }
 
-/// The name under which an app owns ports. Projects can share a bridge.
+/// Returns the name that marks an app's ports in a forward. It includes the project, as projects can share a bridge.
 fn owner(project: &str, app: &str) -> String {
     format!("{project}/{app}")
 }
@@ -80,7 +80,7 @@ async fn answering(dialer: Dialer<'_>, listen: &ForwardKey, mut ports: Vec<Port>
         .collect()
 }
 
-/// Returns the TCP ports of an address on which a program listens. Empty if a proxy accepts every connection.
+/// Returns the TCP ports in `ports` that a program listens on. Returns none if a proxy accepts every connection.
 async fn in_use(dialer: Dialer<'_>, listen: &ForwardKey, ports: Vec<Port>) -> Vec<Port> {
     let used = answering(dialer, listen, ports).await;
     if !used.is_empty() && is_intercepted(dialer, listen.address).await {

@@ -71,7 +71,7 @@ impl From<Issue> for StackError {
     }
 }
 
-/// A revision in the fleet project.
+/// A revision of a stack that is stored in the fleet project.
 #[derive(Debug, Clone)]
 pub struct Published {
     /// The stack, with its member and its pools.
@@ -83,7 +83,7 @@ pub struct Published {
 #[derive(Debug)]
 pub struct Failed {
     pub error: StackError,
-    /// The revision that was published. `None`: nothing was changed.
+    /// The revision that the apply published before it failed. `None` if the apply changed nothing.
     pub published: Option<Published>,
 }
 
@@ -196,7 +196,7 @@ async fn sync_volumes(
             store::still_highest(cluster, revision).await?;
             execute(context, spec, step).await?;
         }
-        // Incus may not apply all mode bits at creation, so check new volumes again.
+        // Incus may not set all mode bits when it creates a volume, so read the volumes again after a create.
         needs_recheck = steps.iter().any(|step| matches!(step, Step::Create { .. }));
     }
     Ok(())
@@ -212,7 +212,7 @@ async fn execute(context: &Context, spec: &StackSpec, step: &Step) -> Result<(),
                 (stack::KEY, spec.name.as_str()),
                 (key::VOLUME, volume),
                 (key::PROJECT, &cluster.project),
-                // Otherwise two containers that start at once can both shift the owners on the disk.
+                // Without this key, two containers that start at once can both shift the volume's file owners on disk.
                 ("security.shifted", "true"),
             ];
             let mut config = volume::initial_keys(declared.owner, declared.mode);

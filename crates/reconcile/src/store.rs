@@ -30,8 +30,8 @@ use document::Keys;
 pub use domain::store::{AppRecord, Fleet};
 pub use tombstone::{clear, sweep};
 
-/// The key with a unique id of the write. Without it, two concurrent applies of the same declaration would each mistake
-/// the other's revision for their own.
+/// The profile key that holds a unique id for each write. The id tells an apply whether it wrote a revision itself, or
+/// a concurrent apply of the same declaration did.
 const WRITER: &str = "user.homelab-ops.writer";
 
 /// The maximum number of tries for a write whose outcome is unknown.
@@ -109,7 +109,8 @@ async fn claim_record(
 ) -> Result<(), Error> {
     let app = &name.name;
     let names = match claim_revision(cluster, name, keys.clone()).await {
-        // Users don't know the numbers of records. The error says whether a newer revision exists.
+        // `Overtaken` would show a record number, which means nothing to users. Report a newer app revision instead, or
+        // else `RecordTaken`.
         Err(Error::Store(StoreError::Overtaken { .. })) => {
             still_highest_app(cluster, app, revision).await?;
             return Err(Error::Store(StoreError::RecordTaken { app: app.clone() }));
@@ -129,7 +130,7 @@ async fn claim_record(
 
 /// Stores secrets. Call this before publishing the revision that refers to them.
 ///
-/// Each writer uses a new number. Only one of two writers of the same number continues.
+/// Each writer picks an unused `number`. If two writers pick the same number, only one succeeds.
 ///
 /// # Errors
 /// `StoreError::Overtaken` if another writer stored secrets under this number.
@@ -144,7 +145,7 @@ pub async fn store_secrets(
     create(cluster, &secrets_name(app, number), keys).await
 }
 
-/// Deletes secrets that no revision refers to, in this order.
+/// Deletes the app's secrets with these `numbers`, in the given order. No revision may still refer to them.
 pub async fn delete_secrets(cluster: &Cluster, app: &str, numbers: &[u64]) -> Result<(), Error> {
     let names = numbers.iter().map(|number| secrets_name(app, *number));
     delete(cluster, names.collect()).await
@@ -158,10 +159,10 @@ fn secrets_name(app: &str, number: u64) -> RevisionName {
     }
 }
 
-/// Reads the newest rollout record, after the executor of `revision` lost the race for a record number.
+/// Reads the newest rollout record, after another process took the record number that this process tried to write.
 ///
-/// A process of an older revision may still win a number, and then stops at once. The process of the newest revision reads that
-/// record and continues. Otherwise the two could stop each other.
+/// The other process may be rolling out an older revision than `revision`, and then stops at once. In that case the
+/// caller continues from the returned record. Otherwise both processes would stop.
 ///
 /// # Errors
 /// `StoreError::Overtaken` if there is a newer revision; `StoreError::RecordTaken` if a process of the same revision wrote the
@@ -194,8 +195,7 @@ async fn still_highest_app(cluster: &Cluster, app: &str, revision: u64) -> Resul
 /// Marks a revision as applied or created. Only the provider sets `created`.
 ///
 /// # Errors
-/// `StoreError::Overtaken` if a newer revision exists after that: another process has continued with the app or member, and
-/// its change counts.
+/// `StoreError::Overtaken` if another process has published a newer revision in the meantime.
 pub async fn finish(
     cluster: &Cluster,
     name: &RevisionName,
@@ -216,7 +216,7 @@ pub async fn finish(
         }
     }
     match result {
-        // A newer revision has pruned this one, which `still_highest` reports.
+        // The writer of a newer revision has deleted this profile. `still_highest` below reports that.
         Err(error) if error.is_not_found() => {}
         other => other?,
     }
@@ -262,7 +262,7 @@ pub(crate) fn still_newest(
     }
 }
 
-/// Creates the profile and checks that it is the highest revision. Returns all revision names listed for that check.
+/// Creates the profile of revision `name`, and checks that no higher revision exists. Returns all revision names.
 async fn claim_revision(
     cluster: &Cluster,
     name: &RevisionName,
@@ -341,7 +341,7 @@ async fn create_project(cluster: &Cluster) -> Result<(), Error> {
         .await
     {
         Ok(()) => Ok(()),
-        // Another process was faster, or our own request was cut off.
+        // The project may exist despite the error: another process created it, or only the response was lost.
         Err(error) => match cluster.client.send(project::get(name)).await {
             Ok(_) => Ok(()),
             Err(_) => Err(error.into()),

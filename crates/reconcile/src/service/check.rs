@@ -77,7 +77,7 @@ impl Survey {
                     issues.extend(of_address(Dialer::Direct, spec, site).await);
                 }
             }
-            // A problem on another member must not block the rollouts of an app that has its ports already.
+            // The app already has its ports. Skip the member checks, so that one bad member can't block its rollouts.
             Ok(listens) if site.is_established(spec, &listens) => {}
             Ok(listens) => {
                 let checks = listens
@@ -128,8 +128,8 @@ impl Survey {
     }
 }
 
-/// Returns an issue if the cluster already uses the app's address, or if a machine there accepts or refuses a TCP
-/// connection. The agent later finds machines that ignore the connection, by ARP.
+/// Returns an issue if the app's address is taken: the cluster uses it, or a machine accepts or refuses a TCP
+/// connection to it. This misses a machine that drops the connection, which the agent later finds by ARP.
 async fn of_address(dialer: Dialer<'_>, spec: &AppSpec, site: ServiceContext<'_>) -> Option<Issue> {
     let (address, port) = (spec.address()?, *spec.ports().first()?);
     if let Some(user) = site.user_of(address) {

@@ -13,10 +13,10 @@ use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::observe::snapshot::read_basic;
 
-/// The time that a handover may take in addition to the longest `drain` of any app.
+/// A handover times out after the longest `drain` of any app plus this margin.
 const MARGIN: Duration = Duration::from_secs(30);
 
-/// Hands over one address or all, and waits for their open connections.
+/// Moves `address` (`None`: all service addresses) away from `member`, and waits for open connections to finish.
 ///
 /// A failure is only logged, because the other agents take the addresses anyway, some seconds later.
 pub(crate) async fn hand_over(cluster: &Cluster, member: Option<&str>, address: Option<Ipv4Addr>) {

@@ -8,8 +8,8 @@ use incus::network::forward::{ForwardPut, Port};
 /// The key on each forward that homelab has created.
 const MANAGED: &str = "user.homelab-ops.managed";
 
-/// The prefix of the key that marks an app's change as unfinished. Each change is written twice: first with this key,
-/// and then without.
+/// The prefix of a config key that marks an app's change to a forward as unfinished. Each change writes the forward
+/// twice: the first write sets the key, and the second removes it.
 const PENDING: &str = "user.homelab-ops.pending.";
 
 /// Parses a forward into the ports of each app and the manually added ports.
@@ -66,7 +66,7 @@ fn rule(port: &Port) -> Option<(&str, Rule)> {
     Some((owner, rule))
 }
 
-/// Returns the forward with the ports of `owner` replaced by `share`, or `None` if the forward is then empty.
+/// Replaces the ports of the app `owner` with those in `share`. Returns `None` if the forward is then empty.
 pub(super) fn with_share(
     before: Option<ForwardPut>,
     owner: &str,

@@ -81,7 +81,7 @@ fn listen_ip(api: &str) -> Option<Ipv4Addr> {
     (!address.is_unspecified() && !address.is_loopback()).then_some(address)
 }
 
-/// Returns the first IPv4 address of a machine's NICs, or of a bridge over a NIC. Tunnels and the like come last.
+/// Returns an IPv4 address of `member`. Prefers a NIC, or a bridge that contains a NIC, to interfaces such as tunnels.
 async fn of_interfaces(
     cluster: &Cluster,
     networks: &[network::Network],

@@ -135,7 +135,7 @@ impl Tracker {
         }
         service_state.unrouted.clone_from(&self.unrouted);
         let has_forwards = has_forwards || !self.unrouted.is_empty();
-        // Only forwards and the hosts files of a stack need to wait for the lease.
+        // Wait for a workload's DHCP lease only if a forward or a stack's hosts file needs the address.
         service_state.awaits_lease &= has_forwards || spec.stack.is_some() && keeps_address;
         Ok((has_forwards || keeps_address).then_some(service_state))
     }
@@ -205,8 +205,8 @@ impl Tracker {
         drain.is_over(since.elapsed(), bytes, limit)
     }
 
-    /// Marks the workload's member as unrouted, so that health checks go through a temporary forward. That happens if
-    /// this process reaches the member but not the workload, and nothing conflicts with the forward.
+    /// Adds the workload's member to `unrouted` if this process reaches the member but not the workload. Health checks
+    /// then go through a temporary forward. Does nothing if that forward would cause a conflict.
     async fn test_route(
         &mut self,
         context: &Context,
@@ -226,7 +226,7 @@ impl Tracker {
             return Ok(());
         }
         let needs_forward = match context.agent() {
-            // The agent connects from its member, and each member has a bridge of its own.
+            // Each member has its own bridge, so an agent directly reaches only the workloads on its own member.
             Some(acting) => acting.own.member != workload.member,
             None => {
                 !has_route(context.dialer(), *lease, port).await
@@ -303,8 +303,8 @@ fn neighbours(
     elsewhere.chain(here).collect()
 }
 
-/// Returns the addresses that other apps have reserved, from the cached fleet. They are taken even while no instance
-/// uses them.
+/// Returns the addresses that other apps have reserved in their cached rollout records. A reserved address is taken
+/// even while no instance uses it.
 async fn recorded(cluster: &Cluster, app: &str) -> Result<Vec<Ipv4Addr>, Error> {
     let fleet = store::known_fleet(cluster).await?;
     let others = fleet.apps.iter().filter(|(name, _)| *name != app);

@@ -29,17 +29,17 @@ const MAX_ROUNDS: usize = 10;
 /// How many times the forward is written before a new workload that doesn't answer counts as failed.
 const MAX_SWITCHES: usize = 3;
 
-/// How long to wait for a concurrent write that is based on the old ports.
+/// The pause before a written forward is verified, so that a concurrent write of the old ports has time to arrive.
 const SETTLE: Duration = Duration::from_millis(500);
 
-/// Writes the app's ports in the forwards of `routes`. Returns the new workloads that don't answer through them.
+/// Writes the app's ports into each route's forward. Returns the new workloads that are unreachable through a forward.
 pub(crate) async fn forward(
     fence: &Fence<'_>,
     app: &str,
     routes: &[Route],
 ) -> Result<Vec<String>, Error> {
-    // Write the routes that hand an address over last, because the member that takes the address needs its forward
-    // first.
+    // A member may give up an address only after the member that takes over has its forward. So write the routes with
+    // `hands_over` last.
     let (leaving, others): (Vec<&Route>, Vec<&Route>) =
         routes.iter().partition(|route| route.hands_over);
     let mut unreachable = Vec::new();
@@ -108,8 +108,8 @@ impl<'a> Writer<'a> {
         }
     }
 
-    /// Switches the forward to the route's rules. Returns the new workload's name if a port that answered before no
-    /// longer does.
+    /// Writes the rules of `route` into the forward. If a port accepted connections before the write and no longer
+    /// does, returns the name of the new workload.
     async fn switch(self, route: &Route) -> Result<Option<String>, Error> {
         let dialer = self.fence.context.dialer();
         if route.hands_over {
@@ -123,8 +123,8 @@ impl<'a> Writer<'a> {
             .iter()
             .map(|rule| rule.port)
             .partition(|port| before.has(*port));
-        // Check that no program uses the new ports. Skip this after an interrupted change, because a leftover rule of
-        // this app may answer there.
+        // Check that no program on the member listens on the new ports. Skip the check after an interrupted change,
+        // because a leftover rule of this app would look like such a program.
         if route.is_on_host && !before.is_pending {
             let used = in_use(dialer, self.listen, new).await;
             self.refuse(
@@ -145,7 +145,7 @@ impl<'a> Writer<'a> {
     }
 
     async fn write_twice(&self, rules: &[Rule]) -> Result<(), Error> {
-        // Incus skips a write that changes nothing, so the two writes differ in the pending key.
+        // Incus skips a write that changes nothing. So the first write sets `is_pending`, and the second clears it.
         let [first, second] = [true, false].map(|is_pending| Share {
             rules: rules.to_vec(),
             is_pending,
@@ -166,7 +166,7 @@ impl<'a> Writer<'a> {
         }))
     }
 
-    /// Replaces the app's share, unless it differs from `expected`. Returns whether it was written.
+    /// Writes `share` as the app's ports. Returns `false` if the current ports aren't `expected`, or after a lost race.
     async fn write(&self, share: &Share, expected: Option<&Share>) -> Result<bool, Error> {
         let cluster = self.fence.cluster();
         let ForwardKey {
@@ -204,8 +204,8 @@ impl<'a> Writer<'a> {
         };
         match self.fence.send_built(build).await {
             Err(Error::Incus(error)) if error.is_conflict() && !self.is_on_host => {
-                // The forward is about to be recreated, so move the address to another member first. Release the lock
-                // meanwhile, so that other apps don't wait.
+                // `recreate` briefly deletes the forward, so move the address to another member first. Release the lock
+                // during the handover, so that other apps don't wait.
                 drop(guard);
                 self.hand_over().await;
                 let _guard = lock.lock().await;
@@ -217,8 +217,8 @@ impl<'a> Writer<'a> {
         }
     }
 
-    /// Deletes the forward and creates it again. If several members have a forward for one address, Incus 7.0 can
-    /// update only that of the first member, and reports a conflict for the others.
+    /// Deletes the forward and creates it again, to work around Incus 7.0. If several members have a forward for the
+    /// same address, Incus updates only the first member's forward and reports a conflict for the others.
     async fn recreate(&self, share: &Share) -> Result<bool, Error> {
         let ForwardKey {
             member,

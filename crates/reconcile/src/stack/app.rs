@@ -47,7 +47,7 @@ pub(crate) fn is_about_placement(spec: &AppSpec, issue: &Issue) -> bool {
     spec.stack.is_some() && issue.path.first() == Some(&Step::Attribute("placement"))
 }
 
-/// The stack of an app, for its rollout.
+/// Reads the stack that an app belongs to, before the app's rollout. `None` if the app is in no stack.
 ///
 /// # Errors
 /// If the stack or one of its volumes is gone and the app needs a new workload. Existing workloads can start without
@@ -75,8 +75,8 @@ pub(crate) async fn of_rollout(
     Ok(found.ok().cloned())
 }
 
-/// Writes the stack's host names into a stopped workload's hosts file. If the workload writes to a shared volume that
-/// has no owner, also makes the workload's user the owner.
+/// Prepares a stopped workload for its start: writes the stack's host names into its hosts file. If the workload writes
+/// to a shared volume without an owner, makes the workload's user the owner of that volume.
 pub(crate) async fn before_start(
     fence: &Fence<'_>,
     spec: &AppSpec,

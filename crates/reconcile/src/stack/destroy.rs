@@ -78,7 +78,7 @@ async fn run(context: &Context, destroy: &Destroy) -> Result<Destroyed, StackErr
     let left =
         retry_transient(|| remove_volumes(context, spec, destroy, tombstone.revision)).await?;
     retry_transient(|| store::clear(cluster, Kind::Stack, name, tombstone.revision)).await?;
-    // The next write repeats this if it fails.
+    // Delete expired tombstones. Errors are ignored, because a later apply or destroy tries again.
     let _ = store::sweep(cluster, &fleet, (Kind::Stack, name), clock::now()).await;
     Ok(Destroyed::Gone { left })
 }

@@ -36,7 +36,7 @@ impl Locks {
     }
 }
 
-/// Writes the current names of its stack into one workload's hosts file.
+/// Writes the host names of a workload's stack into the workload's hosts file.
 pub(super) async fn write(
     fence: &Fence<'_>,
     name: &str,
@@ -145,7 +145,7 @@ async fn update(fence: &Fence<'_>, name: &str, path: &str, names: &Names) -> Res
         }
         Err(error) => return Err(error.into()),
     };
-    // Append and replace both keep the inode, which an OCI container has mounted.
+    // An OCI container mounts the hosts file, so the inode must not change. Both requests keep the inode.
     let request = match hosts::edit(&content, name, names) {
         None => return Ok(false),
         Some(Edit::Append(text)) => file::append(project, name, path, text.into()),

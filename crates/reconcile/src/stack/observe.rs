@@ -20,7 +20,7 @@ use crate::observe::snapshot::Snapshot;
 #[derive(Debug, Default)]
 pub struct SharedVolumes {
     by_stack: BTreeMap<String, Vec<ObservedVolume>>,
-    /// The volumes that apps created while in a stack, by stack, each with its app.
+    /// For each stack, the volumes that its apps created for themselves, as pairs of app name and volume.
     of_apps: BTreeMap<String, Vec<(String, Located)>>,
     /// The pool and name of volumes that belong to another project or lack homelab's keys.
     foreign: Vec<(String, String)>,
@@ -35,7 +35,7 @@ impl SharedVolumes {
             .filter(|(_, one)| one.name.starts_with("stack."))
         {
             let keys = one.config.get(stack::KEY).zip(one.config.get(key::VOLUME));
-            // A copy of a volume has the same config keys, so only the name identifies the original.
+            // A copied volume has the same config keys as the original, so also check that the name matches the keys.
             let keys = keys.filter(|(stack, volume)| one.name == stack::volume_name(stack, volume));
             let Some((stack, volume)) =
                 keys.filter(|_| observe::other_project(project, one).is_none())

@@ -28,8 +28,8 @@ pub(crate) fn create(
     Ok(number)
 }
 
-/// Returns the revision number for a change by `owner`. The first change after an import of instances counts as a
-/// create.
+/// Returns the next revision number for an update by the configuration `owner`. The first update after an import of
+/// instances is checked like a create.
 ///
 /// # Errors
 /// As for [`create`], or if the app is gone or has another owner.

@@ -48,7 +48,7 @@ pub(super) fn fleet(profiles: &[Profile]) -> Fleet {
         lower.kind != Kind::Secret && (lower.kind, &lower.name) == (higher.kind, &higher.name)
     });
     let mut fleet = Fleet::default();
-    // The records come last, because `add_record` needs the app's revision.
+    // Add the rollout records last, because `add_record` compares each record with the app's revision.
     for (name, profile) in named.into_iter().chain(records) {
         let keys = &profile.config;
         match name.kind {
@@ -99,7 +99,7 @@ fn read<T: DeserializeOwned>(keys: &Keys, key: &str) -> Option<T> {
     serde_json::from_str(keys.get(key)?).ok()
 }
 
-/// One key with a JSON document.
+/// Serializes `document` as JSON, and returns a map that holds it under `key`.
 pub(super) fn write(key: &str, document: &impl Serialize) -> Result<Keys, Error> {
     let text = serde_json::to_string(document).map_err(|cause| {
         Error::Store(StoreError::Unreadable {
@@ -112,7 +112,7 @@ pub(super) fn write(key: &str, document: &impl Serialize) -> Result<Keys, Error>
 
 fn read_entry<D: Document>(revision: u64, keys: &Keys) -> Entry<D> {
     let text = |key: &str| keys.get(key).map(String::as_str);
-    // An unparsable timestamp still counts as set.
+    // A timestamp that can't be parsed becomes time 0 rather than `None`, so that the key still counts as set.
     let moment = |key: &str| text(key).map(|text| clock::parse(text).unwrap_or(Moment(0)));
     let document = text(SPEC).ok_or_else(|| format!("it has no key {SPEC}"));
     let document =
@@ -130,7 +130,6 @@ fn read_entry<D: Document>(revision: u64, keys: &Keys) -> Entry<D> {
         applied: read(keys, APPLIED),
         executor: match text(EXECUTOR) {
             Some("provider") | None => Executor::Provider,
-            // An unknown executor is not the provider.
             Some(_) => Executor::Agent,
         },
         project: text(PROJECT).map(str::to_owned),

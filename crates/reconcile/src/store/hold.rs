@@ -18,7 +18,7 @@ pub async fn set(cluster: &Cluster, hold: &Hold) -> Result<(), Error> {
     .await
 }
 
-/// Deletes the chosen holds, and returns their number.
+/// Deletes the holds for which `is_chosen` is true, and returns how many it deleted.
 pub async fn end(
     cluster: &Cluster,
     fleet: &Fleet,
@@ -52,7 +52,7 @@ pub(crate) async fn after(cluster: &Cluster, fleet: &Fleet, error: Error) -> Err
     }
 }
 
-/// Ends the holds that Ctrl-C has set on an app. If that fails, the next plan shows the holds.
+/// Deletes the holds that interrupted applies have put on `app`. Ignores errors: the next plan shows remaining holds.
 pub(crate) async fn after_success(cluster: &Cluster, fleet: &Fleet, app: &str) {
     let _ = end(cluster, fleet, |hold| {
         hold.interrupted && hold.app.as_deref() == Some(app)

@@ -17,7 +17,7 @@ fn name(revision: u64) -> RevisionName {
     }
 }
 
-/// Writes the record with this number.
+/// Makes this agent the acting agent by creating the profile `lead.r<revision>`.
 ///
 /// # Errors
 /// `StoreError::Overtaken` if another agent was faster.

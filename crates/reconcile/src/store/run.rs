@@ -1,8 +1,8 @@
 //! The counter `run.<id>`, by which an apply shows the agents that it is still running.
 //!
-//! A process writes the counter every ten seconds, however many apps it handles. Agents wait as long for a missing
-//! counter as for a stalled one, so an apply that ends sooner needs no write. An apply in a fleet without agents writes
-//! no counter either.
+//! A process writes the counter every ten seconds, however many apps it handles. Agents treat a missing counter like
+//! one that has stopped: they wait before they take over. So an apply that takes less than ten seconds needs no write.
+//! In a fleet without agents, the counter is never written.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -15,7 +15,7 @@ use crate::context::clock;
 use crate::store::hold;
 use crate::store::{self, note};
 
-/// The run of this process.
+/// The heartbeat state of this process.
 pub(crate) struct RunState {
     pub(crate) id: String,
     state: Mutex<State>,
@@ -62,7 +62,7 @@ impl RunState {
         })
     }
 
-    /// Counts an app as finished. Returns whether the caller must delete the profile.
+    /// Counts an app as finished. Returns `true` if it was the last app and the counter's profile must be deleted.
     fn leave(&self) -> bool {
         let mut state = self.state();
         state.apps -= 1;

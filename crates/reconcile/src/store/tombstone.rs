@@ -33,7 +33,7 @@ pub async fn clear(cluster: &Cluster, kind: Kind, of: &str, tombstone: u64) -> R
     Ok(())
 }
 
-/// Deletes the tombstones that are older than a day, except that of `own`, which the caller is writing.
+/// Deletes the tombstones that are older than a day. Skips `own`, the app, member or stack that the caller is changing.
 pub async fn sweep(
     cluster: &Cluster,
     fleet: &Fleet,
@@ -43,7 +43,7 @@ pub async fn sweep(
     for (app, record) in &fleet.apps {
         let entry = record.entry.as_ref();
         let expired = entry.filter(|entry| entry::is_expired(entry, now));
-        // Skip the apps of another executor or project, because this process can't see whether they have leftovers.
+        // Skip the apps of another executor or project: this process can't see their remaining workloads and volumes.
         let may_delete = record.admission_state(app).check(&cluster.project).is_ok();
         if let Some(entry) = expired.filter(|_| may_delete && own != (Kind::App, app))
             && is_gone(cluster, app, record).await?
@@ -69,8 +69,8 @@ async fn sweep_all<D: Document>(
     Ok(())
 }
 
-/// Whether a destroyed app has left nothing behind. A finished destroy deletes the rollout record. If the record still
-/// exists, the destroy was interrupted and this checks the cluster.
+/// Whether a destroyed app has no workloads or volumes left. A finished destroy deletes the rollout record, so the
+/// cluster is only read if that record still exists.
 async fn is_gone(cluster: &Cluster, app: &str, record: &AppRecord) -> Result<bool, Error> {
     if record.work_revision == 0 {
         return Ok(true);

@@ -6,7 +6,7 @@ use jiff::{SignedDuration, Timestamp};
 use tokio::time::Instant;
 
 thread_local! {
-    /// The time that a test set on this thread, and the instant at which the test set it.
+    /// The time last passed to `set` on this thread, and the tokio `Instant` of that call.
     static SET: Cell<Option<(Timestamp, Instant)>> = const { Cell::new(None) };
 }
 

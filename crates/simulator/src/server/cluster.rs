@@ -73,7 +73,7 @@ pub(super) fn server(incus: &Incus, call: &Call) -> HandlerResult {
     Ok(Answer::sync(&server))
 }
 
-/// Handles `GET /1.0/cluster`. Like Incus, lists the member-specific keys for a join without their values.
+/// Handles `GET /1.0/cluster`. As in Incus, `member_config` lists the keys for a joining member, with empty values.
 pub(super) fn get(incus: &Incus, call: &Call) -> HandlerResult {
     let state = incus.state();
     let keys = state.pools.keys().flat_map(|pool| {

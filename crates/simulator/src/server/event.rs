@@ -52,8 +52,8 @@ impl Default for Events {
 }
 
 impl Events {
-    /// Sends a lifecycle event for the object at `source`. Only instances have a `name`. The event has a requestor only
-    /// if `is_asked_for` is set.
+    /// Sends a lifecycle event for the object with the URL `source`. Pass `name` only for an instance. If
+    /// `is_asked_for` is true, the event names root as its `requestor`.
     pub(super) fn lifecycle(
         &self,
         action: &str,

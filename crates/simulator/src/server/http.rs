@@ -31,7 +31,7 @@ pub(super) struct Listener {
     pub(super) fates: Option<Arc<dyn FaultInjector>>,
     /// The member that owns this socket. With `None`, requests go to any reachable member.
     pub(super) member: Option<String>,
-    /// The machine that owns this HTTPS port. Requests go to the machine's current database, which a join replaces.
+    /// The machine that owns this HTTPS port. If set, the machine handles the requests instead of `incus`.
     pub(super) machine: Option<Arc<Machine>>,
 }
 
@@ -134,7 +134,6 @@ fn response(answer: Answer) -> Response<Full<Bytes>> {
     *response.status_mut() =
         StatusCode::from_u16(answer.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     for (name, value) in answer.headers {
-        // Header values come from requests, so they are valid.
         if let Ok(value) = HeaderValue::from_str(&value) {
             response.headers_mut().insert(name, value);
         }

@@ -93,7 +93,6 @@ impl Power {
 }
 
 impl Instance {
-    /// Creates a stopped instance.
     pub(super) fn new(kind: &str, location: &str) -> Self {
         Self {
             kind: kind.to_owned(),
@@ -204,7 +203,7 @@ pub(super) fn list_unfiltered(incus: &Incus) -> Bytes {
     Answer::list(instances.map(|instance| &instance.rendered[..])).body
 }
 
-/// Waits for the instance's member, and fails if that member stays unreachable.
+/// Hangs while the instance's member is unreachable, and fails if the member doesn't come back in time.
 pub(super) async fn reach(incus: &Incus, of: &Key) -> Result<(), ApiError> {
     let found = incus
         .state()

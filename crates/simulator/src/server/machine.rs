@@ -85,7 +85,7 @@ impl Machine {
         self.incus().state().is_clustered()
     }
 
-    /// Returns the TLS certificate that the machine presents. A member presents the cluster's.
+    /// Returns the TLS certificate that the machine presents: the cluster certificate if it is a member, else its own.
     pub fn certificate(&self) -> Certificate {
         let of_cluster = self.incus().state().certificate.clone();
         of_cluster.unwrap_or_else(|| self.host().certificate.clone())
@@ -123,7 +123,7 @@ impl Machine {
         volumes.retain(|volume| volume.location != self.name || volume.name != name);
     }
 
-    /// Deletes the pools and resets the database, as a member does when it is removed without force.
+    /// Deletes the machine's pools and resets its database. Incus does so when a member is removed without `force`.
     pub(super) fn leave(self: &Arc<Self>) {
         self.host().datasets.clear();
         *locked(&self.database) = empty_database(&self.name, Arc::downgrade(self));
@@ -133,7 +133,7 @@ impl Machine {
         Arc::clone(&locked(&self.database))
     }
 
-    /// Handles requests about the machine itself, and routes all others to its database.
+    /// Handles the requests that depend on this machine, such as a join. Passes all others to the machine's Incus.
     pub(super) async fn answer(self: &Arc<Self>, call: &Call) -> Answer {
         let path: Vec<&str> = call.path.iter().map(String::as_str).collect();
         let Host {

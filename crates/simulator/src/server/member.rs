@@ -56,7 +56,7 @@ impl Member {
         }
     }
 
-    /// Returns the member's address. Without a machine, member `mN` has 192.0.2.N.
+    /// Returns the member's address. A member without a `Machine` gets a fake one: `m2` has `192.0.2.2:8443`.
     pub(super) fn address(&self) -> String {
         match self.machine.upgrade() {
             Some(machine) => machine.address.clone(),
@@ -140,7 +140,8 @@ impl State {
     }
 }
 
-/// Waits until a running election ends. Fails after a delay if there is no quorum or the `asked` member is cut off.
+/// Waits for the election of a database leader, if one is running. Fails after a delay if the cluster has no quorum, or
+/// if `asked`, the member that received the request, is cut off.
 pub(super) async fn database(incus: &Incus, asked: Option<&str>) -> Result<(), ApiError> {
     let (election_ends, is_there) = {
         let state = incus.state();
@@ -187,7 +188,7 @@ fn does_not_answer(location: &str) -> ApiError {
     ApiError::new(500, format!("Failed to connect to member \"{location}\""))
 }
 
-/// Resolves when the member becomes unreachable. This aborts the member's running operations.
+/// Waits until the member becomes unreachable, then returns the error with which its running operations fail.
 pub(super) async fn lost(incus: &Incus, location: &str) -> ApiError {
     let mut cuts = incus.cuts.subscribe();
     loop {

@@ -29,7 +29,7 @@ pub(super) struct Job {
     pub(super) location: String,
     /// The URLs of the affected objects, by kind.
     pub(super) resources: Value,
-    /// Whether the operation's URL includes the project. Incus adds it when another member started the operation.
+    /// Whether the operation's URL includes the project. In Incus it does if the request went on to another member.
     pub(super) names_project: bool,
 }
 
@@ -179,7 +179,7 @@ fn end(incus: &Incus, id: &str, outcome: Result<Value, ApiError>) {
     incus.events.operation(&project, &location, &told);
 }
 
-/// Sets the metadata of an operation that is about to fail. Incus does this when a command is not found.
+/// Sets the metadata of an operation that is about to fail. In Incus, an exec of a missing command fails with metadata.
 pub(super) fn set_metadata(incus: &Incus, id: &str, metadata: Value) {
     if let Ok(operation) = incus.state().operations.find(id) {
         operation.shown.metadata = metadata;
@@ -209,7 +209,6 @@ pub(super) async fn wait(incus: &Incus, id: &str, call: &Call) -> HandlerResult 
     match ended.map(|ended| ended.map(|outcome| outcome.clone())) {
         Some(Ok(Some(Ok(())))) => get(incus, id),
         Some(Ok(Some(Err(refusal)))) => Ok(refusal.answer_with(200)),
-        // The sender was dropped, so the operation no longer exists.
         Some(Ok(None) | Err(_)) => Err(ApiError::new(404, "Operation not found")),
         None => Ok(ApiError::new(500, "context deadline exceeded").answer_with(200)),
     }

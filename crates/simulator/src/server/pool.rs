@@ -16,7 +16,7 @@ const SHARED: [&str; 3] = ["ceph", "cephfs", "lvmcluster"];
 pub(super) struct Pool {
     pub(super) driver: String,
     pub(super) config: Config,
-    /// The members that have defined the pending pool. Empty once the pool is created.
+    /// The members for which a create request with `target` has arrived. Empty once the pool is created.
     pending: BTreeSet<String>,
 }
 

@@ -26,7 +26,8 @@ fn requested_key(state: &State, call: &Call, name: &str) -> Result<Key, ApiError
     Ok(key(state.owning_project(call.project(), "profiles")?, name))
 }
 
-/// Returns the instances that can use a project's profiles, including those in projects without `features.profiles`.
+/// Returns the instances that can use the profiles of `project`. For `default`, this includes the instances of projects
+/// that have `features.profiles` off.
 fn neighbours<'a>(
     state: &'a State,
     project: &'a str,
@@ -159,7 +160,7 @@ pub(super) async fn put(incus: &Incus, call: &Call, name: &str) -> HandlerResult
     write(incus, &of, profile).await
 }
 
-/// Reads a profile. `letter` is the one character in which the "not found" errors of PATCH and PUT differ.
+/// Reads a profile. `letter` precedes the name in the "not found" error: `=` for PATCH, a space for PUT.
 fn read(incus: &Incus, call: &Call, name: &str, letter: &str) -> Result<(Key, Profile), ApiError> {
     let state = incus.state();
     let of = requested_key(&state, call, name)?;

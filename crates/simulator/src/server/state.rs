@@ -36,7 +36,7 @@ pub(super) const ARCHITECTURE: &str = "x86_64";
 
 #[derive(Default)]
 pub(super) struct State {
-    /// A single member without a `certificate` is a standalone server.
+    /// The cluster members. With only one member and no `certificate`, the server is standalone.
     pub(super) members: Vec<Member>,
     /// The cluster certificate, if a machine created the cluster. Such a cluster can have a single member.
     pub(super) certificate: Option<Certificate>,
@@ -122,7 +122,7 @@ impl State {
         }
     }
 
-    /// Returns the project that holds `project`'s objects of a kind, such as `profiles`: either `project` or `default`.
+    /// Returns `project` if it has `features.<kind>` on, such as `features.profiles`. Otherwise returns `default`.
     pub(super) fn owning_project<'a>(
         &self,
         project: &'a str,

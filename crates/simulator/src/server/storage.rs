@@ -15,7 +15,7 @@ use super::state::{Config, State};
 pub(super) struct Volume {
     pool: String,
     pub(super) name: String,
-    /// Empty in a shared pool.
+    /// The member that stores the volume. Empty if all members share the pool.
     pub(super) location: String,
     pub(super) project: String,
     content_type: String,
@@ -95,7 +95,7 @@ pub(super) fn volumes(incus: &Incus, call: &Call, pool: &str) -> HandlerResult {
     Ok(Answer::sync(&shown.collect::<Vec<_>>()))
 }
 
-/// Returns the indexes of the volumes that match a request. Without a target, several members can match.
+/// Returns the indexes of the volumes that match a request. Without `target`, volumes on several members can match.
 fn matching_volumes(
     state: &State,
     call: &Call,

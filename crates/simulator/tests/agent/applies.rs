@@ -12,8 +12,8 @@ use tokio::time::sleep;
 
 use crate::site::{ApplyOptions, Process, Site, play, seconds, spec};
 
-/// Polls a process until it has sent `left` requests that match `counts`. Returns the paused process, or `None` if it
-/// ended earlier.
+/// Runs `process` until it has sent `left` requests for which `counts` is true, then pauses and returns it. Returns
+/// `None` if the process ends before that.
 async fn pause(
     site: &Site,
     mut process: Process,
@@ -230,7 +230,7 @@ async fn the_agent_does_not_retry_rollouts_that_failed_before_it_was_installed()
     let site = Site::bare(3).await;
     site.deploy("web", "v1").await;
     site.deploy_broken("web").await;
-    // Imitate the first release, which wrote no run id.
+    // Imitate an interrupted apply of homelab's first release, which didn't write the `handover` key.
     drop(pause_after_create(&site, site.apply(&spec("old", "v1"))).await);
     site.ask(
         "PATCH /1.0/profiles/app.old.r1?project=homelab",

@@ -27,8 +27,8 @@ async fn pull(site: &Site) -> String {
     upload(&site.cluster.client, "remote", &properties).await
 }
 
-/// Starts a site whose `apps` share one pulled image, and returns its fingerprint. The extra app `local` uses a local
-/// image.
+/// Starts a site whose `apps` share one pulled image. Returns the site and the image's fingerprint. The site also has
+/// the app `local`, which uses a local image.
 async fn with_pulled(apps: &[&str]) -> (Site, String) {
     let site = Site::with(&["local"]).await;
     let fingerprint = pull(&site).await;
@@ -41,7 +41,7 @@ async fn with_pulled(apps: &[&str]) -> (Site, String) {
     (site, fingerprint)
 }
 
-/// Returns the requests since the last call that pull or delete images.
+/// Returns the requests that pulled or deleted an image since the request log was last read.
 fn image_changes(site: &Site) -> Vec<String> {
     let lines = site.requests().into_iter().map(|(_, line)| line);
     lines

@@ -34,7 +34,7 @@ async fn after_a_stop_by_a_person_only_a_stateless_workload_returns() {
     site.expect_reported("web-g0 was stopped by root").await;
     site.expect_reported("stays off until you run `incus start db-g0`")
         .await;
-    // The stop is stored in the fleet project, so the agents still know of it after a restart.
+    // The fleet project records the manual stops, so restarted agents still leave the workloads off.
     for agent in site.instances_of("agent") {
         site.power(&agent.name, "restart").await;
     }
@@ -109,7 +109,7 @@ async fn copy(site: &Site, from: &str, to: &str) {
 #[tokio::test(start_paused = true)]
 async fn a_copy_is_reported_and_never_changed() {
     let site = Site::with(&["web"]).await;
-    // Use a name that the provider could have chosen.
+    // Give the copy a name that looks like the name of a real workload.
     copy(&site, "web-g0", "web-0-g0").await;
     site.expect_quiet(150).await;
     site.expect_reported("web-0-g0 is a copy").await;

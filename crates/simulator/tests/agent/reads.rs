@@ -52,7 +52,8 @@ async fn an_agent_that_loses_its_role_within_a_step_sends_no_further_change() {
     let site = Site::with(&["db"]).await;
     let first = site.acting().await.name;
     let (name, mut has_created) = (first.clone(), false);
-    // After the create, this agent's list requests fail. Only the role check can then prevent the start.
+    // Once the acting agent has created the workload, its list requests fail. So only its check that it is still the
+    // acting agent can keep it from starting the workload.
     site.disturb(move |who, line| match who == name {
         true if line.starts_with("POST /1.0/instances") => {
             has_created = true;
@@ -170,7 +171,7 @@ async fn a_database_that_runs_again_after_its_stop_is_stopped_before_it_loses_it
     site.disturb_all("PUT /1.0/instances/db-g0/state", Fate::Late(seconds(4)));
     site.publish("db", "v2").await;
     sleep(seconds(2)).await;
-    // Imitate a delayed restart that starts the instance again.
+    // Imitate a delayed restart request, which starts `db-g0` after the rollout has stopped it.
     site.power("db-g0", "start").await;
     site.settles_within(60).await;
     let changes = site.changes();

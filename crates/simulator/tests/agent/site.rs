@@ -236,7 +236,7 @@ impl Site {
         core::mem::take(&mut self.machines.notes.lock().expect("notes").requests)
     }
 
-    /// Returns the requests since the last call by which an agent changed an instance other than its own.
+    /// Empties the request log, and returns the requests in which an agent changed an instance other than its own.
     pub(crate) fn changes(&self) -> Vec<(String, String)> {
         let mut requests = self.requests();
         requests.retain(|(who, line)| {

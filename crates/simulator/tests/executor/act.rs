@@ -37,7 +37,7 @@ impl WorkloadChange {
             ("PUT", Some("state")) => body["action"].as_str()?,
             _ => return None,
         };
-        // A create carries the workload's keys in its body. A request for a deleted instance is ignored.
+        // Take the workload's config from the body of a create, or else from `seen`. Ignore unknown instances.
         let made = serde_json::from_value::<BTreeMap<String, String>>(body["config"].clone());
         let config = match verb {
             "create" => made.ok()?,

@@ -35,14 +35,14 @@ pub(crate) fn spec(kind: Kind, setup: Setup, wish: Declaration) -> AppSpec {
     spec
 }
 
-/// Returns the stack's other app. Its port is in the same network forward as that of [`APP`].
+/// Returns `db`, a second app in the stack of [`APP`]. The ports of both apps are in the same network forward.
 pub(crate) fn neighbour() -> AppSpec {
     let mut spec = stacks::app("db", AppType::GenericExclusive, GOOD[0]);
     spec.service = Some(service(123));
     spec
 }
 
-/// Uses UDP, because the product tests TCP ports with real connections to the member's address.
+/// Returns a service with a UDP port. For a TCP port, the product would open real connections to the member.
 fn service(port: u16) -> Service {
     Service {
         ports: vec![format!("{port}:53/udp").parse().expect("a port")],

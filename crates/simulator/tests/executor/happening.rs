@@ -140,7 +140,7 @@ impl ExternalEvent {
             }
             Self::NameTaken => {
                 let root = json!({ "root": { "type": "disk", "path": "/", "pool": "local" } });
-                // The workload names of an app with one replica have no ordinal, so take both forms.
+                // Occupy both possible names: `web-g1` if the app has one replica, and `web-0-g1` if it has several.
                 for name in [format!("web-g{next}"), format!("web-0-g{next}")] {
                     let source = json!({ "type": "none" });
                     let post = json!({ "name": name, "source": source, "devices": root });

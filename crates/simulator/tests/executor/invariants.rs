@@ -29,7 +29,7 @@ pub(crate) struct Judge {
     /// The health window: how long a new workload must be healthy before it replaces the old one.
     window: Duration,
     has_service: bool,
-    /// The declared number of replicas; while it changes, the lower one. `None` before the first apply.
+    /// The declared number of replicas, or during scaling the lower of old and new. `None` before the first apply.
     pub(crate) replicas: Option<u32>,
     /// The current instances, by name.
     pub(crate) seen: BTreeMap<String, Instance>,
@@ -47,7 +47,7 @@ pub(crate) struct Judge {
     decided: BTreeMap<char, Vec<String>>,
     /// The steps in the latest rollout record of any process.
     last_decided: Vec<String>,
-    /// Steps that a new process found in the record and recorded again. They count only if the process executes them.
+    /// Steps that a new process copied from an earlier rollout record. They join `steps` only if it executes them.
     repeated: Vec<String>,
     /// All steps recorded since [`Judge::begin`], in order.
     pub(crate) steps: Vec<String>,
@@ -136,7 +136,7 @@ impl Judge {
         }
     }
 
-    /// Marks the places whose workload the product has found healthy and that has run for its whole health window.
+    /// Adds a place to `serving` once its workload is stamped as healthy and has run for the whole health window.
     pub(crate) fn note_what_serves(&mut self) {
         let ours = self.seen.values().filter(|one| one.is_ours());
         let known = ours.filter(|one| one.config.contains_key(key::HEALTHY_SINCE));
@@ -175,7 +175,7 @@ impl Judge {
     pub(crate) fn begin(&mut self) {
         self.excuse = Exemptions::default();
         self.steps.clear();
-        // A second workload that a person started keeps running until the apply stops it.
+        // If a person has started a second workload at one place, keep allowing it: the apply has yet to stop it.
         self.excuse.second = self.only_one_runs_where_only_one_may().is_err();
     }
 
@@ -239,11 +239,11 @@ impl Judge {
                 .iter()
                 .filter(|line| is_planned(line) && !self.is_draining(line));
             let told: Vec<String> = told.cloned().collect();
-            // A record written for another reason repeats the previous steps. Only a new process may really execute
-            // them again.
+            // A process may write a record that only repeats the previous steps. Such steps don't count twice, unless
+            // the process is new and executes them again.
             let is_new = !self.decided.contains_key(&who);
             self.repeated.clear();
-            // The latest write may be a stale one from an overtaken process, so a new process may repeat an earlier one.
+            // A new process may repeat any process's last record, because the latest write can be a stale one.
             match lines == self.last_decided
                 || is_new && self.decided.values().any(|old| *old == lines)
             {
@@ -256,7 +256,7 @@ impl Judge {
         }
     }
 
-    /// Whether this step repeats a recorded removal. A service records it again while the workload drains.
+    /// Whether `step` repeats a `remove` step in `steps`. An app with a service repeats it while the workload drains.
     fn is_draining(&self, step: &str) -> bool {
         let Some((place, generation)) = step.split_once(": remove generation") else {
             return false;
@@ -322,7 +322,7 @@ impl Judge {
         check(is_ours, "nothing_of_others_is_touched", || line.to_owned())
     }
 
-    /// Once a place has a workload that ran for its whole health window, the place always has such a workload.
+    /// A place in `serving` always has a running workload that has run for its whole health window.
     fn what_serves_goes_only_for_a_proven_successor(&self) -> Judged {
         let proven = self.proven();
         let lost = self.serving.difference(&proven).next();

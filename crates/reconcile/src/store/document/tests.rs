@@ -86,8 +86,8 @@ fn one_list_shows_apps_and_members() {
     assert_eq!(entry, Some(&app));
 }
 
-/// A document of a later version keeps its owner, so no other configuration takes it over. It says why it can't be read, so its
-/// owner does not replace it either.
+/// A document from a later homelab version is unreadable. Its entry still names the owner, so no other configuration
+/// takes it over. The entry also holds the parse error, so the owner doesn't overwrite the document either.
 #[test]
 fn an_unreadable_document_keeps_its_owner() {
     let keys = write_entry(&member(7)).expect("keys");
@@ -113,7 +113,7 @@ fn an_unreadable_document_keeps_its_owner() {
     }
 }
 
-/// An entry of an earlier version names no project. An unknown executor is not the provider.
+/// Earlier homelab versions stored no project key. An unknown executor is read as the agent.
 #[test]
 fn reads_executor_and_project_with_defaults() {
     for (executor, project, expected) in [
@@ -199,7 +199,8 @@ fn secrets_are_found_by_the_revision_that_names_them() {
 
 #[test]
 fn a_late_rollout_record_of_a_destroyed_app_is_ignored() {
-    // The revisions of the records 2 and 9, and the one that counts. Revision 8 is left from an entry that was lost.
+    // Each case is (app revision in `work.web.r2`, app revision in `work.web.r9`, expected app revision). The app is at
+    // revision 5, so a record for revision 8 is a leftover and is ignored.
     for (lower, higher, counts) in [(5, 2, 5), (4, 2, 4), (2, 5, 5), (3, 4, 4), (8, 1, 1)] {
         let record = |revision| {
             let work = RolloutRecord {

@@ -21,7 +21,7 @@ struct Patch {
     config: Config,
     devices: Option<Devices>,
     profiles: Option<Vec<String>>,
-    /// Unlike the other fields, an omitted description is cleared, as in a real Incus.
+    /// As in a real Incus, a PATCH without a description clears the description. Other omitted fields stay unchanged.
     #[serde(default)]
     description: String,
 }

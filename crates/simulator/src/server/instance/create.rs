@@ -50,9 +50,9 @@ pub(super) struct AcceptedCreate {
 /// The source of a new instance.
 pub(super) enum Origin {
     Nothing,
-    /// An image for this instance type.
+    /// An existing image, with its type: `container` or `virtual-machine`.
     Image(String),
-    /// A missing image. If the request targets a member, only the operation detects this.
+    /// An image that doesn't exist. If the request targets a member, Incus accepts it and the operation fails.
     Missing,
 }
 
@@ -144,7 +144,7 @@ fn origin(
     let found = image::for_instance(state, call.project(), &source.fingerprint, &source.alias);
     let found = match found {
         Ok(found) => found,
-        // Incus forwards a request for a named member without checking the image. For a group it checks first.
+        // If the target is a member rather than a `@group`, Incus reports a missing image only in the operation.
         Err(_) if call.target().is_some_and(|target| !target.starts_with('@')) => {
             return Ok(Origin::Missing);
         }

@@ -155,7 +155,7 @@ fn address_conflict(state: &State, of: &Key) -> Option<ApiError> {
     ))
 }
 
-/// Starts an instance without an operation of its own.
+/// Starts an instance immediately, without creating an Incus operation.
 pub(in super::super) fn switch_on(incus: &Arc<Incus>, of: &Key) -> Result<(), ApiError> {
     let fault = incus.state().instance(of)?.fault();
     fault.map_or(Ok(()), Err)?;

@@ -133,7 +133,7 @@ async fn restore(incus: Arc<Incus>, name: String) -> Result<Value, ApiError> {
         let Some(instance) = incus.state().instances.get(&of).cloned() else {
             continue;
         };
-        // Skip a busy or unreachable instance. It keeps its origin key.
+        // A busy or unreachable instance is not moved back, and keeps `volatile.evacuate.origin`.
         if instance.busy.is_some() || !incus.state().answers(&instance.location) {
             continue;
         }

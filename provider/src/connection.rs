@@ -31,7 +31,7 @@ pub(crate) struct Connection {
 impl Connection {
     /// Reads the provider block. Unset attributes fall back to environment variables.
     pub(crate) fn read(config: &Value, variable: EnvLookup<'_>) -> Self {
-        // `endpoints` and `remote` are alternatives. If the block sets either, both environment variables are ignored.
+        // If the block sets `endpoints` or `remote`, ignore both `HOMELAB_ENDPOINTS` and `HOMELAB_REMOTE`.
         let is_place = |name: &str| matches!(name, "endpoints" | "remote");
         let place_chosen = ["endpoints", "remote"]
             .iter()
@@ -83,9 +83,9 @@ impl Connection {
             Ok(None) if shown && endpoints.iter().any(over_network) => diagnostics.push(
                 Diagnostic::error("An https endpoint needs a client certificate")
                     .detail(
-                        "Set `client_certificate` and `client_key`. `incus remote generate-certificate` creates both files in \
-                         `~/.config/incus`, and `incus config trust add-certificate client.crt` on a member makes Incus trust \
-                         them. If you run OpenTofu on a member, use `unix:///var/lib/incus/unix.socket` instead, which needs \
+                        "Set `client_certificate` and `client_key`. `incus remote generate-certificate` creates both \
+                         in `~/.config/incus`. Then run `incus config trust add-certificate client.crt` on a member. \
+                         If you run OpenTofu on a member, use `unix:///var/lib/incus/unix.socket` instead, which needs \
                          no certificate.",
                     )
                     .at("endpoints"),
@@ -157,7 +157,7 @@ fn parse_list<T>(
         match element.known().map(|text| parse(text)) {
             Some(Ok(one)) => all.push(one),
             Some(Err(mut diagnostic)) => {
-                // Name the entry, because OpenTofu shows no source line for a value from an environment variable.
+                // Say which element is invalid. OpenTofu can't point to it if it came from an environment variable.
                 diagnostic.detail =
                     format!("Entry {} of `{name}`: {}", index + 1, diagnostic.detail);
                 diagnostics.push(diagnostic.at(at));

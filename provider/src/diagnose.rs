@@ -84,8 +84,8 @@ pub(crate) fn app(doing: &str, name: &str, error: &Error) -> Diagnostic {
     })
 }
 
-/// Reports a create that failed halfway. OpenTofu then says "tainted" and "must be replaced", which sounds like data
-/// loss, so the message explains what is kept.
+/// Reports a create that failed halfway. OpenTofu then calls the app "tainted" and plans to replace it. That sounds
+/// like data loss, so the message says that the provider keeps the workloads that match the configuration.
 pub(crate) fn created_in_part(name: &str, error: &Error) -> Diagnostic {
     let Diagnostic {
         summary, detail, ..
@@ -97,7 +97,7 @@ pub(crate) fn created_in_part(name: &str, error: &Error) -> Diagnostic {
     ))
 }
 
-/// Reports that an app was not found while the endpoints may belong to several clusters.
+/// Reports a missing app that may still exist, because the provider's endpoints may lead to different clusters.
 pub(crate) fn app_not_found(name: &str) -> Diagnostic {
     Diagnostic::error(format!("App {name} was not found, and may be on another cluster")).detail(
         "The first endpoint that answered doesn't have the app, and the state doesn't say which cluster it is on. Set \
@@ -106,8 +106,8 @@ pub(crate) fn app_not_found(name: &str) -> Diagnostic {
     )
 }
 
-/// Warns that the lookup of an image with `track = "follow"` failed. If the server failed, the summary names only the
-/// server, because OpenTofu merges warnings with the same summary.
+/// Warns that the lookup of an image with `track = "follow"` failed. If the whole image server failed, the summary
+/// omits the image's name, so that OpenTofu merges the warnings of all apps into one.
 pub(crate) fn follow_lookup_failed(spec: &AppSpec, error: &Error) -> Diagnostic {
     let server = image_cache::server(spec);
     let written = spec.image.reference.as_str();
@@ -137,7 +137,7 @@ pub(crate) fn image_replaced(spec: &AppSpec) -> Diagnostic {
     let (name, written) = (&spec.name, spec.image.reference.as_str());
     Diagnostic::warning(format!("The image of app {name} is gone, and {written} now points to a different image")).detail(
         "The app is missing workloads, and the cluster no longer has their image. The plan uses the new image, so it also replaces \
-         the running workloads. To keep them, import the old image again before you apply.",
+         the running workloads. To keep those workloads, import the old image again before you apply.",
     )
 }
 
@@ -241,8 +241,8 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
                 .to_owned()
         }
         Error::Image(ImageError::ImageGone { written, .. }) => format!(
-            "The app needs this image for missing workloads. Apply again to use the image that is now called \
-             {written:?}, or import the old image first (`incus image import`). The running workloads are unchanged."
+            "The app needs this image for missing workloads. Apply again to use the image that {written:?} points to \
+             now, or import the old image first (`incus image import`). The running workloads are unchanged."
         ),
         Error::Image(ImageError::ImageServer { cause, .. }) => format!("{} Nothing was changed.", image::lookup_hint(cause)),
         Error::Image(ImageError::NoOci { .. }) => {
@@ -252,7 +252,7 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
         }
         Error::Image(ImageError::Pull { protocol: Protocol::Simplestreams, .. }) => {
             "The members pull images themselves. Check that they reach the server of the image. Incus caches the index \
-             of a simplestreams server for an hour: if the image is newer than that, apply again later. The running \
+             of a simplestreams server for an hour: if the image is under an hour old, apply again later. The running \
              workloads are unchanged."
                 .to_owned()
         }
@@ -278,7 +278,7 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
             Some(owner) => format!(
                 "The instance belongs to app {owner:?}. Rename one of the two apps."
             ),
-            None => "The provider didn't create this instance and hasn't changed it. Rename it, or rename the app."
+            None => "The provider didn't create this instance and hasn't changed it. Rename the instance or the app."
                 .to_owned(),
         },
         Error::Rollout(RolloutError::NoMember { .. }) => {
@@ -315,8 +315,8 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
                 .to_owned()
         }
         Error::Version { .. } => {
-            "This version of the provider works with Incus 6 and 7. Nothing was changed. Upgrade Incus if it is older \
-             than that, or else the provider."
+            "This version of the provider works with Incus 6 and 7. Nothing was changed. If your Incus is older, \
+             upgrade Incus. If it is newer, upgrade the provider."
                 .to_owned()
         }
         Error::NotShared { .. } => {

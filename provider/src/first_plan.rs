@@ -32,12 +32,12 @@ pub(crate) struct FirstPlan {
 }
 
 impl FirstPlan {
-    /// Whether the apply has begun.
+    /// Whether the plan has ended and the apply has begun.
     pub(crate) fn has_ended(&self) -> bool {
         self.has_ended.load(Ordering::Relaxed)
     }
 
-    /// Disables the checks. OpenTofu plans each resource again during the apply, when the inventory is out of date.
+    /// Turns off the checks of new apps. OpenTofu plans again during the apply, when `inventory` is out of date.
     pub(crate) fn end(&self) {
         self.has_ended.store(true, Ordering::Relaxed);
     }

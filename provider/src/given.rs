@@ -41,8 +41,8 @@ pub(crate) fn flag(value: &Value) -> Given<bool> {
     given(value, |value| value.as_bool().unwrap_or_default())
 }
 
-/// Reads a non-negative integer. Any other number becomes 0, so validate the attribute with [`validate_whole`] or
-/// reject 0.
+/// Reads a non-negative integer. A number such as -1 or 1.5 is read as 0, so the caller must either reject 0 or
+/// validate the attribute with [`validate_whole`].
 pub(crate) fn whole(value: &Value) -> Given<u64> {
     given(value, |value| number(value).unwrap_or_default())
 }

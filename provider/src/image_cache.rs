@@ -111,7 +111,7 @@ mod tests {
         declared.spec().expect("a sound declaration")
     }
 
-    /// The lookup first asks the cluster for its architecture, and this cluster doesn't answer.
+    /// Every lookup that isn't skipped fails here, because it first sends a request to an unreachable cluster.
     #[tokio::test]
     async fn failed_server_is_not_asked_for_other_images() {
         let nowhere = Endpoint::Unix("/nowhere.socket".into());

@@ -7,7 +7,7 @@ use tracing_subscriber::filter::Targets;
 use tracing_subscriber::fmt::MakeWriter;
 use tracing_subscriber::prelude::*;
 
-/// Installs the subscriber. It drops the events of libraries, because they may hold secrets.
+/// Installs the `tracing` subscriber. It logs only events from `reconcile`, as other crates' events may hold secrets.
 pub(crate) fn listen() {
     let format = tracing_subscriber::fmt::layer()
         .without_time()
@@ -21,7 +21,7 @@ pub(crate) fn listen() {
         .init();
 }
 
-/// Writes each formatted event as one log line of this level.
+/// A writer that sends each `tracing` event to OpenTofu as one log line, at the given `Level`.
 struct Host(Level);
 
 impl MakeWriter<'_> for Host {

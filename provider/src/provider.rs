@@ -71,21 +71,21 @@ impl Provider for Homelab {
                  machine's trust store, such as Let's Encrypt, issued the certificate for the host name in \
                  `endpoints`. The provider accepts renewals of such a certificate. Without fingerprints the provider \
                  trusts the first server that answers, prints its fingerprint in a warning, and later accepts only \
-                 that cluster. It creates new apps on the first endpoint that answers: if some addresses might belong \
-                 to other people's servers, set fingerprints.",
+                 that cluster. Set fingerprints if an endpoint might be someone else's server, because the provider \
+                 could create new apps there.",
             ),
             Attribute::string("project").optional().describe(
-                "The Incus project that the apps run in; `default` if unset. Apps don't move to another project: destroy them \
-                 before you change it.",
+                "The Incus project that the apps run in; `default` if unset. Apps don't move to another project: \
+                 destroy them before you change `project`.",
             ),
             Attribute::string("fleet_project").optional().describe(
-                "The Incus project in which the provider keeps its own records; `homelab` if unset. The first apply creates it, \
-                 and nothing deletes it.",
+                "The Incus project in which the provider keeps its own records; `homelab` if unset. The first apply \
+                 creates this project. The provider never deletes it.",
             ),
             Attribute::string("storage_pool").optional().describe(
                 "The storage pool for root disks and local volumes. If unset, the provider uses the pool `local` if it exists, \
-                 and otherwise the pool of the root disk in the project's `default` profile. A root disk in a profile of the \
-                 app overrides it.",
+                 and otherwise the pool of the root disk in the project's `default` profile. If one of an app's \
+                 profiles has a root disk, that disk's pool is used instead.",
             ),
             Attribute::string("shared_pool").optional().describe(
                 "The storage pool for replicated volumes. All members must share this pool, so its driver must be \

@@ -55,7 +55,7 @@ fn a_box(name: &str) -> Value {
     Value::object([("name", name.into())])
 }
 
-/// Returns the configuration of a box that takes a minute to create.
+/// Returns the configuration of a `toy_box` resource that takes a minute to create.
 fn slow_box(name: &str) -> Value {
     box_of_work(name, "1m")
 }

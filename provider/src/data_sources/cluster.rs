@@ -16,8 +16,8 @@ use tfplugin::{Attribute, Call, DataSource, Diagnostic, Diagnostics, Schema, Typ
 use crate::diagnose;
 use crate::session::{NoCluster, Session};
 
-/// The timeout for reading a member's version. Only a disconnected member that Incus still lists as online takes this
-/// long.
+/// The timeout for reading a member's version. It expires if a member is unreachable but Incus still lists it as
+/// online.
 const MEMBER_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(crate) struct ClusterSource {

@@ -39,7 +39,7 @@ pub(crate) fn on_hold(hold: &Hold) -> Diagnostic {
     };
     let reason = hold.reason.as_ref().map(|reason| format!(": {reason}"));
     Diagnostic::warning(summary).detail(format!(
-        "The hold was set by {}{}. It stops the agent, but not an apply. To end it, run `homelabctl unhold {target}`.",
+        "The hold was set by {}{}. It pauses the agent, but applies still work. To end the hold, run `homelabctl unhold {target}`.",
         hold.by,
         reason.unwrap_or_default()
     ))

@@ -20,7 +20,8 @@ pub(crate) fn identity(error: &IdentityError) -> Diagnostic {
         ),
         IdentityError::KeyInCertificate => (
             "client_certificate",
-            "Remove the key: OpenTofu prints this attribute in plans. If a plan has shown the key already, create a new key.",
+            "Remove the private key from this attribute, which OpenTofu prints in plans. If a plan has shown the key \
+             already, create a new key.",
         ),
         IdentityError::UnreadableCertificate => (
             "client_certificate",

@@ -11,7 +11,7 @@ pub(super) const PLAIN_HTTP: &str = "Incus pulls OCI images with `skopeo`, which
      HTTPS there.";
 
 /// Advice for a registry that rejected a member's login.
-pub(super) const UNAUTHORIZED: &str = "The registry has refused the member. Check the registry's login in `registries` \
+pub(super) const UNAUTHORIZED: &str = "The registry denied the member's pull. Check the registry's login in `registries` \
      of the provider block. Some versions of Incus, such as 7.0.1, send a login correctly only if it consists of \
      letters, digits and `-._~$&+,;=`.";
 
@@ -61,8 +61,8 @@ pub(super) fn lookup_hint(cause: &image_server::Error) -> &'static str {
             "Correct the login for this registry in `registries` of the provider block. If it is a token, it may have expired."
         }
         image_server::Error::Denied { .. } => {
-            "Check the spelling in `image`, and that the login in `registries` of the provider block is correct and may read \
-             this repository."
+            "Check the spelling in `image`, and the login in `registries` of the provider block. The login needs read \
+             access to this repository."
         }
         _ if cause.is_not_found() => {
             "Check the server and the spelling in `image`. The image must exist for the kind and the architecture of the \

@@ -7,7 +7,7 @@ use tfplugin::Diagnostic;
 pub(crate) fn unfinished(name: &str) -> Diagnostic {
     Diagnostic::warning(format!("The first apply of app {name} didn't finish")).detail(
         "OpenTofu shows the next apply as a replacement and prints \"Destroying\". If `name` and `type` stay the same, the app \
-         keeps its healthy workloads and its volumes, and the apply continues with them.",
+         keeps its healthy workloads and its volumes, and the apply continues the unfinished rollout.",
     )
 }
 

@@ -34,7 +34,7 @@ pub(crate) fn member(doing: &str, name: &str, trouble: &MemberError) -> Diagnost
     }
 }
 
-/// Reports a refused removal. Explains that `on_destroy` only takes effect after an apply, which users can't guess.
+/// Reports that the provider refused to remove a member. If `on_destroy` would help, explains how to apply it.
 fn removal_refused(name: &str, refusal: &removal::Refusal) -> Diagnostic {
     let reason = with_causes(capitalised(&refusal.to_string()), None);
     let detail = if reason.contains("on_destroy") {
@@ -56,7 +56,7 @@ pub(crate) fn member_request_failed(doing: &str, name: &str, error: &Error) -> D
             Some("See the error of the bootstrap member. Correct its cause, then apply again.".to_owned())
         }
         Error::Store(StoreError::Overtaken { .. }) => Some(
-            "Two applies changed this member at the same time. Use one state with locking for both, then apply again. \
+            "Two applies changed this member at the same time. Make both use the same state, with state locking, then apply again. \
              If only one apply ran, two resources declare this name: remove one of them."
                 .to_owned(),
         ),
@@ -101,7 +101,7 @@ pub(crate) fn misnamed_member(name: &str) -> Diagnostic {
 /// Warns that a per-node app could not be started on a new member.
 pub(crate) fn per_node_app_failed(app: &str, member: &str, error: &Error) -> Diagnostic {
     Diagnostic::warning(format!("App {app} is not on member {member} yet")).detail(format!(
-        "The app runs on every member, and could not be started on the new member. {} The next plan of the app shows \
+        "The app should run on every member, but could not be started on the new one. {} The next plan of the app shows \
          what is left to do.",
         super::error_detail(error)
     ))
@@ -110,7 +110,7 @@ pub(crate) fn per_node_app_failed(app: &str, member: &str, error: &Error) -> Dia
 /// Warns that the per-node apps for a new member could not be listed.
 pub(crate) fn per_node_apps_unreadable(member: &str, error: &Error) -> Diagnostic {
     Diagnostic::warning(format!("Member {member} has no per-node apps yet")).detail(format!(
-        "{} The next plans of these apps show what is left to do.",
+        "{} The next plan of each per-node app shows what is left to do.",
         describe(error)
     ))
 }
@@ -136,8 +136,8 @@ pub(crate) fn foreign_member_not_removed(name: &str) -> Diagnostic {
     )
 }
 
-/// Reports that no clustered server answers. This is an error, so that a reinstalled machine doesn't make its cluster
-/// look deleted.
+/// Reports that no endpoint leads to a cluster member. The server that answered may just have been reinstalled, so the
+/// provider fails instead of treating the member as deleted.
 pub(crate) fn no_cluster(name: &str) -> Diagnostic {
     Diagnostic::error(format!("Member {name} was not found, because no cluster answers")).detail(
         "None of the provider's endpoints reaches a server that is in a cluster. Add the address of a running member \
@@ -146,7 +146,7 @@ pub(crate) fn no_cluster(name: &str) -> Diagnostic {
     )
 }
 
-/// Reports that a member was not found while the endpoints may belong to several clusters.
+/// Reports a missing member that may still exist, because the provider's endpoints may lead to different clusters.
 pub(crate) fn member_not_found(name: &str) -> Diagnostic {
     Diagnostic::error(format!("Member {name} was not found, and may be in another cluster")).detail(
         "The first endpoint that answered belongs to a cluster without this member, and the state does not say which cluster \
@@ -222,16 +222,16 @@ pub(crate) fn unresponsive_member(name: &str, silence: UnresponsiveReason) -> Di
         ),
         UnresponsiveReason::Evacuated => (
             format!("Member {name} does not answer"),
-            "The member is evacuated, and Incus does not say whether it is switched off. An apply that changes an app \
-             with instances there waits a minute, and then treats the member as offline. After the maintenance, start \
+            "The member is evacuated, and Incus does not say whether it is switched off. If an apply changes an app \
+             on this member, it waits a minute and then treats the member as offline. After the maintenance, start \
              the machine and restore the member.",
         ),
         UnresponsiveReason::Unnoticed => (
             format!("Member {name} does not answer"),
-            "Incus reports within seconds whether the member is offline. Wait a moment, then plan again.",
+            "If the member is down, Incus will mark it as offline within seconds. Wait a moment, then plan again.",
         ),
     };
-    Diagnostic::warning(summary).detail(format!("The state keeps its last known values. {detail}"))
+    Diagnostic::warning(summary).detail(format!("The state keeps the member's last known values. {detail}"))
 }
 
 #[cfg(test)]

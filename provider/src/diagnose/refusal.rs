@@ -71,9 +71,9 @@ pub(super) fn hint(doing: &str, name: &str, refusal: &Refusal) -> String {
     }
 }
 
-/// Returns advice for an app that another configuration owns. With `create_before_destroy`, the conflict is with the
-/// old app that is being replaced. The advice includes `tofu state rm`, because OpenTofu refuses to import to an
-/// address that is already in the state.
+/// Returns advice for an app that has another owner ID. With `create_before_destroy`, that owner is the resource being
+/// replaced. The advice includes `tofu state rm`, because OpenTofu refuses to import to an address that is already in
+/// the state.
 fn other_configuration(doing: &str, name: &str) -> String {
     let (replacing, forget) = match doing {
         "Creating" => (
@@ -90,8 +90,8 @@ fn other_configuration(doing: &str, name: &str) -> String {
     )
 }
 
-/// Reports during a refresh that the provider can't change the app. Only a project mismatch is an error, because the
-/// provider would then plan against the wrong project.
+/// Warns during a refresh that the provider can't change the app. Returns an error instead if the app is in another
+/// Incus project, because the plan would be based on the wrong project.
 pub(crate) fn refresh_refusal(name: &str, refusal: &Refusal) -> Diagnostic {
     let summary = summary("Reading", name, refusal);
     let diagnostic = match refusal {
@@ -102,8 +102,8 @@ pub(crate) fn refresh_refusal(name: &str, refusal: &Refusal) -> Diagnostic {
     diagnostic.detail(format!("{seen}.\n\n{}", hint("Reading", name, refusal)))
 }
 
-/// Reports an app that has workloads but no entry. The usual cause is a wrong `fleet_project`, so the message suggests
-/// nothing irreversible.
+/// Reports an app that has workloads but no revision in the fleet project. The usual cause is a wrong `fleet_project`
+/// setting, so the message doesn't advise deleting the workloads.
 pub(crate) fn missing_entry(
     name: &str,
     fleet_project: &str,
@@ -129,7 +129,7 @@ pub(crate) fn missing_entry(
 pub(crate) fn other_owner(name: &str) -> Diagnostic {
     Diagnostic::warning(format!("App {name} belongs to another configuration")).detail(format!(
         "Another configuration has created or imported this app since the last apply. This configuration can neither \
-         change nor destroy it: remove it from this state (`tofu state rm`), or import it again as {name}."
+         change nor destroy it: remove it from this state (`tofu state rm`), or import it again with the ID {name}."
     ))
 }
 
@@ -144,7 +144,7 @@ pub(crate) fn volumes_left(name: &str, left: &[ObservedVolume]) -> Diagnostic {
         "The provider kept volumes with the same names as those of app {name}"
     ))
     .detail(format!(
-        "These volumes may be copies, or the app's data in a different pool than declared, so they were not deleted: \
+        "These volumes were not deleted, because they may be copies, or may hold the app's data in an undeclared pool: \
          {}. Delete those that you don't need with `incus storage volume delete POOL NAME`.",
         places.join(", ")
     ))

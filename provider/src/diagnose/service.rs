@@ -20,7 +20,7 @@ pub(crate) fn outage(spec: &AppSpec, outage: Outage) -> Diagnostic {
         spec.name
     ))
     .detail(format!(
-        "The app doesn't answer from the stop of the old workload until the new one {until}"
+        "Once the old workload stops, the app doesn't answer until the new workload {until}"
     ))
 }
 

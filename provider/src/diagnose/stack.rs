@@ -29,7 +29,7 @@ pub(crate) fn failed(doing: &str, name: &str, error: &Error) -> Diagnostic {
     Diagnostic::error(format!("{doing} stack {name} failed")).detail(detail)
 }
 
-/// Reports that a stack was not found while the endpoints may belong to several clusters.
+/// Reports a missing stack that may still exist, because the provider's endpoints may lead to different clusters.
 pub(crate) fn not_found(name: &str) -> Diagnostic {
     Diagnostic::error(format!("Stack {name} was not found, and may be on another cluster")).detail(
         "The first endpoint that answered doesn't have the stack, and the state doesn't say which cluster it is on. Set \
@@ -41,7 +41,7 @@ pub(crate) fn not_found(name: &str) -> Diagnostic {
 pub(crate) fn other_owner(name: &str) -> Diagnostic {
     Diagnostic::warning(format!("Stack {name} belongs to another configuration")).detail(format!(
         "Another configuration has created this stack since the last apply. This configuration can neither change nor \
-         destroy it: remove it from this state (`tofu state rm`), or import it again as {name}."
+         destroy it: remove it from this state (`tofu state rm`), or import it again with the ID {name}."
     ))
 }
 

@@ -104,7 +104,7 @@ impl EphemeralResource for JoinToken {
         };
         match cluster.client.send(token::revoke(token)).await {
             Ok(()) => Diagnostics::new(),
-            // A server used the token between the two requests.
+            // The token was listed as pending, but a server used it before the revoke request arrived.
             Err(error) if error.is_not_found() => Diagnostics::new(),
             Err(error) => revoke_failed(diagnose::describe(&error)),
         }

@@ -21,9 +21,9 @@ const CLIENT_CERTIFICATE: &str = "client-certificate";
 const DEFAULT_COMMON_NAME: &str = "homelab";
 /// The maximum length of a common name in X.509 (`ub-common-name` in RFC 5280).
 const LONGEST_COMMON_NAME: usize = 64;
-/// Ten years, like the certificates of the Incus client, because nothing renews the certificate.
+/// A certificate is valid for ten years by default, as with the Incus client, because nothing renews it.
 const DEFAULT_VALIDITY: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
-/// A shorter validity could expire before the certificate is first used.
+/// The minimum `validity`. With less, a certificate could expire before its first use.
 const SHORTEST_VALIDITY: Duration = Duration::from_secs(60);
 
 #[async_trait]
@@ -34,7 +34,7 @@ impl EphemeralResource for Keypair {
             "Generates a new key pair: a WireGuard key, or a client certificate for Incus.\n\nOpenTofu stores the keys \
              neither in the plan nor in the state, and each plan and each apply makes a new pair. So save both keys in \
              the same apply, in write-only attributes (their names end in `_wo`), for example of a secret store. To \
-             get new keys later, raise the version attribute that belongs to those write-only attributes. OpenTofu \
+             get new keys later, raise the matching `_wo_version` attribute. OpenTofu \
              doesn't allow ephemeral values in ordinary attributes or in outputs of the root module.",
         )
         .attributes(inputs().into_iter().chain(outputs()))
@@ -63,7 +63,7 @@ impl EphemeralResource for Keypair {
                 let summary = format!("A WireGuard key has no {name}");
                 let diagnostic = Diagnostic::error(summary).detail(detail).at(name);
                 let value = config.attr(name);
-                // An unknown value may still turn out to be null.
+                // Report only known values, because an unknown value may turn out to be null.
                 (!value.is_null() && !value.is_unknown()).then_some(diagnostic)
             }));
         }

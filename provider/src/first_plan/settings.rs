@@ -1,6 +1,6 @@
-//! Checks the Incus settings of a new app, as far as a plan can without writing to the cluster.
+//! Checks the Incus config keys and devices of a new app during the plan, without writing to the cluster.
 //!
-//! The apply lets Incus check all values and devices with a temporary profile.
+//! The full check happens in the apply, which writes them to a temporary profile so that Incus validates them.
 
 use domain::app::preflight::Facts;
 use domain::app::spec::Template;

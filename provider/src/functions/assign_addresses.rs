@@ -32,7 +32,7 @@ impl Function for AssignAddresses {
              Pinned addresses are assigned first. The other machines then get the lowest free addresses, in the order \
              of their names. The result maps each machine to its address.\n\nThe function has no state, so adding a \
              machine may change the addresses of others. To keep existing addresses, pass them as `held`, or use the \
-             resource, which remembers them. If a pin is unknown, only the addresses that depend on it are \
+             resource, which remembers them. If a pinned address is unknown, only the results that depend on it are \
              unknown.\n\nA LAN needs `gateway`, `dns` and `static_range`. Pass null for all three to get an overlay, \
              whose first address belongs to the hub and whose last usable address is \
              reserved.\n\n```terraform\nprovider::homelab::assign_addresses(\n  \"192.168.1.0/24\", \"192.168.1.1\", \
@@ -137,7 +137,7 @@ fn kind(arguments: &[Value]) -> Result<Given<String>, FunctionError> {
     })
 }
 
-/// Parses the `held` argument. A machine with a null address holds none.
+/// Parses the `held` argument, which maps machines to their current addresses. Skips null addresses.
 fn held(value: &Value) -> Result<CurrentAddresses, FunctionError> {
     let mut held = CurrentAddresses::new();
     for (machine, address) in value.as_map().into_iter().flatten() {

@@ -18,7 +18,7 @@ impl Function for ValidateFleet {
              none. A plan checks one resource at a time, so without this function most conflicts appear only during \
              the apply.\n\nThe function finds:\n\n- two networks, machines or apps with the same name\n- two machines \
              with the same MAC address (in any format), or with the same address in one network\n- no machine, or more \
-             than one, with the role `bootstrap`\n- a machine whose `network` differs from the network of that name\n- \
+             than one, with the role `bootstrap`\n- a machine whose `network` differs from the same-named entry of `networks`\n- \
              two per-node apps of the same type\n- apps whose workloads would have the same names, such as the second \
              replica of `web` and an app `web-1`\n- per-node apps whose name is too long when combined with a \
              machine's name\n- a `primary` that is not a machine\n- two apps that listen on the same host port \

@@ -97,7 +97,7 @@ impl Resource for App {
                 let mut applied = change::create(&cluster, request, call).await;
                 let warning = service::warning(&self.session, &cluster, &applied, call).await;
                 applied.diagnostics.extend(warning);
-                // A new app had no refresh that could have shown the certificate warnings.
+                // Warnings about the server's certificate usually come from a refresh, but a new app has had none.
                 applied.diagnostics.extend(self.session.notices(&cluster));
                 applied
             }
@@ -154,7 +154,7 @@ impl Resource for App {
     }
 
     async fn update(&self, request: UpdateRequest, call: &Call) -> Applied {
-        // The plan leaves `revision` known if only the state changes, such as for `timeouts`.
+        // If `revision` is known in the plan, the update (of `timeouts`, say) changes nothing in the cluster.
         if !request.planned.attr("revision").is_unknown() {
             return Applied::new(request.planned).private(request.private);
         }
@@ -239,7 +239,7 @@ impl App {
             }
             return;
         };
-        // A destroy deletes the rollout record last. While the record exists, volumes may still need deleting.
+        // A destroy deletes the rollout record last. Until then, keep the app in the state: its volumes may remain.
         let is_gone = observation.workloads.is_empty() && record.work_revision == 0;
         if entry.deleted.is_some() && is_gone {
             read.state = Value::Null;
@@ -272,7 +272,7 @@ impl App {
         read.state.set_attr("executor", entry.executor.as_str());
         read.state
             .set_attr("last_error", state::last_error(&record.work));
-        // This provider version can't parse the stored spec. The plan uses the previous state, and an apply fails.
+        // Warn if this provider can't parse the stored spec. The plan then uses the old state, and an apply fails.
         if let Err(refusal @ Refusal::Unreadable { .. }) =
             record.admission_state(name).check(&cluster.project)
         {
@@ -296,7 +296,7 @@ impl App {
         read.private = private.write();
     }
 
-    /// Looks up the current digest of an image whose rollout failed. On `None`, the plan treats the image as new.
+    /// After a failed rollout, looks up which digest the image's name has now. `None` makes the plan treat it as new.
     async fn failed_image(&self, cluster: &Cluster, record: Option<&AppRecord>) -> Option<String> {
         let record = record?;
         let published = record.entry.as_ref()?.spec.as_ref()?;
@@ -382,12 +382,12 @@ struct RefreshLookups {
     failed: Option<String>,
     /// The current digest of an image with `track = "follow"`.
     followed: Option<String>,
-    /// The current digest for the image's name, if the pinned image was deleted.
+    /// The digest that the image's name points to now. Set only if the app's old image was deleted.
     remade: Option<String>,
 }
 
-/// Looks up a replacement digest if the app is missing workloads and its pinned image was deleted. An app with all its
-/// workloads keeps its digest. If the lookup fails, the apply retries it.
+/// Looks up a new digest for the image's name if the app must recreate workloads but its image was deleted. Returns
+/// `None` otherwise, or if the lookup fails. The apply repeats a failed lookup.
 async fn remade(cluster: &Cluster, name: &str, look: &Snapshot) -> Option<String> {
     let record = look.fleet.apps.get(name)?;
     let published = record.entry.as_ref()?.spec.as_ref()?;
@@ -415,8 +415,8 @@ fn wrong_project_error(
     (is_own && is_elsewhere).then(|| diagnose::refresh_refusal(name, &refusal))
 }
 
-/// Refreshes an app between the import of existing instances and the end of its first apply. Some or all of the
-/// instances don't have the app's config keys yet.
+/// Refreshes an app that was imported from existing instances and whose first apply hasn't finished. That apply adds
+/// the app's config keys to the instances, so some of them may still lack the keys.
 fn observe_pending(
     (name, cluster): (&str, &Cluster),
     adopts: &[String],

@@ -49,7 +49,7 @@ impl Target {
 #[derive(Clone, Debug)]
 pub(crate) struct Input {
     pub(crate) target: Target,
-    /// The expected type, or `Dynamic` if the target takes none.
+    /// The type to decode `bytes` as. `Dynamic` if `target` needs no type.
     pub(crate) of: Type,
     pub(crate) bytes: Vec<u8>,
 }

@@ -113,7 +113,7 @@ fn state(version: i64, bytes: &[u8]) -> Result<Decoded, String> {
     Ok(Decoded::Value(state, of.clone()))
 }
 
-/// Returns a diagnostic's detail, after checking that its path survives encoding.
+/// Returns a diagnostic's detail. Asserts that encoding and decoding leave its attribute path unchanged.
 fn diagnostic_detail(diagnostic: tfplugin::Diagnostic) -> String {
     let path = diagnostic.path.unwrap_or_default();
     assert_eq!(codec::path_over_the_wire(&path), path);
@@ -171,7 +171,7 @@ fn check_accepted(input: &Input, value: &Value, of: &Type) -> Result<u64, String
     Ok(outline(value, 0))
 }
 
-/// Checks that a number keeps its digits, and that its order agrees with `f64` wherever the floats differ.
+/// Checks that formatting and parsing leave a number unchanged, and that comparing it agrees with comparing `f64`s.
 fn check_number(number: &Number) -> Result<(), String> {
     let again = Number::parse(&number.to_string()).map_err(|error| error.to_string())?;
     same(
@@ -265,8 +265,8 @@ fn depth(value: &Value) -> usize {
         .unwrap_or_default()
 }
 
-/// Returns a bit set of the variants that occur at each depth. Ignores lengths, or almost every value would count as
-/// new.
+/// Returns a bit set of the `Value` variants that occur at each depth. It ignores lengths, because with them almost
+/// every value would look new to the fuzzer.
 fn outline(value: &Value, depth: u32) -> u64 {
     let kind = match value {
         Value::Null => 0,
@@ -293,7 +293,7 @@ fn whole_numbers(value: &Value) -> bool {
     }
 }
 
-/// Covers extreme path steps, because the fuzzer checks only the paths that occur in decoder errors.
+/// Tests unusual attribute paths, such as index `i64::MIN`. The fuzzer sees only the paths in decoder errors.
 #[test]
 fn a_path_survives_the_wire() {
     let steps = vec![

@@ -1,5 +1,5 @@
-//! The fuzzing loop. An input joins the corpus if it gives a new error message or value shape, which stands in for
-//! branch coverage. The seed and the number of inputs fully determine a run.
+//! The fuzzing loop. It doesn't measure branch coverage. Instead, it keeps each input that gives a new error message or
+//! value shape. The seed and the number of inputs fully determine a run.
 
 use std::collections::HashSet;
 use std::fs::File;
@@ -33,8 +33,8 @@ pub(crate) struct Report {
     pub(crate) time: Duration,
 }
 
-/// Runs this many inputs. Writes each input to `current` first, so that it survives a crash of the process. Stops at
-/// the first violation, and returns its description with the shrunk input.
+/// Checks `inputs` inputs, and stops at the first that violates a property. The error has the property and the shrunk
+/// input. Each input is first written to the file `current`, so that you can find it after a crash.
 pub(crate) fn run(seed: u64, inputs: u64, current: &File) -> Result<Report, String> {
     let begun = Instant::now();
     let (mut rng, mut report) = (Rng::new(seed), Report::default());
@@ -61,7 +61,7 @@ pub(crate) fn run(seed: u64, inputs: u64, current: &File) -> Result<Report, Stri
         }
         if seen.len() < 1 << 20 && seen.insert(signature(&input, &outcome)) {
             report.novel += 1;
-            // Keep few large inputs, because they are slow and rarely find more than small ones.
+            // Drop most large inputs, because they are slow and rarely find more bugs than small ones.
             if input.bytes.len() > 256 && !rng.one_in(16) {
                 continue;
             }
@@ -87,7 +87,7 @@ pub(crate) fn attempt(input: &Input) -> Result<Outcome, String> {
 
 fn signature(input: &Input, outcome: &Outcome) -> (Target, u64, String) {
     let message = outcome.refused.as_deref().unwrap_or_default();
-    // Strip the path and all digits from the message, so that they don't make an outcome look new.
+    // Strip the attribute path and all digits, so that errors that differ only in those count as one outcome.
     let (before, behind) = match (message.find('`'), message.rfind('`')) {
         (Some(begin), Some(end)) => (&message[..begin], &message[end..]),
         _ => (message, ""),
@@ -132,7 +132,6 @@ fn fresh(rng: &mut Rng) -> Input {
             let depth = rng.below(4);
             generate::a_type(rng, depth)
         }
-        // The other targets ignore the type.
         _ => Type::Dynamic,
     };
     let mut bytes = Vec::new();

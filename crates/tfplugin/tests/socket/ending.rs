@@ -10,7 +10,7 @@ use tokio::net::UnixStream;
 
 use super::{Toy, a_box, apply, box_of_work, launch, nothing, slow_box};
 
-/// A timeout that is long enough for a busy machine, but well below the minute that a slow box takes.
+/// Long enough for a busy machine, but well below the minute that creating a `slow_box` takes.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(20);
 
 fn signal(host: &Host, name: &str) {
@@ -20,7 +20,7 @@ fn signal(host: &Host, name: &str) {
     assert!(sent.expect("a kill program").success());
 }
 
-/// Waits until the box's file exists, which means that its slow create has begun.
+/// Waits until the toy provider has begun to create the `toy_box` called `name`.
 async fn wait_for_box(toy: &Toy, name: &str) {
     while !toy.has_box(name) {
         tokio::time::sleep(Duration::from_millis(5)).await;
@@ -142,13 +142,13 @@ async fn a_stop_cancels_running_and_later_calls() {
     );
     assert!(stopped.state.is_wholly_known());
     assert_eq!(stopped.private, b"half made");
-    // Simulates a call that OpenTofu sent before the user's Ctrl-C, but that arrives after the stop.
+    // OpenTofu may send a call just before Ctrl-C, so that the call arrives after `StopProvider`.
     let late =
         tokio::time::timeout(TIMEOUT, apply(&toy.client(), slow_box("late"), &nothing())).await;
     let late = late.expect("a response in time").diagnostics;
     let told = late.iter().any(|one| one.summary.contains("was stopped"));
     assert!(told, "{late:?}");
-    // The next command configures the provider again, which clears the stop.
+    // The next OpenTofu command calls `ConfigureProvider`, after which the provider accepts calls again.
     let folder = Value::object([("folder", toy.folder.path().to_str().into())]);
     toy.client().configure(folder).await.expect("a response");
     let next = apply(&toy.client(), box_of_work("next", "10ms"), &nothing()).await;
@@ -300,12 +300,12 @@ fn exits_when_its_parent_process_dies() {
     let orphaned = Instant::now();
     drop(shell.stdin.take());
     shell.wait().expect("the process exits");
-    // The toy holds the pipe's write end, so the read returns when the toy exits.
+    // `output` is the provider's standard output, so `read_to_string` returns when the provider exits.
     let (sender, ended) = std::sync::mpsc::channel();
     std::thread::spawn(move || {
         let mut rest = String::new();
         let read = output.read_to_string(&mut rest).map(|_| rest);
-        // The receiver is gone if the test has already failed.
+        // Ignore the error: `send` fails only if the test has already failed and dropped the receiver.
         let _ = sender.send(read);
     });
     let rest = ended

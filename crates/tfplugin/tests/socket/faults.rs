@@ -5,7 +5,7 @@ use tfplugin::{Type, Value};
 
 use super::{Toy, a_box, apply, launch, nothing, propose};
 
-/// The protobuf field number of the type name, and the type name to send.
+/// A request's resource type name: its protobuf field number and its value, such as `(1, "toy_box")`.
 type Name = Option<(u8, &'static str)>;
 
 /// Every RPC that carries values, with its type name and the field numbers of its values.
@@ -66,7 +66,7 @@ async fn assert_decode_error(
         .map(|(at, name)| field(at, name.as_bytes()))
         .unwrap_or_default();
     if call == "MoveResourceState" {
-        // The toy decodes a moved state only if the source is its own `toy_crate`.
+        // The toy provider decodes the state only if the resource is moved from the type `toy_crate`.
         request.extend(field(1, b"example/toy"));
         request.extend(field(2, b"toy_crate"));
     }
@@ -140,7 +140,7 @@ async fn a_value_of_another_type_is_an_error_in_the_answer() {
     ];
     for (call, kind, places) in VALUES {
         for place in *places {
-            // Stored states are always JSON and may have extra attributes, so they need other invalid inputs.
+            // These calls take a JSON state and ignore extra attributes. Send JSON that is not an object.
             if call.starts_with("Upgrade") || call.starts_with("Move") {
                 assert_decode_error(&toy, call, *kind, *place, 1, b"true").await;
                 assert_decode_error(&toy, call, *kind, *place, 1, b"[]").await;
@@ -233,7 +233,7 @@ async fn accepts_a_200_mib_value_and_rejects_a_257_mib_message() {
     assert_works_and_exits(toy).await;
 }
 
-/// Each one-byte null would take 32 bytes in memory.
+/// A null takes one byte in the request but 32 in memory, so decoding this list would need over 6 GiB.
 #[tokio::test]
 async fn a_value_of_200_million_values_is_refused() {
     let toy = Toy::start().await;

@@ -27,7 +27,7 @@ async fn a_function_answers_without_a_configured_provider() {
     let unknown = call(&["room".into(), "-".into(), Value::Unknown]).await;
     assert_eq!(unknown, Ok(Value::Unknown), "an argument is unknown");
     let (text, argument) = call(&["".into(), Value::Null]).await.expect_err("an error");
-    // The final period is stripped, because OpenTofu appends its own.
+    // `tfplugin` strips the period at the end of a function's error, because OpenTofu appends one.
     assert_eq!(
         (text.as_str(), argument),
         ("The room must not be empty", Some(0))
@@ -104,7 +104,7 @@ async fn every_answer_about_an_object_has_its_identity() {
     assert_eq!(named, a_box("b"), "the stored identity is kept");
 }
 
-/// Terraform plans a replacement twice, and sends the old identity both times.
+/// Terraform sends two plan requests for a replacement. Both carry the identity of the old resource.
 #[tokio::test]
 async fn a_replacement_has_an_identity_of_its_own() {
     let toy = Toy::start().await;

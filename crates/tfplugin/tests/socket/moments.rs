@@ -88,7 +88,7 @@ fn blocking_calls(client: &Client, made: &Applied) -> Vec<(&'static str, Pending
     ]
 }
 
-/// Starts a toy with one box, then sets its simulated latency to ten minutes.
+/// Starts the toy provider, creates one `toy_box`, then sets the provider's simulated latency to ten minutes.
 async fn start_slow_toy() -> (Toy, Applied) {
     let toy = Toy::start().await;
     let made = apply(&toy.client(), a_box("a"), &nothing()).await;
@@ -98,7 +98,7 @@ async fn start_slow_toy() -> (Toy, Applied) {
     (toy, made)
 }
 
-/// The time for the calls to reach the point where they block.
+/// How long a test waits after starting an RPC, so that the RPC is blocked when the test interrupts it.
 const START_DELAY: Duration = Duration::from_millis(500);
 
 #[tokio::test]

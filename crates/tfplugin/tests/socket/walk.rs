@@ -179,7 +179,7 @@ async fn validation_errors_point_to_their_attributes() {
         .filter_map(|one| one.path.as_ref())
         .map(ToString::to_string)
         .collect();
-    // The paths name only top-level attributes, and the details hold the full paths.
+    // A diagnostic's path is only the top-level attribute (`lid`). Its detail has the full path (`lid.period`).
     assert_eq!(places, ["lid", "timeouts", "name"]);
     let details: Vec<&str> = said.iter().map(|one| one.detail.as_str()).collect();
     assert!(details[0].contains("`lid.period`"), "{details:?}");

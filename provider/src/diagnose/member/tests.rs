@@ -24,7 +24,7 @@ fn refused_removal_says_to_apply_on_destroy_first() {
     assert!(!detail(&primary).contains("takes effect only after an apply"));
 }
 
-/// Such a machine is dangerous, because it can still write to the cluster's database.
+/// A removed member that still runs is dangerous, because it can still write to the cluster's database.
 #[test]
 fn warns_if_removed_member_may_still_run() {
     let name = || "b".to_owned();

@@ -122,7 +122,6 @@ fn wireguard_pair_has_matching_keys_and_no_certificate() {
     assert!(pair.is_wholly_known());
 }
 
-/// The `incus` crate tests the certificate's contents.
 #[test]
 fn a_client_certificate_has_all_its_parts() {
     let pair = opened(config(

@@ -127,8 +127,8 @@ fn unknown_values_give_unknown_unless_an_issue_is_certain() {
     ];
     let found = call(fleet(twice.clone())).expect("a fleet");
     assert_eq!(found.as_list().map(<[Value]>::len), Some(1));
-    // During validation, whole resources are unknown. The result is then unknown too, or the user would get half of the
-    // issues from validation and the other half from the plan.
+    // If a whole resource is unknown, as during validation, the result is unknown despite the known conflict. Otherwise
+    // validation would report some of the issues, and the plan would report the rest.
     let unknown_too = [twice, vec![Value::Unknown]].concat();
     assert_eq!(call(fleet(unknown_too)), Ok(Value::Unknown));
 }

@@ -1,5 +1,5 @@
-//! Creates, updates and destroys a `homelab_app` through `reconcile::app`. A failed create still returns a state if it
-//! has published the first revision. A failed update keeps the old state.
+//! Creates, updates and destroys a `homelab_app` through `reconcile::app`. If a create fails after storing the app's
+//! first revision in the fleet project, it still returns a state. A failed update keeps the old state.
 
 mod outcome;
 mod wanted;

@@ -30,7 +30,7 @@ pub(super) fn imported_state(
         return existing_app_state(&app, cluster, entry).map_err(refused);
     }
     match entry.filter(|entry| entry.created.is_some()) {
-        // The user repeats the same import because the state was lost after the apply.
+        // The app has already adopted exactly these instances. The user probably lost the state and imports again.
         Some(entry)
             if entry
                 .spec
@@ -59,8 +59,8 @@ fn existing_app_state(
 ) -> Result<Value, String> {
     let Some(entry) = entry else {
         return Err(format!(
-            "The fleet project {:?} has no app of this name. Expected the `name` of an app; or NAME=INSTANCE,INSTANCE,… to \
-             take over instances that were made by hand.",
+            "The fleet project {:?} has no app of this name. Expected the `name` of an app. To take over instances \
+             that were made by hand, use the import ID NAME=INSTANCE,INSTANCE,…",
             cluster.fleet_project
         ));
     };
@@ -71,8 +71,8 @@ fn existing_app_state(
         ));
     };
     let mut object = state::from_declaration(&schema::schema(), &applied.declaration);
-    // An import never enables `delete_volumes`. The stored value may be outdated, because turning the setting off
-    // changes only the state.
+    // Never import `delete_volumes = true`. The user may have turned it off since, and such a change is saved only in
+    // OpenTofu's state, not in the fleet project.
     if object.attr("on_destroy").attr("delete_volumes").as_bool() == Some(true) {
         object.set_attr("on_destroy", Value::Null);
     }
@@ -80,7 +80,7 @@ fn existing_app_state(
     object.set_attr("rollout_steps", schema::no_steps());
     if let Some(spec) = &entry.spec {
         object.set_attr("update_strategy", spec.r#type.update_strategy());
-        // If a later revision failed, the spec's digest is that of the failed image, so leave it out.
+        // Import the digest only if the latest revision was applied. Otherwise it may belong to a failed image.
         let digest = spec.image.digest.as_deref();
         let digest = digest.filter(|_| applied.revision == entry.revision);
         object.set_attr("image_digest", Value::from(digest));
@@ -88,7 +88,7 @@ fn existing_app_state(
     Ok(object)
 }
 
-/// Returns the state of an unpublished app that will adopt the `found` instances.
+/// Returns the state of a new app that will adopt the `found` instances in its first apply.
 fn adoption_state(app: &str, found: &[AdoptableInstance]) -> Result<Value, Diagnostic> {
     let mut object = state::from_declaration(&schema::schema(), &serde_json::Value::Null);
     object.set_attr("name", app);
@@ -141,8 +141,8 @@ pub(super) fn pending(object: &Value, entry: Option<&Entry>) -> Vec<String> {
     )
 }
 
-/// Returns the instance names from an import, sorted by numeric ordinal (as strings, 10 would sort before 9). Returns
-/// none for an app with a revision, because it is already published.
+/// Returns the names of the instances that an import has put into `workloads`, in numeric order of their ordinals.
+/// Returns an empty list once the app has a `revision`, that is, after its first apply.
 pub(super) fn imported_instances(object: &Value) -> Vec<String> {
     if !object.attr("revision").is_null() {
         return Vec::new();
@@ -161,7 +161,7 @@ pub(super) fn imported_instances(object: &Value) -> Vec<String> {
     named.into_iter().map(|(_, name)| name).collect()
 }
 
-/// Returns the `workloads` attribute before adoption: the `found` instances plus the app's `others`.
+/// Builds the `workloads` attribute from the instances to adopt (`found`) and the app's existing workloads (`others`).
 pub(super) fn workloads(found: &[AdoptableInstance], others: Vec<Workload>) -> Value {
     let others = others
         .into_iter()
@@ -180,7 +180,7 @@ pub(super) fn workloads(found: &[AdoptableInstance], others: Vec<Workload>) -> V
 /// Reports that the imported instances can no longer be adopted.
 pub(super) fn adoption_refused(app: &str, refused: &[Refusal]) -> Diagnostic {
     Diagnostic::error(format!("App {app} cannot take over the imported instances")).detail(format!(
-        "{}\n\nCorrect that, or remove the app from the state (`tofu state rm`) and import it again with other instances.",
+        "{}\n\nFix these problems. Or remove the app from the state (`tofu state rm`), and list different instances in a new import.",
         diagnose::adoption_refusals(refused)
     ))
 }

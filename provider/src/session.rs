@@ -40,7 +40,7 @@ pub(crate) enum NoCluster {
     Unusable(Box<Diagnostic>),
 }
 
-/// A cached read that serves all refreshes of a process until its first write.
+/// A cached read of the cluster. All refreshes share it until this process first writes to the cluster.
 type Shared<T> = tokio::sync::Mutex<Cache<T>>;
 
 #[derive(Default)]
@@ -70,7 +70,7 @@ impl Session {
             .unwrap_or(Err(NoCluster::NotConfigured))
     }
 
-    /// Returns the configured cluster, and makes the client accept only `kept`, the cluster in the private state.
+    /// Returns the configured cluster. If the private state recorded a cluster (`kept`), the client rejects all others.
     pub(crate) fn expected_cluster(
         &self,
         kept: Option<KnownCluster>,

@@ -22,8 +22,8 @@ const TIME_LIMIT: Duration = Duration::from_secs(10);
 /// The stack size of the parser thread. The parser is recursive, and the system only allocates the pages that it uses.
 const STACK_SIZE: usize = 256 << 20;
 
-/// The objects in which a typo is an error. In the other objects of an app a typo is only a warning, because release
-/// 0.1.0 accepted such configurations.
+/// The nested objects in which a misspelled key is an error. Elsewhere in a `homelab_app` a misspelled key is only a
+/// warning, because release 0.1.0 accepted such keys.
 const STRICT: [&str; 3] = ["files.*", "mounts.*", "workload.tmpfs.*"];
 
 /// The typos in a configuration that haven't been reported yet.

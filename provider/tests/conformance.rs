@@ -14,7 +14,7 @@ use tfplugin::testing::{Conformance, Launch, Walk};
 fn conformance(folder: &tempfile::TempDir) -> Conformance {
     let nobody = format!("unix://{}/nobody.socket", folder.path().display());
     let launch = Launch::new(env!("CARGO_BIN_EXE_terraform-provider-homelab"));
-    // Plans of new apps connect, so the default socket and both endpoints are in the test's folder.
+    // Planning a new app connects to Incus. Point all sockets into the temporary folder, away from any real Incus.
     let launch = launch.with("INCUS_DIR", folder.path());
     let other = format!("unix://{}/other.socket", folder.path().display());
     let endpoints = Value::List(vec![nobody.as_str().into()]);
@@ -198,7 +198,7 @@ fn app(run: Conformance) -> Conformance {
         Value::object([("heartbeat_file", heartbeat_file)]),
     ];
     let durations = ["30s", "0.5m", "1m", "60s"];
-    // One process plans all cases, and it refuses two apps on one port.
+    // Give each service its own port: one provider process plans all cases, and refuses two apps on the same port.
     let services = (8000..8040).flat_map(|port| {
         let ports = Value::List(vec![format!("{port}:8080").into()]);
         let drain = durations[port % durations.len()];
@@ -224,7 +224,7 @@ fn app(run: Conformance) -> Conformance {
         "workload.user",
         "workload.working_dir",
         "workload.stop_signal",
-        // One process plans all cases, and it refuses duplicate names in a stack.
+        // One provider process plans all cases, so it would refuse cases that repeat a name within a stack.
         "stack",
         "aliases",
     ];

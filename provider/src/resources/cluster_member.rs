@@ -80,7 +80,7 @@ impl Resource for ClusterMember {
                 self.session.about_to_write().await;
                 let mut applied =
                     change::create(&self.change_context(&cluster, call), request).await;
-                // A new member had no refresh that could have shown the certificate warnings.
+                // A refresh normally shows the warnings about server certificates, but a create has no refresh.
                 applied.diagnostics.extend(self.session.notices(&cluster));
                 applied
             }
@@ -206,8 +206,8 @@ impl ClusterMember {
         if claim::is_foreign(entry, owner.as_deref()) {
             read.diagnostics.push(diagnose::foreign_member(name));
         }
-        // An unfinished change of an offline member can't be resumed. Ignore it, so that `on_destroy` can still be
-        // applied.
+        // Don't plan an update to finish an interrupted change if the member is offline. That update would fail, and
+        // the user must still be able to apply a new `on_destroy`.
         let is_gone = member.status == Status::Offline;
         let unsettled = !is_gone && claim::has_unfinished_change(entry, owner.as_deref());
         read.private = private::encode(view, unsettled);

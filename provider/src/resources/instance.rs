@@ -154,7 +154,7 @@ fn weaker_encryption(name: &str, lacking: &str) -> Diagnostic {
         .at("security")
 }
 
-/// Returns the configurable attributes of a machine, which a seed's `machine` shares.
+/// Returns the configurable attributes of `homelab_instance`. The `machine` attribute of `homelab_seed` has them too.
 pub(super) fn declared_attributes() -> [Attribute; 9] {
     [
         Attribute::string("name").required().replace().describe(
@@ -187,7 +187,7 @@ pub(super) fn declared_attributes() -> [Attribute; 9] {
                 "Set `tpm` or `secure_boot` to false if the machine lacks it. IncusOS needs at least one of them.",
             ),
         Attribute::single("install_disk", disk_attributes()).optional().describe(
-            "The disk that IncusOS is installed on. The disk must match everything that you set. If unset, the machine \
+            "The disk that IncusOS is installed on. The disk must match all attributes set here. If unset, the machine \
              must have exactly one disk of 50 GiB or more.",
         ),
     ]

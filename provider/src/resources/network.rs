@@ -85,8 +85,8 @@ impl Resource for Network {
             0,
             "Gives every machine of a network a fixed IPv4 address. It works offline, and the plan shows the final \
              addresses.\n\nMachines without a pinned address get the lowest free ones, in the order of their names. A \
-             machine keeps its address when you add or remove others; only a pin moves it. The addresses are recorded \
-             in the state, so keep a backup of it.",
+             machine keeps its address when you add or remove others; only pinning it in `claims` changes the \
+             address. The addresses are recorded in the state, so keep a backup of it.",
         )
         .attributes([
             Attribute::string("name").required().replace().describe(
@@ -102,7 +102,7 @@ impl Resource for Network {
             ),
             Attribute::string("gateway").optional().describe("The address of the router."),
             Attribute::list("dns", Type::String).optional().describe(
-                "The addresses of the DNS servers. If one is in `static_range`, a machine gets it only with a pin in \
+                "The addresses of the DNS servers. Machines don't get these addresses, unless you pin them in \
                  `claims`.",
             ),
             Attribute::string("static_range").optional().describe(
@@ -132,8 +132,8 @@ impl Resource for Network {
         if plan.is_destroy() {
             return;
         }
-        // A new name replaces the network. OpenTofu then plans it again without the prior state, so the old addresses
-        // must not cause an error now.
+        // Ignore the old addresses if `name` changes. OpenTofu replaces a renamed network and plans it again without
+        // the prior state, so the old addresses can't conflict with anything.
         let replaced = plan.attr_changed("name");
         let held = if replaced {
             Ok(CurrentAddresses::new())
@@ -317,7 +317,7 @@ mod tests {
         assert_eq!(paths, ["cidr", "claims[\"B\"]", "claims[\"a\"]"]);
     }
 
-    /// Validation has no state, so only the plan can detect this conflict.
+    /// Only the state says which machine has an address, so `plan` detects the conflict and `validate` can't.
     #[test]
     fn a_pin_on_a_held_address_is_refused_by_the_plan() {
         let first = planned(&lan(claims([("b", Value::Null)])), &Value::Null).expect("valid");

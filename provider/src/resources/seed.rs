@@ -52,7 +52,7 @@ impl Resource for Seed {
             plan.diagnostics.push(
                 Diagnostic::error("Two seeds have the same output")
                     .detail(format!(
-                        "The seeds of machine {other} and of another machine {} are both written to {path:?}, so one \
+                        "The seeds of two different machines, {other} and {}, are both written to {path:?}, so one \
                          machine would be installed with the other's seed. Give each seed its own file, such as \
                          \"seeds/${{each.key}}.tar\".",
                         machine_name(plan.config)
@@ -100,7 +100,7 @@ impl Resource for Seed {
         applied.diagnostics.extend(left);
         match output::path(&applied.state) {
             Some(_) => applied,
-            // No file was written, so keep the old digest.
+            // The seed has no `output`, so keep the private state, which holds the digest of any earlier file.
             None => applied.private(request.private),
         }
     }

@@ -55,7 +55,7 @@ impl Stack {
             ))
         })?;
         let applied = entry.applied.as_ref().ok_or_else(|| {
-            refused("The stack's first apply never finished. Apply the configuration, which continues from there.".to_owned())
+            refused("The stack's first apply never finished. Run `tofu apply` to finish creating the stack.".to_owned())
         })?;
         Ok(model::imported(&applied.declaration, &entry.owner))
     }
@@ -110,7 +110,7 @@ impl Resource for Stack {
                 }
                 read.diagnostics.extend(self.session.notices(&cluster));
             }
-            // The stack's apps already warn about the skipped refresh.
+            // Skip the refresh without a warning, because the refresh of the stack's apps already gives one.
             Err(NoCluster::NotKnownYet) => {}
             Err(none) => read.diagnostics.push(none.diagnostic()),
         }
@@ -118,7 +118,7 @@ impl Resource for Stack {
     }
 
     async fn update(&self, request: UpdateRequest, call: &Call) -> Applied {
-        // The plan leaves `revision` known if only the state changes.
+        // A known `revision` means that the plan changes only the state, so the cluster needs no request.
         if !request.planned.attr("revision").is_unknown() {
             return Applied::new(request.planned).private(request.private);
         }
@@ -160,7 +160,7 @@ fn observe(cluster: &Cluster, look: &Snapshot, read: &mut ReadState) {
     };
     let observed = look.stack(name);
     let is_own = read.state.attr("owner").as_str() == Some(&entry.owner);
-    // An interrupted destroy may still have volumes to delete.
+    // Keep a deleted stack in the state if an interrupted destroy left volumes that it should have deleted.
     let has_rest = is_own && model::deletes_volumes(&read.state) && !observed.volumes.is_empty();
     if entry.deleted.is_some() && !has_rest {
         read.state = Value::Null;
@@ -172,7 +172,7 @@ fn observe(cluster: &Cluster, look: &Snapshot, read: &mut ReadState) {
     let spec = match admit::check_entry(name, entry, &cluster.project) {
         Ok(spec) => spec,
         Err(issue) => {
-            // Only warn about an entry that a newer provider wrote, so that other resources can still be planned.
+            // If a newer provider wrote the stack's entry, warn instead of failing, so that the plan can continue.
             let severity = entry
                 .unread
                 .as_ref()

@@ -9,7 +9,7 @@ use hcl_edit::structure::{Block, Body};
 /// The size of the largest file that the check parses.
 const MAX_FILE_BYTES: u64 = 1 << 20;
 
-/// The limit for bracket depth and for operators in a line. A file above it is skipped, as it could overflow the stack.
+/// Files with deeper brackets, or more operators in one line, are skipped: parsing them could overflow the stack.
 const MAX_NESTING: usize = 200;
 
 /// A parsed file.
@@ -68,7 +68,7 @@ pub(super) fn read(root: &Path) -> Vec<File> {
 
 fn parse(path: &Path, shown: &Path) -> Option<File> {
     let name = path.file_name()?.to_str()?;
-    // OpenTofu ignores hidden files, and `x.tf` if there is an `x.tofu`.
+    // OpenTofu ignores hidden files. It also ignores `x.tf` if `x.tofu` exists.
     let is_loaded =
         name.ends_with(".tofu") || name.ends_with(".tf") && !path.with_extension("tofu").exists();
     if !is_loaded || name.starts_with('.') {

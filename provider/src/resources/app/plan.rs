@@ -1,5 +1,5 @@
 //! Plans a `homelab_app` as a pure function of configuration, prior state and private state. OpenTofu plans again
-//! during the apply and both results must agree, so the time of the last refresh stands in for the current time.
+//! during the apply and requires the same result, so this module uses the last refresh's time instead of the clock.
 
 mod known;
 
@@ -24,7 +24,7 @@ use super::private::{self, Private};
 use super::schema::no_steps;
 use crate::diagnose;
 
-/// The attributes that a change makes unknown, unless [`known`] can predict them.
+/// The attributes that are unknown in the plan of a changed app, unless [`known`] can predict their values.
 const CHANGING: [&str; 5] = ["workloads", "endpoints", "phase", "revision", "last_error"];
 
 /// All computed attributes.
@@ -75,9 +75,9 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
     }
 }
 
-/// Plans a create. No refresh precedes it, so the steps assume an empty cluster.
+/// Plans a create. OpenTofu doesn't refresh a new resource, so `rollout_steps` assumes an empty cluster.
 fn plan_create(plan: &mut Plan<'_>, spec: Option<&AppSpec>) {
-    // If this create is part of a replacement, OpenTofu passes this private state to the destroy.
+    // During a replacement, OpenTofu passes the private state that we write here to the destroy of the old app.
     let noted = match Private::read(&plan.private) {
         Some(before) => Private {
             replaced: true,
@@ -94,7 +94,7 @@ fn plan_create(plan: &mut Plan<'_>, spec: Option<&AppSpec>) {
     plan.set("executor", "provider");
     let Some(spec) = spec else { return };
     plan.set("update_strategy", spec.r#type.update_strategy());
-    // Without a refresh, the list of machines is unknown.
+    // A per-node app has steps for each machine, but no refresh has listed the machines yet.
     if spec.replicas == Replicas::PerNode {
         plan.set("rollout_steps", Value::Unknown);
         return;
@@ -111,7 +111,7 @@ fn plan_create(plan: &mut Plan<'_>, spec: Option<&AppSpec>) {
 }
 
 fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>) {
-    // Keep all computed values, including nulls. Only a change of the app makes them unknown.
+    // Start from the prior computed values, even null ones. They become unknown below only if the app changes.
     for name in COMPUTED {
         plan.set(name, plan.prior.attr(name).clone());
     }
@@ -143,7 +143,7 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>) {
     let same = prior
         .as_ref()
         .is_some_and(|prior| prior.declares_same(&spec));
-    // If the user reverts a failed change (`same`), the app keeps the digest that was running.
+    // If the user has reverted a failed change, `same` is true and the app keeps the image digest in its state.
     let has_failed = !same && private.as_ref().is_some_and(|seen| seen.has_failed(&spec));
     let is_new = new_image || has_failed;
     let mut spec = with_planned_digest(spec, plan.prior, is_new, private.as_ref());
@@ -202,7 +202,7 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>) {
     }
 }
 
-/// Sets the computed attributes that are still null after an import of instances, which can't see the configuration.
+/// Sets `executor` and `update_strategy` if they are null, as they are after importing existing Incus instances.
 fn fill_after_import(plan: &mut Plan<'_>, spec: Option<&AppSpec>) {
     if plan.prior.attr("executor").is_null() {
         plan.set("executor", "provider");
@@ -232,9 +232,9 @@ fn steps(spec: &AppSpec, seen: &Private) -> Result<Vec<String>, Vec<Refusal>> {
 
 /// Sets the image digest of `spec`, so that the apply uses the image that the plan showed.
 ///
-/// An unchanged image keeps the digest in the state, unless `track = "follow"` found a newer one. For a new or failed
-/// image (`is_new`), an interrupted apply may have published a digest already, which is then reused. If the rollout of
-/// that digest failed, the digest that the last refresh looked up is used instead.
+/// `is_new` means that the image changed or its last rollout failed. If false, the digest comes from the state, unless
+/// `track = "follow"` found a newer one. If true, the digest that an interrupted apply published is reused. After a
+/// failed rollout, the digest comes from the last refresh's lookup instead.
 fn with_planned_digest(
     mut spec: AppSpec,
     prior: &Value,

@@ -15,7 +15,7 @@ use crate::diagnose;
 use crate::image_cache::LookupResult;
 use crate::session::Session;
 
-/// The timeout for each check. The apply checks the server again.
+/// How long the plan waits for each check. Giving up is safe, because the apply checks the server again.
 const TIME_LIMIT: Duration = Duration::from_secs(15);
 
 /// Rejects settings that the server doesn't support, and warns about data that a new generation would lose.

@@ -31,20 +31,20 @@ pub(super) struct Private {
     pub(super) work: RolloutRecord,
     /// The time of the refresh or apply.
     pub(super) at: Moment,
-    /// The current digest of the image, if its rollout failed. The next apply looks the image up again, and the plan
-    /// must know which workloads already have that digest.
+    /// The digest that the image's name points to now. Set only if the image's last rollout failed, because the next
+    /// apply then looks the name up again. The plan uses this digest to predict which workloads can stay.
     #[serde(default)]
     pub(super) failed_image: Option<String>,
     /// The current digest of an image with `track = "follow"`, if the lookup succeeded.
     #[serde(default)]
     pub(super) followed: Option<String>,
-    /// The current digest for the image's name, if the pinned image was deleted and workloads were missing.
+    /// The digest that the image's name points to now. Set if the pinned image was deleted and workloads were missing.
     #[serde(default)]
     pub(super) remade: Option<String>,
     /// The machines that have per-node secrets stored. `None` if unknown.
     #[serde(default)]
     pub(super) machines_with_secrets: Option<BTreeSet<String>>,
-    /// The image's registry, if its login in the provider block differs from the login stored for the agent.
+    /// The name of the image's registry. Set if the provider block and the agent have different logins for it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) changed_login: Option<String>,
     /// Whether the agent is working on the app, in which case an apply has nothing to do.
@@ -53,22 +53,22 @@ pub(super) struct Private {
     /// The instances that the next apply adopts.
     #[serde(default)]
     pub(super) adopts: Vec<AdoptableInstance>,
-    /// Whether the destroy is part of a replacement, whose create reuses the volumes.
+    /// Whether OpenTofu is replacing the app. The destroy then keeps the volumes for the new app.
     #[serde(default)]
     pub(super) replaced: bool,
-    /// The name and type of a planned create that had no private state. If this is set during a destroy, OpenTofu is
-    /// replacing a tainted app. The create then continues with the existing workloads.
+    /// The new app's name and type, set by the plan of a create that received no private state. A destroy that finds
+    /// this field set is replacing a tainted app, whose workloads the new app can reuse.
     #[serde(default)]
     pub(super) taken_up_by: Option<(String, String)>,
     /// The certificate fingerprint of the app's cluster. The provider accepts no other cluster for this app.
     #[serde(default)]
     pub(super) cluster: Option<String>,
-    /// The cluster's host, if a trusted CA issued its certificate. The certificate may then be renewed.
+    /// The cluster's host name, if a trusted CA issued its certificate. The provider then accepts renewed certificates.
     #[serde(default)]
     pub(super) cluster_host: Option<String>,
 }
 
-/// Also writes the names of stopped workloads as `unfinished`. Older providers need that field to plan their start.
+/// Serializes `observation` with an extra field, `unfinished`, from which older providers learn the stopped workloads.
 fn with_stopped_names<S: Serializer>(
     observation: &Observation,
     serializer: S,
@@ -144,7 +144,7 @@ impl Private {
         }
     }
 
-    /// Whether the create after this destroy has the same name and type as `object`, and so reuses its workloads.
+    /// Whether the app that replaces `object` has the same name and type, and so reuses the workloads of `object`.
     pub(super) fn is_resumed_by_create(&self, object: &Value) -> bool {
         self.taken_up_by.is_some() && self.taken_up_by == name_and_type(object)
     }
@@ -172,8 +172,8 @@ impl Private {
         self.remade.clone().filter(|_| same && is_needed)
     }
 
-    /// Whether `config` has secrets for a machine that has none stored. Only the machine names reveal this change:
-    /// plans hold no secret values, and adding a machine needs no new `node_secrets_wo_version`.
+    /// Whether `node_secrets_wo` names a machine whose secrets aren't stored yet. The plan must compare machine names,
+    /// because it holds no secret values and users needn't raise `node_secrets_wo_version` for a new machine.
     pub(super) fn lacks_secrets(&self, spec: &AppSpec, config: &Value) -> bool {
         let machines = config.attr("node_secrets_wo").as_map();
         let mut machines = machines.into_iter().flatten().map(|(machine, _)| machine);
@@ -187,7 +187,7 @@ impl Private {
         serde_json::from_slice(bytes).ok()
     }
 
-    /// Serializes the private state. On failure returns no bytes, which readers treat as lost.
+    /// Serializes the private state. Returns an empty vector on failure, which `read` treats as a missing state.
     pub(super) fn write(&self) -> Vec<u8> {
         serde_json::to_vec(self).unwrap_or_default()
     }
@@ -199,8 +199,8 @@ pub(super) fn name_and_type(object: &Value) -> Option<(String, String)> {
     text("name").zip(text("type"))
 }
 
-/// Reduces an observation to what a plan needs. Keeps all members, for per-node apps, but only those foreign instance
-/// names that could collide with the app's.
+/// Reduces an observation to what a plan needs. Keeps all members, because per-node apps need them. Keeps an unrelated
+/// instance only if its name starts with `<app>-`, and so could collide with a workload's name.
 fn trim_observation(app: &str, observation: &Observation) -> Observation {
     let mut kept = Observation {
         workloads: observation.workloads.clone(),

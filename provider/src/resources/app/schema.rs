@@ -16,8 +16,8 @@ pub(super) fn schema() -> Schema {
          a new generation of workloads. So does a change of `volumes`, `mounts`, `placement.group`, `live_migration`, \
          `stack`, `alloy`, `primary` or a secrets version. The new generation is promoted once it has been healthy for \
          `min_healthy_time` without interruption. If it fails, the app stays on the old generation. `tofu plan` lists \
-         the steps in `rollout_steps`.\n\nIf you only increase the size of volumes, the provider resizes them and the \
-         workloads keep running, without a new generation or a restart.",
+         the steps in `rollout_steps`.\n\nIf larger volumes are your only change, the provider resizes them and \
+         the workloads keep running, without a new generation or a restart.",
     )
     .attributes(inputs().into_iter().chain(outputs()))
 }
@@ -28,7 +28,7 @@ fn inputs() -> Vec<Attribute> {
             "The name of the app. It must be unique in the fleet and a valid hostname label of at most 48 characters.",
         ),
         Attribute::string("type").required().replace_from_known().describe(
-            "The type of the app, which decides how a new generation replaces the old one. `generic-stateless` is for \
+            "The type of the app, which decides how new workloads replace the old ones. `generic-stateless` is for \
              apps without data of their own: the new generation starts while the old one still runs. \
              `generic-exclusive` is for apps with a volume, a host port or a fixed address: the provider stops the old \
              generation first, and starts it again if the new one isn't healthy. `alloy` runs Grafana Alloy on each \
@@ -82,8 +82,8 @@ fn image() -> Attribute {
         ),
         Attribute::string("server").optional().same_meaning(same_server).describe(
             "The URL of the image server, such as `https://images.linuxcontainers.org`, without user or password. The \
-             provider looks up the alias from this machine, and a member pulls the image. If unset, the image must be \
-             in your cluster. The provider deletes an image that it pulled when no app uses it any more.",
+             provider looks up the alias from your computer, and a member pulls the image. If unset, the image must be \
+             in your cluster. The provider deletes a pulled image once no app uses that image.",
         ),
         Attribute::string("protocol").optional().describe(
             "The protocol of the server: `incus` (a public Incus server), `simplestreams` (such as \
@@ -153,17 +153,17 @@ fn service() -> Attribute {
     .optional()
     .describe(
         "Makes the app reachable at an address that stays the same through rollouts. Each member with a healthy \
-         replica forwards these ports to one replica; further replicas there are standbys. The workloads need a NIC on \
-         a managed bridge. Changing the service doesn't start a rollout.",
+         replica forwards these ports to one replica; other replicas on that member are standbys. The workloads need \
+         a NIC on a managed bridge. Changing the service doesn't start a rollout.",
     )
 }
 
 fn health() -> Attribute {
     Attribute::single("health", [
         Attribute::single("check", checks()).optional().describe(
-            "The health check. Set exactly one; `running = {}` if unset. The provider runs `http` and `tcp` checks \
-             from this machine. If this machine has no route to a managed bridge, the provider uses a temporary port \
-             on the workload's member.",
+            "The health check. Set exactly one kind of check; the default is `running = {}`. The provider runs `http` \
+             and `tcp` checks from the machine that runs OpenTofu. If that machine has no route to a managed bridge, \
+             the provider uses a temporary port on the workload's member.",
         ),
         duration("min_healthy_time").describe(
             "How long a new generation must stay healthy without interruption before it is promoted; `30s` if unset.",
@@ -266,7 +266,8 @@ fn outputs() -> Vec<Attribute> {
                  answer) or `lost` (its member is offline).",
             ),
             Attribute::list("addresses", Type::String).computed().describe(
-                "The workload's IP addresses, as of the last apply or of the refresh that first found the workload.",
+                "The workload's IP addresses, read by the last apply. A refresh reads them only for a newly found \
+                 workload.",
             ),
         ]))
         .describe("The app's current workloads, keyed by replica number, or by machine name for a `per-node` app."),

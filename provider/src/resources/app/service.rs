@@ -18,7 +18,7 @@ use super::model::declared;
 use crate::diagnose;
 use crate::session::Session;
 
-/// The timeout for reading the cluster. If a plan's check times out, the apply checks again.
+/// How long to wait for a read of the cluster. A plan that times out skips its check, which the apply repeats.
 const READ_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// How long an apply waits for an agent to announce a new address. The same apply may still be creating the agent.
@@ -27,10 +27,10 @@ const ANNOUNCE_TIMEOUT: Duration = Duration::from_secs(60);
 /// State shared by the service checks of one plan.
 #[derive(Default)]
 pub(super) struct ServiceCheck {
-    /// Maps each app's new name to its old name. OpenTofu plans a replacement twice, the second time without the old
-    /// state.
+    /// Maps each app's planned name to its name in the state. OpenTofu plans a renamed app twice, and passes the old
+    /// state only the first time.
     renamed: Mutex<BTreeMap<String, String>>,
-    /// The apps that passed the cluster check, keyed by their old names.
+    /// The planned apps whose service conflicts with nothing in the cluster. A renamed app is keyed by its old name.
     planned: Mutex<BTreeMap<String, AppSpec>>,
     survey: OnceCell<Option<Survey>>,
 }
@@ -56,7 +56,7 @@ impl ServiceCheck {
                 .as_str()
                 .map(|old| (spec.name.clone(), old.to_owned())),
         );
-        // Check under the old name, because the replaced app's ports will be free for this app.
+        // Check a renamed app under its old name, so that the ports it already uses don't count as a conflict.
         spec.name = renamed.get(&spec.name).unwrap_or(&spec.name).clone();
         drop(renamed);
         let mut issues = self.in_cluster(session, &spec).await.unwrap_or_default();
@@ -112,7 +112,7 @@ pub(super) async fn warning(
         .then(|| diagnose::no_netfilter(&members))
 }
 
-/// Waits until an agent answers for the app's address. Returns a warning if no agent does.
+/// Waits until an agent announces the app's `service.address` on the LAN. Returns a warning if no agent does.
 async fn await_address(cluster: &Cluster, state: &Value) -> Option<Diagnostic> {
     let app = state
         .attr("name")

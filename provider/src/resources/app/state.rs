@@ -56,8 +56,8 @@ fn empty(schema: &Schema) -> Value {
     Value::Object(schema.attributes.iter().map(null).collect())
 }
 
-/// Builds the `workloads` attribute. `addresses` is keyed by instance name. If a workload's addresses weren't read, or
-/// its image is unknown because its member doesn't answer, the value from `before` is kept.
+/// Builds the `workloads` attribute. `addresses` is keyed by instance name. A workload keeps its addresses from
+/// `before` if they weren't read, and keeps its image from `before` if its member doesn't answer.
 pub(super) fn workloads(
     observation: &Observation,
     addresses: &BTreeMap<String, Vec<String>>,
@@ -80,8 +80,8 @@ pub(super) fn workloads(
     Value::Map(shown.into_iter().map(element).collect())
 }
 
-/// Returns the running workloads that the state `before` doesn't list, such as those from a join or an import. Only
-/// these need a request for their addresses, so an ordinary refresh sends none.
+/// Returns the running workloads that `before` doesn't list, such as imported ones or those on a new member. A refresh
+/// requests the addresses of only these workloads, so it usually sends no such request.
 pub(super) fn new_workloads(observation: &Observation, before: &Value) -> Observation {
     let is_new = |workload: &&Workload| {
         workload.status == Status::Running && !is_same(workload, before.attr(&workload.place.key()))

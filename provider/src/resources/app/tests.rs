@@ -196,7 +196,7 @@ fn refresh_reports_what_an_apply_would_refuse() {
             "serving",
             false,
         ),
-        // An interrupted destroy may still have workloads in the other project. A finished destroy has none.
+        // The app was destroyed in a different Incus project. It stays in the state while it has workloads there.
         (
             record(Some(buried(elsewhere.clone())), recorded),
             &in_other,
@@ -241,8 +241,8 @@ fn workloads_without_an_entry_are_named() {
     assert_eq!((phase, noted), ("serving", false));
 }
 
-/// An apply reads the addresses of the workloads that it creates. A refresh only reads those of workloads from a join
-/// or an import, and only once.
+/// A refresh reads a workload's addresses only if the state doesn't list the workload yet, such as after an import or
+/// on a new member.
 #[test]
 fn refresh_reads_addresses_only_of_new_workloads() {
     let look = look(record(Some(entry()), 1), vec![workload()]);
@@ -259,7 +259,7 @@ fn refresh_reads_addresses_only_of_new_workloads() {
     assert_eq!(again, shown, "known addresses should be kept");
 }
 
-/// The user may have turned `delete_volumes` off after the last rollout. That change is stored only in the state.
+/// The fleet project may still say `delete_volumes = true` after the user turned it off, which changes only the state.
 #[test]
 fn import_never_enables_delete_volumes() {
     let on_destroy = |delete: bool| {
@@ -310,7 +310,7 @@ fn validation_messages(config: Value) -> Vec<String> {
         .collect()
 }
 
-/// If two versions were parsed as the same number, a leaked password would stay in use.
+/// If two `secrets_wo_version` values were rounded to the same number, the workloads would keep their old secrets.
 #[test]
 fn secrets_version_is_an_exact_u64() {
     let with = |version: &str| {

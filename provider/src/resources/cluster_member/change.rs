@@ -23,8 +23,8 @@ pub(super) struct ChangeContext<'a> {
     pub(super) call: &'a Call,
 }
 
-/// Adds a machine to the cluster. The create succeeds as soon as the cluster lists the member. Any unfinished setup
-/// goes into `missing`, for the next apply.
+/// Adds a machine to the cluster. Succeeds as soon as the cluster lists the member. The `missing` attribute lists any
+/// setup that didn't finish, and the next apply completes that setup.
 pub(super) async fn create(work: &ChangeContext<'_>, request: CreateRequest) -> Applied {
     let fail = |diagnostics: Diagnostics| Applied {
         state: Value::Null,
@@ -63,7 +63,7 @@ pub(super) async fn create(work: &ChangeContext<'_>, request: CreateRequest) -> 
     state.set_attr("missing", state::list(missing));
     let mut applied = final_state(state, &spec, &view);
     applied.diagnostics.extend(incomplete);
-    // The member has joined even if its per-node apps failed, so these are only warnings.
+    // Report failures of per-node apps as warnings, because the member itself has joined.
     match left {
         Ok(left) => applied.diagnostics.extend(
             left.iter()
@@ -104,7 +104,7 @@ pub(super) async fn update(work: &ChangeContext<'_>, request: UpdateRequest) -> 
     let ends = work.ends(declared(&request.planned).deadlines().update);
     let view = match member::apply(&work.member(&ends), wanted).await {
         Ok(settled) if settled.missing.is_empty() => settled.view,
-        // The plan promised an empty `missing`, so this is an error.
+        // The member still lacks something. Fail, because the plan showed `missing` as an empty list.
         Ok(settled) => {
             return failed(diagnose::still_missing(&spec.name, &settled.missing).into());
         }
@@ -192,7 +192,7 @@ fn final_state(mut state: Value, spec: &MemberSpec, view: &ClusterSnapshot) -> A
     let Value::Object(planned) = &state else {
         return Applied::new(state);
     };
-    // Values that the plan knew must not change. The next refresh corrects them.
+    // Fill in only unknown values, because OpenTofu rejects a result that differs from a known planned value.
     let unknown: Vec<String> = planned
         .iter()
         .filter(|(_, value)| value.is_unknown())
@@ -203,7 +203,7 @@ fn final_state(mut state: Value, spec: &MemberSpec, view: &ClusterSnapshot) -> A
         let known = !value.is_unknown();
         state.set_attr(&name, if known { value } else { Value::Null });
     }
-    // Record the change as finished. If the fleet project still shows it as unfinished, the next refresh corrects this.
+    // Store `unsettled = false`. The next refresh sets it again if the fleet project shows an unfinished change.
     Applied::new(state).private(private::encode(view, false))
 }
 

@@ -52,7 +52,7 @@ pub(super) fn is_change(planned: &Value) -> bool {
 }
 
 fn update(plan: &mut Plan<'_>, spec: Option<&MemberSpec>) {
-    // Keep all computed values, including nulls. Only a change of the member makes them unknown.
+    // Start from the prior computed values, even null ones. They become unknown below only if the member changes.
     for name in COMPUTED {
         plan.set(name, plan.prior.attr(name).clone());
     }
@@ -67,7 +67,7 @@ fn update(plan: &mut Plan<'_>, spec: Option<&MemberSpec>) {
         plan.set_unknown("owner");
     }
     let missing = match (spec, plan.prior.attr("missing").is_null()) {
-        // Once the inputs are known there may be nothing to do, and then `missing` stays null.
+        // The configuration has unknown values. `missing` stays null if they turn out unchanged, or else becomes `[]`.
         (None, true) => Value::Unknown,
         // A successful update leaves nothing missing.
         _ => Value::List(Vec::new()),
@@ -112,7 +112,7 @@ fn role_change_warning(plan: &Plan<'_>) -> Option<Diagnostic> {
         Diagnostic::warning(format!("The role of member {} has an effect only when it is created", name(plan.prior)))
             .detail(format!(
                 "The change from {before:?} to {after:?} only changes the state, because the machine is a member already. If \
-                 this is another machine now, replace the member: `tofu apply -replace=ADDRESS`, with the address of this \
+                 you swapped the machine, replace the member: `tofu apply -replace=ADDRESS`, with the address of this \
                  resource. A machine that has created a cluster has to be reinstalled before it can join another one."
             ))
             .at("role")

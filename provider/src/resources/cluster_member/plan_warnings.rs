@@ -22,7 +22,7 @@ struct TrackedMembers {
     members: BTreeSet<String>,
     /// The members that the plan creates.
     created: BTreeSet<String>,
-    /// The created members that join, as opposed to bootstrap.
+    /// The new members whose `role` is not `bootstrap`.
     joining: BTreeSet<String>,
     /// The members that the plan removes.
     removed: BTreeSet<String>,
@@ -45,7 +45,7 @@ impl MemberPlanTracker {
     pub(super) fn warnings(&self, plan: &Plan<'_>) -> Vec<Diagnostic> {
         let mut known = self.known();
         if known.members.is_empty() {
-            // `tofu destroy` plans in a process that has done no refresh, so use the private state.
+            // `tofu destroy` plans without a refresh in this process, so read the member names from the private state.
             known.members.extend(private::members(&plan.private));
         }
         let mut warnings = Vec::new();
@@ -100,9 +100,9 @@ fn waiting_warning(plan: &Plan<'_>) -> Diagnostic {
     Diagnostic::warning("The apply waits until the machine of each new member is running").detail(format!(
         "The first new member is {}; the plan shows the others. If a machine is not installed yet, write its seed to a \
          USB stick with `homelabctl image write` as soon as its `homelab_seed` exists, and start the machine from it. \
-         The apply waits for each member for an hour, or for `timeouts.create`. `TF_LOG=info tofu apply` shows what it \
-         waits for.\n\nTo install the machines before that, leave the members out of the first apply:\n\n  tofu apply \
-         -exclude=homelab_cluster_member.NAME\n  tofu apply",
+         The apply waits up to `timeouts.create` (default: one hour) per member. `TF_LOG=info tofu apply` shows what \
+         it waits for.\n\nTo install the machines beforehand, leave the members out of the first apply:\n\n  tofu \
+         apply -exclude=homelab_cluster_member.NAME\n  tofu apply",
         name(&plan.planned)
     ))
 }

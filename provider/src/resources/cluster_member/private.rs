@@ -36,12 +36,12 @@ pub(super) fn members(bytes: &[u8]) -> Vec<String> {
     read(bytes).members
 }
 
-/// Whether the fleet project showed an unfinished change or removal by this configuration.
+/// Whether, at the last refresh, this configuration had started to change or remove the member and not finished.
 pub(super) fn is_unsettled(bytes: &[u8]) -> bool {
     read(bytes).unsettled
 }
 
-/// Serializes the private state. On failure returns no bytes, which readers treat as lost.
+/// Serializes the private state. Returns an empty vector on failure, which `read` treats as a missing state.
 pub(super) fn encode(view: &ClusterSnapshot, unsettled: bool) -> Vec<u8> {
     let private = Private {
         cluster: view.fingerprint.map(|cluster| cluster.to_string()),

@@ -14,9 +14,9 @@ pub(super) fn schema() -> Schema {
          the apply first. It fails after two minutes if the machine answers, but does not trust the provider's client \
          certificate. If a member has joined but still lacks something, `missing` lists it and the next apply adds it. \
          A new member gets its instances of `per-node` apps before the create returns.\n\nA member that no \
-         configuration owns is taken over by the first one that declares it, with or without an import. Removing a \
-         member never deletes data unless `on_destroy` allows it, and that setting only takes effect after an apply. \
-         Instances of `per-node` apps are removed with their machine.",
+         configuration owns is taken over by the first configuration that declares it, with or without an import. \
+         Removing a member never deletes data unless `on_destroy` allows it, and that setting only takes effect after \
+         an apply. Instances of `per-node` apps are removed with their machine.",
     )
     .attributes(inputs().into_iter().chain(outputs()))
 }
@@ -31,8 +31,8 @@ fn inputs() -> Vec<Attribute> {
              8443. Usually `homelab_instance.NAME.address`. It cannot change while the machine is a member.",
         ),
         Attribute::string("role").optional().describe(
-            "`bootstrap` for the machine that creates the cluster, `join` (the default) for all others. It only has an \
-             effect when the member is created.",
+            "`bootstrap` for the machine that creates the cluster, `join` (the default) for all others. Changing the \
+             role of an existing member has no effect.",
         ),
         Attribute::string("server_fingerprint").optional().same_meaning(same_fingerprint).describe(
             "The SHA-256 fingerprint of the certificate that the machine presents before it joins. The provider \
@@ -80,7 +80,7 @@ fn inputs() -> Vec<Attribute> {
 
 fn storage() -> Attribute {
     Attribute::single("storage", [
-        // `pool` and `driver` are required. Our validation checks that, so that its error can suggest IncusOS's values.
+        // `pool` and `driver` are optional only in the schema. We require them ourselves, to suggest IncusOS's values.
         Attribute::string("pool").optional().describe("The name of the pool. Required."),
         Attribute::string("driver").optional().describe("The storage driver: `btrfs`, `dir`, `lvm` or `zfs`. Required."),
         Attribute::string("source").optional().describe("The pool's `source` on the machine, such as a disk, a folder \

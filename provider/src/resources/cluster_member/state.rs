@@ -9,15 +9,15 @@ use tfplugin::Value;
 
 use super::model::declared;
 
-/// Refreshes the state from the cluster. If the member doesn't answer, only the values from the member list change.
-/// Drift is then ignored, because an apply couldn't correct it.
+/// Refreshes the state from the cluster. For a member that doesn't answer, updates only what the cluster's member list
+/// reports, such as `status`. Ignores drift of such a member, because an apply couldn't correct it.
 pub(super) fn refresh(state: &mut Value, member: &Member, view: &ClusterSnapshot) {
     observe(state, member, view);
     if member.server.is_none() {
         return;
     }
     if let Ok(mut spec) = declared(state).spec() {
-        // Drift in these attributes shows in the attributes themselves, so leave it out of `missing`.
+        // `drift` reports changes of these four attributes, so don't also list them in `missing`.
         spec.groups = None;
         spec.config.clear();
         spec.failure_domain = None;

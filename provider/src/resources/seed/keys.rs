@@ -11,7 +11,7 @@ use tfplugin::{Diagnostic, Path, Value};
 use super::model::machine_name;
 use crate::keys;
 
-/// Ten years, like Incus's own certificates. Nothing renews the certificate, and it only grants access to metrics.
+/// The metrics certificate lasts ten years, like Incus's own. Nothing renews it, and it can only read metrics.
 const METRICS_VALIDITY: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
 
 /// A machine's keys. Doesn't implement `Debug`, because it holds private keys.

@@ -40,7 +40,7 @@ impl MachineId {
         let mac = text("mac");
         MachineId {
             name: text("name"),
-            // Normalise the address, so that another format is still the same machine.
+            // Normalise the MAC address, so that `52-54-…` and `52:54:…` identify the same machine.
             mac: Mac::parse(&mac).map_or(mac, |mac| mac.to_string()),
         }
     }
@@ -52,7 +52,7 @@ impl Outputs {
         *self.known() = OutputPaths::default();
     }
 
-    /// Reserves `path` for this seed. Returns the other machine's name if the path is already reserved.
+    /// Reserves `path` for this seed. If another machine already uses `path`, returns that machine's name.
     pub(super) fn plan(&self, path: &str, config: &Value) -> Option<String> {
         let mut known = self.known();
         let planned = known.planned.entry(canonical_path(path));
@@ -190,8 +190,8 @@ impl Outputs {
         Ok(digest(path))
     }
 
-    /// Deletes a seed's old file, if it still exists. Keeps a file that a replacement or another seed wrote in this
-    /// run, and a file whose digest differs from `noted`.
+    /// Deletes a seed's old output file, unless this run has written a seed to the same path. If the file's digest
+    /// differs from `noted`, keeps the file and returns a warning.
     pub(super) fn remove(
         &self,
         path: &str,

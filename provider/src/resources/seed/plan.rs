@@ -39,7 +39,7 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
 }
 
 /// Whether the seed in the state lacks the file that lets the user log in to Operations Center or Migration Manager.
-/// The provider's first release didn't write that file. Such a seed is rendered again with the same keys.
+/// The provider's first release omitted that file, so the plan renders such a seed again, with the same keys.
 fn lacks_trust_file(plan: &Plan<'_>) -> bool {
     let file = declared(plan.config).trust_file();
     file.is_some_and(|name| plan.prior.attr("files").attr(&name).is_null())
@@ -109,7 +109,7 @@ fn value(given: Given<String>) -> Value {
     }
 }
 
-/// Builds a map from each file name to `read` of its content, keeping unknown contents unknown.
+/// Returns a map from each file's name to `read(content)`. An unknown content gives an unknown value.
 pub(super) fn map(files: Option<&Files>, read: impl Fn(&String) -> String) -> Value {
     let one = |(name, content): (&String, &Given<String>)| {
         let content = content.known().map(&read);

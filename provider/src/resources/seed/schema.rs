@@ -40,11 +40,12 @@ fn inputs() -> [Attribute; 4] {
             ),
         Attribute::string("break_glass_certificate").required().same_meaning(same_certificate).describe(
             "Your own client certificate in PEM form, usually `file(\"break-glass.crt\")`. The machine trusts it, and \
-             so does Operations Center or Migration Manager if you install one of them. `homelabctl cert new` makes it.",
+             so does Operations Center or Migration Manager if you install one of them. Create one with `homelabctl \
+             cert new`.",
         ),
         Attribute::string("joiner_certificate").optional().same_meaning(same_certificate).describe(
-            "The certificate, in PEM form, of the client that joins the machine to the cluster. A machine with the \
-             role `join` needs it, and other machines can't have it. It must differ from `break_glass_certificate`.",
+            "The certificate, in PEM form, of the client that joins the machine to the cluster. Required if the \
+             machine's role is `join`, and not allowed otherwise. It must differ from `break_glass_certificate`.",
         ),
         Attribute::single("wireguard", wireguard_attributes())
             .optional()
@@ -112,7 +113,7 @@ fn options() -> [Attribute; 10] {
              fields that the release of IncusOS doesn't know.",
         ),
         Attribute::string("incusos_release").optional().describe(
-            "The release of IncusOS on the medium, such as `202610010000`. Set it if you use settings that older \
+            "The IncusOS release on the install medium, such as `202610010000`. Set it if you use settings that older \
              releases don't know.",
         ),
         Attribute::single("output", output_attributes())
@@ -288,7 +289,7 @@ fn outputs() -> [Attribute; 7] {
             .describe("The seed files by name, such as `install.json`."),
         Attribute::map("sha256", Type::String).computed().describe(
             "The SHA-256 checksum of each file, so that the plan shows which files change. A machine that is already \
-             installed doesn't read them again.",
+             installed doesn't read the files again.",
         ),
         Attribute::bool("written").computed().describe("Whether the file in `output` exists; null without `output`."),
         Attribute::string("wireguard_public_key")

@@ -254,7 +254,7 @@ async fn a_file_that_is_gone_is_written_again_with_the_same_keys() {
     assert!(!file.exists());
 }
 
-/// An overwritten output may hold another machine's seed. The refresh reports it as missing, and a destroy keeps it.
+/// If something overwrites the output file, the refresh reports the file as missing, and a destroy doesn't delete it.
 #[tokio::test]
 async fn overwritten_output_counts_as_missing_and_is_kept() {
     let world = Fixture::new();
@@ -281,7 +281,7 @@ async fn another_spelling_of_a_path_is_the_same_file() {
     assert!(!world.plan(&first, &Value::Null).diagnostics.has_errors());
 }
 
-/// A newer provider may render different files. The plan must show them, and the apply must match the plan.
+/// A newer provider may render a seed differently. The plan must show the new files, and the apply must write them.
 #[tokio::test]
 async fn a_file_is_written_again_as_it_is_rendered_now() {
     let world = Fixture::new();
@@ -310,7 +310,7 @@ async fn an_output_that_moves_leaves_nothing_behind() {
     assert!(world.path("b.tar").exists());
 }
 
-/// Otherwise one machine would be installed with the other's seed.
+/// If two seeds shared an output file, one machine would be installed with the other's seed.
 #[tokio::test]
 async fn two_seeds_with_one_output_are_refused() {
     let world = Fixture::new();

@@ -34,7 +34,7 @@ pub(super) async fn create(cluster: &Cluster, request: CreateRequest, call: &Cal
             Err(failed) => *failed,
         };
     let diagnostics = diagnose::stack::error("Creating", &wanted.spec.name, &error);
-    // If a concurrent apply has created the stack with its own owner ID, that apply owns the stack, so return no state.
+    // Return no state if a concurrent apply created the stack first, because that apply then owns the stack.
     let is_lost = matches!(&error, StackError::Cluster(error) if error.is_overtaken());
     match published.filter(|_| !is_lost) {
         Some(published) => Applied {
@@ -70,7 +70,7 @@ pub(super) async fn delete(cluster: &Cluster, request: DeleteRequest, call: &Cal
     let destroy = Destroy {
         stack: name.to_owned(),
         owner: prior.attr("owner").as_str().unwrap_or_default().to_owned(),
-        // A replacement keeps the volumes. Without private state this may be a replacement, so keep them too.
+        // Never delete volumes during a replacement. If the private state is lost, assume that this is a replacement.
         deletes_volumes: model::deletes_volumes(prior)
             && !request.private.is_empty()
             && noted.successor.is_none(),

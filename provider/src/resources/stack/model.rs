@@ -57,7 +57,7 @@ pub(super) fn imported(declaration: &Json, owner: &str) -> Value {
         (attribute.name.clone(), value.unwrap_or(Value::Null))
     };
     let mut object = Value::Object(schema().attributes.iter().map(read).collect());
-    // An import never enables `delete_volumes`, because the user may have turned it off after it was stored.
+    // Don't import `delete_volumes = true`: the user may have turned it off since the fleet project stored it.
     if deletes_volumes(&object) {
         object.set_attr("on_destroy", Value::Null);
     }

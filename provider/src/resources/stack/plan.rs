@@ -20,7 +20,7 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
     };
     let mut private = Private::read(&plan.private);
     if plan.is_create() {
-        // If this create is part of a replacement, OpenTofu passes this private state to the destroy.
+        // During a replacement, OpenTofu passes the private state written here to the destroy of the old stack.
         private.successor = Some(name_of(plan.config).to_owned());
         plan.private = private.write();
         return plan.set("steps", Value::List(Vec::new()));
@@ -35,7 +35,7 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
     match (spec, private.seen) {
         (Some(_), _) if is_replaced => {}
         (Some(spec), Some(seen)) => plan_update(plan, &spec, &seen),
-        // No refresh has filled the private state (`-refresh=false`), so compare only the configuration.
+        // The private state is empty (`-refresh=false`), so plan a change only if `member` or `volumes` changed.
         (Some(_), None) if !plan.attr_changed("member") && !plan.attr_changed("volumes") => {}
         _ => change(plan, Value::Unknown),
     }

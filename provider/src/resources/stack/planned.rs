@@ -15,7 +15,7 @@ use super::model::declared;
 use crate::diagnose;
 use crate::session::Session;
 
-/// The timeout for reading the cluster during a plan. The apply checks again.
+/// How long a plan waits for a read of the cluster. After a timeout, only the apply checks the app against its stack.
 const READ_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The stacks and their apps that this process has planned.
@@ -24,7 +24,7 @@ pub(crate) struct PlannedStacks(Mutex<Configuration>);
 
 #[derive(Default)]
 struct Configuration {
-    /// The spec is `None` while the stack has unknown values.
+    /// The planned stacks by name. A stack's spec is `None` while its configuration has unknown values.
     stacks: BTreeMap<String, Option<StackSpec>>,
     apps: BTreeMap<String, StackApp>,
 }

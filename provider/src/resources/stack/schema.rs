@@ -19,8 +19,8 @@ pub(super) fn schema() -> Schema {
         ),
         computed(Attribute::string("member").optional()).describe(
             "The member that runs the apps. If unset, the provider chooses once: the member that has volumes of an \
-             earlier stack of this name, or else the online member with the fewest stacks. A change is refused while \
-             the stack has volumes or workloads. Null if Incus is not clustered.",
+             earlier stack of this name, or else the online member with the fewest stacks. You can't change the \
+             member while the stack has volumes or workloads. Null if Incus is not clustered.",
         ),
         volumes(),
         Attribute::single("on_destroy", [Attribute::bool("delete_volumes").optional().describe(

@@ -31,7 +31,7 @@ pub(super) fn workloads(spec: &AppSpec, seen: &Private, prior: &Value) -> Value 
         } else {
             Value::object(state::WORKLOAD_ATTRIBUTES.map(|name| (name, Value::Unknown)))
         };
-        // The workload may have received an address since the last apply.
+        // Plan an empty address list as unknown: the workload may have received an address since the last apply.
         if planned
             .attr("addresses")
             .as_list()
@@ -41,7 +41,7 @@ pub(super) fn workloads(spec: &AppSpec, seen: &Private, prior: &Value) -> Value 
         }
         (place.key(), planned)
     };
-    // A machine that is offline or evacuated may get no workload.
+    // The apply may create no workload on an offline or evacuated machine, so the map's keys are then unknown.
     let is_closed = |place: Place| {
         place
             .machine()

@@ -123,7 +123,7 @@ fn drift_plans_an_update_with_the_same_image() {
     assert_eq!(steps, Some(1));
 }
 
-/// After the user reverts a failed change, the latest revision still holds that change, so the plan is not empty.
+/// A failed change stays published after the user reverts the configuration, so an apply must publish the old spec.
 #[test]
 fn reverting_a_failed_change_plans_an_update() {
     let (state, mut seen) = applied();
@@ -189,7 +189,7 @@ fn candidate_of_an_interrupted_apply_is_promoted() {
     );
 }
 
-/// The alias may point to a new image by now, so a failed rollout is not resumed like an interrupted one.
+/// After a failed rollout the image alias may point to a fixed image, so the plan doesn't promote the old candidate.
 #[test]
 fn failed_candidate_is_not_resumed() {
     let (state, mut seen) = with_candidate();
@@ -198,7 +198,7 @@ fn failed_candidate_is_not_resumed() {
     let steps = plan.attr("rollout_steps").as_list().unwrap_or_default();
     let taken_up = Value::from("replica 0: promote generation 1, remove generation 0");
     assert!(!steps.contains(&taken_up), "{steps:?}");
-    // The failure was for another image, so this rollout was only interrupted.
+    // A recorded failure of a different image doesn't count, so the plan promotes the candidate.
     if let Some(failure) = &mut seen.work.failure {
         failure.image = "app/v0".to_owned();
     }
@@ -252,13 +252,13 @@ fn failure_triggers_a_new_lookup_of_an_unchanged_alias() {
     assert_eq!(digest(&changed, &seen).as_deref(), Some("d2"));
     let taken_back = config("app/v1", "1");
     assert_eq!(digest(&taken_back, &seen).as_deref(), Some("d1"));
-    // The lookup failed during the refresh, so the apply repeats it.
+    // If the refresh couldn't look up the alias, the digest stays unknown until the apply.
     seen.failed_image = None;
     assert_eq!(digest(&changed, &seen), None);
 }
 
-/// OpenTofu plans the replacement of a tainted app without private state, and the create then resumes that app. A
-/// replacement that the user asks for has private state, and creates a new app.
+/// When OpenTofu replaces a tainted app, it plans the create without private state. That create reuses the old
+/// workloads. When the user asks for a replacement, the plan has private state, and the create starts from scratch.
 #[test]
 fn create_records_which_tainted_app_it_resumes() {
     let (state, seen) = applied();
@@ -328,8 +328,8 @@ fn unchanged_unresolved_or_pinned_alias_plans_nothing() {
     }
 }
 
-/// Rebuilding an alias can delete the pinned image, and every repair would then fail. The plan switches to the new
-/// image only if a workload is missing.
+/// Rebuilding an image under the same alias can delete the image that the app uses, so missing workloads couldn't be
+/// recreated. The plan switches to the rebuilt image, but only if a workload is missing.
 #[test]
 fn missing_replica_with_deleted_image_uses_the_current_digest() {
     let (state, mut seen) = applied();
@@ -368,7 +368,7 @@ fn another_spelling_of_a_server_changes_nothing() {
     assert_eq!(server(&plan), server(&state));
 }
 
-/// A machine that joins gets its workload in the same apply, so its secrets must be stored.
+/// A new member gets its per-node workload in the apply that adds the member, so that apply must store its secrets.
 #[test]
 fn secrets_for_a_new_machine_plan_an_update() {
     let (mut state, mut seen) = applied();
@@ -416,7 +416,6 @@ fn imported(instances: &[&str]) -> (Value, Private) {
     (state, seen)
 }
 
-/// The steps list the instances to adopt and the replicas to create.
 #[test]
 fn steps_list_adoptions() {
     let (state, seen) = imported(&["web-1", "web-2"]);

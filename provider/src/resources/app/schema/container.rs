@@ -17,7 +17,7 @@ pub(super) fn process() -> [Attribute; 8] {
     [
         arguments("command").describe(
             "Replaces the CMD of an OCI image, and keeps its ENTRYPOINT. The arguments are not run through a shell. An \
-             argument can't contain a line break, or spaces together with both kinds of quotes.",
+             argument can't contain a line break. An argument with spaces can't contain both single and double quotes.",
         ),
         arguments("entrypoint").describe("Replaces the ENTRYPOINT of an OCI image, and drops its CMD."),
         Attribute::string("user").optional().describe(

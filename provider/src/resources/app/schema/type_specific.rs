@@ -99,8 +99,8 @@ pub(super) fn builtin_type_attributes() -> [Attribute; 6] {
         Attribute::string("primary")
             .optional()
             .describe(
-                "The only machine whose agent may change the cluster. Only for type `agent`. If unset, another agent \
-                 takes over when the active agent's machine fails.",
+                "Lets only the agent on the named machine change the cluster. Only for type `agent`. If unset, \
+                 another agent takes over when the active agent's machine fails.",
             ),
         Attribute::string("socket").optional().describe(
             "The path of the Incus socket on the members, if it is neither `/var/lib/incus/unix.socket` nor \

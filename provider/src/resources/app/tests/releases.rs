@@ -26,7 +26,7 @@ fn a_declaration_is_published_as_earlier_releases_did() {
             .expect("a sound declaration");
         let mut published: AppSpec =
             serde_json::from_value(case["spec"].clone()).expect("a document");
-        // The apply sets these two fields. The agent's image is ignored too, because each release ships its own.
+        // Ignore the two fields that only an apply sets. Also ignore the agent's image, which differs by release.
         (published.image.digest, published.secrets_revision) = (None, None);
         assert_eq!(
             spec.with_agent_of(&published),

@@ -79,7 +79,7 @@ fn create_leaves_all_computed_attributes_unknown() {
     assert_eq!(unknown(config(), Value::Null), COMPUTED);
 }
 
-/// Covers equivalent spellings, and attributes that only matter for joining or removal.
+/// Covers rewriting a value in an equivalent form, and changing an attribute that only a join or a removal reads.
 #[test]
 fn state_only_changes_keep_computed_attributes() {
     let force = Value::object([("force", true.into())]);
@@ -141,7 +141,7 @@ fn null_missing_is_unknown_while_inputs_are_unknown() {
     assert!(planned(config(), prior).state.attr("missing").is_null());
 }
 
-/// Covers a failed change, even a reverted one, and a removal that was refused halfway.
+/// A change is unfinished if an update failed (even if the user then reverted it) or a removal stopped halfway.
 #[test]
 fn unfinished_change_plans_an_update() {
     let private = private::encode(&reconcile::member::ClusterSnapshot::default(), true);
@@ -156,7 +156,7 @@ fn unfinished_change_plans_an_update() {
     assert!(plan.state.is_null());
 }
 
-/// The missing owner alone doesn't cause an update.
+/// A null `owner` doesn't cause an update by itself.
 #[test]
 fn a_member_that_was_imported_without_an_entry_is_owned_by_its_first_change() {
     let mut prior = applied();

@@ -138,14 +138,12 @@ impl Judge {
 
     /// Adds a place to `serving` once its workload is stamped as healthy and has run for the whole health window.
     pub(crate) fn note_what_serves(&mut self) {
-        let ours = self.seen.values().filter(|one| one.is_ours());
-        let known = ours.filter(|one| one.config.contains_key(key::HEALTHY_SINCE));
-        let known: BTreeSet<Place> = known.map(Instance::place).collect();
-        let proven = self.proven().into_iter();
-        let proven = proven.filter(|place| known.contains(place));
+        let proven = self.seen.values().filter(|one| self.is_proven(one));
+        let proven = proven.filter(|one| one.config.contains_key(key::HEALTHY_SINCE));
+        let proven: Vec<Place> = proven.map(Instance::place).collect();
         let replicas = self.replicas.unwrap_or_default();
         let excuse = &self.excuse;
-        let judged = proven.filter(|place| is_declared(place, replicas) && !excuse.covers(place));
+        let judged = proven.into_iter().filter(|place| is_declared(place, replicas) && !excuse.covers(place));
         self.serving.extend(judged);
     }
 

@@ -231,7 +231,9 @@ pub(crate) fn unresponsive_member(name: &str, silence: UnresponsiveReason) -> Di
             "If the member is down, Incus will mark it as offline within seconds. Wait a moment, then plan again.",
         ),
     };
-    Diagnostic::warning(summary).detail(format!("The state keeps the member's last known values. {detail}"))
+    Diagnostic::warning(summary).detail(format!(
+        "The state keeps the member's last known values. {detail}"
+    ))
 }
 
 #[cfg(test)]

@@ -143,7 +143,9 @@ impl Judge {
         let proven: Vec<Place> = proven.map(Instance::place).collect();
         let replicas = self.replicas.unwrap_or_default();
         let excuse = &self.excuse;
-        let judged = proven.into_iter().filter(|place| is_declared(place, replicas) && !excuse.covers(place));
+        let judged = proven
+            .into_iter()
+            .filter(|place| is_declared(place, replicas) && !excuse.covers(place));
         self.serving.extend(judged);
     }
 

@@ -34,7 +34,9 @@ impl Dispute {
         let (summary, detail) = match self {
             Dispute::Renamed { name, recorded } => (
                 format!("The workload {recorded} was renamed to {name}"),
-                format!("Stop the instance, then rename it back: `incus rename {name} {recorded}`."),
+                format!(
+                    "Stop the instance, then rename it back: `incus rename {name} {recorded}`."
+                ),
             ),
             Dispute::Replaced { name, uuid } => (
                 format!("The instance {name} is a copy of the workload that had this name"),

@@ -123,6 +123,8 @@ fn taken(name: &str, owner: Option<&str>) -> Issue {
     Issue::new(
         attribute("name"),
         format!("The instance name {name} is taken"),
-        format!("{owner}. It was left alone. Rename that instance, or choose another name for the app."),
+        format!(
+            "{owner}. It was left alone. Rename that instance, or choose another name for the app."
+        ),
     )
 }

@@ -95,7 +95,8 @@ fn collisions(claims: &BTreeMap<&str, Claim>, keepers: &BTreeMap<&str, Ipv4Addr>
                 "Machine {machine:?} is pinned to {pin}, which machine {holder:?} got in an earlier apply. Pin \
                  {machine:?} to a free address, or pin {holder:?} to another one, or remove the claim of {holder:?}."
             );
-            let summary = format!("Machine {machine:?} is pinned to the address of machine {holder:?}");
+            let summary =
+                format!("Machine {machine:?} is pinned to the address of machine {holder:?}");
             issues.push(Issue::new(element("claims", machine), summary, detail));
         }
     }

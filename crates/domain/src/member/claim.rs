@@ -19,8 +19,7 @@ pub struct Claimant<'a> {
 pub enum EntryAction {
     /// Write nothing yet: the cluster does not list the member, and no old entry exists.
     Wait,
-    /// Keep the latest revision: the claimant owns it, it matches the declaration, and it is marked as applied. A
-    /// revision without that mark is published again, because a process marks only revisions that it published.
+    /// Keep the latest revision: the claimant owns it, it matches the declaration, and it is marked as applied.
     Keep(Box<MemberEntry>),
     /// Publish this new revision.
     Publish(Box<MemberEntry>),

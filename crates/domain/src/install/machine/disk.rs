@@ -129,7 +129,7 @@ fn check_sizes(disk: &Declared, issues: &mut Vec<Issue>) {
     {
         issues.push(issue(
             "max_size",
-            "max_size is less than min_size, so no disk fits. Raise max_size, or lower min_size."
+            "max_size is less than min_size, so no disk fits. Set a larger max_size or a smaller min_size."
                 .to_owned(),
         ));
     }

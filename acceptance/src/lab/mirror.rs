@@ -20,7 +20,7 @@ use crate::tofu::repository;
 /// The host names that resolve to the mirror.
 const NAMES: [&str; 3] = ["docker.io", "registry-1.docker.io", "ghcr.io"];
 
-/// The registry with the real programs. Dropping this stops it.
+/// The lab's OCI registry, which imitates official images such as `postgres:17`. Dropping this stops the registry.
 #[derive(Debug)]
 pub struct Mirror {
     _server: Server,
@@ -43,7 +43,7 @@ fn images() -> PathBuf {
 }
 
 impl Lab {
-    /// Starts the registry with the real programs. Only members with Incus 7.0 can pull from it.
+    /// Starts the registry that imitates official images. Only members with Incus 7.0 can pull from it.
     pub fn mirror(&self) -> Result<Mirror> {
         Mirror::check()?;
         let config = json!({

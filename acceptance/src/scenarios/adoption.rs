@@ -192,7 +192,7 @@ fn refused(context: &Context) -> Result<()> {
         observer.workloads("unfit")?.is_empty(),
         "the refused apply wrote the app's keys to an instance"
     );
-    // If no apply has adopted the imported instances yet, a destroy removes the app from the state but keeps them.
+    // A destroy right after an import removes the app from the state, but keeps the imported instances.
     workspace.main(&format!("{}{}", app("unfit", 2).hcl(), app("fit", 1).hcl()))?;
     workspace
         .run_targeted("destroy", "homelab_app.unfit")?

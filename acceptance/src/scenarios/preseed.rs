@@ -61,7 +61,7 @@ fn cluster_of_one(_: &Context) -> Result<()> {
         TcpStream::connect((Ipv4Addr::LOCALHOST, 8443)).context("connecting to any address")
     })?;
 
-    // Run the real Incus client on m2, and check which of the two certificates the preseeded server trusts.
+    // Check that the preseeded server trusts only the operator's certificate, using the real Incus client on m2.
     let client = lab.member("m2")?;
     ensure!(trust(client, first, &operator)? == "trusted");
     ensure!(trust(client, first, &metrics)? == "untrusted");

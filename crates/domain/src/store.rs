@@ -105,16 +105,15 @@ pub enum Progress<'a> {
     WithApply(&'a str),
     /// An apply has left the rollout to the agent, or the agent has taken it over.
     WithAgent,
-    /// The revision names no apply, because an older provider published it. The agent never continues such a rollout.
+    /// An older provider published the revision without a run id. The agent never continues such a rollout.
     Unknown,
 }
 
 impl AppRecord {
-    /// Offers the profile `work.<app>.r<number>` as `self.work`. Set `entry` first, then call this in descending order.
-    ///
-    /// The record with the highest `number` normally wins. If it is unreadable, `self.work` is empty.
-    /// A record with a lower `number` wins if it is for a newer revision of the app. That happens when an app is
-    /// destroyed and created again, which restarts the numbers, and Incus then runs a delayed write for the old app.
+    /// Stores the rollout record `work.<app>.r<number>` in `self.work`, unless a better record is already there.
+    /// Set `self.entry` first, then call this for each record, from the highest `number` to the lowest.
+    /// The first record is kept (as an empty one if unreadable), unless a later one is for a newer revision of the app.
+    /// That happens if a recreated app restarts the numbering, and Incus then runs a delayed write for the old app.
     pub fn add_record(&mut self, number: u64, parse: impl FnOnce() -> Option<RolloutRecord>) {
         if self.work_revision == 0 {
             (self.work, self.work_revision) = (parse().unwrap_or_default(), number);

@@ -19,7 +19,7 @@ pub struct Recipient(x25519::Recipient);
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum RecipientError {
-    /// The private key was given instead of the public key. The message doesn't quote it.
+    /// The user gave a private key instead of a public key. The message doesn't quote the key.
     #[error(
         "the recipient is a private age key (`AGE-SECRET-KEY-…`), which must stay secret. Use the public key (`age1…`) \
          instead: `age-keygen -y FILE` prints it"
@@ -256,8 +256,8 @@ pub fn decrypt<R: Read>(
     identities: Option<&Identities>,
 ) -> Result<SeedReader<R>, CipherError> {
     let mut reader = BufReader::new(reader);
-    // Assumes that the first read returns the whole magic. That holds for files, and for pipes from `age`, which writes
-    // its header in one call.
+    // Assumes that the first read returns all of `MAGIC` or `ARMOR`. That holds for files. It also holds for a pipe
+    // from `age`, which writes its header in one call.
     let beginning = reader.fill_buf().map_err(CipherError::Read)?;
     if beginning.starts_with(ARMOR) {
         return Err(CipherError::Armored);
@@ -285,7 +285,7 @@ fn map_decrypt_error(error: DecryptError) -> CipherError {
         | DecryptError::DecryptionFailed
         | DecryptError::KeyDecryptionFailed
         | DecryptError::ExcessiveWork { .. } => CipherError::NoMatchingIdentity,
-        // The library's remaining errors are all about the header.
+        // All other errors of the `age` crate concern the file's header.
         _ => CipherError::Unreadable,
     }
 }

@@ -95,7 +95,7 @@ impl Resource for Network {
             ),
             Attribute::string("kind").optional().describe(
                 "`lan` (the default) or `overlay`. A LAN needs `cidr`, `gateway`, `dns` and `static_range`. An overlay \
-                 has only `cidr` and `claims`; its first address belongs to the hub, and its last one stays free.",
+                 has only `cidr` and `claims`. The WireGuard hub gets its first address, and its last address stays free.",
             ),
             Attribute::string("cidr").optional().describe(
                 "The IPv4 network, such as `192.168.1.0/24`. The prefix length is between 8 and 30.",
@@ -317,7 +317,7 @@ mod tests {
         assert_eq!(paths, ["cidr", "claims[\"B\"]", "claims[\"a\"]"]);
     }
 
-    /// Only the state says which machine has an address, so `plan` detects the conflict and `validate` can't.
+    /// Pinning an address that another machine holds fails in `plan`. `validate` can't see this, as it has no state.
     #[test]
     fn a_pin_on_a_held_address_is_refused_by_the_plan() {
         let first = planned(&lan(claims([("b", Value::Null)])), &Value::Null).expect("valid");
@@ -331,7 +331,7 @@ mod tests {
         assert!(diagnostic.summary.contains("machine \"b\""));
     }
 
-    /// The error for an address outside the new range suggests renaming the network, so renaming must work.
+    /// Renaming a network must assign new addresses, because the error for an out-of-range address suggests a rename.
     #[test]
     fn another_name_gives_new_addresses() {
         let first = planned(&lan(claims([("b", Value::Null)])), &Value::Null).expect("valid");

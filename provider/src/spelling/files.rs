@@ -9,7 +9,7 @@ use hcl_edit::structure::{Block, Body};
 /// The size of the largest file that the check parses.
 const MAX_FILE_BYTES: u64 = 1 << 20;
 
-/// Files with deeper brackets, or more operators in one line, are skipped: parsing them could overflow the stack.
+/// The limit for a file's bracket depth and operators per line. Parsing a file beyond it could overflow the stack.
 const MAX_NESTING: usize = 200;
 
 /// A parsed file.

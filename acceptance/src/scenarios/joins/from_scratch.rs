@@ -10,7 +10,7 @@ use crate::lab::Incus;
 use crate::process::wait_until;
 use crate::scenario::Context;
 
-/// HCL with two providers. Networks and machines use the one without endpoints, and members use the alias `cluster`.
+/// HCL with two provider blocks: one without endpoints for networks and machines, and the alias `cluster` for members.
 const FLEET: &str = r#"
 provider "homelab" {}
 

@@ -1,4 +1,4 @@
-//! Tests the current build against a cluster that an earlier release left behind.
+//! Tests the current provider against a cluster that an earlier release of the provider set up.
 
 use std::fs;
 
@@ -107,7 +107,7 @@ fn expect_changes(workspace: &Workspace, release: &Release) -> Result<()> {
     Ok(())
 }
 
-/// Checks that the plan is empty and that the release's endpoints answer.
+/// Checks that the plan is empty and that every address in `release.endpoints` answers.
 fn expect_at_rest(lab: &Lab, workspace: &Workspace, release: &Release) -> Result<()> {
     workspace.expect_empty_plan()?.says_all(release.warnings)?;
     for endpoint in release.endpoints {

@@ -58,7 +58,7 @@ pub enum Waiting {
     Trust,
     #[error("the machine is still applying its seed")]
     Initializing,
-    /// The minor version or the number of API extensions differs. An update can fix that.
+    /// The machine and a member differ in their Incus minor version or API extension count. An update can fix that.
     #[error(
         "the machine has Incus {machine}, and member {member} has {theirs}: update the older version"
     )]
@@ -67,8 +67,8 @@ pub enum Waiting {
         member: String,
         theirs: Version,
     },
-    /// The cluster refused the join because of the machine's version, although our own version check passed. That check
-    /// can miss a difference: members of a mixed-version cluster list only the API extensions that they share.
+    /// Incus refused the join because of a version difference that the provider's own check missed. The check can miss
+    /// one because members of a mixed-version cluster list only the API extensions that they all share.
     #[error("the machine and all members need the same version of Incus: {0}")]
     VersionRefused(String),
     /// No machine can join until the outdated member is updated.
@@ -116,7 +116,7 @@ pub enum Refusal {
     Fingerprint { seen: String, pinned: String },
     /// The machine still doesn't trust the provider after the grace period, so the user has to add the certificate.
     #[error(
-        "the machine at {address} answers, but does not trust the provider's client certificate. On {name}, run `incus config trust add-certificate client.crt` with that certificate, then apply again. A machine with IncusOS gets the trust from its seed: check that it was installed from the seed of {name}"
+        "the machine at {address} answers, but does not trust the provider's client certificate. On {name}, run `incus config trust add-certificate client.crt` with that certificate, then apply again. IncusOS reads its trusted certificates from the seed: check that the machine was installed from the seed of {name}"
     )]
     Distrusted { name: String, address: Address },
     /// The major versions differ, which automatic updates won't fix.
@@ -148,9 +148,9 @@ pub enum Refusal {
     HalfJoined { address: Address },
     /// The cluster lists a member with this name and address, but the machine there presents another certificate.
     #[error(
-        "the cluster has a member of this name already, and the machine at the declared address is another one, or it \
-         was reinstalled. To let the machine take the place of that member, remove the member first. If you do not \
-         know that member, another machine may have used a join token"
+        "the cluster has a member of this name already, but the machine at the declared address is a different \
+         machine or was reinstalled. To replace the member with this machine, remove the member first. If you did not \
+         add that member, an unknown machine may have joined with a join token"
     )]
     IdentityMismatch {
         /// The fingerprint of the machine's certificate.
@@ -160,7 +160,7 @@ pub enum Refusal {
     #[error(
         "the name is taken: the cluster has a member of this name at {listed}, and the machine at {declared} is \
          another one. Give this machine another name, or remove that member first so that this machine can replace it. \
-         If you do not know that member, another machine may have used a join token"
+         If you did not add that member, an unknown machine may have joined with a join token"
     )]
     NameTaken { listed: Address, declared: Address },
     #[error(
@@ -173,7 +173,7 @@ pub enum Refusal {
     )]
     OtherMachine { seen: String },
     #[error(
-        "the cluster reaches this member at {listed}, and Incus cannot change the address of a member: declare {listed}"
+        "the cluster reaches this member at {listed}, and Incus cannot change the address of a member: declare {listed} as its address"
     )]
     Address { listed: Address },
     /// A join would delete the machine's instances, volumes, pools or networks.
@@ -184,7 +184,7 @@ pub enum Refusal {
     )]
     SecondBootstrap,
     #[error(
-        "the machine has applied its seed, but has not created a cluster: its seed needs role = \"bootstrap\". Install it again from such a seed"
+        "the machine has applied its seed, but has not created a cluster: its seed needs role = \"bootstrap\". Reinstall the machine from a seed with that role"
     )]
     NotSeededAsBootstrap,
     /// The join hangs, for example because the member that handled it crashed.

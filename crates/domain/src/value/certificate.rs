@@ -86,7 +86,7 @@ pub fn tls_server_name(text: &str, address: Ipv4Addr) -> Option<String> {
         return None;
     }
     names.iter().find_map(|name| match name {
-        // A wildcard certificate matches any label, so "any" will do.
+        // Any subdomain matches a wildcard name, so turn `*.example.net` into `any.example.net`.
         GeneralName::DnsName(name) => Some(name.as_str().replace("*.", "any.")),
         _ => None,
     })
@@ -123,7 +123,7 @@ pub fn is_same(one_text: &str, other_text: &str) -> bool {
     matches!((parse_one(one_text), parse_one(other_text)), (Ok(one), Ok(other)) if one == other)
 }
 
-/// Returns the certificate in canonical PEM form. Returns invalid input unchanged, because validation refuses it.
+/// Returns the certificate in canonical PEM form. Returns invalid input unchanged, for validation to report.
 pub(crate) fn normalised(text: &str) -> String {
     parse_one(text).map_or_else(|_| text.to_owned(), |der| to_pem(&der))
 }

@@ -215,7 +215,7 @@ mod tests {
         }
     }
 
-    /// Incus must pull from the same repository, such as `library/nginx`, in which this client has resolved the tag.
+    /// The repository name for the pull, such as `library/nginx`, must match the name used to resolve the tag.
     #[test]
     fn images_of_docker_hub_are_pulled_under_a_name_that_its_server_knows() {
         for (server, repository, expected) in [

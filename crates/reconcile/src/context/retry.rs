@@ -77,7 +77,7 @@ mod tests {
         error.into()
     }
 
-    /// An apply retries a restarting server, and reports a permanent error at once.
+    /// Requests are retried while the server restarts, but a permanent error is returned at once.
     #[tokio::test]
     async fn retries_only_transient_errors() {
         for (code, expected) in [(503, 2), (400, 1)] {

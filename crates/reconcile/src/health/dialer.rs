@@ -16,7 +16,7 @@ use crate::cluster::Cluster;
 pub(crate) enum Dialer<'a> {
     /// Connects from this computer.
     Direct,
-    /// Connects from the agent's member, because the agent has no route of its own.
+    /// Connects through the cluster member that hosts the agent, because the agent has no route to the target.
     Tunnel(&'a Cluster, &'a Acting),
 }
 

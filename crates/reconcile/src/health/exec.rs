@@ -14,11 +14,11 @@ use crate::cluster::Cluster;
 /// The exit code of `timeout` when the command timed out.
 const TIMED_OUT: i64 = 124;
 
-/// The exit code of Incus and `timeout` when the program does not exist.
+/// The exit code that both Incus and the `timeout` program return if the program to run does not exist.
 const NOT_FOUND: i64 = 127;
 
-/// How long a check waits beyond the timeout of its command. A command that ignores the timeout keeps running in the
-/// workload.
+/// Extra time that a health check waits after the command's timeout. The check then fails, and the command keeps
+/// running in the workload.
 const TIMEOUT_MARGIN: Duration = Duration::from_secs(15);
 
 /// Runs the health command and interprets its exit code.

@@ -1,5 +1,5 @@
-//! In-process locks on images, so that one app does not delete an image that another uses. The locks don't cover other
-//! processes, which pull a deleted image again.
+//! In-process locks on images, so that one app does not delete an image that another app uses.
+//! Other processes don't see these locks. If their image is deleted, they pull it again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -13,7 +13,7 @@ const RATE_LIMIT_PAUSE: Duration = Duration::from_secs(60);
 /// The pull lock and the image usage of this process for one cluster.
 #[derive(Default)]
 pub(crate) struct Pulls {
-    /// An app holds this during its pull, which may take long.
+    /// An app holds this lock while it pulls an image, which can take a long time.
     pub(super) pull_lock: tokio::sync::Mutex<()>,
     state: Mutex<State>,
 }
@@ -88,7 +88,7 @@ impl Pulls {
 }
 
 impl InUse {
-    /// Wraps a local image. It needs no lock, because homelab deletes only images that it has pulled.
+    /// Wraps an image that homelab didn't pull. Such an image needs no lock, because homelab never deletes it.
     pub(crate) fn unguarded(image: &Image) -> Self {
         Self {
             fingerprint: image.fingerprint.clone(),

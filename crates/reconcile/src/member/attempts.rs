@@ -72,7 +72,7 @@ impl Attempts {
         since(&mut self.waiting_since, *waiting == Waiting::Others);
     }
 
-    /// Adds the facts learned from errors to the observed member.
+    /// Copies `busy_volumes` and `sole_images`, which Incus reveals only in errors, to the member `name` in `seen`.
     pub(super) fn annotate(&self, seen: &mut ObservedCluster, name: &str) {
         if let Some(member) = seen.members.iter_mut().find(|member| member.name == name) {
             member.busy_volumes = self.busy_volumes.clone();
@@ -80,7 +80,7 @@ impl Attempts {
         }
     }
 
-    /// Records a step before it runs, because its response may be lost.
+    /// Records a step. Call this before running the step, because Incus may execute it and the response may be lost.
     pub(super) fn record_step(&mut self, step: &Step) {
         self.asked_before = self.history.asked_to_join;
         self.steps += counted(step);
@@ -113,7 +113,7 @@ impl Attempts {
         Ok(())
     }
 
-    /// Parses Incus's refusal to remove a member, and records the images that only this member has. False if none.
+    /// Records the images that exist only on this member, from Incus's removal error. Returns whether there are any.
     fn record_sole_images(&mut self, message: &str) -> bool {
         let images =
             parse_removal_blockers(message).filter(|blockers| blockers.what.contains("image"));
@@ -128,7 +128,7 @@ impl Attempts {
             self.history.version_error = Some(message);
             return;
         }
-        // If the response was lost, the join may still be running.
+        // Don't count a lost response as a failure, because the join may still be running.
         if !error.is_interrupted() {
             self.history.failed_joins += 1;
             self.history.last_failed_fingerprint = Some(machine.to_owned());
@@ -202,7 +202,7 @@ mod tests {
         };
         assert_eq!(take(not_begun()), (true, 0, false, false));
         assert_eq!(take(failed()), (false, 1, true, true));
-        // `asked_to_join` stays true after an earlier attempt.
+        // A request that never reaches the machine doesn't reset `asked_to_join`.
         assert_eq!(take(not_begun()), (true, 1, true, true));
     }
 

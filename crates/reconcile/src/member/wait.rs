@@ -1,4 +1,4 @@
-//! Sleeps between two passes of a member, and reports the reason.
+//! Sleeps between two passes of a member's join or removal, and reports what the provider is waiting for.
 
 use core::fmt;
 use core::time::Duration;
@@ -63,8 +63,8 @@ impl<'a> Wait<'a> {
         }
     }
 
-    /// Sleeps while no clustered server answers, until the retry budget is used up. The cluster may be electing a
-    /// leader, or be gone.
+    /// Sleeps because no cluster member answers, perhaps during a leader election. Fails if the retry budget is used
+    /// up.
     pub(super) async fn for_cluster(&mut self) -> Result<(), MemberError> {
         let waiting = removal::Waiting::Cluster;
         if self.retries.is_exhausted() {

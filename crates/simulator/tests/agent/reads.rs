@@ -52,8 +52,8 @@ async fn an_agent_that_loses_its_role_within_a_step_sends_no_further_change() {
     let site = Site::with(&["db"]).await;
     let first = site.acting().await.name;
     let (name, mut has_created) = (first.clone(), false);
-    // Once the acting agent has created the workload, its list requests fail. So only its check that it is still the
-    // acting agent can keep it from starting the workload.
+    // Fail the agent's list requests after it has created the workload, so that it can't observe any change.
+    // The agent must still notice that it has lost its role, and must not start the workload.
     site.disturb(move |who, line| match who == name {
         true if line.starts_with("POST /1.0/instances") => {
             has_created = true;

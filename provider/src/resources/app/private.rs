@@ -38,7 +38,7 @@ pub(super) struct Private {
     /// The current digest of an image with `track = "follow"`, if the lookup succeeded.
     #[serde(default)]
     pub(super) followed: Option<String>,
-    /// The digest that the image's name points to now. Set if the pinned image was deleted and workloads were missing.
+    /// The current digest of the image reference. Set if workloads must be recreated but their pinned image is deleted.
     #[serde(default)]
     pub(super) remade: Option<String>,
     /// The machines that have per-node secrets stored. `None` if unknown.
@@ -56,8 +56,8 @@ pub(super) struct Private {
     /// Whether OpenTofu is replacing the app. The destroy then keeps the volumes for the new app.
     #[serde(default)]
     pub(super) replaced: bool,
-    /// The new app's name and type, set by the plan of a create that received no private state. A destroy that finds
-    /// this field set is replacing a tainted app, whose workloads the new app can reuse.
+    /// The name and type of the app to create. `plan` sets this if it gets no private state: the app is new or tainted.
+    /// If a destroy sees this field, OpenTofu is replacing a tainted app, and the new app can reuse the old workloads.
     #[serde(default)]
     pub(super) taken_up_by: Option<(String, String)>,
     /// The certificate fingerprint of the app's cluster. The provider accepts no other cluster for this app.
@@ -68,7 +68,7 @@ pub(super) struct Private {
     pub(super) cluster_host: Option<String>,
 }
 
-/// Serializes `observation` with an extra field, `unfinished`, from which older providers learn the stopped workloads.
+/// Serializes `observation` and adds the field `unfinished`, which lists the stopped workloads for older providers.
 fn with_stopped_names<S: Serializer>(
     observation: &Observation,
     serializer: S,
@@ -164,8 +164,8 @@ impl Private {
         self.failed_image.clone().filter(|_| same)
     }
 
-    /// Returns the replacement digest for the image of `declared`, if the pinned image was deleted and workloads are
-    /// missing.
+    /// Returns the digest from which to recreate the missing workloads of `declared`, if their pinned image was
+    /// deleted.
     pub(super) fn replacement_digest(&self, declared: &AppSpec) -> Option<String> {
         let same = self.spec.as_ref()?.names_same_image(declared);
         let is_needed = !has_every_workload(declared, &self.observation);
@@ -193,7 +193,7 @@ impl Private {
     }
 }
 
-/// Returns the name and type, which must both match for a new app to resume an unfinished app's workloads.
+/// Returns an app's name and type. A new app reuses a tainted app's workloads only if both values match.
 pub(super) fn name_and_type(object: &Value) -> Option<(String, String)> {
     let text = |name| object.attr(name).as_str().map(str::to_owned);
     text("name").zip(text("type"))

@@ -35,8 +35,8 @@ pub(super) fn check_name_lengths(
             element("volumes", &volume),
             "The name of a storage volume is too long",
             format!(
-                "Incus would call it {name:?}, which has {} characters. Expected at most {limit}. Choose a shorter name for the \
-                 volume or for the app. Nothing was changed.",
+                "The volume's name in Incus would be {name:?}, which has {} characters. Expected at most {limit}. \
+                 Choose a shorter name for the volume or for the app. Nothing was changed.",
                 name.len()
             ),
         ));
@@ -60,8 +60,8 @@ pub fn check_foreign_volumes(
             format!("The volume {name} belongs to the project {project:?}"),
             format!(
                 "The provider's project has no volumes of its own (`features.storage.volumes`), so it shares the \
-                 volumes in the pool {pool} with that project. The data was left alone. Choose another name for the \
-                 app or for the volume, or a project with volumes of its own."
+                 volumes in the pool {pool} with the project {project:?}. The existing volume was not changed. Choose \
+                 another name for the app or for the volume, or use a project that has volumes of its own."
             ),
         ))
     };

@@ -74,8 +74,8 @@ pub fn decide(
     }
 }
 
-/// Splits volumes into (originals, copies made by hand). A copy has the same name and config keys as its original.
-/// `pool_of` returns a volume's declared pool. If the original is ambiguous, all count as copies and survive a destroy.
+/// Splits volumes into (originals, copies that a user made). A destroy deletes only the originals. An original is in
+/// its declared pool, which `pool_of` returns. If several volumes could be the same original, all count as copies.
 pub fn split_off_copies(
     seen: Vec<ObservedVolume>,
     pool_of: impl Fn(&str) -> Option<String>,
@@ -108,8 +108,8 @@ pub fn unreachable_instances(
         .collect()
 }
 
-/// Filters `busy`, the instances with running operations, down to those that are not foreign. For example, `web-api-g3`
-/// looks like a workload of `web` but belongs to `web-api`, and a user may have a shell in it for hours.
+/// Removes the instances of other owners from `busy`, the instances with running operations. Otherwise a destroy of
+/// `web` would wait for a shell in `web-api-g3`, which is named like its workloads but belongs to the app `web-api`.
 pub fn pending(observation: &Observation, mut busy: BTreeSet<String>) -> BTreeSet<String> {
     busy.retain(|name| !observation.foreign.contains_key(name));
     busy
@@ -198,8 +198,8 @@ mod tests {
         assert_eq!(pending(&observation, busy), ours);
     }
 
-    /// A destroy must not finish while an unreachable instance may belong to the app. Instances in another app's record
-    /// don't count.
+    /// A destroy must not finish while an unreachable instance may belong to the app. The destroy ignores instances
+    /// that another app's rollout record lists.
     #[test]
     fn instances_on_unreachable_members_may_belong_to_the_app() {
         let names = ["web-g0", "web-0-g1", "pet", "db-g0"];

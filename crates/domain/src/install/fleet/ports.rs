@@ -27,7 +27,7 @@ enum Socket<'a> {
     },
 }
 
-/// Whether the device's `type` is known, and for a proxy also its `listen` and `bind`.
+/// Whether the plan knows the device's `type`. For a proxy device, `listen` and `bind` must be known too.
 pub(super) fn is_known(device: &Given<GivenMap>) -> bool {
     let Some(keys) = device.known() else {
         return !device.is_unknown();

@@ -113,7 +113,7 @@ pub struct DeclaredTailscale {
     pub serve_enabled: Given<bool>,
     pub serve_port: Given<u64>,
     pub serve_service: Given<String>,
-    /// The port that Tailscale listens on. `incusos_release` must be [`super::NEWEST_FIELDS`] or later to set it.
+    /// The port that Tailscale listens on. Requires an `incusos_release` of [`super::NEWEST_FIELDS`] or later.
     pub port: Given<u64>,
 }
 

@@ -51,7 +51,7 @@ pub struct Server {
     pub clustered: bool,
     /// Whether a bootstrap or join operation is running on the server.
     pub busy: bool,
-    /// `cluster.https_address`. On a standalone server, only a join attempt or the user sets it.
+    /// `cluster.https_address`. If a standalone server has this key, an earlier join attempt or the user has set it.
     pub cluster_address: Option<String>,
     /// `core.https_address`.
     pub https_address: Option<String>,

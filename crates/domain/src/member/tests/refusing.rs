@@ -117,7 +117,7 @@ fn an_unlisted_machine_with_the_cluster_certificate_is_refused() {
     }
 }
 
-/// A real machine got stuck like this when the database leader died during the machine's join.
+/// A join can hang if the database leader dies during it. The provider must then fail instead of waiting.
 #[test]
 fn a_machine_that_got_stuck_in_its_join_is_not_waited_for() {
     let after = |asked_to_join, seconds| History {
@@ -131,7 +131,7 @@ fn a_machine_that_got_stuck_in_its_join_is_not_waited_for() {
             "waiting-for-host: the machine does not answer",
         ),
         (after(true, 30), "refused: the machine is stuck in its join"),
-        // Without a join request, the machine may just be booting for the first time.
+        // If the provider hasn't asked the machine to join, keep waiting: the machine may be on its first boot.
         (
             after(false, 600),
             "waiting-for-host: the machine does not answer",

@@ -1,5 +1,5 @@
 //! Decides whether a provider may write the next revision of an app's entry, and returns the revision number.
-//! Workloads of an app without an entry are refused, because their config keys don't say which fleet owns them.
+//! Refuses the write if the app has workloads but no entry, because those workloads may belong to another fleet.
 
 use super::{Entry, Executor, Kind, RevisionName};
 use crate::app::observation::{Observation, Workload};
@@ -22,7 +22,7 @@ pub enum Refusal {
     /// A user has protected workloads of the app against deletion.
     #[error("these instances are protected against deletion: {}", workloads.join(", "))]
     Protected { workloads: Vec<String> },
-    /// The entry's executor is the agent.
+    /// The app's entry says that the agent, not the provider, runs its rollouts.
     #[error("the agents of the fleet manage the rollouts of this app")]
     ExecutedByAgent,
     /// The current revision can't be parsed, so it must not be replaced.
@@ -32,7 +32,7 @@ pub enum Refusal {
         profile: RevisionName,
         reason: String,
     },
-    /// The app was published for another Incus project than the provider's.
+    /// The app's workloads are in one Incus project, but the provider is configured for a different project.
     #[error("its workloads are in the project {published}, and the provider is set to {ours}")]
     OtherProject {
         /// The project in the entry.
@@ -96,7 +96,7 @@ pub fn check_strays(
     }
 }
 
-/// Refuses to destroy an app with a delete-protected workload, which would be stopped but could not be deleted.
+/// Refuses to destroy an app with a delete-protected workload. The destroy would stop that workload and then fail.
 pub fn check_protected(observation: &Observation) -> Result<(), Refusal> {
     let workloads = observation.workloads.iter().map(|one| &one.name);
     let protected = workloads.filter(|name| observation.protected.contains(*name));
@@ -141,7 +141,7 @@ impl AdmissionState<'_> {
         if entry.executor == Executor::Agent {
             return Err(Refusal::ExecutedByAgent);
         }
-        // A create that was interrupted before it wrote a rollout record has created nothing.
+        // An app has no workloads if its creation was interrupted before the first rollout record was written.
         let has_workloads = self.has_record || entry.created.is_some();
         match &entry.project {
             Some(published) if published != project && has_workloads => {

@@ -38,8 +38,8 @@ impl FailedAttempt {
 pub struct Stop {
     pub by: StopCause,
     pub at: Moment,
-    /// When the instance last started before this stop, in Incus's format. If Incus reports another start time, the
-    /// instance has restarted and this `Stop` is outdated.
+    /// The instance's last start time before this stop, as Incus reported it. If Incus now reports a different start
+    /// time, the instance has restarted and this `Stop` is outdated.
     pub start: String,
     /// The app's revision when the workload stopped.
     pub revision: u64,

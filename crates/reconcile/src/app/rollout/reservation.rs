@@ -12,7 +12,7 @@ use domain::app::rollout::memory::Reserved;
 use domain::app::rollout::step::Step;
 use tokio::time::Instant;
 
-/// How long an address stays reserved. By then Incus lists its instance.
+/// How long a new workload's IP address stays reserved. After this time, Incus lists the workload with its address.
 const ADDRESS_TIME: Duration = Duration::from_secs(60);
 
 #[derive(Default)]
@@ -26,14 +26,14 @@ struct State {
     addresses: BTreeMap<String, (Ipv4Addr, Instant)>,
 }
 
-/// A guard. While it lives, the workloads that a decision creates count towards the load of their members.
+/// Counts workloads that are being created towards the load of their cluster members, until this guard is dropped.
 pub(super) struct Reservation<'a> {
     reservations: &'a Reservations,
     members: Vec<String>,
 }
 
 impl Reservations {
-    /// Calls `decide` with other apps' reservations, and reserves the members and addresses it picks, under one lock.
+    /// Passes other apps' reservations to `decide`, then reserves the members and addresses that `decide` picks.
     pub(super) fn decide(
         &self,
         own: &Observation,

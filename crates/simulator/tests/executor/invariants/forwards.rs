@@ -45,7 +45,7 @@ impl Judge {
         })
     }
 
-    /// If a forward points at a serving workload, its next target must have run for the whole health window.
+    /// A forward may switch from a serving workload only to a workload that has run for the whole health window.
     pub(super) fn traffic_moves_only_to_a_proven_workload(&self, before: &[Forward]) -> Judged {
         let proven = |name: &str| self.seen.get(name).filter(|one| self.is_proven(one));
         let served = |member: &String| {
@@ -95,8 +95,8 @@ impl Judge {
         )
     }
 
-    /// After a successful apply, each member that runs a workload forwards the `declared` port to a local workload.
-    /// The app has no other port, and none after a destroy. No forward is empty or has a `pending` config key.
+    /// After a successful apply, each member with a workload of the app forwards only port `declared` to that workload.
+    /// After a destroy, the app has no forwarded port. No forward may be empty or have a `pending` config key.
     pub(crate) fn forwards_are_as_declared(&self, declared: Option<u16>) -> Judged {
         let own: Vec<_> = ports(&self.forwards)
             .filter(|(_, port)| port.workload().is_some())

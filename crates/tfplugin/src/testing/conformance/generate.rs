@@ -28,7 +28,7 @@ const MOST_ELEMENTS: usize = 3;
 pub(super) fn config(schema: &Schema, hints: &Hints) -> BoxedStrategy<Value> {
     let configs = |tidy| object(&schema.attributes, "", hints, tidy, false);
     let of = schema.object_type();
-    // Set the attributes that a hint's object omits to null. If a hint has the wrong type, `encoded` reports it later.
+    // A hinted object may omit attributes, so fill those with null. `encoded` later reports hints of the wrong type.
     let shaped = move |config: Value| config.clone().conform(&of).unwrap_or(config);
     let configs = prop_oneof![3 => configs(true), 1 => configs(false)];
     configs.prop_map(shaped).boxed()

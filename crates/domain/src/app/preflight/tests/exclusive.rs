@@ -19,12 +19,12 @@ fn neighbour(name: &str, project: &str, member: &str, listen: &str) -> ClusterIn
     }
 }
 
-/// Each workload needs its own member on which no instance of any project has the port.
+/// Each workload that listens on a host port needs a member where no other instance, in any project, uses that port.
 #[test]
 fn ports_of_the_host_must_be_free() {
     let port = "workload.devices[\"http\"][\"listen\"]: A port of the host is not free";
     let any = "tcp:0.0.0.0:80";
-    // `taken` lists the listen address of another instance on n1, and then on n2.
+    // `taken[0]` is the listen address of an unrelated instance on n1, and `taken[1]` of an instance on n2.
     for (count, listen, taken, fits) in [
         (2, any, &[][..], true),
         (3, any, &[], false),
@@ -138,7 +138,7 @@ fn a_fixed_address_of_another_instance_is_found_while_the_old_generation_serves(
     ] {
         assert!(said.contains(part), "{part}: {said}");
     }
-    // Measured: Incus refuses to change one address while the other still conflicts.
+    // If the IP and MAC addresses both conflict, Incus accepts only a command that changes both at once.
     let (declared, there) = both_have(&[br0, ip, mac], &[br0, ip, mac]);
     for said in issue_texts(&declared, &there, &[]) {
         let command = "incus config device set copy eth0 ipv4.address=… hwaddr=…";

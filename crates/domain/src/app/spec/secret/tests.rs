@@ -87,7 +87,7 @@ fn only_a_new_version_replaces_stored_values() {
     }
 }
 
-/// Adding a machine needs no new version and keeps the other machines' values. Removing a machine drops its values.
+/// Per-machine secrets follow added and removed machines, without a new `node_secrets_wo_version`.
 #[test]
 fn a_machine_is_added_without_a_new_version() {
     let was = spec(Some(1), Some(1), Some(7));

@@ -23,8 +23,8 @@ pub(super) fn check(names: &[Given<String>], machine: &machine::Declared, issues
         issues.push(Issue::new(
             crate::value::issue::attribute("applications"),
             "A seed has an empty list of applications",
-            "The IncusOS installer refuses an empty list. Expected at least \"incus\". Remove applications to get \
-             that default.",
+            "The IncusOS installer refuses an empty list. Expected at least \"incus\". Remove the attribute \
+             `applications` to install only Incus.",
         ));
     }
     let mut seen: Vec<&str> = Vec::new();
@@ -60,7 +60,7 @@ pub(super) fn check(names: &[Given<String>], machine: &machine::Declared, issues
         if seen.contains(&name) {
             refuse(
                 "An application is listed twice in a seed",
-                format!("{name:?} is already in the list. Remove one of the two."),
+                format!("The application {name:?} is already in the list. Remove one entry."),
             );
         } else if let (Some(first), true) = (primary, *is_primary) {
             refuse(
@@ -73,8 +73,8 @@ pub(super) fn check(names: &[Given<String>], machine: &machine::Declared, issues
             refuse(
                 "A cluster member must run Incus",
                 format!(
-                    "The machine has a role, so it needs Incus, but {name:?} would replace Incus. Expected \"incus\" \
-                     or \"incus-lts-7.0\". Remove {name:?}, or remove the machine's role."
+                    "The machine has a cluster role, so it needs Incus, but the application {name:?} would replace \
+                     Incus. Expected \"incus\" or \"incus-lts-7.0\". Remove {name:?}, or remove the machine's role."
                 ),
             );
         }

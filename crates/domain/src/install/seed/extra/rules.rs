@@ -37,7 +37,7 @@ fn check_provider(file: &Json, faults: &mut Vec<String>) {
             .is_none()
         {
             faults.push(format!(
-                "config.{field} is missing. Set it, because the provider operations-center needs it."
+                "config.{field} is missing. Set it, because IncusOS needs it to connect to Operations Center."
             ));
         }
     }

@@ -22,7 +22,7 @@ impl Guard {
             .args(["lab", "guard"])
             .arg(&record.directory)
             .stdin(Stdio::piped())
-            // If the guard inherited stdout or stderr, a pipe from the runner would stay open until the guard exits.
+            // Don't inherit stdout and stderr, or a program that reads the runner's output would wait for the guard.
             .stdout(Stdio::null())
             .stderr(Stdio::null())
             .process_group(0)

@@ -118,7 +118,7 @@ impl Registry {
             fs::write(&path, format!("{username}:{hash}\n"))?;
             config["auth"] = json!({ "htpasswd": { "realm": "lab", "path": path } });
         }
-        // JSON is YAML.
+        // The registry expects YAML, and JSON is valid YAML.
         let file = folder.join("config.yml");
         fs::write(&file, config.to_string())?;
         let output = folder.with_extension("out");
@@ -147,8 +147,8 @@ impl Registry {
         Ok(())
     }
 
-    /// Pushes an image under `tag`, and returns its digest. Its workload prints `line` and serves `version`, such as
-    /// `v1`.
+    /// Pushes an image under `tag`, and returns the image's digest. A workload of this image prints `line`, and answers
+    /// requests with `version`, such as `v1`.
     pub fn push(&self, repository: &str, tag: &str, version: &str, line: &str) -> Result<String> {
         let image = self.upload(repository, Kind::App, version, line)?;
         self.put_manifest(repository, tag, MANIFEST, &image.manifest)

@@ -160,8 +160,8 @@ fn wrong_certificates(
     write(pair, workspace)
 }
 
-/// Connects through a remote of the Incus client and through environment variables. Also checks the data source's
-/// warnings.
+/// Tests two more ways to configure the provider: a remote of the `incus` CLI, and environment variables. Also checks
+/// the warnings of the cluster data source.
 fn other_ways(
     lab: &Lab,
     workspace: &mut Workspace,
@@ -192,7 +192,7 @@ fn other_ways(
     let remote = |name: &str| format!("provider \"homelab\" {{\n  remote = \"{name}\"\n}}\n");
     workspace.main(&format!("{}{app}", remote("lab")))?;
     workspace.expect_empty_plan()?;
-    // The Incus client trusts the remote `other`, but the OpenTofu state belongs to a different cluster.
+    // The remote `other` is trusted, but it is not the cluster that the OpenTofu state records.
     workspace.main(&format!("{}{app}", remote("other")))?;
     workspace.plan_fails_with("The provider's settings name two clusters")?;
     workspace.main(&format!("{}{app}", remote("elsewhere")))?;

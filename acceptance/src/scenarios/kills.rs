@@ -41,7 +41,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
 ];
 
-/// An upper bound on the requests of an operation, so that an endless one fails the test.
+/// The most requests that an operation may send. The limit makes an endless operation fail the test.
 const MOST_REQUESTS: usize = 400;
 
 /// The operation to interrupt.

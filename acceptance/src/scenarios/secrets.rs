@@ -41,7 +41,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
 ];
 
-/// The first value of the secret. No file may contain it.
+/// The secret's initial value. It must not appear in OpenTofu's state, plan or log.
 const FIRST: &str = "correct-horse-battery";
 const SECOND: &str = "staple-was-that-a-horse";
 
@@ -95,7 +95,7 @@ fn nowhere_else(context: &Context) -> Result<()> {
     expect_no_stored_secret(&workspace)?;
     expect_stored_secrets(&observer, fleet, &[("secret.secret.r1", FIRST)])?;
 
-    // A new value without a new version plans nothing, because the state has no old value to compare.
+    // Changing a secret without changing its version gives an empty plan, because the state doesn't store the secret.
     workspace.set("TF_VAR_token", SECOND);
     workspace.expect_empty_plan()?;
 
@@ -154,7 +154,7 @@ fn printed(context: &Context) -> Result<()> {
     workspace
         .apply_fails_with("the health command ended with 1: got (secret)")?
         .says_not(SECOND)?;
-    // The error reaches the state with the next refresh.
+    // A refresh copies the failed apply's error into `last_error` in the state.
     workspace.run(&["refresh", "-no-color"])?.succeeded()?;
     let state = workspace.attributes("homelab_app.printed")?;
     let error = state["last_error"].as_str().unwrap_or_default();

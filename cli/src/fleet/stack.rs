@@ -1,4 +1,4 @@
-//! `--stack NAME`: applies a command to all apps of a stack. A bare `NAME` could mean either an app or a stack.
+//! `--stack NAME`: applies a command to all apps of a stack. It is a flag because an app may have the same name.
 
 use domain::agent::report::{self, Finding, Report};
 use domain::stack::{apps, step};
@@ -42,7 +42,7 @@ pub(super) fn report(cluster: &Cluster, look: &Snapshot, stack: &str) -> Result<
     match apps::find(&look.fleet, stack, &cluster.project) {
         Ok(spec) => {
             let steps = step::steps(spec, &look.stack(stack)).into_iter();
-            let what = format!("A volume of stack {stack} is not as declared");
+            let what = format!("A volume of stack {stack} differs from its declaration");
             report.problems.extend(
                 steps.map(|step| problem(what.clone(), format!("Run `tofu apply` to {step}."))),
             );

@@ -212,7 +212,7 @@ impl Client {
     ) -> Result<(usize, Reply), Error> {
         let mut attempts = Vec::new();
         let mut timeouts = 0;
-        // The one extra attempt lets a client with a single endpoint retry a failed read.
+        // Allow one attempt more than there are endpoints, so that even a single endpoint gets a retry of a read.
         for _ in 0..=self.links.len() {
             let Some(index) = self.choose(&mut attempts).await else {
                 break;

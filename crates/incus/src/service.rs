@@ -66,7 +66,7 @@ pub async fn get(
         let (mut sender, driver) = http1::handshake(TokioIo::new(stream))
             .await
             .map_err(TransportError::Broken)?;
-        // Dropping the `JoinSet` aborts the driver, which closes the connection.
+        // `driver` runs the HTTP connection. Dropping the `JoinSet` aborts that task and so closes the connection.
         let mut drivers = JoinSet::new();
         drivers.spawn(driver);
         let response = sender

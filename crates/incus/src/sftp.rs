@@ -74,14 +74,14 @@ fn uid(reply: &Reply) -> Result<u32, ResponseError> {
     }
 }
 
-/// Parses the SFTP status in the response to the last packet.
+/// Parses an SFTP status packet, and returns an error unless it reports success.
 fn status(reply: &Reply) -> Result<(), ResponseError> {
     if reply.status != StatusCode::SWITCHING_PROTOCOLS {
         envelope::nothing(reply)?;
     }
     let message = match &reply.body[..] {
         [STATUS, _, _, _, _, 0, 0, 0, 0, ..] => return Ok(()),
-        // The request id and the status code are followed by the length of the message.
+        // Packet layout: type (1 byte), request id (4), status code (4), message length (4), message.
         [STATUS, _, _, _, _, _, _, _, _, 0, 0, high, low, rest @ ..] => {
             let length = usize::from(u16::from_be_bytes([*high, *low]));
             String::from_utf8_lossy(rest.get(..length).unwrap_or(rest)).into_owned()

@@ -111,8 +111,8 @@ impl ConnectionPool {
                 Ok(()) => {}
             }
             if !holds() {
-                // Close the unused connection instead of pooling it. A new connection that sends nothing makes Incus
-                // block all other clients of its unix socket.
+                // Close the connection instead of pooling it. While a new connection to the unix socket has sent
+                // nothing, Incus serves no other client of that socket.
                 return Err(Failure::NotSent(TransportError::Withheld));
             }
             match connection.sender.try_send_request(message).await {

@@ -59,13 +59,13 @@ pub async fn renew(cluster: &Cluster, spec: &AppSpec, digest: String) -> Result<
         return Ok(digest);
     }
     match resolve_local_or_shipped(cluster, image).await {
-        // Don't fail yet, because the app may need no new workload.
+        // A missing image is no error here, because the rollout may not need to create a workload.
         Err(Error::Image(ImageError::NoImage { .. })) => Ok(digest),
         resolved => resolved,
     }
 }
 
-/// Resolves a local image, or else the agent image that ships with this program.
+/// Resolves an image in the cluster. If it is missing, tries the agent image that ships with this program.
 async fn resolve_local_or_shipped(cluster: &Cluster, image: &Image) -> Result<String, Error> {
     match resolve_local(cluster, &image.reference).await {
         Err(missing @ Error::Image(ImageError::NoImage { .. })) => {
@@ -97,7 +97,7 @@ async fn all(cluster: &Cluster) -> Result<Arc<Vec<image::Image>>, Error> {
 
 async fn list(cluster: &Cluster) -> Result<Vec<image::Image>, Error> {
     match cluster.client.send(image::list(&cluster.project)).await {
-        // The preflight reports a missing project.
+        // The project doesn't exist. The preflight check reports that, so don't fail here.
         Err(error) if error.is_not_found() => Ok(Vec::new()),
         images => Ok(images?),
     }
@@ -163,7 +163,7 @@ async fn oci_digest(
                 .digest(&tag)
                 .await
         }
-        // Validation rejects such a name, so another version of homelab wrote this declaration.
+        // This version of homelab rejects unparsable image names, so another version must have stored this one.
         None => Err(image_server::Error::NotFound {
             wanted: format!("{written:?}"),
         }),

@@ -32,7 +32,7 @@ pub(crate) use write::{forward, pin};
 /// The connect timeout, long enough for one lost packet.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(1500);
 
-/// A port that should always be closed. If a connection to it succeeds, a proxy has accepted the connection.
+/// A port on which no host should listen. If it accepts a connection, a proxy or VPN is intercepting connections.
 const UNASSIGNED_PORT: u16 = 4;
 
 /// The caches and locks that all services of one process share.
@@ -41,16 +41,16 @@ pub(crate) struct Shared {
     network: SingleFlight<Network>,
     /// A cache of member addresses that were read from network interfaces, with the time of each read.
     hosts: tokio::sync::Mutex<BTreeMap<Option<String>, (Ipv4Addr, Instant)>>,
-    /// One lock for each member, held from the read of a forward to its write.
+    /// One lock per member. A task holds the lock while it reads, changes and writes a network forward of that member.
     writing: tokio::sync::Mutex<BTreeMap<Option<String>, Arc<tokio::sync::Mutex<()>>>>,
 }
 
-/// Whether an app may have network forwards.
+/// Whether network forwards may exist for an app: it declares a `service`, or its rollout record has `has_forwards`.
 pub(crate) fn concerns(spec: &AppSpec, work: &RolloutRecord) -> bool {
     spec.service.is_some() || work.has_forwards
 }
 
-/// Builds the initial service state of an app from the network state.
+/// Returns an app's `ServiceState` with only `network` and `owner` filled in.
 pub(crate) fn of_app(network: Arc<Network>, project: &str, app: &str) -> ServiceState {
     ServiceState {
         network,
@@ -59,7 +59,7 @@ pub(crate) fn of_app(network: Arc<Network>, project: &str, app: &str) -> Service
     }
 }
 
-/// Returns the name that marks an app's ports in a forward. It includes the project, as projects can share a bridge.
+/// Returns `project/app`, which marks an app's ports in a network forward. Several projects can share a forward.
 fn owner(project: &str, app: &str) -> String {
     format!("{project}/{app}")
 }
@@ -80,7 +80,7 @@ async fn answering(dialer: Dialer<'_>, listen: &ForwardKey, mut ports: Vec<Port>
         .collect()
 }
 
-/// Returns the TCP ports in `ports` that a program listens on. Returns none if a proxy accepts every connection.
+/// Returns the TCP ports in `ports` that are in use. The result is empty if a proxy or VPN intercepts connections.
 async fn in_use(dialer: Dialer<'_>, listen: &ForwardKey, ports: Vec<Port>) -> Vec<Port> {
     let used = answering(dialer, listen, ports).await;
     if !used.is_empty() && is_intercepted(dialer, listen.address).await {

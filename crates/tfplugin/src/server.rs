@@ -26,7 +26,7 @@ use crate::{
 
 pub(crate) use controller::Controller;
 
-/// The size limit in bytes for requests and responses. The server holds several copies of a value in memory.
+/// The size limit in bytes for requests and responses. It bounds memory use, as the server copies each value.
 const LARGEST_MESSAGE: usize = 256 << 20;
 
 /// The gRPC service that wraps a provider.

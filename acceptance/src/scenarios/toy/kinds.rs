@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 
 use super::ToyFixture;
 
-/// A box with every attribute. Some values are deliberately awkward: 0.1, an integer too large for a double, a duration
-/// with another spelling, and an object in a dynamic value.
+/// The HCL of the toy provider's box resource, with every attribute set. Some values are easy to alter by accident:
+/// 0.1, an integer too large for a double, the duration `90m` (equal to `1h30m`), and an object in a dynamic value.
 const EVERYTHING: &str = r#"
   note     = "grüß \"dich\"\n${"$"}{x}"
   weight   = 0.1
@@ -133,7 +133,7 @@ pub(super) fn converge(room: &ToyFixture) -> Result<()> {
     Ok(())
 }
 
-/// Checks that the state has the configured values unchanged, and the computed ones.
+/// Checks that the state contains the configured values exactly as written, and also the computed values.
 fn as_written(attributes: &Value) -> Result<()> {
     for (pointer, expected) in [
         ("/note", json!("grüß \"dich\"\n${x}")),

@@ -60,7 +60,7 @@ pub mod key {
     pub const IMAGE: &str = "user.homelab-ops.image";
     /// The [`AppSpec::hash`](super::AppSpec::hash) of the spec that the workload was created from.
     pub const SPEC: &str = "user.homelab-ops.spec";
-    /// [`AppSpec::unsized_hash`](super::AppSpec::unsized_hash), on workloads whose volumes have a size.
+    /// The spec's [`unsized_hash`](super::AppSpec::unsized_hash). Set only if the app declares a size for a volume.
     pub const UNSIZED_SPEC: &str = "user.homelab-ops.unsized-spec";
     /// The health stamp: the start of the current unbroken run of healthy checks (RFC 3339).
     pub const HEALTHY_SINCE: &str = "user.homelab-ops.healthy-since";
@@ -69,13 +69,13 @@ pub mod key {
     pub const HEALTHY_START: &str = "user.homelab-ops.healthy-start";
     /// Signals that an agent is ready. The agent writes its start time to this key after first reading the cluster.
     pub const READY: &str = "user.homelab-ops.ready";
-    /// A storage volume's key in the app's `volumes`.
+    /// On a storage volume: the name under which the app declares it in `volumes`, such as `data`.
     pub const VOLUME: &str = "user.homelab-ops.volume";
-    /// Marks a new storage volume of an app with an OCI image, until a workload has started with the volume.
+    /// Marks a storage volume with which no workload has started yet. Set only for apps with an OCI image.
     pub const NEW: &str = "user.homelab-ops.new";
     /// The Incus project whose workloads use a storage volume. Needed because projects can share one set of volumes.
     pub const PROJECT: &str = "user.homelab-ops.project";
-    /// The device settings that a workload has released for its successor, as JSON.
+    /// The device settings, as JSON, that were removed from this workload so that its replacement can use them.
     pub const RELEASED: &str = "user.homelab-ops.released";
     /// The name that an instance had when an app adopted it. A copy of the instance has this key but another name.
     pub const ADOPTED: &str = "user.homelab-ops.adopted";
@@ -287,8 +287,8 @@ impl AppSpec {
         }
     }
 
-    /// Whether all places are upgraded at once. That holds for per-node apps whose old generation keeps serving
-    /// meanwhile. Other apps upgrade one place at a time, so that a broken image stops at most one workload.
+    /// Whether a rollout upgrades all replicas at once. True for per-node apps whose old workloads keep running during
+    /// the upgrade. Other apps upgrade one replica at a time, so that a broken image stops at most one workload.
     pub fn rolls_in_parallel(&self) -> bool {
         // The agent app is excluded, because a new agent must pass its trial on one member first.
         self.replicas == Replicas::PerNode
@@ -296,7 +296,7 @@ impl AppSpec {
             && self.r#type != AppType::Agent
     }
 
-    /// Returns the address of the app's service, if it has its own.
+    /// Returns `service.address`, if the app declares it.
     pub fn address(&self) -> Option<std::net::Ipv4Addr> {
         self.service.as_ref()?.address
     }
@@ -315,7 +315,7 @@ impl AppSpec {
         self.placement.as_ref()?.member.as_deref()
     }
 
-    /// Whether both specs declare the same. Ignores resolved image digests and the spelling of addresses and sizes.
+    /// Whether two specs are equal, apart from resolved image digests and the spelling of addresses and sizes.
     pub fn declares_same(&self, other: &AppSpec) -> bool {
         self.without_digest().with_spelling_of(other) == other.without_digest()
     }
@@ -332,7 +332,7 @@ impl AppSpec {
         self.workload.kind == other.workload.kind && self.image.has_same_name(&other.image)
     }
 
-    /// Returns the spec without its resolved image digest and the instances to adopt.
+    /// Returns a copy without the fields that the user doesn't declare, such as the image digest and `adopts`.
     fn without_digest(&self) -> AppSpec {
         let mut spec = self.clone();
         (spec.image.digest, spec.secrets_revision) = (None, None);
@@ -351,7 +351,7 @@ impl AppSpec {
         volume_name(&self.name, self.place_name(place).as_deref(), volume)
     }
 
-    /// Returns the part of a name that identifies the place, or `None` for an app with one replica.
+    /// Returns the ordinal or machine name in a workload's name, such as `1` in `web-1-g0`; `None` for a sole replica.
     fn place_name(&self, place: &Place) -> Option<String> {
         match place {
             Place::Machine(machine) => Some(machine.clone()),
@@ -411,7 +411,7 @@ impl AppSpec {
     }
 }
 
-/// Returns the config keys that identify an app and a place.
+/// Returns the config key and value that hold a replica's machine or ordinal; `None` for an app's only replica.
 fn place_keys(place: &Place, is_alone: bool) -> Option<(String, String)> {
     match place {
         Place::Machine(machine) => Some((key::NODE.to_owned(), machine.clone())),

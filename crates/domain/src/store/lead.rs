@@ -24,7 +24,7 @@ pub struct LeadRecord {
     pub counter: u64,
     /// The time of the last write, by the writer's clock.
     pub at: Moment,
-    /// The revision of a failed agent upgrade, in which the upgraded agent took the lead but never completed a pass.
+    /// A revision of the agent app that was rejected, because its agent took the lead but never completed a pass.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rejected: Option<u64>,
 }

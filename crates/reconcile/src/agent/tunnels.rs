@@ -27,10 +27,10 @@ pub struct Tunnels {
 
 #[derive(Debug, Default)]
 struct Open {
-    /// Maps each target address to a pair: (number of the proxy device, socket of that device).
+    /// For each target address, the proxy device that leads there: the device's number, and its listening socket.
     sockets: BTreeMap<SocketAddr, (u16, PathBuf)>,
     next: u16,
-    /// Whether the container is known to have no tunnels. False at first, because devices survive a restart.
+    /// Whether the agent's container is known to have no tunnel devices. Starts false, as devices survive a restart.
     has_none: bool,
 }
 

@@ -203,7 +203,7 @@ pub(super) fn list_unfiltered(incus: &Incus) -> Bytes {
     Answer::list(instances.map(|instance| &instance.rendered[..])).body
 }
 
-/// Hangs while the instance's member is unreachable, and fails if the member doesn't come back in time.
+/// Waits until the instance's member is reachable. Fails if the member stays unreachable for too long.
 pub(super) async fn reach(incus: &Incus, of: &Key) -> Result<(), ApiError> {
     let found = incus
         .state()

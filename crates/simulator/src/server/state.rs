@@ -38,7 +38,7 @@ pub(super) const ARCHITECTURE: &str = "x86_64";
 pub(super) struct State {
     /// The cluster members. With only one member and no `certificate`, the server is standalone.
     pub(super) members: Vec<Member>,
-    /// The cluster certificate, if a machine created the cluster. Such a cluster can have a single member.
+    /// The cluster certificate, if clustering was enabled through the API. With it, even one member forms a cluster.
     pub(super) certificate: Option<Certificate>,
     /// The trusted certificates, by fingerprint.
     pub(super) trusted: BTreeMap<String, Trusted>,
@@ -56,7 +56,7 @@ pub(super) struct State {
     pub(super) networks: BTreeSet<String>,
     pub(super) forwards: Vec<Forward>,
     pub(super) instances: BTreeMap<Key, Instance>,
-    /// The member whose instances the next list omits.
+    /// A member whose instances will be missing from the next response that lists instances.
     pub(super) omitted: Option<String>,
     pub(super) operations: Operations,
 }
@@ -234,7 +234,7 @@ pub(super) fn is_on(config: &Config, key: &str) -> bool {
     config.get(key).map(String::as_str) == Some("true")
 }
 
-/// The valid key prefixes of instances and profiles. The simulator validates neither full keys nor values.
+/// The valid prefixes of config keys, such as `limits` in `limits.cpu`. The simulator checks only the prefix.
 const GROUPS: [&str; 17] = [
     "agent",
     "boot",

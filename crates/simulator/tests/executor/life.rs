@@ -1,4 +1,4 @@
-//! Tests of resumed, cancelled and newly placed rollouts.
+//! Tests resuming and cancelling a rollout, and the choice of members for new workloads.
 
 use std::time::Duration;
 

@@ -49,7 +49,7 @@ pub(crate) struct Port {
 }
 
 impl Port {
-    /// Returns the workload that the port is meant for, if the port belongs to the story's app.
+    /// Returns the workload named in this forwarded port's description; `None` if another app owns the port.
     pub(crate) fn workload(&self) -> Option<&str> {
         let (_, owned) = self.description.split_once('/')?;
         owned.strip_prefix(APP)?.strip_prefix(' ')

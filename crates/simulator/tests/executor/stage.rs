@@ -29,10 +29,10 @@ const IMAGES: [&str; 4] = [GOOD[0], GOOD[1], BAD[0], BAD[1]];
 /// How long the machines are off after a power cut.
 const OFF: Duration = Duration::from_secs(60);
 
-/// Longer than any delayed request or running operation can take.
+/// How long to wait for Incus to finish all delayed requests and running operations.
 const SETTLE_TIME: Duration = Duration::from_secs(600);
 
-/// Much longer than the timeout of an apply.
+/// The time after which a process counts as hung. It is much longer than the timeout of an apply.
 const FOR_EVER: Duration = Duration::from_secs(4 * 3600);
 
 struct Stage {

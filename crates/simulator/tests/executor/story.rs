@@ -42,7 +42,7 @@ pub(crate) enum Setup {
 }
 
 impl Setup {
-    /// Returns a declaration that is valid in this setup.
+    /// Returns an app declaration that is valid for this `Setup`.
     pub(crate) fn wish(self, image: &'static str, replicas: u32) -> Declaration {
         Declaration {
             image,
@@ -86,7 +86,7 @@ pub(crate) const GOOD: [&str; 2] = ["good-1", "good-2"];
 /// Images whose workloads exit or fail to start.
 pub(crate) const BAD: [&str; 2] = ["ends", "fails"];
 
-/// Each fault is injected at a request number below this limit. A whole rollout sends about this many requests.
+/// The upper bound for the number of the request that gets a fault. A whole rollout sends about this many requests.
 const REQUESTS: u64 = 150;
 
 pub(crate) fn story(seed: u64) -> Story {
@@ -108,7 +108,7 @@ pub(crate) fn story(seed: u64) -> Story {
     }
 }
 
-/// Returns a story with one upgrade. All members lose power before or after the request that `killed` selects.
+/// Returns a story in which all members lose power during an upgrade, at the request and moment given by `killed`.
 pub(crate) fn cut(kind: Kind, setup: Setup, replicas: u32, killed: (u64, Moment)) -> Story {
     let [before, after] = GOOD.map(|image| setup.wish(image, replicas));
     let trouble = Faults {
@@ -126,7 +126,7 @@ pub(crate) fn cut(kind: Kind, setup: Setup, replicas: u32, killed: (u64, Moment)
     )
 }
 
-/// Returns a story that applies a good image and then a broken one three times.
+/// Returns a story with four applies: one with a good image, then three with the broken `image`.
 pub(crate) fn failing(kind: Kind, image: &'static str) -> Story {
     let images = [GOOD[0], image, image, image];
     let wishes = images.map(|image| Setup::Bridge.wish(image, 2));

@@ -37,13 +37,13 @@ pub(crate) enum Moment {
 /// With network faults, one in this many requests is affected.
 const RARELY: u64 = 15;
 
-/// The longest delay of a response, in milliseconds. A member that is cut off delays requests about this long.
+/// The longest injected delay of a response, in milliseconds. It imitates a member that has lost its network.
 const LATE: u64 = 35_000;
 
 /// The longest delay before Incus handles a held request, in milliseconds.
 const HELD: u64 = 200_000;
 
-/// The log and the judge, which all processes of a story share.
+/// Holds the log and the invariant checker (`Judge`). All processes of a story share one `Monitor`.
 pub(crate) struct Monitor {
     notes: Mutex<Notes>,
     pub(crate) control: Control,
@@ -56,7 +56,7 @@ pub(crate) struct Notes {
     pub(crate) judge: Judge,
     /// The first broken invariant.
     pub(crate) violation: Option<Violation>,
-    /// The previous response to the instance list. If the next response is identical, the judge doesn't see it.
+    /// The previous instance list from Incus. `Judge::see` runs again only when the list changes.
     last: Bytes,
     /// The number of requests so far, including successful reads, which are not logged.
     requests: u64,

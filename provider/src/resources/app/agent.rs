@@ -41,7 +41,7 @@ pub(super) fn warn(
 /// Whether the agent is rolling out the latest revision, or waiting for a repaired workload to become healthy.
 pub(super) fn is_at_work(record: &AppRecord, phase: Phase) -> bool {
     let repairs = matches!(phase, Phase::Starting | Phase::Soaking | Phase::Promoting);
-    // A status for this revision means that the agent may be stuck. Return false, so that an apply runs and shows why.
+    // If the agent has stored a status for this revision, it may be stuck. Return false, so an apply shows the cause.
     let is_stuck = record
         .status
         .as_ref()

@@ -1,5 +1,5 @@
-//! Renders the agent's container, which has no NIC by default and reaches only its own member's Incus.
-//! Two proxy devices lead to the two usual paths of the Incus socket. The agent uses the one that answers.
+//! Renders the agent's container. By default it has no NIC, and reaches only the Incus of the member that hosts it. The
+//! Incus socket has two usual paths, so the container gets a proxy device for each. The agent tries both.
 
 use std::collections::BTreeMap;
 

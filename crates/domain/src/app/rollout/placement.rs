@@ -80,7 +80,7 @@ fn supports_architecture(machine: &str, image: &str) -> bool {
     machine == image || others.contains(&image)
 }
 
-/// Whether a member is online, and the placement, the project and the image's architecture all allow it.
+/// Whether a member is online, is allowed by `placement` and by the Incus project, and can run the app's image.
 pub fn is_eligible(observation: &Observation, member: &str, placement: Option<&Placement>) -> bool {
     let mut members = observation.members.iter();
     members.any(|one| {
@@ -100,7 +100,7 @@ pub enum NoMember {
         "no member can take a workload: none of {} is online and suitable. A suitable member accepts new instances and \
          supports the image's architecture{}{}",
         members.join(", "),
-        group.as_ref().map(|group| format!(". It must also be in the cluster group {group}")).unwrap_or_default(),
+        group.as_ref().map(|group| format!(". The member must also be in the cluster group {group}")).unwrap_or_default(),
         occupied_clause(occupied)
     )]
     Unsuitable {
@@ -111,14 +111,14 @@ pub enum NoMember {
         /// The members on which another instance uses a host port or an address that the workload needs.
         occupied: Vec<String>,
     },
-    /// The member that the app or its stack is bound to can't take the workload.
+    /// The app or its stack must run on `member`, but that member can't take the workload.
     #[error(
         "the app must run on member {member}, which can't take a workload. Check that the member is online, is in an \
          allowed cluster group and supports the image's architecture. Also check that no other instance there uses the \
          app's host ports or fixed addresses"
     )]
     Declared { member: String },
-    /// The member that has the place's local volumes is not online.
+    /// The replica has a local volume on a member that is not online.
     #[error("a volume of {place} is on member {member}, which is not online")]
     Pinned { place: Place, member: String },
 }

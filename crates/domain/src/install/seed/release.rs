@@ -14,9 +14,9 @@ pub const NEWEST_FIELDS: &str = "202610161222";
 /// The releases of IncusOS, grouped by the seed fields that they support. Older groups sort first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Release {
-    /// The fields as of August 2026.
+    /// Releases that support only the seed fields that existed in August 2026.
     Oldest,
-    /// Adds the fields of October 2026.
+    /// Releases that also support the seed fields added in October 2026.
     Newest,
 }
 

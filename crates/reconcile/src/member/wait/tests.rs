@@ -15,7 +15,7 @@ use crate::member::Changes;
 
 const HOUR: Duration = Duration::from_secs(3600);
 
-/// Runs `test` with this time limit, and returns the reported wait reasons.
+/// Runs `test` with the time limit `limit`. Returns one line for each time that `on_wait` was called.
 async fn waiting(
     limit: Duration,
     stop: CancellationToken,
@@ -91,11 +91,11 @@ async fn reports_each_reason_once() {
     assert_eq!(reported.await, expected);
 }
 
-/// A step may take ten minutes. That time must not count against the retries for a later error.
+/// Each completed step resets the retry budget, so that an error after a slow step is still retried.
 #[tokio::test]
 async fn progress_resets_the_retry_budget() {
     for (steps, is_tried_again) in [(2, false), (3, true)] {
-        // The deadline has expired, so a retry shows up as a timeout.
+        // The deadline has already passed, so `backoff` returns `TimedOut` exactly if it would have retried.
         waiting(Duration::ZERO, CancellationToken::new(), async |wait| {
             wait.note_progress(2);
             wait.retries = RetryBudget::used_for(Duration::from_secs(600));

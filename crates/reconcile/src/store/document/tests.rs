@@ -59,7 +59,7 @@ fn an_entry_of_a_member_is_read_as_it_was_written() {
     }
 }
 
-/// An app and a member may share a name, and the highest revision of each counts.
+/// An app and a member may have the same name. Only the highest revision of the app and of the member is read.
 #[test]
 fn one_list_shows_apps_and_members() {
     let app: Entry<AppSpec> = Entry {
@@ -158,7 +158,7 @@ fn app_profile_keys_are_stable() {
     assert_eq!(keys, Keys::from(expected));
 }
 
-/// A revision selects its secrets by number. Damaged secrets are listed but unreadable.
+/// An app's `secrets_revision: 2` selects the profile `secret.web.r2`. A damaged profile is listed without secrets.
 #[test]
 fn secrets_are_found_by_the_revision_that_names_them() {
     let named = |value: &str| Secrets {
@@ -199,8 +199,8 @@ fn secrets_are_found_by_the_revision_that_names_them() {
 
 #[test]
 fn a_late_rollout_record_of_a_destroyed_app_is_ignored() {
-    // Each case is (app revision in `work.web.r2`, app revision in `work.web.r9`, expected app revision). The app is at
-    // revision 5, so a record for revision 8 is a leftover and is ignored.
+    // Each case is (app revision in the record `work.web.r2`, the same for `work.web.r9`, expected app revision). The
+    // app is at revision 5, so a rollout record that names revision 8 is left over from a destroyed app.
     for (lower, higher, counts) in [(5, 2, 5), (4, 2, 4), (2, 5, 5), (3, 4, 4), (8, 1, 1)] {
         let record = |revision| {
             let work = RolloutRecord {

@@ -1,4 +1,4 @@
-//! Tests of a seed's `output` and `encrypt_to`, of seeds from the first release, and of values read from files.
+//! Tests a seed's `output` and `encrypt_to`, seeds created by the provider's first release, and values read from files.
 
 use super::*;
 
@@ -41,7 +41,7 @@ fn rejects_invalid_outputs_and_recipients() {
     }
 }
 
-/// The seeds of the first release allowed no login to Operations Center.
+/// The provider's first release omitted `operations-center.json`, which allows the login. An apply adds that file.
 #[tokio::test]
 async fn a_seed_that_locks_the_operator_out_is_made_again_with_the_same_keys() {
     let world = Fixture::new();

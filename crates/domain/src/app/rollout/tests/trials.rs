@@ -3,8 +3,8 @@
 use super::*;
 use crate::app::spec::secret::Secret;
 
-/// The first healthy check writes the stamp, and the first unhealthy check removes it. A candidate passes only if this
-/// pass's check is healthy too.
+/// The first passed health check writes the health stamp, and the first failed check removes the stamp. A candidate is
+/// promoted only if its latest check has passed too.
 #[test]
 fn health_must_last_without_a_break() {
     check(
@@ -78,7 +78,7 @@ fn an_old_stamp_does_not_promote_an_unchecked_candidate() {
     assert_eq!(told, "web-0-g0: healthy; wait 1s");
 }
 
-/// The health stamp gets the time when the check returned. On a failing member, earlier requests can take 30 s.
+/// The health stamp records when the check returned, not when the pass began, which can be 30 s earlier.
 #[test]
 fn healthy_time_starts_when_the_check_returns() {
     let mut there = fixture("0 g0 v1 running healthy, 0 g1 v2 running well");
@@ -145,8 +145,8 @@ fn a_candidate_that_ends_has_failed() {
     );
 }
 
-/// The rollout records a failure before it deletes the candidate. It then starts the old workload and reports the
-/// failure. Only a later revision tries again.
+/// After a candidate has failed, the rollout deletes it, starts the old workload and reports the recorded failure. The
+/// rollout creates no new candidate until the app has a new revision.
 #[test]
 fn a_failure_is_not_forgotten() {
     check(
@@ -275,8 +275,8 @@ fn a_failure_records_its_reason_and_the_output() {
     );
 }
 
-/// Secrets that a workload printed are redacted in the app's failure and in the place's failure. Failures that are
-/// already recorded stay unchanged.
+/// The rollout record stores a failure twice: for the app and for the replica. Secrets in the workload's output are
+/// redacted in both copies. A failure that an earlier pass recorded is not redacted again.
 #[test]
 fn a_recorded_failure_contains_no_secret() {
     let secrets = Secrets {
@@ -358,7 +358,7 @@ fn every_deletion_is_marked_in_the_record() {
     }
 }
 
-/// The record gains observed workloads and drops deleted ones. The failure is cleared when the app has converged.
+/// The rollout record is updated to list the workloads that exist. Its `failure` is cleared once the app converges.
 #[test]
 fn the_record_is_rebuilt_and_tidied() {
     let seen =

@@ -61,7 +61,7 @@ pub(super) fn tmpfs_at(path: &str) -> Vec<Step> {
     at
 }
 
-/// Reads `tmpfs`, and `shm_size` as the tmpfs at `/dev/shm`.
+/// Parses `workload.tmpfs`. If `shm_size` is set, adds a tmpfs of that size at `/dev/shm`.
 pub(super) fn read_tmpfs(
     workload: &DeclaredWorkload,
     is_vm: bool,
@@ -76,7 +76,7 @@ pub(super) fn read_tmpfs(
             issues.push(Issue::new(
                 attribute_path(&["workload", name]),
                 format!("A virtual machine can't have `{name}`"),
-                "Incus mounts a tmpfs only in containers. Mount it inside the virtual machine.",
+                "Incus mounts a tmpfs only in containers. Mount the tmpfs from inside the guest instead.",
             ));
         }
     }

@@ -1,4 +1,4 @@
-//! Validates the certificates that a seed trusts: the operator's break-glass certificate and the joining client's.
+//! Validates the client certificates in a seed: `break_glass_certificate` and `joiner_certificate`.
 
 use super::{attribute_path, missing};
 use crate::install::seed::declared::Declared;
@@ -31,8 +31,8 @@ pub(super) fn check(seed: &Declared, issues: &mut Vec<Issue>) {
         issues.push(Issue::new(
             attribute("joiner_certificate"),
             "The joiner certificate is the break-glass certificate",
-            "The two certificates are the same, and Incus can't add one certificate twice. Expected a separate \
-             certificate for joining. `homelabctl cert new` creates both.",
+            "joiner_certificate equals break_glass_certificate, but Incus can't trust a certificate twice. Expected \
+             two different certificates. `homelabctl cert new` creates both.",
         ));
     }
 }
@@ -50,7 +50,7 @@ fn read(
                 attribute(name),
                 format!("The {what} certificate is not valid"),
                 format!(
-                    "The text {error}. Expected exactly one PEM block CERTIFICATE, the public half of the pair. Change {name}."
+                    "The text {error}. Expected exactly one PEM certificate, without its private key. Change {name}."
                 ),
             ));
             None
@@ -64,20 +64,20 @@ fn check_role(seed: &Declared, issues: &mut Vec<Issue>) {
         Given::Absent => false,
         Given::Known(role) if role == "join" => true,
         Given::Known(role) if role == "bootstrap" => false,
-        // The machine check already reports an invalid role.
+        // The validation of `machine` already reports an invalid role.
         Given::Known(_) => return,
     };
     match (&seed.joiner_certificate, joins) {
         (Given::Absent, true) => issues.push(missing(
             &["joiner_certificate"],
             "joiner certificate",
-            "the certificate of the client that joins the machine, in PEM form, because the machine's role is \"join\".",
+            "the PEM certificate of the client that adds this machine to the cluster. The role \"join\" requires it.",
         )),
         (Given::Known(_), false) => issues.push(Issue::new(
             attribute_path(&["joiner_certificate"]),
             "Only a machine that joins can have a joiner certificate",
-            "The machine's role is not \"join\", but only a joining machine may trust the joiner's certificate. Remove \
-             joiner_certificate, or write each.value.role == \"join\" ? … : null.",
+            "joiner_certificate is set, but the machine's role is not \"join\". Remove joiner_certificate. With \
+             for_each, you can set it to each.value.role == \"join\" ? … : null.",
         )),
         _ => {}
     }

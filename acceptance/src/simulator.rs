@@ -37,7 +37,7 @@ impl Simulator {
         command.args(["serve", "--socket"]).arg(&socket);
         command.args(options).stdout(Stdio::null());
         let child = command.spawn().with_context(starting)?;
-        // From here on, an early return drops the simulator, which stops it.
+        // Build the `Simulator` now, so that its `Drop` stops the child process if a later step fails.
         let mut simulator = Simulator {
             _running: Running::register(child.id()),
             child,

@@ -32,7 +32,7 @@ const TEST_BUILD: &[&str] = &["test", "--workspace", "--no-run", "--quiet"];
 
 const TESTS: &[&str] = &["test", "--workspace", "--no-fail-fast", "--quiet"];
 
-/// The arguments of cargo-deny. They omit the warnings about duplicate crate versions, which would hide errors.
+/// The arguments of cargo-deny. Only errors are logged, because warnings about duplicate crates would bury them.
 const DENY: &[&str] = &[
     "--log-level",
     "error",
@@ -49,7 +49,7 @@ pub fn run() -> Result<u8> {
     lab::check_machine()?;
     let cargo_deny = find_cargo_deny()?;
     timed("cargo build", tofu::build_all)?;
-    // A scenario and the daemons of its lab use about a third of a core.
+    // Run 2.5 scenarios per core, because one scenario with its Incus daemons uses about a third of a core.
     let at_a_time = (thread::available_parallelism()?.get() * 5 / 2).to_string();
     let options = Options::parse(&[
         "--strict",
@@ -91,7 +91,7 @@ fn check(cargo_deny: &Path) -> Result<Tally> {
     Ok(tally)
 }
 
-/// Looks first in the folder into which the prerequisites install cargo-deny, and then on the PATH.
+/// Finds cargo-deny in `target/tools/bin`, where `acceptance/prerequisites` installs it, or else on the PATH.
 fn find_cargo_deny() -> Result<PathBuf> {
     Some(tofu::repository().join("target/tools/bin/cargo-deny"))
         .filter(|installed| installed.is_file())
@@ -130,7 +130,7 @@ fn cargo(arguments: &[&str], niceness: &str) -> Result<Tally> {
         .args(arguments)
         .current_dir(tofu::repository())
         .env("CARGO_TERM_COLOR", "never")
-        // A plain `cargo test` runs only 64 cases, to stay quick.
+        // Run 256 conformance cases per resource, instead of the 64 of a plain `cargo test`.
         .env("CONFORMANCE_CASES", "256")
         // The message of a failed test is enough; a backtrace through the test harness adds nothing.
         .env("RUST_BACKTRACE", "0");

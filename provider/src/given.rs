@@ -52,8 +52,8 @@ pub(crate) fn validate_whole(value: &Value) -> Result<(), Diagnostic> {
     match number(value) {
         Some(_) => Ok(()),
         None => Err(Diagnostic::error("The value is not a valid whole number").detail(format!(
-            "The number is negative, has decimals, or is too large. Expected a whole number from 0 to {}. If you \
-             derive it from a hash, use at most 16 hexadecimal digits.",
+            "The number is negative, has decimals, or is too large. Expected a whole number from 0 to {}. If you parse \
+             a hash as the number, use at most 16 hexadecimal digits.",
             u64::MAX
         ))),
     }

@@ -62,17 +62,17 @@ impl Provider for Homelab {
                  `incus config trust add-certificate client.crt`.",
             ),
             Attribute::string("client_key").optional().sensitive().describe(
-                "The private key of the client certificate, in PEM form. It may be ephemeral.",
+                "The private key of the client certificate, in PEM form. You can pass an ephemeral value.",
             ),
             Attribute::list("server_fingerprints", Type::String).optional().describe(
                 "The SHA-256 fingerprints of the server certificates that you accept, even if a certificate has \
-                 expired. They override the certificate that the provider remembers. List the new fingerprint here \
-                 after you renew the certificate or replace the cluster. You don't need fingerprints if a CA in this \
-                 machine's trust store, such as Let's Encrypt, issued the certificate for the host name in \
-                 `endpoints`. The provider accepts renewals of such a certificate. Without fingerprints the provider \
-                 trusts the first server that answers, prints its fingerprint in a warning, and later accepts only \
-                 that cluster. Set fingerprints if an endpoint might be someone else's server, because the provider \
-                 could create new apps there.",
+                 expired. They override the certificate that the provider remembers from its first connection. List \
+                 the new fingerprint here after you renew the certificate or replace the cluster. You don't need \
+                 fingerprints if a CA in this machine's trust store, such as Let's Encrypt, issued the certificate for \
+                 the host name in `endpoints`. The provider accepts renewals of such a certificate. Without \
+                 fingerprints the provider trusts the first server that answers, prints its fingerprint in a warning, \
+                 and later accepts only that cluster. Set fingerprints if an endpoint might be someone else's server, \
+                 because the provider could create new apps there.",
             ),
             Attribute::string("project").optional().describe(
                 "The Incus project that the apps run in; `default` if unset. Apps don't move to another project: \

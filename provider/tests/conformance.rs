@@ -205,7 +205,7 @@ fn app(run: Conformance) -> Conformance {
         let service = Value::object([("ports", ports), ("drain", drain.into())]);
         [Value::Null, Value::Null, service]
     });
-    // These attributes need another app type or `replicas = "per-node"`.
+    // The generated apps omit these attributes. The first group needs another app type or `replicas = "per-node"`.
     let of_others = [
         "volumes",
         "node_secrets_wo",
@@ -224,7 +224,7 @@ fn app(run: Conformance) -> Conformance {
         "workload.user",
         "workload.working_dir",
         "workload.stop_signal",
-        // One provider process plans all cases, so it would refuse cases that repeat a name within a stack.
+        // Generated cases repeat app names and aliases, which the provider refuses within one stack.
         "stack",
         "aliases",
     ];
@@ -272,7 +272,7 @@ fn app(run: Conformance) -> Conformance {
         .hint(name, "timeouts.delete", durations)
 }
 
-/// Changes the hints of [`app`] to exclusive apps with volumes.
+/// Overrides the hints that [`app`] sets, so that the generated cases are exclusive apps with volumes.
 fn exclusive_app(run: Conformance) -> Conformance {
     let name = "homelab_app";
     let volumes = ["1GiB", "1024MiB", "2GiB"].into_iter().flat_map(|size| {

@@ -9,7 +9,7 @@ use crate::lab::Incus;
 use crate::scenario::Context;
 use crate::scenarios::joins::{MemberConfig, Site, resource};
 
-/// An odd number, so that the median is a measured value.
+/// How often each way of joining is timed. The count is odd, so that the median is a measured value.
 const ROUNDS: usize = 5;
 
 pub(super) fn run(context: &Context) -> Result<()> {

@@ -51,7 +51,6 @@ fn deleted(context: &Context) -> Result<()> {
         "the sibling was touched: {before:#?} {after:#?}"
     );
     workspace.expect_empty_plan()?;
-    // Delete all workloads at once.
     for workload in &after {
         observer.delete(&workload.name)?;
     }

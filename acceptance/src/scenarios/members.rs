@@ -71,7 +71,7 @@ fn dead_member(context: &Context) -> Result<()> {
 
     dead.start()?;
     dead.wait_listed(&observer, "Online")?;
-    // A member is listed Online before its daemon accepts forwarded requests.
+    // Incus lists a restarted member as Online before that member answers requests, so wait for an answer too.
     let answers = "the returned member answers for its workload";
     wait_until(answers, Duration::from_secs(90), || {
         let state = observer.instance_state(&lost.name);

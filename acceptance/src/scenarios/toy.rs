@@ -165,7 +165,7 @@ impl ToyFixture {
         ToyFixture::under(&context.programs, name)
     }
 
-    /// Creates the fixture for the host program of `programs`.
+    /// Creates a fixture that runs the OpenTofu or Terraform binary from `programs`.
     fn under(programs: &Programs, name: &str) -> Result<ToyFixture> {
         let workspace = Workspace::with_toy(programs, &format!("toy-{name}"))?;
         let boxes = workspace.folder().join("boxes");

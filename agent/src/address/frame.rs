@@ -1,4 +1,4 @@
-//! The Ethernet frames of the election: ARP for all machines, and short messages for other agents.
+//! Encodes and parses the Ethernet frames (ARP and our own) with which agents elect the holder of a service address.
 
 use std::net::Ipv4Addr;
 
@@ -11,7 +11,7 @@ const ARP: &[u8] = &[0x08, 0x06, 0, 1, 0x08, 0, 6, 4, 0];
 const REQUEST: u8 = 1;
 const REPLY: u8 = 2;
 
-/// The header of messages between agents: the EtherType for local protocols, and our name.
+/// The header of messages between agents: the EtherType 0x88B5 (local experimental), followed by `homelab`.
 const MESSAGE: &[u8] = b"\x88\xb5homelab";
 const OFFER: u8 = 1;
 const ACCEPT: u8 = 2;
@@ -20,7 +20,7 @@ const GIVE: u8 = 3;
 /// The MAC address and IP address of a sender or target.
 pub(super) type Party = (Mac, Ipv4Addr);
 
-/// A frame that concerns the election.
+/// A received Ethernet frame that matters for electing the holder of a service address.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Frame {
     /// An ARP packet. If the sender asks for another machine's MAC address, `requested` is that machine's IP address.
@@ -32,7 +32,7 @@ pub(super) enum Frame {
     Message(AgentMacs, Message, Ipv4Addr),
 }
 
-/// Reads a frame, if it is for this agent.
+/// Parses an Ethernet frame. Returns `None` unless it is ARP or a message to this agent.
 pub(super) fn read(frame: &[u8], own: AgentMacs) -> Option<Frame> {
     let (to, rest) = frame.split_first_chunk::<6>()?;
     let (nic, rest) = rest.split_first_chunk::<6>()?;
@@ -78,7 +78,7 @@ pub(super) fn encode(own: AgentMacs, message: Message, address: Ipv4Addr) -> Vec
     match message {
         // An ARP probe has no sender address, so it changes no machine's ARP cache.
         Message::Ask => vec![request((own.nic, Ipv4Addr::UNSPECIFIED))],
-        // Announce with both a request and a reply, because some machines accept only one of them.
+        // Send both an ARP request and an ARP reply, because some machines ignore one of the two kinds.
         Message::Announce(mac) => vec![
             request((mac, address)),
             reply(own, (mac, address), (BROADCAST, address)),

@@ -126,7 +126,7 @@ async fn a_token_goes_to_no_other_server() {
     assert_eq!(elsewhere.asked(), ["HEAD /elsewhere"]);
 }
 
-/// Some registries send the digest only with a GET, or never. Without a digest, the client hashes the manifest.
+/// Some registries omit the digest header from HEAD responses. If GET omits it too, the client hashes the manifest.
 #[tokio::test]
 async fn falls_back_to_get_if_head_returns_no_digest() {
     let of_abc = "sha256:ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad";

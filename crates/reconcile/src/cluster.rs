@@ -30,7 +30,7 @@ use crate::store::run::RunState;
 /// How many apps may execute steps at the same time. An app that is only waiting doesn't count.
 const APPS_AT_A_TIME: usize = 10;
 
-/// The supported versions of Incus. API extensions show the features within a version.
+/// The supported major versions of Incus. Individual features are detected through API extensions.
 const MAJOR_VERSIONS: core::ops::RangeInclusive<u32> = 6..=7;
 
 /// The projects and pools to use.
@@ -85,7 +85,7 @@ pub struct Cluster {
     pub(crate) pulls: Arc<Pulls>,
     /// The configurations of the OCI images that this process has read.
     pub(crate) image_configs: Arc<Configs>,
-    /// The reads that concurrent apps share.
+    /// The read requests, locks and event stream that concurrent apps share.
     pub(crate) reads: Arc<Shared>,
     /// The heartbeat that shows the agents that this process is still running.
     pub(crate) run: Arc<RunState>,
@@ -203,8 +203,8 @@ impl Cluster {
         self
     }
 
-    /// Returns a copy for member changes. Its client ignores standalone servers, such as a machine that has yet to
-    /// join.
+    /// Returns a copy for joining, updating and removing members. The copy's client skips endpoints that are standalone
+    /// servers, such as a machine that has yet to join.
     pub(crate) fn for_members(&self) -> Self {
         let (client, reads) = self.for_members.clone();
         Self {

@@ -42,7 +42,7 @@ pub async fn read_fleet(cluster: &Cluster) -> Result<Arc<Fleet>, Error> {
     cluster.reads.fleet.read(list_fleet(cluster)).await
 }
 
-/// Returns the fleet as this process has read it last.
+/// Returns the cached result of this process's last read of the fleet, or reads the fleet if there is none.
 pub(crate) async fn known_fleet(cluster: &Cluster) -> Result<Arc<Fleet>, Error> {
     cluster.reads.fleet.last_or_read(list_fleet(cluster)).await
 }
@@ -56,8 +56,8 @@ async fn list_fleet(cluster: &Cluster) -> Result<Fleet, Error> {
     }
 }
 
-/// Publishes a revision of an app, a member or a stack, and deletes the revisions before its predecessor. Creates the
-/// fleet project if needed.
+/// Publishes a revision of an app, a member or a stack. Keeps the previous revision and deletes all older ones. Creates
+/// the fleet project if needed.
 ///
 /// `Ok` means that this call wrote the revision, and that no higher one existed afterwards.
 ///
@@ -109,8 +109,8 @@ async fn claim_record(
 ) -> Result<(), Error> {
     let app = &name.name;
     let names = match claim_revision(cluster, name, keys.clone()).await {
-        // `Overtaken` would show a record number, which means nothing to users. Report a newer app revision instead, or
-        // else `RecordTaken`.
+        // Another process wrote a rollout record first. Don't return this `Overtaken`, whose record number means
+        // nothing to users. Fail with the app's newer revision if there is one, and otherwise with `RecordTaken`.
         Err(Error::Store(StoreError::Overtaken { .. })) => {
             still_highest_app(cluster, app, revision).await?;
             return Err(Error::Store(StoreError::RecordTaken { app: app.clone() }));
@@ -161,8 +161,8 @@ fn secrets_name(app: &str, number: u64) -> RevisionName {
 
 /// Reads the newest rollout record, after another process took the record number that this process tried to write.
 ///
-/// The other process may be rolling out an older revision than `revision`, and then stops at once. In that case the
-/// caller continues from the returned record. Otherwise both processes would stop.
+/// If that process is rolling out a revision older than `revision`, it is about to stop. The caller then continues from
+/// the returned record, so that one of the two processes finishes the rollout.
 ///
 /// # Errors
 /// `StoreError::Overtaken` if there is a newer revision; `StoreError::RecordTaken` if a process of the same revision wrote the
@@ -223,7 +223,7 @@ pub async fn finish(
     still_highest(cluster, name).await
 }
 
-/// Checks that a revision is still the highest. A process that writes no rollout record must call this before it ends.
+/// Checks that no newer revision than `name` exists. A rollout that wrote no record must call this before it ends.
 ///
 /// # Errors
 /// `StoreError::Overtaken` if it is not.

@@ -76,7 +76,7 @@ pub(super) fn destroyed_under_way(context: &Context) -> Result<()> {
     Ok(())
 }
 
-/// Waits until an apply sends the request for which the proxy is armed.
+/// Waits until `apply` sends the request that triggers the proxy's trap, and returns that request.
 pub(super) fn expect_caught(proxy: &Proxy, apply: &mut RunningCommand) -> Result<RecordedRequest> {
     let caught = "the apply sends the trapped request or exits";
     wait_until(caught, Duration::from_secs(60), || {
@@ -127,7 +127,7 @@ impl Writer {
     }
 }
 
-/// Races two applies of the same state. One must succeed, and the loser must report the conflict.
+/// Runs two applies at once from copies of one state file. One must succeed, and the other must report the conflict.
 pub(super) fn two_at_once(context: &Context) -> Result<()> {
     let observer = context.single()?.observer();
     let one = Writer::new(context, "ownership-race-1")?;
@@ -191,7 +191,7 @@ pub(super) fn copies_are_theirs(context: &Context) -> Result<()> {
         "the copy has no keys: {before}"
     );
     workspace.expect_empty_plan()?;
-    // Delete the original workload and the rollout record. Only the name `mine` now shows that the copy isn't ours.
+    // Delete the original and the rollout record. Now only the copy's name, `mine`, shows that it isn't a workload.
     observer.delete("orig-g0")?;
     lose_records(&observer, fleet)?;
     workspace.apply_changes()?;

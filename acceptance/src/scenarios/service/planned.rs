@@ -1,4 +1,4 @@
-//! Tests planned changes that move an app's address, under a load of connections.
+//! Tests that clients lose no connections when a planned change, such as an evacuation, moves an app's address.
 
 use std::io::Read as _;
 use std::thread;
@@ -14,7 +14,7 @@ use crate::scenario::Context;
 use crate::scenarios::agent::site::{AGENT_TIMEOUT, Site, quick_agent};
 use crate::scenarios::exec_in;
 
-/// How long a download must go on after the app's address has moved. Without open connections, the drain ends sooner.
+/// How long a download must survive after the app's address has moved. This exceeds a drain with no open connections.
 const AFTER_MOVE: Duration = Duration::from_secs(4);
 
 struct Stage {
@@ -22,8 +22,8 @@ struct Stage {
     web: Client,
 }
 
-/// Tests a move, an evacuation and a restore. `make soak` adds a rollout, a single replica, and the other ways to move
-/// or evacuate.
+/// Moves a replica to another member, and evacuates and restores a member. `make soak` also tests a rollout, an app
+/// with a single replica, and moving by hand or evacuating by an apply.
 pub(super) fn run(context: &Context, incus: Incus) -> Result<()> {
     let lab = Lab::up_with("planned", 3, incus)?;
     let site = Site::new(context, lab, &fleet(2, VERSION_1, "default"))?;
@@ -126,7 +126,7 @@ impl Stage {
         })
     }
 
-    /// Runs a load from the start of a change until the agents have settled. Returns its connections.
+    /// Keeps connecting to `web` while `change` runs and until the agents have settled. Returns all attempts.
     fn watch(&self, what: &str, change: impl FnOnce() -> Result<()>) -> Result<Vec<Attempt>> {
         let attempts = self
             .web

@@ -18,13 +18,13 @@ use crate::store::run::HEARTBEAT_TIMEOUT;
 use crate::store::{AppRecord, Fleet, Progress};
 use crate::value::moment::Moment;
 
-/// What a pass tells one job to do.
+/// The instructions for one background job of the agent. Each pass of the agent computes them anew.
 #[derive(Debug, Clone)]
 pub struct Order {
     pub version: Version,
     /// The work to start, unless the job is running already.
     pub task: Option<Task>,
-    /// The delay before the next run, if this one fails.
+    /// How long the agent waits before it runs the job again after a failure.
     pub backoff: Duration,
     pub limits: Limits,
     is_held: bool,
@@ -84,7 +84,7 @@ impl Agent {
 
     /// Builds the order for a job. The order omits `task` while the job's retry delay is still running.
     fn order(&mut self, key: &JobKey, version: Version, task: Option<Task>) -> Order {
-        // A `Task::Note` is never delayed, because only this agent knows who has stopped the workload.
+        // Never delay a `Task::Note`: it stores who stopped a workload, which no other process knows.
         let is_due = |task: &Task| {
             matches!(task, Task::Note { .. })
                 || self.schedule.is_due(key, &version, &mut self.timers)
@@ -98,7 +98,7 @@ impl Agent {
         }
     }
 
-    /// Orders a check of a stack's hosts files when a host name has changed or a workload has started.
+    /// Orders a check of a stack's hosts files when the stack's host names have changed or a workload has started.
     fn hosts_order(&mut self, view: &FleetView<'_>, stack: &str) -> Option<Order> {
         let apps = view
             .fleet
@@ -215,7 +215,7 @@ impl Agent {
         noted
     }
 
-    /// Returns the rollout that the app needs.
+    /// Returns the task that rolls out, repairs or removes the app, or `None` if there is nothing to do.
     fn resume(
         &mut self,
         view: &FleetView<'_>,
@@ -228,7 +228,7 @@ impl Agent {
         let is_due = retry_at(view.fleet, record)
             .is_some_and(|at| self.timers.has_elapsed(at.since(view.now)));
         let scope = match record.progress() {
-            // Retry a failed rollout only if no workload is lost or stopped. Otherwise the next arm repairs them first.
+            // Retry a failed rollout only if no workload is lost or stopped. The next arm repairs such workloads.
             Progress::Failed(_)
                 if is_due && judge(Scope::Repairs).is_none_or(|one| !one.is_degraded) =>
             {
@@ -279,7 +279,7 @@ impl Assessment {
         let (spec, work) = scope.of(record)?;
         let inputs =
             Inputs::new(spec, seen, &work, now).with_policy(Policy::Agent { scope, limits });
-        // Compute the phase from the workloads alone. A rollout changes the network forwards without degrading the app.
+        // Ignore network forwards here: an outdated forward must not make the app count as degraded.
         let phase = phase::of_workloads(&inputs);
         Some(Self {
             has_work: routes::need_repair(&inputs) || phase::workloads_need_steps(&inputs),
@@ -289,8 +289,8 @@ impl Assessment {
     }
 }
 
-/// Returns the time at which the agent retries a failed rollout. Returns `None` for an exclusive app, for the agent
-/// app, and for any app in a stack with volumes, because even a stateless app may migrate the stack's database.
+/// Returns when the agent retries a failed rollout. It never retries exclusive apps or the agent app. Nor does it retry
+/// apps in a stack with volumes, where each try might migrate the stack's database.
 pub(super) fn retry_at(fleet: &Fleet, record: &AppRecord) -> Option<Moment> {
     let Progress::Failed(failed_attempt) = record.progress() else {
         return None;

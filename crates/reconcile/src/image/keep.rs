@@ -17,11 +17,11 @@ use crate::cluster::Cluster;
 use crate::context::deadline::Deadline;
 use crate::error::{Error, ImageError};
 
-/// How often an image is pulled at most. One retry follows the deletion of another image with the same layers, and one
-/// follows a race with another process.
+/// The maximum number of pulls of one image: the first try, a retry after deleting an existing image with the same
+/// layers, and a retry after colliding with another process's pull.
 const ATTEMPTS: usize = 3;
 
-/// The poll interval while another rollout still uses a conflicting image.
+/// How often a pull checks whether it can delete an existing image with the same layers, which another rollout uses.
 const PAUSE: Duration = Duration::from_millis(500);
 
 /// The name of this rollout phase in messages.
@@ -56,8 +56,8 @@ fn is_oci(image: &Image) -> bool {
 
 /// Pulls the image unless the cluster has it, and marks it as pulled by homelab.
 ///
-/// The result is exactly the image that the digest names. A conflicting image with the same layers is deleted, but only
-/// if homelab has pulled it or Incus has cached it. After an error the next apply retries.
+/// Returns exactly the image that the digest names. Incus confuses images that have the same layers, so such an image
+/// is deleted first, but only if homelab has pulled it or Incus has cached it. After an error the next apply retries.
 pub(crate) async fn ensure(
     cluster: &Cluster,
     image: &Image,
@@ -115,8 +115,8 @@ async fn lock_existing(cluster: &Cluster, image: &Image) -> Result<Option<InUse>
     Ok(Some(in_use))
 }
 
-/// Finds or pulls the image while the caller holds the pull lock. `None`: another rollout still uses a conflicting
-/// image.
+/// Finds or pulls the image. The caller must hold the pull lock. Returns `None` if an existing image with the same
+/// layers must be deleted first, but another rollout still uses it.
 async fn find_or_pull(
     cluster: &Cluster,
     image: &Image,
@@ -191,7 +191,7 @@ async fn pull(
             Kind::Vm => "virtual-machine",
         },
     };
-    // Mark an OCI image as ours only later, because Incus may return an existing image with the same layers.
+    // Don't mark an OCI image as ours during the pull: Incus may return a user's image with the same layers.
     let properties = if is_oci(image) {
         BTreeMap::new()
     } else {
@@ -266,7 +266,7 @@ async fn adopt(cluster: &Cluster, image: &Image, found: &image::Image) -> Result
     Ok(cluster.client.send(request).await?)
 }
 
-/// Deletes an image with the same layers, which Incus confuses with the wanted image. Running instances don't need it.
+/// Deletes `existing`, which blocks the pull of `image` by having the same layers. Running instances are unaffected.
 async fn delete_conflicting(
     cluster: &Cluster,
     image: &Image,

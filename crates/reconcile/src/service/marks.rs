@@ -5,7 +5,7 @@
 use domain::service::{Forward, Rule, Share};
 use incus::network::forward::{ForwardPut, Port};
 
-/// The key on each forward that homelab has created.
+/// The config key that marks a network forward as created by homelab.
 const MANAGED: &str = "user.homelab-ops.managed";
 
 /// The prefix of a config key that marks an app's change to a forward as unfinished. Each change writes the forward

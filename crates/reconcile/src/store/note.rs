@@ -41,7 +41,7 @@ pub(crate) async fn delete(cluster: &Cluster, name: &str) -> Result<(), Error> {
     }
 }
 
-/// Writes or deletes the status of an app. It is for display only, so a failure is no error.
+/// Writes an app's status, or deletes it if `status` is `None`. Ignores errors, as the status is only for display.
 pub(crate) async fn status(cluster: &Cluster, app: &str, status: Option<&AppStatus>) {
     let name = status::profile_name(app);
     let _ = match status {

@@ -31,7 +31,7 @@ pub(crate) fn cluster(socket: &Path) -> Cluster {
     Cluster::new(Client::new(vec![Endpoint::Unix(socket.into())]), settings)
 }
 
-/// A running apply or destroy. Boxed, because a debug build's future is too large for the stack.
+/// The future of an apply or destroy. It is boxed, because in a debug build it would overflow the stack.
 pub(crate) type Work<'a> = LocalBoxFuture<'a, Result<(), Error>>;
 
 pub(crate) fn ends() -> Deadline {

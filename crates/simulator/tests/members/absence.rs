@@ -7,7 +7,7 @@ use tokio::net::TcpSocket;
 
 use crate::fleet::Fleet;
 
-/// If the provider took the cluster for absent, it would create a second cluster on the bootstrap machine.
+/// A cluster whose database is down still exists. If the provider missed that, it would create a second cluster.
 #[tokio::test(start_paused = true)]
 async fn a_cluster_that_has_lost_its_database_is_not_taken_for_absent() {
     let fleet = Fleet::with_cluster(&["attic", "basement", "garage"]).await;
@@ -50,7 +50,7 @@ async fn a_silent_endpoint_of_a_known_cluster_is_not_taken_for_its_absence() {
     ] {
         let cluster = fleet.cluster_beside(is_silent.then_some(&silent));
         if is_known {
-            // The client needs some pinned cluster certificate. Use that of `garage`, so that `garage` is accepted.
+            // Any pinned certificate makes the cluster known. Pin that of `garage`, so the client still accepts it.
             let fingerprint = fleet["garage"].certificate().fingerprint;
             let fingerprint = Fingerprint::parse(&fingerprint).expect("a fingerprint");
             cluster

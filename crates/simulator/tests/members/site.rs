@@ -89,7 +89,7 @@ impl Site {
         }
     }
 
-    /// Whether the first machine is on and its database is reachable.
+    /// Whether machine `a` is on and can reach the cluster's database.
     pub(crate) fn answers(&self) -> bool {
         let first = &self.fleet["a"];
         first.is_on() && send(first, "GET /1.0/projects", &Value::Null).is_some()
@@ -194,7 +194,7 @@ impl Site {
         None
     }
 
-    /// Adds foreign certificates, a token and a volume as soon as the cluster can hold them.
+    /// Adds objects that homelab doesn't own (two certificates, a join token, a volume) once the cluster is ready.
     fn add_foreign_objects(&mut self) {
         let first = &self.fleet["a"];
         if !first.is_clustered() || !self.answers() {

@@ -22,10 +22,10 @@ pub(super) fn schema() -> Schema {
         0,
             "Renders the install seed of a machine: files that tell IncusOS at its first start which disk to use, \
              which address the machine has, which certificates to trust, and whether it starts a cluster or joins one. \
-             It works offline, and the plan refuses whatever IncusOS would refuse.\n\nA seed contains secrets, such as \
-             the machine's private WireGuard key. The provider makes the keys once and keeps them in the state, so \
-             keep the state in an encrypted backend. `homelabctl image write` writes the seed to a USB stick; the \
-             guide Install media shows how.",
+             Rendering needs no network, and the plan refuses whatever IncusOS would refuse.\n\nA seed contains \
+             secrets, such as the machine's private WireGuard key. The provider makes the keys once and keeps them in \
+             the state, so keep the state in an encrypted backend. `homelabctl image write` writes the seed to a USB \
+             stick; see the guide \"Install media\".",
         )
     .attributes(inputs().into_iter().chain(options()).chain(outputs()))
 }
@@ -35,13 +35,13 @@ fn inputs() -> [Attribute; 4] {
         Attribute::single("machine", instance::declared_attributes())
             .required()
             .describe(
-                "The machine, usually a whole `homelab_instance`. If you rename the machine, OpenTofu replaces the \
-                 seed, and the new one gets new keys.",
+                "The machine to install, usually a reference such as `homelab_instance.NAME`. If you rename the \
+                 machine, OpenTofu replaces the seed, and the new one gets new keys.",
             ),
         Attribute::string("break_glass_certificate").required().same_meaning(same_certificate).describe(
             "Your own client certificate in PEM form, usually `file(\"break-glass.crt\")`. The machine trusts it, and \
-             so does Operations Center or Migration Manager if you install one of them. Create one with `homelabctl \
-             cert new`.",
+             so does Operations Center or Migration Manager if you install one of them. Create the certificate with \
+             `homelabctl cert new`.",
         ),
         Attribute::string("joiner_certificate").optional().same_meaning(same_certificate).describe(
             "The certificate, in PEM form, of the client that joins the machine to the cluster. Required if the \
@@ -58,11 +58,11 @@ fn inputs() -> [Attribute; 4] {
 
 fn wireguard_attributes() -> [Attribute; 4] {
     let network = [Attribute::string("cidr").required().describe(
-        "The addresses of the overlay, such as `10.100.0.0/24`. The hub has the first one.",
+        "The WireGuard subnet, such as `10.100.0.0/24`. The hub has its first address.",
     )];
     let hub = [
         Attribute::string("endpoint").required().same_meaning(same_line).describe(
-            "The hub's address as `host:port`. It can't change after the installation, so use a DNS name.",
+            "The hub's address as `host:port`. An installed machine keeps this value, so use a DNS name.",
         ),
         Attribute::string("public_key").required().same_meaning(same_line).describe(
             "The hub's public key, as `wg pubkey` prints it. If it changes, you have to install every machine again.",
@@ -71,21 +71,22 @@ fn wireguard_attributes() -> [Attribute; 4] {
     [
         Attribute::single("network", network)
             .required()
-            .describe("The overlay, usually a whole `homelab_network` of the kind `overlay`."),
+            .describe("The WireGuard network, usually a reference to a `homelab_network` of the kind `overlay`."),
         Attribute::string("address").required().describe(
             "The machine's address in the overlay, usually `homelab_network.NAME.assignments[each.key]`.",
         ),
         Attribute::single("hub", hub)
             .required()
             .describe(
-                "The WireGuard server that the machine connects to. Add `hub_peer` of this seed to its configuration.",
+                "The WireGuard server that the machine connects to. Add this seed's `hub_peer` to the server's \
+                 configuration.",
             ),
         Attribute::number("keepalive")
             .optional()
             .validate(validate_whole)
             .describe(
-                "Seconds between two packets that keep the connection open through a NAT router; 25 if unset, 0 for \
-                 none.",
+                "The interval in seconds of WireGuard's keepalive packets, which keep the tunnel open through NAT; 25 \
+                 if unset. 0 turns them off.",
             ),
     ]
 }
@@ -124,14 +125,14 @@ fn options() -> [Attribute; 10] {
                  the state.",
             ),
         Attribute::list("encrypt_to", Type::String).optional().same_meaning(same_recipients).describe(
-            "The age recipients (`age1…`) that can decrypt the file. An element can also be a file of recipients, such \
-             as `file(\"recipients.txt\")`. If unset, the file is plain text.",
+            "The age recipients (`age1…`) that can decrypt the `output` file. An element can also be the content of a \
+             recipients file, such as `file(\"recipients.txt\")`. If unset, `output` is not encrypted.",
         ),
         Attribute::string("rotate")
             .optional()
             .describe(
-                "Change this to any other text to generate new keys for the machine. Then update the WireGuard hub and \
-                 your metrics collector.",
+                "Any text. Changing it generates new keys for the machine. You must then give the new `hub_peer` to \
+                 the WireGuard hub, and the new `metrics_key` and its certificate to your collector.",
             ),
     ]
 }
@@ -245,7 +246,7 @@ fn tailscale_attributes() -> [Attribute; 13] {
             .optional()
             .same_meaning(same_line)
             .sensitive()
-            .describe("The key that lets the machine join. Without it the machine never joins."),
+            .describe("The Tailscale auth key. Without it the machine never joins the tailnet."),
         Attribute::bool("accept_routes")
             .optional()
             .describe("Whether the machine uses routes that other nodes advertise."),
@@ -266,11 +267,11 @@ fn tailscale_attributes() -> [Attribute; 13] {
             .describe("Whether the machine can still reach its own network when it uses an exit node."),
         Attribute::bool("serve_enabled")
             .optional()
-            .describe("Whether Tailscale offers Incus on the tailnet."),
+            .describe("Whether Tailscale Serve exposes the Incus API on the tailnet."),
         Attribute::number("serve_port")
             .optional()
             .validate(validate_whole)
-            .describe("The port on which Tailscale offers Incus. It can't be 8443, because Incus itself uses that port."),
+            .describe("The port on which Tailscale Serve exposes the Incus API. It can't be 8443, which Incus uses."),
         Attribute::string("serve_service")
             .optional()
             .describe("The name of the Tailscale service, such as `svc:incus`."),

@@ -15,7 +15,7 @@ use super::model::declared;
 use crate::diagnose;
 use crate::session::Session;
 
-/// How long a plan waits for a read of the cluster. After a timeout, only the apply checks the app against its stack.
+/// How long a plan waits to read an app's stack from Incus. On a timeout, the checks against it wait for the apply.
 const READ_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The stacks and their apps that this process has planned.

@@ -8,9 +8,9 @@ pub(super) fn schema() -> Schema {
     let computed = |attribute: Attribute| attribute.computed().keep_prior();
     Schema::new(
         0,
-        "Manages a stack: apps that run on one member, reach each other by name, and can share volumes. An app joins it with \
-         `stack`. A stack that has apps can't be destroyed.\n\n\
-         Stacks are not isolated from each other: a workload reaches every other workload of its member by its address.",
+        "Manages a stack: apps that run on one member, reach each other by name, and can share volumes. An app joins a \
+         stack by setting `stack`. A stack that has apps can't be destroyed.\n\n\
+         Stacks are not isolated from each other: all workloads on one member can reach each other by IP.",
     )
     .attributes([
         Attribute::string("name").required().replace().describe(
@@ -28,7 +28,7 @@ pub(super) fn schema() -> Schema {
              name reuses them.",
         )])
         .optional()
-        .describe("What happens to data when the stack is destroyed. The setting takes effect only after an apply."),
+        .describe("What happens to data when the stack is destroyed. Apply this setting before you run the destroy."),
         timeouts_attribute(&["create", "update", "delete"]),
         computed(Attribute::string("owner")).describe("A random ID that marks this configuration as the owner of the \
             stack."),
@@ -60,7 +60,7 @@ fn volumes() -> Attribute {
         ),
         text("mode").same_meaning(|one, other| same(one, other, |text| text.parse::<Mode>().ok())).describe(
             "The permissions of the volume's root folder, such as `0775`; `0755` if unset. Set `owner` and `mode` if \
-             the apps that write run as different users.",
+             apps with different users write to the volume.",
         ),
     ])
     .optional()

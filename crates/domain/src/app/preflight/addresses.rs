@@ -15,7 +15,7 @@ pub(crate) fn fixed_address(device: &Device) -> Option<&'static str> {
     fixed_addresses(device).next().map(|(setting, _)| setting)
 }
 
-/// Splits a device into its other settings and its fixed addresses.
+/// Splits a device's settings into two maps: `(all other settings, fixed IP and MAC addresses)`.
 pub fn split_addresses(device: &Device) -> (Device, Device) {
     let is_fixed = |key: &String| fixed_address(device).is_some() && is_address(key);
     let settings = device.clone().into_iter();
@@ -48,8 +48,8 @@ pub(super) struct Address {
     pub(super) is_cluster_wide: bool,
 }
 
-/// Returns the fixed addresses that Incus requires to be unique, by setting. Incus doesn't compare them on networks
-/// such as `macvlan`. `networks` maps network names to types.
+/// Returns a NIC's fixed addresses, each with the name of its setting. Returns none unless the NIC is on a bridge or
+/// OVN, because Incus allows duplicate addresses elsewhere. `networks` maps network names to types.
 pub(super) fn unique_addresses(
     device: &Device,
     networks: &BTreeMap<String, String>,

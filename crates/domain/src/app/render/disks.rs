@@ -9,7 +9,7 @@ use crate::app::spec::{AppSpec, Extension, Kind};
 
 type Device = BTreeMap<String, String>;
 
-/// The prefixes of device names for mounts and tmpfs. A volume's device can't collide: volume names have no `_`.
+/// The prefixes of device names for mounts and tmpfs. Volume names have no `_`, so no volume's device starts like this.
 const MOUNT_PREFIX: &str = "mount_";
 const TMPFS_PREFIX: &str = "tmpfs_";
 
@@ -40,7 +40,7 @@ pub(crate) fn disk<const N: usize>(
         .collect()
 }
 
-/// Attaches the app's own volumes. Like Docker, Incus then fills a new volume with the image's content at its path.
+/// Attaches the app's own volumes. If Incus supports it, a new volume starts with the image's files at the mount path.
 pub(super) fn volumes(
     rendered: &mut Rendered,
     spec: &AppSpec,
@@ -68,7 +68,7 @@ pub(super) fn volumes(
     }
 }
 
-/// Returns the name, the device name and the device of each mount.
+/// Returns `(mount name, device name, device)` for each host folder that the app mounts.
 pub(crate) fn mounts(spec: &AppSpec) -> impl Iterator<Item = (&String, String, Device)> {
     let is_container = spec.workload.kind == Kind::Container;
     spec.mounts.iter().map(move |(name, mount)| {

@@ -49,7 +49,7 @@ impl Rendered {
             .map_or("", String::as_str)
     }
 
-    /// Appends a line to the workload's `raw.lxc`. Copies the profiles' `raw.lxc` first, because this key overrides it.
+    /// Appends a line to the workload's `raw.lxc`. That key overrides the profiles' value, so copy that value first.
     pub(crate) fn append_raw_lxc(&mut self, target: &Target, line: &str) {
         let before = self.raw_lxc(target).trim_end();
         let separator = if before.is_empty() { "" } else { "\n" };

@@ -1,4 +1,4 @@
-//! Everything that a decision depends on. Each part has one source, and a decision changes none of them.
+//! The read-only inputs from which a rollout decides its next steps.
 
 use super::memory::Memory;
 use super::policy::{Policy, Scope};
@@ -17,7 +17,7 @@ pub struct Inputs<'a> {
     pub work: &'a RolloutRecord,
     /// The results of this process's own steps and health checks.
     pub memory: &'a Memory,
-    /// The restrictions on this process.
+    /// The limits on what this process may change, such as an agent that may only repair.
     pub policy: Policy<'a>,
     pub now: Moment,
     /// The hash of `spec`. It is cached, because a decision compares it with the hash of every workload.
@@ -64,7 +64,7 @@ impl<'a> Inputs<'a> {
         )
     }
 
-    /// Whether a workload needs no upgrade. A repair upgrades no workload.
+    /// Whether a workload matches the spec. Always true if the rollout only repairs, so that it upgrades nothing.
     pub(crate) fn is_up_to_date(&self, workload: &Workload) -> bool {
         self.only_repairs() || workload.spec == self.spec_hash
     }
@@ -91,7 +91,7 @@ impl<'a> Inputs<'a> {
         self.memory.health.probes.get(&workload.name)
     }
 
-    /// Whether a workload has restarted or gone unchecked since it was stamped healthy.
+    /// Whether a workload's "healthy since" stamp is outdated, because the workload restarted or health checks paused.
     pub(super) fn has_stale_stamp(&self, workload: &Workload) -> bool {
         let health = &self.memory.health;
         workload.restarted || health.has_gap || health.restarted.contains(&workload.name)

@@ -51,8 +51,8 @@ pub(crate) fn is_private_key(text: &str) -> bool {
 
 /// Replaces `issue.detail` with a text that quotes no value. Used when the invalid value looks like a secret key.
 pub(super) fn redacted(mut issue: Issue) -> Issue {
-    issue.detail = "The value looks like a key, so it is not repeated here. Expected no secret in this attribute. If \
-    this configuration was shared, also rotate the key."
+    issue.detail = "The value looks like a key, so it is not repeated here. Expected no secret in this attribute. \
+        Remove the key, and rotate it if others have seen this configuration."
         .to_owned();
     issue
 }

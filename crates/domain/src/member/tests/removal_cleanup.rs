@@ -85,7 +85,7 @@ fn warns_about_a_member_that_missed_its_removal() {
     );
 }
 
-/// Otherwise an interrupted apply could leave the token and certificate of a member that the next apply can't find.
+/// If the member were removed first, an interrupted apply could leave its token and certificate behind for good.
 #[test]
 fn token_and_certificate_are_removed_before_the_member() {
     let with_metrics = with(|spec| spec.metrics_certificate = Some(metrics()));

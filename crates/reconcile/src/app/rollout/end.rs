@@ -22,9 +22,9 @@ impl Rollout<'_> {
             .resume_info()
             .is_some_and(|resume_info| resume_info.agent.is_some());
         let is_final = match error {
-            // If an agent exists, Ctrl-C is not recorded as a failure, because the provider puts the app on hold.
+            // Ctrl-C fails the rollout only in a fleet without an agent. With one, the provider puts the app on hold.
             Error::Stopped { .. } => !is_agent && !has_agent,
-            // These errors are final only for an apply. The agent retries, because offline members may come back.
+            // An apply records these errors as a failure. The agent retries instead, as offline members may return.
             Error::TimedOut { .. }
             | Error::Rollout(RolloutError::NoMember { .. })
             | Error::Rollout(RolloutError::Irreplaceable { .. }) => !is_agent,

@@ -17,7 +17,7 @@ pub(super) struct Case {
     pub(super) first: Value,
     /// The configuration for the update.
     pub(super) second: Value,
-    /// Made-up values for computed attributes. A run that never applies uses them to build a prior state.
+    /// Made-up values for computed attributes. Tests that only plan use these values to build a prior state.
     pub(super) filling: Value,
     /// Selects the parts of a configuration that are unknown in the first plan.
     hidden: Vec<Index>,

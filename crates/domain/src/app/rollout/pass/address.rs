@@ -13,13 +13,13 @@ use crate::app::spec::place::Place;
 use crate::service::pins::{AddressAllocator, FixedAddress};
 
 impl Pass<'_> {
-    /// Records each place's address, and gives that address to the workload that `decision` creates or starts there.
+    /// Records each replica's IP and MAC address, and reuses it when `decision` creates or starts that replica.
     pub(super) fn keep_addresses(&self, pins: &mut AddressAllocator<'_>, decision: &mut Decision) {
         let workloads = self.observation.workloads.iter();
         let mut staying: Vec<&Workload> = workloads
             .filter(|one| !decision.work.is_pending_delete(one))
             .collect();
-        // A place gets the address of the workload that sorts last: the running one, or else the newest.
+        // The last workload of a replica sets its recorded address. Sort by generation, with running workloads last.
         staying.sort_by_key(|one| (one.status == Status::Running, one.generation));
         for workload in staying {
             if let Some(address) = pins.address_of(workload) {

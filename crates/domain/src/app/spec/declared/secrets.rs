@@ -1,5 +1,5 @@
-//! Validates the names and versions of an app's secrets.
-//! Neither state nor plan holds the values, so only a new version tells the provider that a value has changed.
+//! Validates the names and versions of an app's secrets. Secret values are in neither the state nor the plan, so the
+//! provider notices a changed value only when the user changes `secrets_wo_version`.
 
 use std::collections::BTreeSet;
 
@@ -97,7 +97,7 @@ pub(super) fn version(
     }
 }
 
-/// Requires a collector's metrics certificate and key to be set together.
+/// Checks that each machine of an Alloy app has both of the secrets `metrics_crt` and `metrics_key`, or neither.
 pub(super) fn check_metrics(declared: &Declared, r#type: Option<AppType>, issues: &mut Vec<Issue>) {
     if r#type != Some(AppType::Alloy) {
         return;

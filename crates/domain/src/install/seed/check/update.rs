@@ -28,7 +28,7 @@ pub(super) fn check(update: &DeclaredUpdate, issues: &mut Vec<Issue>) {
             attribute_path(&["update", "channel"]),
             "The update channel is not valid",
             format!(
-                "It is {}. Expected the name of a channel in lower case, such as \"stable\" or \"testing\".",
+                "The channel is {}. Expected a name in lower case, such as \"stable\" or \"testing\".",
                 quoted(channel)
             ),
         ));
@@ -103,7 +103,7 @@ fn check_days(
                 path(name),
                 "A maintenance window has a day that IncusOS does not know",
                 format!(
-                    "It is {}. Expected one of {}.",
+                    "The day is {}. Expected one of {}.",
                     quoted(day),
                     DAYS.join(", ")
                 ),
@@ -115,14 +115,14 @@ fn check_days(
             issues.push(Issue::new(
                 path(name),
                 "A maintenance window sets only one of its two days",
-                format!("{other_name} is set and {name} is not. Set both, or neither for a window on every day."),
+                format!("{other_name} is set and {name} is not. Set both. For a daily window, set neither."),
             ));
         }
     }
 }
 
-/// Checks that a window within one weekday ends after it starts, as IncusOS requires. A daily window may span midnight.
-/// An empty window is refused, because it would block all updates.
+/// Checks that a maintenance window that starts and ends on the same weekday ends after its start, as IncusOS requires.
+/// A window without weekdays may span midnight. A window of zero length is refused, because it would block all updates.
 fn check_order(
     window: &DeclaredWindow,
     path: &impl Fn(&'static str) -> Vec<Step>,

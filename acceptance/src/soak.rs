@@ -16,7 +16,7 @@ use crate::scenarios::joins::MemberOperation::{Bootstrap, Join, Removal};
 use crate::scenarios::{self, AppOperation, joins};
 use crate::tofu::{Build, Programs};
 
-/// The number of concurrent sweeps. They spend most of their time waiting for health checks.
+/// The number of concurrent sweeps. A sweep interrupts one operation at each request in turn, and mostly waits.
 const PARALLEL_SWEEPS: usize = 3;
 
 /// Scenarios that do more under `make soak`: they kill the provider at every request, or run more rounds.

@@ -47,7 +47,7 @@ pub struct Programs {
     /// The temporary folder with copies of the programs and with the scenarios' workspaces.
     pub folder: TempDir,
     pub build: Build,
-    /// The programs that are already in `folder`. The lock is held while one is built and copied.
+    /// The programs that are already in `folder`. The mutex stays locked while a program is built and copied.
     built: Mutex<BTreeSet<&'static str>>,
 }
 
@@ -274,7 +274,7 @@ fn build_toy() -> Result<PathBuf> {
     build_debug("tfplugin-toy", &TOY_FEATURES)
 }
 
-/// A debug build is fast enough: it lists 10,000 instances in 50 ms.
+/// Builds the simulator with the debug profile, which is fast enough: listing 10,000 instances takes 50 ms.
 fn build_simulator() -> Result<PathBuf> {
     build_debug(SIMULATOR, &[])
 }

@@ -37,7 +37,7 @@ impl FirstPlan {
         self.has_ended.load(Ordering::Relaxed)
     }
 
-    /// Turns off the checks of new apps. OpenTofu plans again during the apply, when `inventory` is out of date.
+    /// Turns off the checks of new apps. OpenTofu plans again during the apply, when the cached `inventory` is stale.
     pub(crate) fn end(&self) {
         self.has_ended.store(true, Ordering::Relaxed);
     }
@@ -126,7 +126,7 @@ fn as_warning(error: Diagnostic) -> Diagnostic {
     Diagnostic {
         severity: Severity::Warning,
         detail: format!(
-            "{detail}\n\nThe apply will fail, unless it creates what is missing before it creates this app."
+            "{detail}\n\nThe apply will fail, unless another resource first creates what this app needs."
         ),
         ..error
     }

@@ -47,7 +47,7 @@ impl Selection {
             .and_then(|entry| entry.project.as_ref());
         if let Some(project) = project.filter(|project| **project != cluster.project) {
             return Err(format!(
-                "app {app} runs in the project {project:?}. Pass it with --project"
+                "app {app} runs in the project {project:?}. Pass that project with --project"
             )
             .into());
         }

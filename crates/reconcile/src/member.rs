@@ -36,7 +36,7 @@ pub struct Call<'a> {
     pub context: Context,
     /// All changes of members that run in this process.
     pub changes: &'a Changes,
-    /// A callback that receives the wait reason whenever it changes.
+    /// A callback that is told why the operation is waiting, each time the reason changes.
     pub on_wait: &'a (dyn Fn(&WaitReason<'_>) + Sync),
 }
 
@@ -46,7 +46,7 @@ pub struct WaitReason<'a> {
     pub member: &'a str,
     /// A keyword, such as `waiting-for-host`.
     pub state: &'a str,
-    /// A sentence without a full stop.
+    /// The reason for the user, as a sentence without a full stop.
     pub why: &'a str,
 }
 
@@ -144,7 +144,7 @@ pub async fn apply(call: &Call<'_>, wanted: ApplyRequest) -> Result<Settled, Mem
         call.changes.bootstrap_failed();
     }
     let mut settled = created?;
-    // Skip per-node apps on an incomplete member, because they may need the missing settings. Later plans of the apps
+    // Skip per-node apps while the member lacks declared settings, which the apps may need. Later plans of the apps
     // show the missing workloads.
     if settled.missing.is_empty() && publication.has_per_node_apps() {
         let arrivals = &call.changes.arrivals;
@@ -153,7 +153,7 @@ pub async fn apply(call: &Call<'_>, wanted: ApplyRequest) -> Result<Settled, Mem
     Ok(settled)
 }
 
-/// Finishes the change to a member that another process has published. Returns `None` if that change was a removal.
+/// Finishes a member's join, update or removal that another process has started. Returns `None` after a removal.
 ///
 /// Publishes no declaration. The next apply marks the revision as applied. A removal uses the default `on_destroy`,
 /// which deletes and moves nothing. The user's own `on_destroy` is unknown here: only the OpenTofu state holds it.

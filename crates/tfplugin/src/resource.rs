@@ -53,7 +53,7 @@ pub trait Resource: Send + Sync + 'static {
     /// drops the attributes that the schema lacks, and sets missing attributes to null.
     fn upgrade(&self, version: i64, _raw: Json) -> Result<Json, Diagnostic> {
         Err(Diagnostic::error(format!("A state of schema version {version} cannot be read"))
-            .detail("This version of the provider cannot upgrade it. Apply once with an intermediate provider version."))
+            .detail("This version of the provider cannot upgrade the state. Apply once with an intermediate provider version."))
     }
 
     /// Returns the identity schema, if the resource has one. Every response then includes the object's identity.
@@ -70,7 +70,7 @@ pub trait Resource: Send + Sync + 'static {
     /// Upgrades an identity from an older identity schema version, like [`Resource::upgrade`].
     fn upgrade_identity(&self, version: i64, _raw: Json) -> Result<Json, Diagnostic> {
         Err(Diagnostic::error(format!("An identity of version {version} cannot be read"))
-            .detail("This version of the provider cannot upgrade it. Apply once with an intermediate provider version."))
+            .detail("This version of the provider cannot upgrade the identity. Apply once with an intermediate provider version."))
     }
 
     /// Converts the state of another resource type or provider for a `moved` block, usually after a rename. Returns

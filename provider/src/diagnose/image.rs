@@ -50,15 +50,15 @@ pub(super) fn is_http_registry(protocol: Protocol, url: &str) -> bool {
 pub(super) fn lookup_hint(cause: &image_server::Error) -> &'static str {
     match cause {
         image_server::Error::Proxy { .. } => {
-            "Check the proxy and its environment variable. Special characters in the proxy's password must be \
-             percent-encoded. To reach the image server without the proxy, add its host to `NO_PROXY`."
+            "Check the proxy and the environment variable that names it. Special characters in the proxy's password must be \
+             percent-encoded. To reach the image server without the proxy, add the server's host to `NO_PROXY`."
         }
         image_server::Error::Login { .. } => {
             "Check the spelling in `image`. If the image is private, add a login for its registry to `registries` in the \
              provider block."
         }
         image_server::Error::WrongLogin => {
-            "Correct the login for this registry in `registries` of the provider block. If it is a token, it may have expired."
+            "Correct the login for this registry in `registries` of the provider block. If the login uses a token, the token may have expired."
         }
         image_server::Error::Denied { .. } => {
             "Check the spelling in `image`, and the login in `registries` of the provider block. The login needs read \
@@ -69,7 +69,7 @@ pub(super) fn lookup_hint(cause: &image_server::Error) -> &'static str {
              workloads."
         }
         _ => {
-            "The provider looks up images from this machine. Check the server in `image`, and that this machine can reach it. \
+            "The provider looks up images from this machine. Check the server in `image`, and that this machine can reach that server. \
              If this machine needs a proxy, set `HTTPS_PROXY`."
         }
     }
@@ -85,7 +85,7 @@ pub(super) fn missing_image_hint(written: &str, client: Option<&ClientPaths>) ->
     match suggest_from_remote(written, client).or_else(|| suggest_from_registry(written)) {
         Some(image) => format!("To pull the image from its server, write:\n\n  {image}\n\n{copy}"),
         None => format!(
-            "{copy} To pull it from a server instead, set `image.server` and `image.protocol`."
+            "{copy} To pull the image from a server instead, set `image.server` and `image.protocol`."
         ),
     }
 }

@@ -32,9 +32,9 @@ pub(crate) fn no_netfilter(members: &[String]) -> Diagnostic {
     } else {
         &names
     };
-    Diagnostic::warning("Workloads can't reach services on their own member").detail(format!(
+    Diagnostic::warning("Workloads can't reach services that run on the same member").detail(format!(
         "Incus reports that the kernel module br_netfilter is missing on {machines}. Users on the LAN aren't affected. Run \
-         `modprobe br_netfilter` there, and add the module to /etc/modules."
+         `modprobe br_netfilter` on each affected machine, and add the module to /etc/modules."
     ))
 }
 
@@ -45,7 +45,7 @@ pub(crate) fn unannounced_address(
     has_agent: bool,
 ) -> Diagnostic {
     let help = if has_agent {
-        "No agent has taken the address. Check that no other machine uses it, and run `homelabctl status`."
+        "No agent answers for the address. Check that no other machine uses the address, and run `homelabctl status`."
     } else {
         "`service.address` needs the agent. Add a `homelab_app` with `type = \"agent\"` and `replicas = \"per-node\"`."
     };

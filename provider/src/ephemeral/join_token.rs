@@ -114,8 +114,8 @@ impl EphemeralResource for JoinToken {
 fn revoke_failed(why: String) -> Diagnostics {
     Diagnostic::warning("A join token could not be revoked")
         .detail(format!(
-            "{why} Anyone who has the token can join the cluster until it expires. `incus cluster list-tokens` shows \
-             it, and `incus cluster revoke-token NAME` revokes it."
+            "{why} Until the token expires, anyone who has it can join the cluster. To prevent that, find the token \
+             with `incus cluster list-tokens`, and run `incus cluster revoke-token NAME`."
         ))
         .into()
 }

@@ -230,7 +230,7 @@ impl ClusterMember {
             let names: Vec<&str> = view.members.keys().map(String::as_str).collect();
             return Err(
                 Diagnostic::error(format!("The cluster has no member {name:?}")).detail(format!(
-                    "Import one of its members by name: {}.",
+                    "Import one of the cluster's members by name: {}.",
                     names.join(", ")
                 )),
             );
@@ -257,7 +257,7 @@ impl ClusterMember {
         }
     }
 
-    /// Warns about a two-member cluster. `homelab_cluster` uses the same `first_time` key, so only one of them warns.
+    /// Warns about a two-member cluster, at most once per process, even if `homelab_cluster` gives the same warning.
     fn warn_two_members(&self, view: &ClusterSnapshot, diagnostics: &mut Diagnostics) {
         let names: Vec<&String> = view.members.keys().collect();
         if let [one, other] = names.as_slice()

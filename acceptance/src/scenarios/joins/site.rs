@@ -133,7 +133,7 @@ impl Site {
         self.lab.observer()
     }
 
-    /// Writes a configuration with these members, and with the machines in `through` as endpoints.
+    /// Writes a configuration that declares `members`. The provider's endpoints are the machines in `through`.
     pub(crate) fn declare(&self, through: &[&str], members: &[MemberConfig]) -> Result<()> {
         self.declare_beside(through, members, "")
     }
@@ -172,7 +172,7 @@ impl Site {
         Ok(text)
     }
 
-    /// Checks that the member `through` lists exactly `names`, all Online, and that no join left anything behind.
+    /// Asks the member `through` for the member list, and expects exactly `names`, all Online. Also runs `expect_tidy`.
     pub(crate) fn expect_members(&self, through: &Member, names: &[&str]) -> Result<()> {
         let observer = through.observer();
         let listed = observer.list("/1.0/cluster/members?recursion=1")?;
@@ -226,7 +226,7 @@ impl Site {
         self.reinstall(member)
     }
 
-    /// Deletes a member's entries from the fleet project.
+    /// Deletes a member's stored revisions (the profiles `member.<name>.r<number>`) from the fleet project.
     pub(crate) fn forget_entries(&self, name: &str) -> Result<()> {
         let observer = self.observer();
         let (prefix, names) = (format!("member.{name}.r"), observer.profile_names(FLEET)?);

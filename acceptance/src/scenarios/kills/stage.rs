@@ -1,4 +1,4 @@
-//! The fixture of the kill scenarios: one app behind a proxy, with its operations and invariants.
+//! The fixture of the kill scenarios: operations on one app, and the invariants to check after a kill.
 
 use std::time::Duration;
 
@@ -13,10 +13,9 @@ use crate::scenario::Context;
 use crate::watch::watch;
 use crate::workspace::{Run, Workspace};
 
-/// The health window of the stateless app.
 const MIN_HEALTHY_TIME: Duration = Duration::from_secs(1);
 
-/// One app behind a proxy, and an unrelated instance that must never change.
+/// One app, a proxy between the provider and Incus, and an unrelated instance that must never change.
 pub(super) struct KillFixture<'a> {
     workspace: Workspace,
     observer: Observer,

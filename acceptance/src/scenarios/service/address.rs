@@ -1,4 +1,4 @@
-//! Tests apps with their own addresses, on a cluster of three with agents.
+//! Tests apps that set `service.address`, on a cluster of three members that run agents.
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};

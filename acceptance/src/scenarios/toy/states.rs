@@ -9,7 +9,7 @@ use super::ToyFixture;
 use crate::scenario::Context;
 use crate::tofu;
 
-/// Returns the HCL of a box with values that must survive.
+/// Returns the HCL of a `toy_box` whose values must survive an import, a move or a state upgrade.
 fn a_box(label: &str) -> String {
     format!(
         r#"
@@ -64,7 +64,7 @@ pub(super) fn imported_by_identity(context: &Context) -> Result<()> {
     ensure!(stored["identity"] == json!({ "name": "kept" }), "{stored}");
     ensure!(stored["attributes"]["weight"] == json!(12.5), "{stored}");
     room.workspace.expect_empty_plan()?;
-    // An unknown identity must fail the import, not plan a new box.
+    // If no box has the identity, the import must fail instead of planning a new box.
     room.main(&format!(
         "import {{\n  to       = toy_box.lost\n  identity = {{ name = \"lost\" }}\n}}\n{}resource \"toy_box\" \"lost\" {{ name = \"lost\" }}\n",
         a_box("found")

@@ -1,4 +1,4 @@
-//! Builds the status report of a fleet: each problem, its cause, its start and the command that fixes it. All facts
+//! Builds the status report of a fleet: each problem with its cause, start time and a command to fix it. All facts
 //! come from Incus, so the report needs no running agent.
 
 mod app;
@@ -112,18 +112,18 @@ pub fn acting<'a>(agents: &Agents<'a>, now: Moment) -> Result<&'a Workload, Find
         (Some((holder, lead)), ..) if now.since(lead.at) <= HEARTBEAT_TIMEOUT => return Ok(holder),
         (Some((holder, lead)), ..) => Finding::new(
             format!(
-                "No agent acts: {} has not read the cluster for {}",
+                "No agent acts: agent {} has not read the cluster for {}",
                 holder.name,
                 in_seconds(now, lead.at)
             ),
             format!(
-                "{} If the log shows no error, compare the clocks of this computer and the member.",
+                "{} If the log shows no error, compare the clocks of this computer and the agent's member.",
                 log(holder)
             ),
         ),
         (None, Some(agent), _) => Finding::new(
             format!(
-                "No agent acts: {} runs, but has not taken over yet",
+                "No agent acts: agent {} runs, but has not taken over yet",
                 agent.name
             ),
             format!("It should take over within 30 seconds. {}", log(agent)),
@@ -131,7 +131,8 @@ pub fn acting<'a>(agents: &Agents<'a>, now: Moment) -> Result<&'a Workload, Find
         (None, None, Some(primary)) => Finding::new(
             format!("No agent acts: only the one on {primary} may act, and no agent runs there"),
             format!(
-                "Start or restore member {primary} and run `homelabctl agent deploy`, or remove `primary` and run `tofu apply`."
+                "Start or restore member {primary} and run `homelabctl agent deploy`, or remove `primary` from the \
+                 agent's declaration and run `tofu apply`."
             ),
         ),
         (None, None, None) => Finding::new(
@@ -171,11 +172,11 @@ fn report_cluster(view: &FleetView<'_>, report: &mut Report) {
             MemberStatus::Online => {}
             MemberStatus::Evacuated => report.notes.push(Finding::new(
                 format!("Member {name} is evacuated"),
-                format!("When its maintenance is over, run `incus cluster restore {name}`."),
+                format!("When the member's maintenance is over, run `incus cluster restore {name}`."),
             )),
             MemberStatus::Offline | MemberStatus::Other => report.problems.push(Finding::new(
                 format!("Member {name} is not online"),
-                "Check its power and its network. `incus cluster list` shows the reason.",
+                "Check the member's power and network. `incus cluster list` shows why the member is not online.",
             )),
         }
     }
@@ -187,7 +188,7 @@ fn report_cluster(view: &FleetView<'_>, report: &mut Report) {
     {
         report.notes.push(Finding::new(
             format!(
-                "The clock of {} is {} ahead of this computer",
+                "The clock of agent {} is {} ahead of this computer",
                 lead.instance,
                 in_seconds(lead.at, view.now)
             ),

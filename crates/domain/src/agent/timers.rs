@@ -27,12 +27,12 @@ impl Timers {
         self.uptime_reached(since + time)
     }
 
-    /// Whether the agent's uptime has reached `uptime`. If not, schedules a pass for that moment.
+    /// Whether the agent has been running for at least `uptime`. If not, schedules a pass for when it will have.
     pub(super) fn uptime_reached(&mut self, uptime: Duration) -> bool {
         self.has_elapsed(uptime.saturating_sub(self.uptime))
     }
 
-    /// Whether `left` is zero. If not, schedules a pass after `left`.
+    /// Whether the remaining time `left` is zero. If not, schedules a pass for when that time is up.
     pub(super) fn has_elapsed(&mut self, left: Duration) -> bool {
         if !left.is_zero() {
             self.wake_in(left);

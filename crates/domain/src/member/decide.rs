@@ -20,10 +20,10 @@ use super::step::{AddressKey, Step};
 /// Every step is idempotent. Only the last step of a join creates a token, and only when no other token for this name
 /// is outstanding. The clean-up deletes only leftovers of this machine's joins.
 ///
-/// The caller must observe after the previous step, and must read the machine before the cluster.
+/// The caller must take `observation` after the previous step, reading first the machine and then the cluster.
 pub fn decide(spec: &MemberSpec, observation: &Observation, history: &History) -> Decision {
     let candidate = &observation.candidate;
-    // Wait while the machine runs a join or bootstrap, because its state may contradict the member list until then.
+    // Wait while a join or bootstrap runs, because the machine's state and the member list may disagree meanwhile.
     if matches!(candidate, Candidate::Trusting(server) if server.busy) {
         return Decision::Wait(Waiting::Joining);
     }
@@ -42,7 +42,7 @@ pub fn decide(spec: &MemberSpec, observation: &Observation, history: &History) -
     }
 }
 
-/// Decides for a machine while no cluster exists.
+/// Chooses a machine's next step while no cluster exists.
 fn decide_without_cluster(spec: &MemberSpec, candidate: &Candidate, history: &History) -> Decision {
     let server = match trusted_server(spec, candidate, history) {
         Ok(server) => server,
@@ -138,7 +138,7 @@ fn check_identity(
     other_member(spec, candidate)
 }
 
-/// Explains why `listed` isn't the declared address: another machine has this name, or the user changed the address.
+/// Returns the refusal for a member whose address in the cluster (`listed`) differs from its declared address.
 fn address_mismatch(
     spec: &MemberSpec,
     cluster: &Cluster,

@@ -46,7 +46,7 @@ pub fn removal(
         Status::Blocked if member.server.is_none() => {
             decide_offline(spec, cluster, member, applied)
         }
-        // Without the member's server configuration, its daemon volumes can't be told from the user's volumes.
+        // Wait for the member's server config, which says which volumes are daemon volumes and which are the user's.
         _ if member.server.is_none() => Removal::Wait(Waiting::Unanswered),
         Status::Online | Status::Evacuated | Status::Blocked | Status::Other => {
             decide_online(spec, cluster, member, applied, history)
@@ -96,7 +96,7 @@ fn decide_last_member(spec: &MemberSpec, cluster: &Cluster) -> Removal {
     }
 }
 
-/// Decides for an offline member, which can be neither emptied nor notified.
+/// Chooses the next removal step for an offline member. Incus can't move its data or tell it about the removal.
 fn decide_offline(
     spec: &MemberSpec,
     cluster: &Cluster,
@@ -112,13 +112,13 @@ fn decide_offline(
     remove(spec, cluster, member, true)
 }
 
-/// Whether the other voters keep a quorum without `leaving`.
+/// Whether the cluster's database keeps its quorum without the member `leaving`.
 fn keeps_quorum(cluster: &Cluster, leaving: &Member) -> bool {
     let (online, votes) = other_votes(cluster, leaving);
     !leaving.votes || online > votes / 2
 }
 
-/// Counts the other voters, and returns `(online, total)`.
+/// Counts the database voters other than `leaving`, and returns `(online, total)`.
 fn other_votes(cluster: &Cluster, leaving: &Member) -> (usize, usize) {
     let others = cluster.members.iter();
     let votes = others.filter(|member| member.votes && member.name != leaving.name);
@@ -145,7 +145,7 @@ fn decide_online(
     let images =
         (!member.sole_images.is_empty()).then(|| Refusal::Images(names(&member.sole_images)));
     let lost = foreign.or(images);
-    // Refuse before evacuating, which would otherwise move instances for nothing.
+    // If the removal would lose data, refuse it now, before an evacuation moves instances for nothing.
     if let Some(refusal) = lost.clone().filter(|_| !applied.force) {
         return Removal::Refuse(refusal);
     }
@@ -246,7 +246,7 @@ fn remove_token_or_certificate(spec: &MemberSpec, cluster: &Cluster) -> Option<S
     revoke_unused_token(spec, cluster).or_else(|| drift::remove_metrics_trust(spec, cluster))
 }
 
-/// A daemon volume: backups, images or logs.
+/// A custom volume in which the Incus daemon stores its backups, images or logs.
 struct DaemonVolume {
     pool: String,
     name: String,

@@ -17,7 +17,7 @@ pub const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(10);
 /// If an apply doesn't increment its heartbeat counter for this long, the agents consider the apply dead.
 pub const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(90);
 
-/// The age after which the agents delete the run of a dead apply.
+/// The age after which the agents delete the heartbeat profile (`run.<id>`) of a dead apply.
 pub const RETENTION: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// One running apply.
@@ -51,7 +51,7 @@ pub fn profile_name(id: &str) -> String {
     format!("run.{id}")
 }
 
-/// Returns the run's id if `profile` is the name of a run.
+/// Returns the `<id>` of a profile named `run.<id>`, or `None` for any other profile.
 pub fn id(profile: &str) -> Option<&str> {
     let id = profile.strip_prefix("run.")?;
     (!id.is_empty() && !id.contains('.')).then_some(id)

@@ -55,7 +55,7 @@ pub struct Join {
     pub member_config: Vec<MemberKey>,
 }
 
-/// The cause of a failed join, as far as it matters for a retry.
+/// The cause of a failed join. Distinguishes only the causes that affect whether to retry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Failure {
     /// The Incus versions differ. A retry succeeds once they match.

@@ -19,7 +19,7 @@ use crate::store::admission;
 use crate::store::{self, AppRecord, Fleet};
 use crate::store::{hold, run};
 
-/// Completes error messages such as "the apply was stopped while app web was …".
+/// The app's phase in error messages, as in "the apply was stopped while app web was about to be deleted".
 const PHASE: &str = "about to be deleted";
 
 /// The input of [`destroy`].
@@ -30,7 +30,7 @@ pub struct Destroy {
     pub owner: Option<String>,
     /// The volumes to delete, as the last apply declared them. `None` keeps all volumes.
     pub volumes: Option<BTreeMap<String, Volume>>,
-    /// Whether to keep an app whose create never finished, so that the next create can continue it.
+    /// Whether to keep an app whose create never finished, so that the next apply can finish creating the app.
     pub keeps_unfinished: bool,
 }
 
@@ -61,7 +61,7 @@ pub async fn destroy(context: &Context, destroy: Destroy) -> Result<Destroyed, E
     let read = async {
         cluster.server().await?;
         if destroy.volumes.iter().flatten().next().is_some() {
-            // Reading the facts also sets the default storage pool, which may hold the volumes to delete.
+            // Called for its side effect: it looks up the default storage pool, which may hold the volumes to delete.
             preflight::facts(cluster).await?;
         }
         store::read_fleet(cluster).await
@@ -104,7 +104,7 @@ pub async fn destroy(context: &Context, destroy: Destroy) -> Result<Destroyed, E
         Ok(removed) => removed,
         Err(error) => return Err(hold::after(cluster, &fleet, error).await),
     };
-    // Delete the holds, so that they don't apply to a later app with this name.
+    // Delete the app's holds. Otherwise they would keep the agent from changing a later app with this name.
     let _ = hold::end(cluster, &fleet, |hold| hold.app.as_deref() == Some(app)).await;
     let _ = store::sweep(cluster, &fleet, (Kind::App, app), clock::now()).await;
     Ok(Destroyed::Gone(removed))

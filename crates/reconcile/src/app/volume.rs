@@ -31,7 +31,7 @@ type Keys = BTreeMap<String, String>;
 pub(crate) struct Location<'a> {
     pub(crate) pool: &'a str,
     pub(crate) name: &'a str,
-    /// `None` in a pool that all members share, and where Incus is not clustered.
+    /// The member that stores the volume. `None` if all members share the pool, or if Incus is not clustered.
     pub(crate) member: Option<&'a str>,
 }
 
@@ -53,7 +53,7 @@ pub(crate) fn initial_keys(owner: Option<Owner>, mode: Option<Mode>) -> Keys {
     ids.chain(mode).collect()
 }
 
-/// The owner and mode that were last set for a volume with this configuration.
+/// Reads the owner and mode that we last set from a volume's `initial.*` config keys.
 pub(crate) fn last_owner_and_mode(config: &Keys) -> (Option<Owner>, Option<Mode>) {
     let ids = config.get(UID).zip(config.get(GID));
     let owner = ids.and_then(|(uid, gid)| format!("{uid}:{gid}").parse().ok());

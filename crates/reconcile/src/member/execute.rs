@@ -28,7 +28,7 @@ pub(super) async fn execute(
     step: &Step,
 ) -> Result<(), Error> {
     let (cluster, incus) = (&context.cluster, Fence::new(context));
-    // Pin the certificate of the observed machine, in case another machine has taken its address.
+    // Accept only the certificate that this pass saw, in case another machine has since taken the address.
     let seen = candidate
         .fingerprint()
         .and_then(|text| Fingerprint::parse(text).ok());
@@ -123,7 +123,7 @@ pub(super) async fn execute(
     })
 }
 
-/// Sets a listen address. A dropped connection counts as success, because the change can close it.
+/// Sets a listen address. A dropped connection counts as success, because Incus may restart its listener.
 async fn set_address(machine: Fence<'_>, key: &str, address: &Address) -> Done {
     let config = BTreeMap::from([(key.to_owned(), address.to_string())]);
     match machine.send(patch_config(&config)).await {

@@ -10,7 +10,7 @@ use tokio::sync::Notify;
 use crate::app::arrival::Arrivals;
 use crate::context::deadline::Deadline;
 
-/// The changes to the members of a cluster that run in this process.
+/// Coordinates the joins, updates and removals of members that this process is running.
 #[derive(Default)]
 pub struct Changes {
     queue: Mutex<Queue>,
@@ -53,7 +53,7 @@ pub(super) struct ChangePermit<'a> {
 }
 
 impl ChangePermit<'_> {
-    /// Whether another change held the permit first.
+    /// Whether the caller had to wait for another change to release the permit.
     pub(super) fn has_waited(&self) -> bool {
         self.has_waited
     }

@@ -1,7 +1,7 @@
 //! Writes a stack's host names into the hosts files of its workloads. `domain::stack::hosts` computes the content.
 //!
-//! Several processes may write at once. Each one reads the records and the files again after it has written, so the
-//! last writer leaves the right names.
+//! Several processes may write the same hosts file at once. After writing, each process recomputes the names and
+//! checks the files again, so the last writer leaves the right names.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError};
@@ -19,7 +19,7 @@ use crate::error::{Error, RolloutError};
 use crate::observe::snapshot;
 use crate::store;
 
-/// How often a process writes before it concludes that something else keeps changing a file.
+/// The maximum number of attempts to update the hosts files, in case another program keeps changing them.
 const MAX_ROUNDS: usize = 5;
 
 /// The largest hosts file that we edit.
@@ -133,7 +133,7 @@ async fn update(fence: &Fence<'_>, name: &str, path: &str, names: &Names) -> Res
         Ok(_) => {
             return Err(Error::Rollout(RolloutError::HostsFile {
                 workload: name.to_owned(),
-                reason: "it is not a regular file of less than 1 MiB",
+                reason: "the hosts file must be a regular file and smaller than 1 MiB",
             }));
         }
         Err(error) if error.is_not_found() => {
@@ -145,7 +145,7 @@ async fn update(fence: &Fence<'_>, name: &str, path: &str, names: &Names) -> Res
         }
         Err(error) => return Err(error.into()),
     };
-    // An OCI container mounts the hosts file, so the inode must not change. Both requests keep the inode.
+    // An OCI container mounts the hosts file, so its inode must not change. `append` and `put` both keep the inode.
     let request = match hosts::edit(&content, name, names) {
         None => return Ok(false),
         Some(Edit::Append(text)) => file::append(project, name, path, text.into()),

@@ -35,7 +35,7 @@ impl SharedVolumes {
             .filter(|(_, one)| one.name.starts_with("stack."))
         {
             let keys = one.config.get(stack::KEY).zip(one.config.get(key::VOLUME));
-            // A copied volume has the same config keys as the original, so also check that the name matches the keys.
+            // Skip copied volumes. A copy has the original's config keys, but not the name that those keys imply.
             let keys = keys.filter(|(stack, volume)| one.name == stack::volume_name(stack, volume));
             let Some((stack, volume)) =
                 keys.filter(|_| observe::other_project(project, one).is_none())
@@ -82,7 +82,7 @@ impl SharedVolumes {
             Some(Issue::new(
                 element("volumes", volume),
                 format!("The pool {pool} has another volume called {name}"),
-                "The provider didn't create it for this project, and has left it alone. Choose another name for the stack or for \
+                "The provider didn't create that volume for this project, and has left it alone. Choose another name for the stack or for \
                  the volume, or rename the existing volume (`incus storage volume rename`).",
             ))
         });

@@ -62,7 +62,7 @@ impl Boxes {
             .attr("work_time")
             .as_str()
             .and_then(|text| parse_duration(text).ok());
-        // The note "stubborn" makes each step long, so that tests can check that shutdown waits for it.
+        // The note "stubborn" makes each step long, so that tests can check that shutdown waits for the step.
         let stubborn = config.attr("note").as_str() == Some("stubborn");
         let step_time = Duration::from_millis(if stubborn { 1_500 } else { 10 });
         let steps = time.unwrap_or_default().as_millis() / step_time.as_millis();
@@ -251,7 +251,7 @@ impl Resource for Boxes {
             Value::Bool(!key.is_null())
         };
         plan.set("locked", locked);
-        // `revision` changes with `locked`. The schema's rules ran before `locked` was set, so mark `revision` here.
+        // A change of `locked` makes `revision` unknown. The schema's rules ran too early to see that change.
         if plan.attr_changed("locked") {
             plan.set_unknown("revision");
         }

@@ -67,7 +67,7 @@ fn update(plan: &mut Plan<'_>, spec: Option<&MemberSpec>) {
         plan.set_unknown("owner");
     }
     let missing = match (spec, plan.prior.attr("missing").is_null()) {
-        // The configuration has unknown values. `missing` stays null if they turn out unchanged, or else becomes `[]`.
+        // Unknown configuration values decide whether the member changes (`missing` becomes `[]`) or not (stays null).
         (None, true) => Value::Unknown,
         // A successful update leaves nothing missing.
         _ => Value::List(Vec::new()),
@@ -84,8 +84,8 @@ fn nothing_to_do(prior: &Value, spec: Option<&MemberSpec>) -> bool {
     complete && same
 }
 
-/// Warns if `address` differs from the address that the cluster uses. Compares with `location`, which comes from the
-/// cluster even after an import.
+/// Warns if the declared `address` differs from the address at which the cluster reaches the member. The computed
+/// attribute `location` holds the cluster's value, even after an import.
 fn address_change_warning(declared: &Declared, prior: &Value) -> Option<Diagnostic> {
     let wanted = parse_address(declared.address.known()?).ok()?;
     let listed = parse_address(prior.attr("location").as_str()?).ok()?;
@@ -94,7 +94,7 @@ fn address_change_warning(declared: &Declared, prior: &Value) -> Option<Diagnost
             .detail(format!(
                 "The cluster reaches the member at {listed}, but {wanted} is declared. Incus does not move a member to \
                  another address, so the apply will be refused. Declare {listed}, or give the machine its new address \
-                 and let it leave and join again: `tofu apply -replace=ADDRESS`, with the address of this resource."
+                 and run `tofu apply -replace=ADDRESS` (ADDRESS is this resource), so that the machine leaves and rejoins."
             ))
             .at("address")
     })
@@ -111,9 +111,9 @@ fn role_change_warning(plan: &Plan<'_>) -> Option<Diagnostic> {
     (before != after).then(|| {
         Diagnostic::warning(format!("The role of member {} has an effect only when it is created", name(plan.prior)))
             .detail(format!(
-                "The change from {before:?} to {after:?} only changes the state, because the machine is a member already. If \
-                 you swapped the machine, replace the member: `tofu apply -replace=ADDRESS`, with the address of this \
-                 resource. A machine that has created a cluster has to be reinstalled before it can join another one."
+                "Changing `role` from {before:?} to {after:?} only updates the OpenTofu state: the machine is a member already. If \
+                 you swapped the machine, replace the member: `tofu apply -replace=ADDRESS` (ADDRESS is this \
+                 resource). A machine that has created a cluster has to be reinstalled before it can join another one."
             ))
             .at("role")
     })

@@ -17,7 +17,7 @@ pub(super) fn refresh(state: &mut Value, member: &Member, view: &ClusterSnapshot
         return;
     }
     if let Ok(mut spec) = declared(state).spec() {
-        // `drift` reports changes of these four attributes, so don't also list them in `missing`.
+        // Keep `groups`, `config`, `failure_domain` and `state` out of `missing`: `drift` reports their changes.
         spec.groups = None;
         spec.config.clear();
         spec.failure_domain = None;
@@ -78,7 +78,7 @@ fn drift(state: &mut Value, member: &Member) {
         match member.status {
             Status::Online => state.set_attr("state", "online"),
             Status::Evacuated => state.set_attr("state", "evacuated"),
-            // These statuses don't show whether the member will end up online or evacuated, so keep the old value.
+            // These statuses don't show whether the member will end up online or evacuated, so leave `state` unchanged.
             Status::Offline
             | Status::Evacuating
             | Status::Restoring

@@ -217,12 +217,12 @@ impl App<'_> {
             Restart::At(at) if self.is_repaired_by_agent => (
                 Some(at),
                 format!(
-                    "The agent starts it again. To keep it off, run `homelabctl hold {}`.",
+                    "The agent restarts the workload. To keep the workload stopped, run `homelabctl hold {}`.",
                     self.name
                 ),
             ),
             Restart::After(_) if self.is_repaired_by_agent => {
-                (None, "The agent starts it again.".to_owned())
+                (None, "The agent restarts the workload.".to_owned())
             }
             _ => (
                 None,

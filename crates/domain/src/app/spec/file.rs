@@ -9,7 +9,7 @@ use super::{AppSpec, Mode, Owner};
 use crate::app::spec::secret::{SecretMap, Secrets};
 use crate::value::issue::{Issue, Step, attribute, element};
 
-/// The limit for all files of an app together. Every plan and every pass of the agent reads them.
+/// The maximum total size of an app's files. It is small, because every plan and every agent pass reads the files.
 pub const MAX_FILE_BYTES: usize = 1 << 20;
 
 /// The maximum number of files in an app. Writing one file into one workload takes several Incus requests.
@@ -103,7 +103,7 @@ pub(crate) fn check_size(bytes: usize) -> Option<Issue> {
             attribute("files"),
             "The files of an app are too large",
             format!(
-                "They have {bytes} bytes together, and the limit is 1 MiB. Put large files into the image, a volume or a mount."
+                "The files total {bytes} bytes, and the limit is 1 MiB. Put large files into the image, a volume or a mount."
             ),
         )
     })

@@ -1,5 +1,5 @@
-//! Finds conflicts between machines, and between machines and networks. Of two conflicting entries, the second gets the
-//! issue.
+//! Finds conflicts between machines, and between machines and networks. A conflict between two entries is reported
+//! at the second entry.
 
 use core::net::Ipv4Addr;
 
@@ -138,7 +138,7 @@ fn bootstraps(fleet: &Fleet, machines: &[(Position<'_>, &Machine)], issues: &mut
     }
 }
 
-/// Reports machines whose `network` has another `cidr` or `gateway` than the declared network of that name.
+/// Reports machines whose `network` differs in `cidr` or `gateway` from the declared network of the same name.
 fn check_networks_match(
     networks: &[(Position<'_>, &Network)],
     machines: &[(Position<'_>, &Machine)],
@@ -172,7 +172,7 @@ fn check_networks_match(
                     place.describe(),
                     source.describe()
                 );
-                let summary = format!("The network {name:?} has two values for {attribute}");
+                let summary = format!("The network {name:?} has two values for its attribute {attribute}");
                 issues.push(Issue::new(place.at("network"), summary, detail));
             }
         }

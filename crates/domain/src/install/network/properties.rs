@@ -8,7 +8,7 @@ use proptest::prelude::*;
 use super::{Config, CurrentAddresses, plan};
 use crate::value::given::Given;
 
-/// The subnet is 10.0.0.0 to 10.0.0.31. The range covers all of it, including the reserved addresses.
+/// The size of the subnet 10.0.0.0/27. The range for automatic addresses covers the whole subnet, even reserved ones.
 const SIZE: u8 = 32;
 const GATEWAY: u8 = 5;
 

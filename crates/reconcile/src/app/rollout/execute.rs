@@ -39,7 +39,7 @@ pub(crate) struct Template<'a> {
     pub(crate) spec: &'a AppSpec,
     /// The fingerprint of the image for new workloads.
     pub(crate) fingerprint: &'a str,
-    /// The fingerprints for members that need another image, by member.
+    /// Maps a member to the image that replaces `fingerprint` there, because its CPU architecture differs.
     pub(crate) member_fingerprints: &'a BTreeMap<String, String>,
     pub(crate) render: &'a RenderContext,
 }
@@ -66,7 +66,7 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
                 .iter()
                 .fold(request, |request, member| request.target(member));
             fence.finish(request).await?;
-            // The create request did not start the workload, so write its files first.
+            // If the workload was created stopped, write its files and then start it.
             if !starts {
                 files::write(fence, name, &files).await?;
                 template.start(name, volumes).await?;
@@ -287,15 +287,15 @@ impl Template<'_> {
         post.config = rendered.config;
         post.devices = rendered.devices;
         post.profiles = rendered.profiles;
-        // Incus may execute a create request late, when another generation is already running. So the request may also
-        // start the workload only if the app allows two generations to run at once.
+        // Incus may execute a create request late, when another generation is already running. So set `start` in the
+        // request only if the app allows two generations to run at once.
         let may_overlap = self.spec.r#type.strategy() == Strategy::BlueGreen;
         post.start = rendered.files.0.is_empty() && self.spec.stack.is_none() && may_overlap;
         (post, rendered.files)
     }
 }
 
-/// The end of an output, from the start of a line where possible.
+/// Returns about the last `LONGEST_OUTPUT` bytes of `output`, starting at a line boundary where possible.
 fn tail(output: &str) -> String {
     let output = output.replace('\r', "");
     let output = output.trim_matches(|c: char| c.is_whitespace() || c == '\0');

@@ -48,7 +48,7 @@ pub(super) fn for_destroy(name: &str, prior: &Value, noted: Option<&Private>) ->
     // `on_destroy` only takes effect once applied, so read it from the prior state.
     let on_destroy = prior.attr("on_destroy").attr("delete_volumes");
     let deletes_volumes = on_destroy.as_bool().unwrap_or_default()
-        // Keep the volumes if the destroy is part of a replacement, or if there is no private state to tell.
+        // Keep the volumes if the destroy is part of a replacement, or might be (the private state is missing).
         && noted.is_some_and(|noted| !noted.replaced);
     let volumes = || declared(prior).spec().map(|spec| spec.volumes);
     Destroy {

@@ -51,7 +51,7 @@ fn an_unfinished_create_stays_on_record_until_it_is_seen() {
     assert!(decision.work.workload_record(&Place::FIRST, 1).is_some());
 }
 
-/// Volumes are attached to one workload only, so that a late start of another can't reach the data.
+/// Only one workload has the volumes attached. If Incus starts another workload late, that workload can't reach them.
 #[test]
 fn volumes_are_detached_from_stopped_workloads_before_a_start() {
     let volume = "volume 0 data @m1";
@@ -74,7 +74,7 @@ fn volumes_are_detached_from_stopped_workloads_before_a_start() {
     );
 }
 
-/// Older providers reattach a volume by merging the saved settings into the existing device.
+/// Detaching a volume leaves a `none` device, because older provider versions can only reattach to an existing device.
 #[test]
 fn an_older_provider_attaches_the_volume_again() {
     let device = |settings: &[(&str, &str)]| -> BTreeMap<String, String> {

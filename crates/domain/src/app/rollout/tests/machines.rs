@@ -1,10 +1,10 @@
-//! Tests per-node apps, where each machine is a place. The tables have an extra column: the members, or `alone NAME`
-//! for a standalone server.
+//! Tests per-node apps, which run one replica on each machine. The second column of each test table lists the members,
+//! or says `alone NAME` for a standalone server.
 
 use super::placements::add_members;
 use super::*;
 
-/// Builds the inputs from the columns of a row. `who` lists the members.
+/// Builds a fixture from one row of a test table. `who` lists the members.
 fn fixture_on(declared: &str, who: &str, state: &str) -> Fixture {
     let mut there = fixture_with(spec_options(declared), state);
     match who.strip_prefix("alone ") {
@@ -137,7 +137,7 @@ fn machines_that_are_not_online_are_skipped() {
     );
 }
 
-/// A member that has left the cluster is no longer a place. Its entry in the rollout record doesn't block the rollout.
+/// A member that has left the cluster needs no workload. Its entry in the rollout record doesn't block the rollout.
 /// If the member rejoins, its generation numbers continue from that entry.
 #[test]
 fn a_machine_that_has_left_has_no_place() {

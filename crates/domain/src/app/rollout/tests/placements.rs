@@ -60,7 +60,7 @@ fn chooses_the_least_loaded_member() {
             Some("m2"),
         ),
         ("", "m1 online taken, m2 online 9", Some("m2")),
-        // A lost workload doesn't count toward its member's workloads of the app.
+        // Placement ignores the lost workload on m1 when it counts the app's workloads per member.
         ("0 g0 - lost @m1", "m1 online 1, m2 online 9", Some("m1")),
         (
             "",
@@ -86,7 +86,7 @@ fn choose(observation: &Observation, group: Option<&str>) -> Result<Option<Strin
     placement::choose(&Inputs::new(&spec, observation, &work, NOW), &Place::FIRST)
 }
 
-/// A standalone server needs no choice. An unknown architecture excludes no member.
+/// Placement picks no member on a standalone server. If the image's architecture is unknown, any member qualifies.
 #[test]
 fn an_unknown_architecture_excludes_no_member() {
     assert_eq!(choose(&Observation::default(), None), Ok(None));
@@ -177,7 +177,7 @@ fn a_group_only_member_takes_workloads_placed_in_its_group() {
     assert_eq!(placed(None), Ok(Some("m2".to_owned())));
 }
 
-/// The compatible architectures are the same as in Incus.
+/// Placement follows the rules of Incus for which CPU architectures can run an image.
 #[test]
 fn older_images_run_on_processors_that_have_their_architecture() {
     for (machine, image, expected) in [

@@ -20,14 +20,14 @@ pub struct Record {
     pub id: String,
     /// The folder that holds all files of the lab.
     pub directory: PathBuf,
-    /// The namespace with the bridge or the router that connects the members.
+    /// The network namespace that holds the bridge or router between the members.
     pub hub: String,
-    /// The members, or the ends of a tunnel.
+    /// The cluster members. In a WireGuard test network, these hosts are the ends of the tunnel.
     pub members: Vec<Host>,
-    /// The namespace of a client on the lab's network. A tunnel has none.
+    /// The host that acts as a client on the lab's network. `None` in a WireGuard test network.
     #[serde(default)]
     pub operator: Option<Host>,
-    /// The namespace reserved for an image registry. A tunnel has none.
+    /// The host that is reserved for an image registry. `None` in a WireGuard test network.
     #[serde(default)]
     pub registry: Option<Host>,
     /// The checkout that ran `lab up`. If this is `None`, the lab ends with the process that started it.

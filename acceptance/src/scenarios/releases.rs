@@ -121,8 +121,8 @@ impl Release {
 mod tests {
     use super::*;
 
-    /// The provider upgrades agents only when the version changes. Reusing a released version would leave the old
-    /// agents running.
+    /// The current version must be higher than every released version. Otherwise the provider would not upgrade the
+    /// agents.
     #[test]
     fn the_version_is_higher_than_that_of_every_fixture() {
         let numbers = |version: &str| -> Vec<u64> {

@@ -77,7 +77,7 @@ fn slow_start(context: &Context) -> Result<()> {
     let before = made()?;
     ensure!(!before.is_empty(), "the timed-out create left no instance");
     workspace.expect_changes()?.says("must be replaced")?;
-    // The timeout is too short for a whole create, so an apply succeeds only by reusing the earlier workloads.
+    // One apply times out before the app is healthy. A retry succeeds only if it reuses the existing workloads.
     for _ in 0..4 {
         let again = workspace.apply()?;
         if again.code == Some(0) {
@@ -92,7 +92,7 @@ fn slow_start(context: &Context) -> Result<()> {
     );
     workspace.destroy()?.succeeded()?;
     ensure!(made()?.is_empty(), "instances are left: {:?}", made()?);
-    // A destroy after a timed-out create must delete its workloads too.
+    // If a create times out, a destroy must delete the workloads that the create left behind.
     workspace.apply()?.failed()?;
     ensure!(!made()?.is_empty(), "the timed-out create left no instance");
     workspace.destroy()?.succeeded()?;
@@ -245,7 +245,7 @@ fn exclusive_machine(context: &Context) -> Result<()> {
     };
     let first = apply("vm/v1")?;
     expect_shared(&observer, &first)?;
-    // The VM has no local volume, so Incus can live-migrate it. The plan must not try to move it back.
+    // Incus can live-migrate the VM, which has no local volume. The next plan must not move the VM back.
     let target = match first["location"].as_str() {
         Some("m1") => "m2",
         _ => "m1",

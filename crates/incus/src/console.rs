@@ -10,7 +10,7 @@ use crate::error::Error;
 use crate::instance;
 use crate::request::{Request, path};
 
-/// How many bytes of recent output a reader remembers. If Incus resends the whole log, the new output follows them.
+/// How many bytes of recent output a reader keeps, to find where the new output starts if Incus resends the whole log.
 const TAIL: usize = 4096;
 
 /// A reader of one instance's console.

@@ -27,14 +27,14 @@ pub(crate) fn member(doing: &str, name: &str, trouble: &MemberError) -> Diagnost
         MemberError::TimedOut { limit, awaited } => {
             Diagnostic::error(format!("{doing} member {name} took too long")).detail(format!(
                 "It did not finish within {}. Last state: {awaited}.\n\nFix the cause if you can, and apply again to \
-                 continue from there. If it only needs more time, raise the limit in `timeouts`.",
+                 continue from there. If the member only needs more time, raise the limit in `timeouts`.",
                 duration::format(*limit)
             ))
         }
     }
 }
 
-/// Reports that the provider refused to remove a member. If `on_destroy` would help, explains how to apply it.
+/// Reports a refused removal of a member. If the reason mentions `on_destroy`, adds that this setting needs an apply.
 fn removal_refused(name: &str, refusal: &removal::Refusal) -> Diagnostic {
     let reason = with_causes(capitalised(&refusal.to_string()), None);
     let detail = if reason.contains("on_destroy") {
@@ -43,7 +43,7 @@ fn removal_refused(name: &str, refusal: &removal::Refusal) -> Diagnostic {
          back. Set `on_destroy`, run `tofu apply`, and remove the member after that. Nothing was lost."
         )
     } else {
-        format!("{reason}\n\nThen remove the member again. Nothing was lost.")
+        format!("{reason}\n\nAfter you have fixed this, retry the removal. Nothing was lost.")
     };
     Diagnostic::error(format!("Member {name} was not removed")).detail(detail)
 }
@@ -92,7 +92,7 @@ fn other_owner(doing: &str, name: &str, error: &Error) -> Diagnostic {
 pub(crate) fn misnamed_member(name: &str) -> Diagnostic {
     Diagnostic::error(format!("Member {name} cannot be imported under this name")).detail(format!(
         "The names of members become part of hostnames, so they may only have lower-case letters, digits and hyphens, \
-         and at most {} characters. {} The member's instances keep running. Then import the member by its new name.",
+         and at most {} characters. {} The member's instances keep running during the rename. Then import the member by its new name.",
         names::NAME_LENGTH,
         names::rename_member_hint(name)
     ))
@@ -136,8 +136,8 @@ pub(crate) fn foreign_member_not_removed(name: &str) -> Diagnostic {
     )
 }
 
-/// Reports that no endpoint leads to a cluster member. The server that answered may just have been reinstalled, so the
-/// provider fails instead of treating the member as deleted.
+/// Reports that no endpoint leads to a cluster. The provider doesn't conclude that the member was deleted, because the
+/// endpoint may be one freshly reinstalled machine of a cluster that still exists.
 pub(crate) fn no_cluster(name: &str) -> Diagnostic {
     Diagnostic::error(format!("Member {name} was not found, because no cluster answers")).detail(
         "None of the provider's endpoints reaches a server that is in a cluster. Add the address of a running member \
@@ -195,7 +195,7 @@ pub(crate) fn removal_warning(name: &str, warning: &removal::Warning) -> Diagnos
 
 pub(crate) fn two_members(one: &str, other: &str) -> Diagnostic {
     Diagnostic::warning("The cluster has two members, so it does not survive the loss of either").detail(format!(
-        "Only one of {one} and {other} votes. If the voting member fails, the other accepts no changes. Use one member, or at least three."
+        "Only one of the members {one} and {other} is a database voter. If the voting member fails, the other accepts no changes. Use one member, or at least three."
     ))
 }
 
@@ -215,7 +215,7 @@ pub(crate) fn unresponsive_member(name: &str, silence: UnresponsiveReason) -> Di
     let (summary, detail) = match silence {
         UnresponsiveReason::Offline => (
             format!("Member {name} is offline"),
-            "The next apply starts the member's stateless apps on other members. Its other apps stay down until it \
+            "The next apply starts the member's stateless apps on other members. All other apps on the member stay down until it \
              returns. If the machine will not come back, set `on_destroy = { force = true }` on its \
              `homelab_cluster_member`, apply, and remove that resource from the configuration. All data on the machine \
              is then lost.",
@@ -223,7 +223,7 @@ pub(crate) fn unresponsive_member(name: &str, silence: UnresponsiveReason) -> Di
         UnresponsiveReason::Evacuated => (
             format!("Member {name} does not answer"),
             "The member is evacuated, and Incus does not say whether it is switched off. If an apply changes an app \
-             on this member, it waits a minute and then treats the member as offline. After the maintenance, start \
+             on this member, the provider waits a minute and then treats the member as offline. After the maintenance, start \
              the machine and restore the member.",
         ),
         UnresponsiveReason::Unnoticed => (

@@ -41,7 +41,7 @@ impl Function for DecodeJoinToken {
         let token = JoinToken::decode(text).map_err(|error| {
             let message = format!(
                 "{error}. Expected the whole last line that `incus cluster add NAME` prints: base64 of a JSON object \
-                 with server_name, fingerprint, addresses, secret and expires_at. Copy it again, or make a new one"
+                 with server_name, fingerprint, addresses, secret and expires_at. Copy the line again, or create a new token"
             );
             FunctionError::at(0, message)
         })?;

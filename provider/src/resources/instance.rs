@@ -113,7 +113,7 @@ impl Resource for Instance {
     }
     // Import.
 
-    /// Imports only the name, because there is nothing to read. The next plan fills in the rest.
+    /// Imports only the name, because this resource has no object in Incus. The next plan adds the other attributes.
     async fn import(&self, request: ImportRequest, _call: &Call) -> Imported {
         let issue = name::issue(
             domain::value::issue::attribute("name"),
@@ -148,8 +148,8 @@ fn warning(name: &str, advice: Advice) -> Diagnostic {
 fn weaker_encryption(name: &str, lacking: &str) -> Diagnostic {
     Diagnostic::warning(format!("Machine {name} has no {lacking}"))
         .detail(format!(
-            "Without {lacking}, a thief may be able to decrypt its disk. If the machine supports {lacking}, enable it \
-             in the firmware, and remove this setting from `security`."
+            "Without {lacking}, a thief may be able to decrypt the machine's disk. If the machine supports {lacking}, enable it \
+             in the firmware, and remove the matching `false` setting from `security`."
         ))
         .at("security")
 }

@@ -1,5 +1,5 @@
-//! Tests what an apply must leave alone: workloads of another fleet or project, and entries that it can't read or that
-//! agents manage.
+//! Tests what an apply must not change: workloads of another fleet or Incus project, apps whose stored spec the
+//! provider can't read, and apps that agents manage.
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
@@ -64,7 +64,7 @@ pub(super) fn strays(context: &Context) -> Result<()> {
     first.destroy_after_empty_plan()
 }
 
-/// Checks that the provider leaves an entry alone if a later version wrote it, or if agents manage it.
+/// Checks that the provider doesn't change an app if a newer provider stored its spec, or if agents manage the app.
 pub(super) fn not_understood(context: &Context) -> Result<()> {
     let lab = context.single()?;
     let observer = lab.observer();

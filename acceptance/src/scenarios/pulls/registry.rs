@@ -87,7 +87,7 @@ pub(super) fn follow(context: &Context) -> Result<()> {
     site.deploy(&web(&registry, 1, follow))?;
     let mut before = site.expect("web", 1, "v1")?;
     site.workspace.expect_empty_plan()?;
-    // The last image has the same layers as the one before, and differs only in its configuration.
+    // The second push has the same layers as the first. Only the image configuration differs.
     for (version, line) in [("v2", "app v2"), ("v2", "app v2 again")] {
         let pushed = registry.push(REPOSITORY, TAG, version, line)?;
         site.workspace.expect_changes()?;

@@ -134,11 +134,11 @@ pub(crate) fn expect_no_loss(what: &str, attempts: &[Attempt]) -> Result<()> {
     Ok(())
 }
 
-/// Returns how many connections a correct product may lose.
+/// Returns how many connections a load test may lose without failing.
 ///
-/// The kernel refuses a connection in about one of forty switches of a forward (measured: 4 in 163). A short load
-/// covers about two switches, and a longer load about ten. With these limits, about one run in 500 fails by chance.
-/// From 20,000 connections on, the limit is the published aim of 1 in 10,000.
+/// When a network forward changes its target, the kernel sometimes refuses a connection (measured: 4 in 163 changes). A
+/// short test has about two such changes, and a longer test about ten, so about one run in 500 fails by chance. From
+/// 20,000 connections on, the limit is the published aim of 1 in 10,000.
 fn allowed_losses(attempts: usize) -> usize {
     match attempts {
         0..1_000 => 1,

@@ -9,13 +9,13 @@ use crate::app::spec::{AppSpec, AppType};
 use crate::store::{AppRecord, Progress};
 use crate::value::issue::{Issue, attribute};
 
-/// Agents after this release write their version to their instance config. An agent that wrote none counts as 0.1.0.
+/// The version that is assumed for an agent whose instance config names none. Only newer agents write their version.
 const FIRST_VERSION: &str = "0.1.0";
 
 /// The first version that can read each setting, by the setting's name.
 pub type Settings = BTreeMap<&'static str, &'static str>;
 
-/// Returns the settings of `spec` that older releases can't read. Add each new setting here, with its version.
+/// Returns the settings of `spec` that a 0.1.0 agent can't read. Add each new setting here, with its first version.
 pub fn settings(spec: &AppSpec) -> Settings {
     let names = spec.new_settings().into_iter();
     names.map(|name| (name, "0.2.0")).collect()
@@ -23,16 +23,16 @@ pub fn settings(spec: &AppSpec) -> Settings {
 
 /// Returns the settings that all agents must be able to read before `spec` replaces `published`.
 pub fn required(spec: &AppSpec, published: Option<&AppSpec>) -> Settings {
-    // Require nothing for the agent app, because publishing its spec is how the agents get upgraded. An old agent can
-    // hand the acting role to a new agent without reading that spec.
+    // The app that runs the agents is exempt, because publishing its spec upgrades them. An old agent need not read
+    // that spec: it can hand the acting role to a new agent.
     if spec.r#type == AppType::Agent {
         return Settings::new();
     }
     added(settings(spec), &published.map(settings).unwrap_or_default())
 }
 
-/// Returns the `settings` that need a newer agent than any `published` setting needs. The remaining settings do no new
-/// harm: an agent that is too old for them already ignores the app, and the user must be able to repair the app.
+/// Returns the `settings` that need a newer agent than the `published` settings do. An agent that is too old for
+/// `published` already ignores the app, so refusing the other settings would only keep the user from repairing the app.
 fn added(mut settings: Settings, published: &Settings) -> Settings {
     let highest = published
         .values()
@@ -42,7 +42,7 @@ fn added(mut settings: Settings, published: &Settings) -> Settings {
     settings
 }
 
-/// Returns an agent's version. If the provider shipped the image, its alias gives the version before the agent starts.
+/// Returns an agent's version: from the alias of a provider-supplied image, or else from the agent's instance config.
 pub fn version<'a>(agent: &'a Workload, seen: &'a Observation) -> &'a str {
     let written = seen.agent_versions.get(&agent.name).map(String::as_str);
     let known = shipped_version(&agent.image).or(written);

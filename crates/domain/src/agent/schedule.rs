@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use super::timers::Timers;
 
-/// The delays in seconds between the runs of a job that leaves work undone. The last one repeats.
+/// The retry delays in seconds for a job that didn't finish its work. All further retries use the last delay.
 const BACKOFF: [u64; 6] = [2, 10, 30, 60, 120, 300];
 
 /// Identifies a job. Jobs with different keys run concurrently, and never delay each other.

@@ -22,7 +22,7 @@ const MANUAL_STOP_DELAY: Duration = Duration::from_secs(600);
 /// before the event arrives. A restarting workload is also briefly listed as stopped.
 pub(super) const STOP_EVENT_DELAY: Duration = Duration::from_secs(10);
 
-/// A workload that stops this soon after its member booted may have crashed before any agent listened for events.
+/// For this long after a member boots, the agent treats an unexplained stop of a stack's workload as a crash.
 const BOOT_WINDOW: Duration = Duration::from_secs(600);
 
 /// If a workload stays stopped for this long, the agent assumes that Incus or the health checker has given up
@@ -39,7 +39,7 @@ pub struct Stops(BTreeMap<String, (StopCause, Moment)>);
 impl Stops {
     /// Records a stop event. `requestor` is the client that requested the stop, if any.
     pub fn record_stop(&mut self, instance: &str, requestor: Option<String>, now: Moment) {
-        // Incus can send two events for one stop. The event without a requestor must not overwrite the other event.
+        // Incus can send two events for one stop. If only one names the requestor, keep that event.
         let is_known = self
             .0
             .get(instance)
@@ -55,7 +55,7 @@ impl Stops {
         self.0.remove(instance);
     }
 
-    /// Forgets all crashes. Call this after missing Incus events: a person may have stopped a workload since its crash.
+    /// Forgets all crashes. Call this if Incus events were lost: they may have reported stops by a person.
     pub fn forget_crashes(&mut self) {
         self.0.retain(|_, (by, _)| *by != StopCause::Itself);
     }
@@ -100,8 +100,8 @@ pub(super) enum Restart {
     Never,
 }
 
-/// Decides when to restart a stopped workload. `applying` is set to an apply's revision while the agent finishes that
-/// apply. The agent then also starts workloads that a person stopped before the apply, as the apply would.
+/// Decides when to restart a stopped workload. If the agent is finishing an interrupted apply, `applying` is that
+/// apply's revision. The agent then also starts workloads that a person stopped under an earlier revision.
 pub(super) fn restart(spec: &AppSpec, stop: Option<&Stop>, applying: Option<u64>) -> Restart {
     let is_exclusive = spec.r#type.strategy() == Strategy::StopReplace;
     let after = |time| {

@@ -1,5 +1,5 @@
-//! Cleans up after a failed join, on the machine and in the cluster, and prepares the next attempt. No step removes a
-//! half-joined member: in our tests, Incus left such a member out of the member list, and the next join replaced it.
+//! Cleans up after a failed join, on the machine and in the cluster, and prepares the next attempt. A half-joined
+//! member needs no removal: in our tests, Incus didn't list such a member, and the machine could join again.
 
 use super::observation::{Cluster, Server, TrustKind, listens_everywhere};
 use super::spec::MemberSpec;
@@ -43,7 +43,7 @@ pub(super) fn next_cleanup_step(
     address(spec, server)
 }
 
-/// Returns a step that sets a listen address of the machine to the declared address, if the join would fail otherwise.
+/// Returns a step that makes the machine listen on its declared address, if its current addresses would break the join.
 fn address(spec: &MemberSpec, server: &Server) -> Option<Step> {
     let declared = spec.address.to_string();
     let set = |key| {

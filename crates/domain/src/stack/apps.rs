@@ -96,7 +96,7 @@ impl StackApp {
         issues
     }
 
-    /// Returns the app's user if the app writes to `volume`. Returns `None` for root, which needs no write permission.
+    /// Returns the app's user if the app writes to `volume`. Returns `None` for root, who can write to any volume.
     fn writer(&self, volume: &str) -> Option<&str> {
         let user = self.user.as_deref()?.split(':').next()?;
         let writes = self
@@ -111,7 +111,7 @@ impl StackApp {
             attribute(if name == self.app { "name" } else { "aliases" }),
             format!("Stack {} has the name {name} twice", self.stack),
             format!(
-                "Apps {} and {rival} both use this name. Remove the alias from one of them. To move an alias, remove it and apply, then add it.",
+                "Apps {} and {rival} both use this name. Remove the alias from one of them. To move an alias, remove it from the old app and apply, then add it to the new app.",
                 self.app
             ),
         )
@@ -219,7 +219,7 @@ pub fn preflight(
     }) {
         refuse(
             format!(
-                "The data of app {} is on {home}, and stack {name} is on another member",
+                "The data of app {} is on member {home}, and stack {name} is on another member",
                 spec.name
             ),
             &format!("The provider doesn't move data. Use a stack with `member = {home:?}`."),
@@ -227,7 +227,7 @@ pub fn preflight(
     }
     if !spec.adopts.is_empty() {
         refuse(
-            "Imported instances can't join a stack as they are".to_owned(),
+            "Imported instances can't join a stack without being replaced".to_owned(),
             "Apply the import without `stack`. Then add `stack`, which replaces the instances.",
         );
     }

@@ -1,4 +1,4 @@
-//! Lets an apply wait while an agent finishes its rollout. An agent takes over if the apply was suspended, for example.
+//! Lets an apply wait for an agent that took over the apply's rollout, for example while `tofu` was suspended.
 
 use core::time::Duration;
 
@@ -15,7 +15,7 @@ use crate::store::{self, AppRecord};
 /// The time between two reads of the fleet project.
 const PAUSE: Duration = Duration::from_secs(2);
 
-/// Completes error messages such as "the apply was stopped while app web was …".
+/// The end of error messages such as "the apply was stopped while app web was being changed by the agent".
 const PHASE: &str = "being changed by the agent";
 
 /// Waits until the agent has finished or abandoned the rollout of `revision`. Returns the app's current record.
@@ -31,7 +31,7 @@ pub(super) async fn follow(
         cluster, deadline, ..
     } = context;
     tracing::info!(
-        "another process has continued with revision {revision}; waiting for its result"
+        "another process has taken over the rollout of revision {revision}; waiting for the result"
     );
     let (mut lead, mut heartbeat_at) = (None, Instant::now());
     loop {

@@ -173,7 +173,7 @@ async fn limits(cluster: &Cluster) -> Result<Option<Keys>, Error> {
     }
 }
 
-/// Lists the project's profiles. A missing project gives an empty list, because the function `limits` detects that.
+/// Lists the project's profiles. Returns an empty list if the project is missing, which a separate check reports.
 async fn list_profiles(cluster: &Cluster) -> Result<Vec<profile::Profile>, Error> {
     match cluster.client.send(profile::list(&cluster.project)).await {
         Err(error) if error.is_not_found() => Ok(Vec::new()),
@@ -200,7 +200,7 @@ async fn groups(cluster: &Cluster) -> Result<Option<BTreeSet<String>>, Error> {
     Ok(Some(groups.into_iter().map(|group| group.name).collect()))
 }
 
-/// Lists the project's networks. A missing project gives an empty list, because the function `limits` detects that.
+/// Lists the project's networks. Returns an empty list if the project is missing, which a separate check reports.
 async fn networks(cluster: &Cluster) -> Result<Vec<network::Network>, Error> {
     match cluster.client.send(network::list(&cluster.project)).await {
         Err(error) if error.is_not_found() => Ok(Vec::new()),

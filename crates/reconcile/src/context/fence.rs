@@ -18,8 +18,7 @@ use crate::context::{Context, clock};
 use crate::error::{Error, StoreError};
 use crate::store;
 
-/// How long a check stays valid, counted from the start of its list request. The guarded request must be sent within
-/// this time.
+/// The maximum time from the start of the fence's check until the write request is sent.
 const MAX_CHECK_AGE: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Copy)]
@@ -33,7 +32,7 @@ pub(crate) struct Fence<'a> {
 #[derive(Clone, Copy)]
 pub(crate) struct AppLease<'a> {
     pub(crate) app: &'a str,
-    /// The revision that the process works for.
+    /// The revision that the process is rolling out.
     pub(crate) revision: u64,
     /// The number of the newest rollout record that the process knows.
     pub(crate) record: u64,
@@ -57,7 +56,7 @@ impl<'a> Fence<'a> {
         }
     }
 
-    /// Sends the requests to another server, such as a machine that has not joined yet.
+    /// Makes the fence send its write requests through `client`, for example to a machine that has not joined yet.
     pub(crate) fn with_client(self, client: &'a Client) -> Self {
         Self { client, ..self }
     }
@@ -152,7 +151,7 @@ impl<'a> Fence<'a> {
     }
 }
 
-/// One moment on two clocks. The wall clock keeps running during a suspend, and the monotonic clock can't be set back.
+/// A time, read from two clocks: only the wall clock counts a suspend, and only the monotonic clock never goes back.
 #[derive(Clone, Copy)]
 struct CheckTime {
     wall: Moment,

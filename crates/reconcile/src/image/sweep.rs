@@ -1,5 +1,4 @@
-//! Deletes the images that homelab has pulled once nothing uses them. Runs after a rollout or a destroy, and leaves
-//! unmarked images alone.
+//! Deletes unused images after a rollout or a destroy. Only deletes images that homelab itself has pulled.
 
 use std::collections::BTreeSet;
 
@@ -15,14 +14,13 @@ use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::store::{self, Fleet};
 
-/// Deletes the pulled images that no app declares and no instance was created from. Instances of an app that is being
-/// destroyed don't count. Concurrent callers share one sweep.
+/// Deletes the pulled images that no app declares and no instance was created from. An instance whose app is being
+/// destroyed doesn't protect its image. Concurrent callers share one sweep.
 pub(crate) async fn sweep(cluster: &Cluster) -> Result<(), Error> {
     cluster.reads.sweeps.read(run(cluster)).await.map(drop)
 }
 
-/// Like [`sweep`], but first checks the rollout's cached image list, so a cluster without pulled images costs no
-/// request.
+/// Like [`sweep`], but sends no request if the cached image list contains no image that homelab has pulled.
 pub(crate) async fn sweep_after_rollout(cluster: &Cluster) -> Result<(), Error> {
     let images = cluster
         .reads

@@ -31,7 +31,7 @@ pub(super) struct Listener {
     pub(super) fates: Option<Arc<dyn FaultInjector>>,
     /// The member that owns this socket. With `None`, requests go to any reachable member.
     pub(super) member: Option<String>,
-    /// The machine that owns this HTTPS port. If set, the machine handles the requests instead of `incus`.
+    /// The simulated machine that listens on this HTTPS port. If set, requests go to the machine and not to `incus`.
     pub(super) machine: Option<Arc<Machine>>,
 }
 

@@ -134,7 +134,7 @@ pub(super) async fn create(incus: &Incus, call: &Call) -> HandlerResult {
     Ok(Answer::created(object_url("profiles", &name, &of.0)))
 }
 
-/// Merges keys into the profile as it was when the request arrived. Concurrent changes are overwritten.
+/// Reads the profile, waits, merges the keys and writes the profile back. This overwrites concurrent changes.
 pub(super) async fn patch(incus: &Incus, call: &Call, name: &str) -> HandlerResult {
     let (of, mut profile) = read(incus, call, name, "=")?;
     let body: Body = call.json()?;

@@ -131,7 +131,7 @@ fn every_story_of_the_real_executor_ends_well() {
     );
 }
 
-/// Repeats a rollout with a power cut at request N, and raises N in steps of 29. `EXECUTOR_CUTS` sets another step.
+/// Cuts the power at request 1 of a rollout, then at 30, 59 and so on. `EXECUTOR_CUTS` overrides the interval of 29.
 #[test]
 fn a_power_cut_at_any_request_is_healed_by_the_next_apply() {
     let every = std::env::var("EXECUTOR_CUTS").ok();

@@ -77,13 +77,13 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
 
 /// Plans a create. OpenTofu doesn't refresh a new resource, so `rollout_steps` assumes an empty cluster.
 fn plan_create(plan: &mut Plan<'_>, spec: Option<&AppSpec>) {
-    // During a replacement, OpenTofu passes the private state that we write here to the destroy of the old app.
+    // If this create replaces an app, OpenTofu passes the private state written below to the old app's destroy call.
     let noted = match Private::read(&plan.private) {
         Some(before) => Private {
             replaced: true,
             ..before
         },
-        // The app is new or tainted. OpenTofu hides the state of a tainted resource from the plan.
+        // No private state: the app is new, or it is tainted and OpenTofu plans it as if it were new.
         None => Private {
             replaced: true,
             taken_up_by: private::name_and_type(plan.config),
@@ -143,7 +143,7 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>) {
     let same = prior
         .as_ref()
         .is_some_and(|prior| prior.declares_same(&spec));
-    // If the user has reverted a failed change, `same` is true and the app keeps the image digest in its state.
+    // Reverting a failed change doesn't count as a retry (`same` is true), so the digest in the state stays.
     let has_failed = !same && private.as_ref().is_some_and(|seen| seen.has_failed(&spec));
     let is_new = new_image || has_failed;
     let mut spec = with_planned_digest(spec, plan.prior, is_new, private.as_ref());
@@ -232,9 +232,9 @@ fn steps(spec: &AppSpec, seen: &Private) -> Result<Vec<String>, Vec<Refusal>> {
 
 /// Sets the image digest of `spec`, so that the apply uses the image that the plan showed.
 ///
-/// `is_new` means that the image changed or its last rollout failed. If false, the digest comes from the state, unless
-/// `track = "follow"` found a newer one. If true, the digest that an interrupted apply published is reused. After a
-/// failed rollout, the digest comes from the last refresh's lookup instead.
+/// Normally uses the digest in the state, or a newer digest that `track = "follow"` has found. `is_new` means that the
+/// image changed or its last rollout failed. In that case, uses the digest that an interrupted apply published, or else
+/// the digest that the last refresh looked up for the failed image.
 fn with_planned_digest(
     mut spec: AppSpec,
     prior: &Value,

@@ -11,7 +11,7 @@ use tfplugin::{Diagnostic, Path, Value};
 use super::model::machine_name;
 use crate::keys;
 
-/// The metrics certificate lasts ten years, like Incus's own. Nothing renews it, and it can only read metrics.
+/// The metrics certificate is valid for ten years, like Incus's own, because nothing renews it. It only reads metrics.
 const METRICS_VALIDITY: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
 
 /// A machine's keys. Doesn't implement `Debug`, because it holds private keys.
@@ -54,7 +54,7 @@ impl MachineKeys {
         }))
     }
 
-    /// Generates the keys that `kept` lacks.
+    /// Returns the existing keys (`kept`), and generates any that are missing.
     pub(super) fn complete(
         kept: Option<MachineKeys>,
         machine: &str,
@@ -99,7 +99,7 @@ fn metrics(machine: &str) -> Result<MachineKeys, Diagnostic> {
 
 fn generation_failed(machine: &str, error: &dyn core::error::Error) -> Diagnostic {
     Diagnostic::error(format!("The keys of machine {machine} could not be made")).detail(format!(
-        "{error}. Check the random number generator of this machine, and try again."
+        "{error}. Check the random number generator of the computer that runs OpenTofu, and try again."
     ))
 }
 
@@ -107,7 +107,7 @@ fn damaged(machine: &str) -> Diagnostic {
     Diagnostic::error(format!("The state has lost the keys of machine {machine}"))
         .detail(
             "`wireguard_public_key` in the state doesn't belong to the private key in network.json. New keys would cut \
-             off an installed machine from the hub. Restore the state from a backup. To make new keys anyway, change \
+             off an installed machine from the WireGuard hub. Restore the state from a backup. To make new keys anyway, change \
              `rotate`.",
         )
         .at(Path::new("wireguard_public_key"))

@@ -20,7 +20,7 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
     };
     let mut private = Private::read(&plan.private);
     if plan.is_create() {
-        // During a replacement, OpenTofu passes the private state written here to the destroy of the old stack.
+        // If this create replaces a stack, OpenTofu passes this private state to the old stack's destroy call.
         private.successor = Some(name_of(plan.config).to_owned());
         plan.private = private.write();
         return plan.set("steps", Value::List(Vec::new()));

@@ -7,8 +7,8 @@ use crate::app::rollout::{Next, decide as roll, forecast};
 use crate::app::spec::AppType;
 use crate::image::Image;
 
-/// Builds an instance from a text such as "web-1 n1 image=abc app=db": name, member, then keys. A "-" before the member
-/// makes it unreachable. The words "stopped" and "ephemeral" set those states.
+/// Builds an instance from a text such as "web-1 n1 image=abc app=db": name, member, then config keys. "-n1" means that
+/// member n1 is unreachable. Add the word "stopped" or "ephemeral" for such an instance.
 fn seen(words: &str) -> ListedInstance {
     let mut words = words.split(' ');
     let name = words.next().unwrap_or_default().to_owned();
@@ -57,7 +57,7 @@ fn names(names: &str) -> Vec<String> {
     names.split(' ').map(str::to_owned).collect()
 }
 
-/// An import refuses instances with another or an unknown owner, and reports all reasons at once.
+/// An import refuses an instance that belongs to an app or is unreachable, for example. It reports all reasons at once.
 #[test]
 fn refuses_instances_that_cannot_be_adopted() {
     let there = [
@@ -128,7 +128,7 @@ fn each_instance_needs_a_declared_place() {
     }
 }
 
-/// Once the instances have their keys, they match the spec. The plan shows only the adoption.
+/// Adoption only adds config keys to the instances. They then match the spec, so the plan replaces none of them.
 #[test]
 fn adoption_starts_no_rollout() {
     let (spec, now) = (spec(Replicas::Count(2), alias()), Moment(10_000_000));

@@ -8,7 +8,7 @@ fn path() -> Vec<Step> {
     vec![Step::Attribute("placement"), Step::Attribute("member")]
 }
 
-/// Refuses a member that the cluster lacks.
+/// Reports an issue if `placement.member` names a member that is not in the cluster.
 pub(super) fn check_exists(spec: &AppSpec, observation: &Observation) -> Option<Issue> {
     let member = spec.member()?;
     let machines: Vec<&str> = observation.machines().collect();
@@ -24,7 +24,7 @@ pub(super) fn check_exists(spec: &AppSpec, observation: &Observation) -> Option<
     })
 }
 
-/// Refuses a member other than the one with the app's data, because the provider doesn't move data.
+/// Reports an issue if the app's volumes are not on `placement.member`, because the provider doesn't move data.
 pub fn check_data_stays(spec: &AppSpec, observation: &Observation) -> Option<Issue> {
     let member = spec.member().filter(|_| !spec.volumes.is_empty())?;
     let volumes = observation

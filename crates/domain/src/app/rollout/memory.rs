@@ -1,4 +1,4 @@
-//! The facts that only the running process knows, because Incus doesn't store them. They are lost when it exits.
+//! The rollout state that Incus doesn't store. This state is lost when the process exits.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -31,12 +31,12 @@ pub struct HealthResults {
     pub checked_at: Option<Moment>,
     /// The workloads that have restarted, according to events, and have not been checked since.
     pub restarted: BTreeSet<String>,
-    /// Whether health checking had a pause, and at least one candidate has not been checked since. After a pause, each
-    /// candidate's `min_healthy_time` starts again.
+    /// Whether the health checks were interrupted, and at least one candidate has not been checked since. An
+    /// interruption restarts each candidate's `min_healthy_time`.
     pub has_gap: bool,
 }
 
-/// The members and addresses chosen for other apps' new workloads. Only this process knows them until Incus lists them.
+/// The members and addresses that this process has chosen for other apps' new workloads, which Incus doesn't list yet.
 #[derive(Debug, Clone, Default)]
 pub struct Reserved {
     /// The number of workloads, by member.

@@ -1,5 +1,5 @@
 //! Restricts what a rollout may do. `tofu apply` is unrestricted. The agent acts without a person's approval, so the
-//! agent skips some places and waits longer before replacing a workload.
+//! agent leaves some replicas unchanged, and waits longer than an apply before replacing a workload.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -72,8 +72,8 @@ pub struct Limits {
 }
 
 impl Limits {
-    /// Marks the Offline members that host the app's workloads as failed, without the usual delay. Does so only if the
-    /// app has a `service.address` and no running replica, because clients then get no answer.
+    /// Starts a failover at once if the app has a `service.address` and no running replica, because clients get no
+    /// answer. To do so, adds the offline members that host the app's workloads to `failed`.
     pub(crate) fn fail_over_if_unserved(&mut self, spec: &AppSpec, seen: &Observation) {
         let with = |status| {
             seen.workloads

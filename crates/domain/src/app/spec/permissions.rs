@@ -39,7 +39,7 @@ impl FromStr for Owner {
     type Err = ParseOwnerError;
 
     fn from_str(text: &str) -> Result<Self, ParseOwnerError> {
-        // chown(2) treats the highest id as "leave unchanged".
+        // Refuse `u32::MAX`, because chown(2) treats that id as "leave unchanged".
         let id = |text: &str| match text.parse() {
             Ok(id) if id != u32::MAX && !text.starts_with('+') => Ok(id),
             _ => Err(ParseOwnerError),

@@ -1,4 +1,4 @@
-//! Finds conflicts between apps, and between apps and machines. Of two conflicting apps, the second gets the issue.
+//! Finds conflicts between apps, and between apps and machines. If two apps conflict, the issue points to the second.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -93,7 +93,7 @@ fn check_workload_names(apps: &[NamedApp<'_>], machines: &BTreeSet<&str>, issues
                 continue;
             }
             let detail = format!(
-                "{} ({:?}) and {} ({:?}) would both have a workload {stem}-g0. Rename one of the two.",
+                "{} ({:?}) and {} ({:?}) would both have a workload named {stem}-g0. Rename one of the two apps.",
                 other.place.describe(),
                 other.name,
                 one.place.describe(),
@@ -115,7 +115,7 @@ fn check_name_lengths(apps: &[NamedApp<'_>], machines: &BTreeSet<&str>, issues: 
             continue;
         };
         let detail = format!(
-            "The per-node app {:?} and machine {machine:?} have {} characters together. Expected at most \
+            "The names of per-node app {:?} and machine {machine:?} have {} characters together. Expected at most \
              {APP_AND_MACHINE_LENGTH}, which leaves room for the generation in the name of the instance. Shorten the name of \
              the app or of the machine.",
             one.name,

@@ -62,8 +62,8 @@ fn check_release(given: &Given<String>, issues: &mut Vec<Issue>) -> Option<Relea
             attribute("incusos_release"),
             "The release of IncusOS is not valid",
             format!(
-                "The release is {}, which {reason}. Expected {OLDEST_SUPPORTED:?} or a later one, spelled as in the name of \
-                 the image, such as \"202609271243\". Without incusos_release, the seed works with every supported release.",
+                "The release is {}, which {reason}. Expected {OLDEST_SUPPORTED:?} or later, written as in the name of \
+                 the IncusOS image, such as \"202609271243\". Without incusos_release, the seed works with every supported release.",
                 secret::quoted(text)
             ),
         ));

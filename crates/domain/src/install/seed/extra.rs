@@ -69,7 +69,7 @@ pub(super) fn check(seed: &Declared, release: Option<Release>, issues: &mut Vec<
                     issues.push(Issue::new(
                         path(),
                         "Tailscale is declared twice in a seed",
-                        "Both the attribute tailscale and the file services configure Tailscale. Remove one of the two.",
+                        "Both the `tailscale` attribute and the `services` file in extra_files configure Tailscale. Remove one of the two.",
                     ));
                 }
             }
@@ -91,7 +91,7 @@ fn check_name(name: &str, release: Option<Release>) -> Result<(), (String, Strin
     if let Some((_, attributes)) = GENERATED_FILES.iter().find(|(ours, _)| *ours == name) {
         return Err((
             format!("The seed file {name} is generated from attributes"),
-            format!("extra_files has {name:?}. Set {attributes} instead, and remove the file."),
+            format!("extra_files has the file {name:?}. Set {attributes} instead, and remove the file."),
         ));
     }
     if let Some(file) = fields::file(name) {
@@ -114,12 +114,12 @@ fn check_name(name: &str, release: Option<Release>) -> Result<(), (String, Strin
         fields::file(stem).is_some() || GENERATED_FILES.iter().any(|(ours, _)| *ours == stem);
     let detail = if is_known {
         format!(
-            "The name is {}. Expected {stem:?}: in lower case, without an extension, and with JSON as its value.",
+            "The file name is {}. Expected {stem:?}, in lower case and without an extension. The content must be JSON.",
             quoted(name)
         )
     } else {
         format!(
-            "The name is {}. Expected one of {}.",
+            "The file name is {}. Expected one of {}.",
             quoted(name),
             fields::names().join(", ")
         )
@@ -144,7 +144,7 @@ pub(super) fn read(name: &str, text: &str, release: Release) -> ReadResult {
     };
     if !matches!(json, Json::Object(_)) {
         return Err(vec![format!(
-            "The text is {}. Expected an object with the fields of the file.",
+            "The file's content is {}. Expected an object with the fields of the file.",
             json.kind()
         )]);
     }

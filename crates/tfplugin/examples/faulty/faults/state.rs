@@ -30,7 +30,7 @@ pub(super) fn apply(
             answer.new_state = values::null();
             answer.diagnostics = vec![error("Injected create failure")];
         }
-        // The next two arms fail as the protocol allows, so the conformance suite must not report them.
+        // The next two match arms return errors that the protocol allows, so the conformance suite must accept them.
         "fails-a-create-correctly" if creates => {
             answer.diagnostics = vec![error("Injected create failure")];
         }
@@ -59,7 +59,7 @@ pub(super) fn apply(
         "switches-checks-off-in-an-apply" => answer.legacy_type_system = true,
         _ => {}
     }
-    // Forget the destroyed boxes, because a later conformance case may create a box with the same name.
+    // Forget which resources were destroyed, because a later conformance case may reuse their names.
     if creates {
         memory.gone.clear();
     }

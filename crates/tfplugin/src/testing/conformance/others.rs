@@ -16,7 +16,7 @@ use crate::testing::from_wire;
 use crate::wire::tfplugin6::{self as message, DynamicValue};
 use crate::{Diagnostics, Schema, Type, Value};
 
-/// A client for a data source, an ephemeral resource or the provider block, with the schema that the provider reported.
+/// A client for testing one data source, ephemeral resource or provider block. Holds the schema of the tested item.
 pub(super) struct SchemaClient {
     pub(super) client: Client,
     pub(super) name: String,

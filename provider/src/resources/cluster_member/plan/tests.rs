@@ -79,7 +79,7 @@ fn create_leaves_all_computed_attributes_unknown() {
     assert_eq!(unknown(config(), Value::Null), COMPUTED);
 }
 
-/// Covers rewriting a value in an equivalent form, and changing an attribute that only a join or a removal reads.
+/// Tests two edits that change only the state: respelling a value, and changing a setting for joins or removals.
 #[test]
 fn state_only_changes_keep_computed_attributes() {
     let force = Value::object([("force", true.into())]);
@@ -131,7 +131,7 @@ fn what_is_missing_is_repaired_by_the_next_apply() {
     assert_eq!(plan.state.attr("missing"), &list(&[]));
 }
 
-/// A value that is planned as known must not change once the inputs become known.
+/// `missing` must be planned as unknown, because its value depends on inputs that OpenTofu doesn't know yet.
 #[test]
 fn null_missing_is_unknown_while_inputs_are_unknown() {
     let mut prior = applied();
@@ -141,7 +141,7 @@ fn null_missing_is_unknown_while_inputs_are_unknown() {
     assert!(planned(config(), prior).state.attr("missing").is_null());
 }
 
-/// A change is unfinished if an update failed (even if the user then reverted it) or a removal stopped halfway.
+/// After a failed update or an interrupted removal, the plan shows an update even if the configuration is unchanged.
 #[test]
 fn unfinished_change_plans_an_update() {
     let private = private::encode(&reconcile::member::ClusterSnapshot::default(), true);
@@ -202,10 +202,10 @@ fn plan_warns_about_role_and_address_changes() {
         ("role", "bootstrap".into(), &as_join, &[role][..]),
         ("role", Value::Null, &as_join, &[]),
         ("role", Value::Unknown, &as_join, &[]),
-        // An imported member has no role.
+        // The state of an imported member has no role, so setting a role causes no warning.
         ("role", "bootstrap".into(), &applied(), &[]),
         ("address", "10.0.0.9".into(), &applied(), &[address]),
-        // A host name may resolve to any address.
+        // A host name causes no warning, because the name may resolve to the member's current address.
         ("address", "b.example.net".into(), &applied(), &[]),
     ] {
         let warnings = warning_summaries(with(name, value.clone()), prior.clone());

@@ -22,7 +22,7 @@ fn skips_settings_that_a_running_workload_has() {
     let config = seen.config.get_or_insert_default();
     config.extend(trial.config.clone());
     let mut devices = trial.devices.clone();
-    // Incus chose the hardware address.
+    // The running workload also has a MAC address that Incus generated. This must not count as a difference.
     let nic = devices.entry("eth0".to_owned()).or_default();
     nic.insert("hwaddr".to_owned(), "10:66:6a:00:00:01".to_owned());
     let there = Facts {
@@ -51,7 +51,7 @@ fn skips_settings_that_a_running_workload_has() {
     }));
 }
 
-/// The disk's source folder may not exist on the member that validates the profile.
+/// The dry run omits a disk's `recursive`, because the member that validates the disk may lack its source folder.
 #[test]
 fn omits_settings_that_depend_on_the_member() {
     let mut declared = declared();

@@ -33,7 +33,7 @@ pub(super) fn check(machine: &Declared, issues: &mut Vec<Issue>) {
         issues.push(Issue::new(
             attribute_path(&["machine", "os"]),
             "A machine with Linux has no seed",
-            "os is \"linux\", but only the IncusOS installer reads a seed. Remove os from the machine, or remove its seed.",
+            "The machine's os is \"linux\", but only the IncusOS installer reads a seed. Remove os from the machine, or remove its seed.",
         ));
     }
     if machine.address.is_set() {
@@ -49,7 +49,7 @@ fn check_static(machine: &Declared, issues: &mut Vec<Issue>) {
             issues.push(missing(
                 &["machine", "network"],
                 "network of its machine",
-                "the homelab_network of the machine's address, for the prefix length, the gateway and the DNS servers.",
+                "the homelab_network that contains the machine's address. The seed needs its prefix length, gateway and DNS servers.",
             ));
             return;
         }
@@ -71,7 +71,7 @@ fn check_static(machine: &Declared, issues: &mut Vec<Issue>) {
         issues.push(missing(
             &["machine", "network", "dns"],
             "resolver for its machine",
-            "at least one: IncusOS needs DNS to finish its first start. Set dns in the network, or dhcp = true in the machine.",
+            "at least one DNS server, which IncusOS needs at its first start. Set dns in the network, or dhcp = true in the machine.",
         ));
     }
     for (index, resolver) in network.dns.known().into_iter().flatten().enumerate() {
@@ -97,7 +97,7 @@ fn check_gateway(machine: &Declared, network: &DeclaredNetwork, issues: &mut Vec
             issues.push(missing(
                 &["machine", "network", "gateway"],
                 "gateway for its machine",
-                "the address of the router: IncusOS downloads its applications at its first start. Set gateway in the \
+                "the address of the router, because IncusOS downloads applications at its first start. Set gateway in the \
                  network, or dhcp = true in the machine.",
             ));
             return;

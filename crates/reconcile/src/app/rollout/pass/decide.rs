@@ -81,7 +81,7 @@ impl<'a> Passes<'_, 'a> {
             );
             health.probes.insert(target.name, probe);
         }
-        // An agent can pass its health check and still be unable to work. `domain` overrides such results.
+        // An agent can pass its health check and still be unable to work, so `domain` may override the check's result.
         if spec.r#type == AppType::Agent && !health.probes.is_empty() {
             if let Ok(fleet) = store::read_fleet(cluster).await {
                 let agents = Agents {
@@ -105,8 +105,8 @@ impl<'a> Passes<'_, 'a> {
         }
     }
 
-    /// Returns `decision` if the app has converged or time is left. After the deadline, returns a rollback if an old
-    /// workload was stopped for its successor and must be restarted. Otherwise fails with the deadline's error.
+    /// Enforces the deadline. Returns `decision` unchanged if time is left or the app has converged. Otherwise returns
+    /// a rollback if the rollout has stopped an old workload that must run again, or else the deadline's error.
     fn unless_expired(
         &mut self,
         decision: Decision,

@@ -28,7 +28,7 @@ pub(super) fn form(members: &[Member]) -> Result<()> {
     create_on_all_members("/1.0/networks", &network, &addressing, members)
 }
 
-/// Clusters these daemons, without creating a pool or a network.
+/// Forms one cluster from `members`. Creates no pool and no network.
 pub(super) fn form_cluster(members: &[Member]) -> Result<()> {
     let [first, joiners @ ..] = members else {
         return Ok(());

@@ -1,4 +1,4 @@
-//! Tests that an apply reports all obstacles to an app before it publishes or changes anything.
+//! Tests that an apply reports every reason why an app can't be deployed, before the apply changes anything.
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
@@ -204,7 +204,7 @@ fn ports(context: &Context) -> Result<()> {
     workspace.main(&app.exclusive_hcl())?;
     workspace.apply_fails_with("holder (project default)")?;
     nothing_changed(&proxy)?;
-    // Stopping the instance `holder` must free its port, because a user may want to keep that instance as a fallback.
+    // A stopped instance must not count as a port conflict, because a user may keep it as a fallback.
     observer.stop("holder")?;
     workspace.apply()?.succeeded()?;
     expect_serving(&observer, "portly", 1, VERSION_1).context("after stopping the holder")?;

@@ -18,7 +18,7 @@ pub fn is_in_history() -> bool {
     run(tool("git", &["cat-file", "-e", COMMIT]).current_dir(repository())).is_ok()
 }
 
-/// Returns the programs of the last release, with the same OpenTofu as `today`.
+/// Builds and returns the programs of the last release. The OpenTofu binary is taken from `today`.
 pub fn programs(today: &Programs) -> Result<Programs> {
     let source = build().with_context(|| format!("building the release {COMMIT}"))?;
     let folder = tempfile::Builder::new()
@@ -43,7 +43,7 @@ pub fn programs(today: &Programs) -> Result<Programs> {
     })
 }
 
-/// Unpacks the commit below `target` and builds it there. Returns its folder.
+/// Unpacks the last release's source below `target/` and builds it. Returns the folder of the source.
 fn build() -> Result<PathBuf> {
     if !is_in_history() {
         let missing = format!("the commit {COMMIT} (run `git fetch --unshallow` in a clone)");

@@ -1,4 +1,4 @@
-//! Opens the base image, which is the IncusOS download that the seed is written into, plain or compressed with gzip.
+//! Opens the base image: the IncusOS download into which the seed is written. The file may be compressed with gzip.
 //! The image is streamed and never held in memory.
 
 use std::fs::File;
@@ -42,12 +42,12 @@ pub(crate) enum BaseError {
         #[source]
         source: io::Error,
     },
-    // `wrong` has no `#[source]`: the message already includes it, so it would be printed twice.
+    // The message includes the field `wrong`. Marking that field as `#[source]` would print it twice.
     #[error("The image {path} {wrong}")]
     Table { path: PathBuf, wrong: GptError },
     #[error(
-        "The image {path} has {size} bytes, but its partition table says at least {expected}: it is incomplete. \
-         Download it again"
+        "The image {path} has {size} bytes, but its partition table says at least {expected} bytes. \
+         The image is incomplete. Download it again"
     )]
     Cut {
         path: PathBuf,
@@ -55,7 +55,8 @@ pub(crate) enum BaseError {
         expected: u64,
     },
     #[error(
-        "The image {path} unpacks to more than {most} bytes, but its partition table says {expected}: it isn't an IncusOS image"
+        "The image {path} unpacks to more than {most} bytes, but its partition table says {expected} bytes. \
+         The file isn't an IncusOS image"
     )]
     Endless {
         path: PathBuf,
@@ -125,8 +126,8 @@ impl Base {
         })
     }
 
-    /// Fails if the `reached` bytes of decompressed data far exceed the disk size that the partition table states.
-    /// Otherwise a small gzip file could fill the user's disk.
+    /// Fails if decompression has produced far more bytes (`reached`) than the partition table states as the disk size.
+    /// Without this limit, a small gzip file could fill the user's disk.
     pub(crate) fn check_size_limit(&self, reached: u64) -> Result<(), BaseError> {
         let expected = self.layout.image_size;
         let most = expected.saturating_add(MAX_PADDING);

@@ -6,16 +6,16 @@ use super::system::Identity;
 use super::target::{Device, Kind, Target};
 use crate::progress::size;
 
-/// The planned write, to be checked against the output.
+/// Describes the data to be written, so that `check_target` can decide whether the `--output` path is suitable.
 #[derive(Debug, Clone)]
 pub(crate) struct PlannedWrite {
-    /// The minimum size in bytes.
+    /// The number of bytes that the output device must be able to hold.
     pub(crate) size: u64,
-    /// Whether the data is a whole disk image. A seed volume is not, and may be written to a partition.
+    /// True for a disk image, which needs a whole disk. False for a seed volume, which may also go into a partition.
     pub(crate) is_disk: bool,
     /// The sector size of an image; `None` for a seed volume, which works with any sector size.
     pub(crate) sector: Option<u64>,
-    /// The name that was given with `--yes`.
+    /// The device name that the user passed to `--yes`, such as `sdb`.
     pub(crate) confirmed: Option<String>,
     /// The input files, which the output must not overwrite.
     pub(crate) inputs: Vec<(PathBuf, Identity)>,
@@ -47,10 +47,10 @@ pub(crate) enum Refusal {
         needs: u64,
     },
     #[error(
-        "A machine can't boot from {device} with this image: the device has sectors of {has} bytes, and the image is made for \
-         {needs}. {}",
+        "A machine can't boot from {device} with this image: the device has sectors of {has} bytes, but the image \
+         needs sectors of {needs} bytes. {}",
         if *needs == 2048 {
-            "The .iso is for virtual drives; write the .img to a stick"
+            "The IncusOS .iso only boots from virtual drives; write the .img to a stick"
         } else {
             "Write the image to another device"
         }
@@ -277,7 +277,7 @@ mod tests {
         }
     }
 
-    /// `--yes` does not override these checks, so the running system's disk is never written.
+    /// An unsuitable device is refused even with `--yes`. This protects the disk of the running system.
     #[test]
     fn a_device_that_is_used_too_small_or_no_disk_is_refused() {
         let device = |change: fn(&mut Device)| {

@@ -1,5 +1,5 @@
 //! The trust store of a server or a cluster: `/1.0/certificates`.
-//! When a server joins a cluster, the cluster's store replaces its own.
+//! When a server joins a cluster, the cluster's trust store replaces the server's trust store.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

@@ -26,7 +26,7 @@ pub struct Profile {
     pub used_by: Vec<String>,
 }
 
-/// The writable fields of a profile. `Debug` omits the values.
+/// The writable fields of a profile. `Debug` omits config and device values, which may be secrets.
 #[derive(Clone, Default, PartialEq, Serialize)]
 pub struct ProfilePut {
     pub description: String,

@@ -30,13 +30,13 @@ use crate::store::{AppRecord, note};
 
 pub use tunnels::Tunnels;
 
-/// One attempt at a job times out after this duration plus the app's health deadline. The next attempt continues.
+/// The timeout of one attempt at a job, to which the app's `healthy_deadline` is added. A timed-out job is retried.
 const ATTEMPT_TIME: Duration = Duration::from_secs(30 * 60);
 
 /// The state that the leading agent needs while it works on one app.
 #[derive(Debug, Clone)]
 pub struct Acting {
-    /// The number of the agent's `lead` record. The agent sends no change once a higher number exists.
+    /// The `N` of this agent's profile `lead.r<N>`. The agent stops writing once another agent creates a higher `N`.
     pub lead: u64,
     /// The agent's own workload.
     pub own: Workload,
@@ -66,7 +66,7 @@ pub async fn run_job(
         },
         Task::Resume { record, scope } => {
             resume(&context(Some(&record)), &record, scope, backoff).await;
-            // Back off after a success too, in case the workload crashes again at once.
+            // Wait for `backoff` even if `resume` succeeded, so that a crashing workload isn't restarted in a loop.
             Action::Requeue(backoff)
         }
         Task::SyncHosts { stack } => {
@@ -131,7 +131,7 @@ fn attempt_deadline(record: Option<&AppRecord>, stop: CancellationToken) -> Dead
     )
 }
 
-/// Writes two config keys to the agent's instance: the agent's version, and that it has read the cluster since startup.
+/// Records in the agent's instance config that the agent has read the cluster since startup. Also records its version.
 pub async fn mark_ready(cluster: &Cluster, own: &Workload) -> Result<(), Error> {
     let ready = BTreeMap::from([
         (key::READY.to_owned(), own.started_at.clone()),

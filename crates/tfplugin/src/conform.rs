@@ -16,7 +16,7 @@ pub struct ConformError {
 }
 
 impl ConformError {
-    /// Prepends a path step while the error propagates, so that the success case builds no paths.
+    /// Prepends `step` to the error's path. The path is built as the error propagates, so success allocates none.
     fn prepend_step(mut self, step: PathStep) -> ConformError {
         self.path.steps.insert(0, step);
         self

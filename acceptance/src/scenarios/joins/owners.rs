@@ -1,4 +1,4 @@
-//! Tests two configurations that declare the same member. The member's entry in the fleet project names its owner.
+//! Tests two OpenTofu configurations that declare the same member. Only the one that owns the member may change it.
 
 use std::time::Duration;
 

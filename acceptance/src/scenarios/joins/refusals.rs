@@ -125,7 +125,7 @@ pub(super) fn all(context: &Context) -> Result<()> {
     site.down()
 }
 
-/// Checks the refusal of a machine that belongs to another cluster.
+/// Checks that a join fails if the machine already belongs to another cluster.
 fn elsewhere(site: &Site) -> Result<()> {
     let machine = site.lab.member("m5")?;
     let enable = json!({ "server_name": "other", "enabled": true });
@@ -168,7 +168,7 @@ pub(super) fn waits_for_the_version(context: &Context) -> Result<()> {
     let impatient = MemberConfig::join("m2").with("timeouts = { create = \"8s\" }");
     site.declare(&["m1"], &[impatient])?;
     let refused = site.workspace.apply()?.failed()?;
-    // Search only the error, because the plan's output also contains "version".
+    // Look for "version" only in the error message, because the plan that OpenTofu prints has that word too.
     ensure!(
         refused.error().contains("version"),
         "{}",

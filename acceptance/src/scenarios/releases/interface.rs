@@ -62,7 +62,7 @@ pub(super) fn kept(context: &Context, release: &Release) -> Result<()> {
 }
 
 fn compare_block(name: &str, before: &Value, now: &Value, lost: &mut Vec<String>) {
-    // A higher schema version would lock out colleagues who still use the earlier release.
+    // The schema version must not rise: an older provider can't read a state that has a higher schema version.
     if before["version"] != now["version"] {
         lost.push(format!("{name}: its version is {}", now["version"]));
     }

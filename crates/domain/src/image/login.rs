@@ -1,5 +1,5 @@
 //! The logins for OCI registries from the provider block.
-//! Each revision of an app stores the logins that its images need, so that the agent can pull them. They are not part
+//! Each revision of an app stores the logins that the agent needs to pull the app's images. The logins are not part
 //! of the spec, so a new password starts no rollout.
 
 use std::collections::BTreeMap;

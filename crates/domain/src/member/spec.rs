@@ -27,7 +27,7 @@ pub struct MemberSpec {
     pub config: BTreeMap<String, String>,
     /// `None` leaves the failure domain unmanaged.
     pub failure_domain: Option<String>,
-    /// `None` leaves the state unmanaged.
+    /// Whether the member should be online or evacuated. With `None`, the provider leaves that as it is.
     pub state: Option<State>,
     /// The pool that every member has. `None` means [`Storage::incusos`] on IncusOS, and no pool on other systems.
     pub storage: Option<Storage>,
@@ -114,7 +114,7 @@ impl fmt::Display for Address {
     }
 }
 
-/// What a destroy may do to a member that still has instances or data. A destroy uses the values of the last apply.
+/// What a destroy may do to a member that still has instances or data. These flags only count once they are applied.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct OnDestroy {
     /// Allows moving the member's instances to other members.

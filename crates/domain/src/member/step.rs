@@ -83,7 +83,7 @@ pub enum Step {
     /// Remove a member from the cluster.
     Remove {
         name: String,
-        /// Whether to remove the member without notifying it, and lose everything on it.
+        /// If true, Incus removes the member without contacting it. The member's instances and data are lost.
         force: bool,
     },
 }
@@ -111,11 +111,11 @@ impl AddressKey {
 pub struct Join {
     pub name: String,
     pub address: Address,
-    /// The expected fingerprint of the cluster certificate. The join aborts if the cluster or the token has another.
+    /// The fingerprint of the cluster certificate. The join aborts if the cluster or the token shows a different one.
     pub cluster_fingerprint: String,
     /// The fingerprint that the machine must present when it receives the token.
     pub server_fingerprint: String,
-    /// The address of the member that handles the join. Falls back to the token's first address if not in the token.
+    /// The existing member to send the join to. If the token doesn't list this address, its first address is used.
     pub through: Option<Address>,
     /// The member-specific configuration of the join request.
     pub member_config: Vec<MemberSetting>,

@@ -36,8 +36,8 @@ pub(crate) fn path(spec: &AppSpec) -> &'static str {
     }
 }
 
-/// Returns the host names in a stack. If two applies have published the same name at once, the app that sorts first
-/// gets it.
+/// Returns the host names in a stack. Concurrent applies can give two apps the same host name. In that case, the
+/// alphabetically first app gets the name.
 pub fn names(fleet: &Fleet, stack: &str) -> Names {
     let mut names = Names::new();
     for (_, record) in fleet

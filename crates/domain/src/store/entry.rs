@@ -143,7 +143,7 @@ pub struct Entry<D = AppSpec> {
     pub project: Option<String>,
     /// The time of the destroy. If set, the entry is a tombstone.
     pub deleted: Option<Moment>,
-    /// The data that another process needs to finish this revision of an app.
+    /// What the agent or a later apply needs to finish an interrupted rollout of this revision. Only for apps.
     pub resume_info: Option<Box<ResumeInfo>>,
 }
 

@@ -14,7 +14,7 @@ fn nightly(start: u64, end: u64) -> DeclaredWindow {
     }
 }
 
-/// This window is the first example in the IncusOS documentation.
+/// The test uses the first example of a maintenance window in the IncusOS documentation.
 #[test]
 fn a_window_on_every_day_may_go_over_midnight() {
     let seed = changed(smallest(), |seed| {
@@ -94,7 +94,7 @@ fn proxies_that_incusos_would_not_reach_are_refused() {
     }
 }
 
-/// IncusOS accepts some of these update settings without a check. It refuses the rest, contrary to its documentation.
+/// Validation must catch these update settings, because IncusOS would either refuse them or silently not update.
 #[test]
 fn updates_that_would_not_happen_are_refused() {
     let check = |attribute: &str, words: &str, change: fn(&mut DeclaredWindow)| {

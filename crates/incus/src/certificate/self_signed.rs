@@ -16,11 +16,11 @@ const CLOCK_SKEW: Duration = Duration::from_secs(3600);
 /// The parameters of a new certificate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CertificateSpec {
-    /// The common name, at most 64 characters (RFC 5280). It is only for people: Incus does not show it.
+    /// The subject's common name (CN), at most 64 characters (RFC 5280). Incus does not display it.
     pub common_name: String,
     /// How long after `now` the certificate expires.
     pub validity: Duration,
-    /// The current time. The validity starts one hour earlier, to allow for clock skew.
+    /// The current time. The certificate is valid from one hour before `now`, to allow for clock skew.
     pub now: SystemTime,
 }
 

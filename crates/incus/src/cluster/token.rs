@@ -46,7 +46,7 @@ struct Metadata {
     secret: String,
     fingerprint: String,
     addresses: Vec<String>,
-    /// Very old servers omit the expiry. Use Go's zero time then, as the Incus client does.
+    /// The expiry time. If a very old Incus omits it, it defaults to Go's zero time (year 1), as in the Incus client.
     #[serde(default = "no_time")]
     expires_at: String,
 }

@@ -19,7 +19,7 @@ fn ended(code: u16, metadata: Value) -> Option<Answer> {
     )
 }
 
-/// Starts a server that answers `/wait` with `wait`, and a GET of the operation with `look`.
+/// Starts a fake Incus. `wait` answers `GET /1.0/operations/u/wait`, and `look` answers `GET /1.0/operations/u`.
 fn server(wait: fn() -> Option<Answer>, look: fn() -> Option<Answer>) -> Server {
     Server::start(C1, move |line| match line {
         EXEC => Some(Answer::Json(
@@ -68,7 +68,7 @@ async fn a_missing_program_returns_exit_code_127() {
 
 #[tokio::test]
 async fn a_missing_exit_code_is_an_error() {
-    // Two cases: the operation has no exit code, or is gone. Neither may look like success or a missing instance.
+    // The operation has no exit code, or no longer exists. Both must give an "interrupted" error, not "not found".
     for look in [
         || ended(200, json!({})),
         || error(404, "Operation not found"),

@@ -4,13 +4,13 @@ use domain::store::entry::Refusal;
 
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
-    /// Another process has published a newer revision, or the same revision number first.
+    /// This process lost a race: another process has already published the same revision number or a higher one.
     #[error("{}", overtaken(of, *ours, *newest))]
     Overtaken { of: String, ours: u64, newest: u64 },
     /// Another process has written the next rollout record for the same revision.
     #[error("another process is changing app {app} at the same time")]
     RecordTaken { app: String },
-    /// The fence could not check whether another process has taken over the app, so the request was not sent.
+    /// A request was not sent, because the check whether another process has taken over the app failed.
     #[error("checking whether another apply has taken over app {app}")]
     Unchecked {
         app: String,
@@ -42,7 +42,7 @@ pub enum StoreError {
 /// Formats the message of `StoreError::Overtaken`. `ours` and `newest` are revision numbers.
 fn overtaken(of: &str, ours: u64, newest: u64) -> String {
     match newest {
-        // No revision is left, which happens only after an expired tombstone was deleted.
+        // 0 means that no revision exists: the resource was destroyed, and its tombstone has expired since.
         0 => format!("{of} was removed meanwhile; revision {ours} is abandoned"),
         newest if newest == ours => {
             format!("another change of {of} was published first, as revision {ours}")

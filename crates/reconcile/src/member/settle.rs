@@ -70,7 +70,7 @@ async fn succeed_if_listed(
     publication: &mut Publication,
     error: MemberError,
 ) -> Result<Settled, MemberError> {
-    // Keep a refusal or an ownership error: the cluster may list a different machine under this member's name.
+    // These errors stay failures even if the cluster lists the member's name, which may belong to another machine.
     if matches!(error, MemberError::Refused(_)) || error.is_foreign() {
         return Err(error);
     }

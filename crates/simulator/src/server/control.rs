@@ -30,7 +30,7 @@ impl Control {
         member::come_back(&self.0, member);
     }
 
-    /// Makes the next instance list omit this member's instances. A real list can do so while instances move.
+    /// Hides this member's instances from the next instance list. Real Incus can omit instances while they move.
     pub fn omit_from_next_list(&self, member: &str) {
         self.0.state().omitted = Some(member.to_owned());
     }

@@ -133,7 +133,7 @@ impl Machine {
         Arc::clone(&locked(&self.database))
     }
 
-    /// Handles the requests that depend on this machine, such as a join. Passes all others to the machine's Incus.
+    /// Answers machine-specific requests, such as a join. Passes all other requests to the shared `Incus` handlers.
     pub(super) async fn answer(self: &Arc<Self>, call: &Call) -> Answer {
         let path: Vec<&str> = call.path.iter().map(String::as_str).collect();
         let Host {

@@ -1,5 +1,5 @@
-//! The invariants of a rollout, one function each. They are checked against Incus requests and lists only, not the
-//! product's internal state. The first [`Violation`] ends a story.
+//! The invariants of a rollout, one function each. The checks see only Incus requests and instance lists, not the
+//! product's internal state. A test run ends at the first [`Violation`].
 
 mod forwards;
 mod volumes;
@@ -29,7 +29,7 @@ pub(crate) struct Judge {
     /// The health window: how long a new workload must be healthy before it replaces the old one.
     window: Duration,
     has_service: bool,
-    /// The declared number of replicas, or during scaling the lower of old and new. `None` before the first apply.
+    /// The declared number of replicas; while scaling from 3 to 2 or from 2 to 3, it is 2. `None` before any apply.
     pub(crate) replicas: Option<u32>,
     /// The current instances, by name.
     pub(crate) seen: BTreeMap<String, Instance>,
@@ -47,13 +47,13 @@ pub(crate) struct Judge {
     decided: BTreeMap<char, Vec<String>>,
     /// The steps in the latest rollout record of any process.
     last_decided: Vec<String>,
-    /// Steps that a new process copied from an earlier rollout record. They join `steps` only if it executes them.
+    /// Steps that a new process copied from an earlier rollout record. They are added to `steps` once executed.
     repeated: Vec<String>,
     /// All steps recorded since [`Judge::begin`], in order.
     pub(crate) steps: Vec<String>,
     /// The external events that suspend some invariants.
     excuse: Exemptions,
-    /// The number of requests that changed a workload's existence or power, a forward or a volume.
+    /// The number of requests that created, deleted, started or stopped a workload, or changed a forward or a volume.
     pub(crate) acts: u64,
 }
 
@@ -239,11 +239,11 @@ impl Judge {
                 .iter()
                 .filter(|line| is_planned(line) && !self.is_draining(line));
             let told: Vec<String> = told.cloned().collect();
-            // A process may write a record that only repeats the previous steps. Such steps don't count twice, unless
-            // the process is new and executes them again.
+            // If a rollout record repeats the steps of the previous record, don't add them to `steps` again.
+            // If a new process wrote the record, keep the steps in `repeated`, because it may execute them again.
             let is_new = !self.decided.contains_key(&who);
             self.repeated.clear();
-            // A new process may repeat any process's last record, because the latest write can be a stale one.
+            // Compare a new process's record with every process's last one: the newest write may be outdated.
             match lines == self.last_decided
                 || is_new && self.decided.values().any(|old| *old == lines)
             {
@@ -256,7 +256,7 @@ impl Judge {
         }
     }
 
-    /// Whether `step` repeats a `remove` step in `steps`. An app with a service repeats it while the workload drains.
+    /// Whether `step` is a `remove` that `steps` already has. Rollouts repeat `remove` while connections drain.
     fn is_draining(&self, step: &str) -> bool {
         let Some((place, generation)) = step.split_once(": remove generation") else {
             return false;
@@ -312,8 +312,8 @@ impl Judge {
         })
     }
 
-    /// The product changes no foreign instance and no manual copy, except for the hosts file of another app in the
-    /// stack.
+    /// Checks that the request changes no instance except the app's own workloads. A manual copy is not a workload.
+    /// As an exception, the request may write the hosts file of another app in the same stack.
     fn nothing_of_others_is_touched(&self, line: &str) -> Judged {
         let touched = changed(line).and_then(|name| self.seen.get(name));
         let is_stack_hosts_file =
@@ -381,8 +381,8 @@ impl Judge {
         })
     }
 
-    /// A new workload has a higher generation than every earlier one at its place. An exclusive app may reuse the
-    /// highest: it retries a create under the same name, so that Incus rejects the first request if that arrives late.
+    /// A new workload has a higher generation than all earlier workloads at its place. An exclusive app may reuse the
+    /// highest generation to retry a create. Both requests then have the same instance name, so only one can succeed.
     fn a_generation_never_goes_down(&self, act: &WorkloadChange) -> Judged {
         let highest = self.highest.get(&act.place);
         let is_new = act.verb != "create"

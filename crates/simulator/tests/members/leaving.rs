@@ -1,4 +1,4 @@
-//! Tests that a cancelled or overtaken removal does not remove the member.
+//! Tests that a member stays in the cluster if its removal is cancelled, or if another apply changes the member.
 
 use std::time::Duration;
 
@@ -54,7 +54,7 @@ async fn a_removal_that_is_stopped_before_its_first_step_leaves_no_tombstone() {
     assert_eq!(fleet.writes(), writes);
 }
 
-/// Another apply has published a newer revision of the member, so the member stays.
+/// A removal stops if another apply publishes a newer revision of the member in the meantime.
 #[tokio::test(start_paused = true)]
 async fn a_removal_that_was_overtaken_takes_no_further_step() {
     let (fleet, joiner) = Fleet::with_joined_member().await;

@@ -93,7 +93,7 @@ fn document(answer: &Response) -> Value {
     document
 }
 
-/// Returns the path and values of the first difference. Ignores map keys that only `given` has.
+/// Describes where `given` first differs from `wanted`, with both values. Ignores extra map keys in `given`.
 fn difference(wanted: &Value, given: &Value) -> Option<String> {
     let below = |name: String, found: Option<String>| found.map(|path| format!("{name}.{path}"));
     match (wanted, given) {

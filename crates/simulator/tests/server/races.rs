@@ -43,7 +43,7 @@ fn of_many_creations_of_a_profile_one_succeeds() {
     assert_eq!((count(201), count(500)), (1, WRITERS - 1), "{statuses:?}");
 }
 
-/// Each PATCH reads the profile, waits for the simulated latency, and then writes. So the last one undoes the others.
+/// Concurrent PATCH requests all read the old profile before any of them writes, so only the last write survives.
 #[test]
 fn concurrent_patches_of_a_profile_lose_updates_and_later_ones_do_not() {
     let served = slow();

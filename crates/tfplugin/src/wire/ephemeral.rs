@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 
 pub(crate) fn timestamp_to_wire(moment: Timestamp) -> prost_types::Timestamp {
-    // Round the seconds down, so that `nanos` isn't negative if a wrong clock is before 1970. Protobuf forbids that.
+    // Protobuf forbids a negative `nanos`. Rounding the seconds down avoids that, even for a time before 1970.
     let nanoseconds = moment.as_nanosecond();
     let second = nanoseconds.div_euclid(1_000_000_000);
     prost_types::Timestamp {

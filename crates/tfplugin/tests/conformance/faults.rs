@@ -211,7 +211,7 @@ const FAULTS: &[(&str, &str, Rule)] = &[
 
 /// Enough cases to trigger each fault. A run stops at its first failing case.
 const CASES: u32 = 64;
-/// The number of cases if no case will fail and end the run early: with no fault, or with a process-level fault.
+/// A lower number of cases, to save time in runs where every case passes and so the run can't stop early.
 const FEW_CASES: u32 = 24;
 
 async fn run(fault: &str, only: &str, cases: u32) -> Report {
@@ -291,7 +291,7 @@ async fn a_run_with_too_few_valid_cases_fails() {
 async fn a_failing_case_is_shrunk_and_reproducible() {
     let folder = tempfile::tempdir().expect("a folder");
     let launch = || Launch::new(env!("CARGO_BIN_EXE_tfplugin-toy"));
-    // The toy panics if the note is "panic".
+    // The toy provider panics if the attribute `note` is "panic".
     let cursed = |launch| {
         let run = conformance(launch, &folder).only("toy_box");
         run.hint("toy_box", "note", ["fine", "fine", "fine", "panic"])

@@ -43,7 +43,7 @@ async fn an_object_is_made_read_changed_replaced_and_removed() {
         (made.state.clone(), made.private.clone())
     );
 
-    // An equivalent spelling must give an empty plan.
+    // Writing the same value differently, such as "1h30m" for 90 minutes, must give an empty plan.
     let mut respelled = config.clone();
     let lid = Value::object([("kind", "flap".into()), ("period", "1h30m".into())]);
     respelled.set_attr("lid", lid);
@@ -213,7 +213,7 @@ async fn stored_states_are_read_as_they_are_and_older_ones_are_upgraded() {
             .await
             .expect("a response")
     };
-    // A state of the current version, with an extra attribute and with missing attributes.
+    // Read a state that has the current schema version, but lacks some attributes and has an extra one (`gone`).
     let (state, said) = read(
         1,
         r#"{"name":"a","weight":0.12345678901234567890,"gone":[1]}"#,

@@ -15,7 +15,7 @@ use crate::diagnose;
 use crate::image_cache::LookupResult;
 use crate::session::Session;
 
-/// How long the plan waits for each check. Giving up is safe, because the apply checks the server again.
+/// The timeout of each plan check. A check that times out is skipped, because the apply checks the server again.
 const TIME_LIMIT: Duration = Duration::from_secs(15);
 
 /// Rejects settings that the server doesn't support, and warns about data that a new generation would lose.
@@ -76,7 +76,7 @@ async fn volumes(
         paths.join(", ")
     );
     let detail = format!(
-        "The image has a VOLUME there, and the app mounts nothing at that path. To keep the data, use \
+        "The image declares this path as a VOLUME, but the app mounts nothing there. To keep the data, use \
          `type = \"generic-exclusive\"` with `volumes = {{ data = {{ path = {first:?} }} }}`. If the data is only a cache, \
          ignore this warning or add the path to `workload.tmpfs`."
     );

@@ -1,4 +1,4 @@
-//! The member operations that the kill scenarios interrupt, with the setup, check and reset of each.
+//! Bootstrap, join and removal of a member, for the scenarios that kill an apply during one of these operations.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ const STORAGE: &str = "storage = { pool = \"local\", driver = \"dir\" }";
 /// The attribute that makes the cluster trust a member's metrics certificate.
 const METRICS: &str = "metrics_certificate = file(\"metrics.crt\")";
 
-/// The name of a stopped instance on the member that leaves.
+/// The name of a stopped instance that the test creates on m2 before it removes m2 from the cluster.
 const STOPPED_INSTANCE: &str = "still";
 
 /// The operation to interrupt.
@@ -53,7 +53,7 @@ impl MemberOperation {
         }
     }
 
-    /// Runs the apply that performs the operation, or that recovers after a kill.
+    /// Runs `tofu apply` to perform the operation. After a killed apply, call this again to finish the operation.
     pub(super) fn perform(self, site: &Site) -> Result<Run> {
         match self {
             MemberOperation::Bootstrap => {
@@ -162,7 +162,7 @@ fn complete(site: &Site) -> Result<()> {
     observer.create_empty(STOPPED_INSTANCE, "?target=m2")
 }
 
-/// Checks that the second machine is standalone and empty, and that its instance has moved to the first.
+/// Checks that m2 is standalone and empty, and that the instance from m2 is now on m1.
 fn expect_left(site: &Site) -> Result<()> {
     let state = site.workspace.state_of(&resource("m2"))?;
     ensure!(state.is_none(), "m2 is still in the state: {state:?}");

@@ -3,13 +3,13 @@
 /// A reason why an instance can't be adopted.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
-    #[error("instance {name} is named twice; name each instance once")]
+    #[error("instance {name} is named twice in the import ID; name each instance once")]
     Duplicate { name: String },
     #[error(
         "there is no instance {name} in the provider's project; `incus list` shows the instances"
     )]
     Missing { name: String },
-    /// The instance's member is unreachable, so Incus lists the instance without the keys that show its owner.
+    /// The instance's member is unreachable. Incus then omits the instance's config, so its owner is unknown.
     #[error("instance {name} is on {}, which does not answer; bring that member back first", member.as_deref().unwrap_or("a member"))]
     MemberUnreachable {
         name: String,
@@ -22,18 +22,18 @@ pub enum Refusal {
     )]
     HasKeys {
         name: String,
-        /// The app that the instance's keys name.
+        /// The app name in the instance's `user.homelab-ops.*` config keys.
         app: String,
-        /// The generation that the instance's keys name.
+        /// The generation in the instance's `user.homelab-ops.*` config keys.
         generation: String,
     },
-    /// Another app's unfinished first apply adopts the instance.
+    /// Another app has started to adopt the instance, and has not finished yet.
     #[error("instance {name} is being adopted by app {app}, whose first apply has not finished")]
     AdoptionPending { name: String, app: String },
     /// Adoption skips the health trial, so it accepts only running instances.
     #[error("instance {name} does not run; start it first")]
     NotRunning { name: String },
-    /// Incus deletes an ephemeral instance and its root disk when it stops, and the first upgrade would stop it.
+    /// The first upgrade would stop the instance, and Incus deletes a stopped ephemeral instance with its root disk.
     #[error(
         "instance {name} is ephemeral, so Incus deletes it as soon as it stops; run `incus config edit {name}`, set `ephemeral: false`, and import it again"
     )]
@@ -42,12 +42,12 @@ pub enum Refusal {
     #[error("`replicas` is {replicas}, which leaves no place for {}; raise `replicas`, or import fewer instances", surplus.join(" and "))]
     TooMany {
         replicas: u32,
-        /// The instances that get no place.
+        /// The names of the instances that exceed `replicas`.
         surplus: Vec<String>,
     },
     /// The declared fingerprint differs from the instance's image.
     #[error(
-        "instance {name} was made from the image {seen}, but the fingerprint {declared} is declared; declare the instance's current image, and change the image in a later apply"
+        "instance {name} was made from the image {seen}, but the app declares the image {declared}; declare the instance's current image for the import, and change the image in a later apply"
     )]
     ImageMismatch {
         name: String,
@@ -56,6 +56,6 @@ pub enum Refusal {
         declared: String,
     },
     /// A per-node app has only one place on each machine.
-    #[error("instances {} and {} are both on {machine}, and the app runs once per machine", names[0], names[1])]
+    #[error("instances {} and {} are both on {machine}, but a per-node app runs once per machine", names[0], names[1])]
     SameMachine { machine: String, names: [String; 2] },
 }

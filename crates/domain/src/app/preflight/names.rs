@@ -1,4 +1,4 @@
-//! Checks that the instance names of the next workloads are valid and free.
+//! Checks that the instance names that a rollout will create are valid and not in use.
 //! The rollout checks again before each create, because another client can take a name meanwhile.
 
 use std::collections::BTreeSet;
@@ -49,8 +49,8 @@ pub(super) fn check(
     }
 }
 
-/// Returns the instance names that other projects use on the app's managed networks. A network's DNS ignores projects,
-/// so the app's workloads can't have these names.
+/// Returns the names of other projects' instances that share a managed network with the app.
+/// The app's workloads can't use these names, because all projects on a network share one DNS zone.
 pub(super) fn names_in_other_projects(spec: &AppSpec, facts: &Facts) -> BTreeSet<String> {
     let of_profiles = facts.devices_of_profiles(spec);
     let devices = spec.workload.devices.values().chain(of_profiles.values());
@@ -84,21 +84,20 @@ fn next_recorded_generation(work: &RolloutRecord, place: &Place) -> u64 {
         .map_or(0, |slot| slot.generation.saturating_add(1))
 }
 
-/// Reports that the app name and the machine name are too long together. An instance name contains both, and needs room
-/// for a growing generation number.
+/// Reports that the instance name, which joins the app name, the machine name and a generation, could get too long.
 fn too_long(app: &str, machine: &str) -> Issue {
     Issue::new(
         attribute("name"),
         format!("The names of the app and of machine {machine} are too long together"),
         format!(
-            "Together, the names have {} characters. Expected at most {APP_AND_MACHINE_LENGTH}, which leaves room for the generation in \
-             the name of the instance. Choose a shorter name for the app.",
+            "Together, the app name and the machine name have {} characters. Expected at most {APP_AND_MACHINE_LENGTH}, \
+             because an instance name contains both names and a generation number. Choose a shorter name for the app.",
             app.len() + machine.len()
         ),
     )
 }
 
-/// Reports a member name that can't be part of an instance name, which must be a hostname.
+/// Reports a member name with characters that Incus forbids in instance names.
 fn invalid_member_name(machine: &str) -> Issue {
     Issue::new(
         attribute("replicas"),
@@ -115,7 +114,7 @@ fn taken(name: &str, owner: Option<&str>) -> Issue {
     let owner = match owner {
         Some(app) => {
             format!(
-                "It carries the keys of app {app:?}, so it is a workload of that app or a copy of one"
+                "It carries the keys of app {app:?} in its config, so it is that app's workload or a copy of it"
             )
         }
         None => "It was not made by this provider".to_owned(),
@@ -124,7 +123,7 @@ fn taken(name: &str, owner: Option<&str>) -> Issue {
         attribute("name"),
         format!("The instance name {name} is taken"),
         format!(
-            "{owner}. It was left alone. Rename that instance, or choose another name for the app."
+            "{owner}. The existing instance was not changed. Rename it, or choose another name for the app."
         ),
     )
 }

@@ -52,7 +52,7 @@ fn shell_join(words: &[String]) -> String {
     words.iter().map(quote).collect::<Vec<_>>().join(" ")
 }
 
-/// Turns DHCPv6 off on bridges without IPv6. Otherwise each start waits five seconds for an answer.
+/// Disables DHCPv6 for NICs on IPv4-only bridges. Otherwise the container waits five seconds for DHCPv6 at each start.
 pub(super) fn skip_dhcpv6(rendered: &mut Rendered, target: &Target) {
     if !target.has(Extension::OCI_NETWORK) {
         return;

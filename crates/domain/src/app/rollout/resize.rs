@@ -3,7 +3,7 @@
 use crate::app::observation::{Observation, ObservedVolume, Workload};
 use crate::app::spec::{AppSpec, Volume};
 
-/// Whether a rollout keeps this workload, possibly with larger volumes. `hash` is the hash of `spec`.
+/// Whether the workload matches `spec`, or would after its volumes are enlarged. `hash` is the hash of `spec`.
 pub fn can_keep_workload(
     spec: &AppSpec,
     hash: &str,

@@ -13,7 +13,7 @@ fn known(text: &str) -> Given<String> {
     Given::Known(text.to_owned())
 }
 
-/// Parses claims. In `a b=10.0.0.5 c=?`, `a` has no pin, `b` is pinned, and the pin of `c` is unknown.
+/// Parses machines and their pinned addresses. In `a b=10.0.0.5 c=?`, `a` has no pin, and `c` has an unknown pin.
 fn claims(text: &str) -> Given<BTreeMap<String, Given<String>>> {
     let claim = |word: &str| match word.split_once('=') {
         None => (word.to_owned(), Given::Absent),
@@ -193,7 +193,7 @@ fn unknown_values_leave_held_addresses_known() {
         "a=10.0.0.12",
         "a=10.0.0.12 b=? c=? d=10.0.0.14 free=?",
     );
-    // An unknown pin may differ from the machine's current address.
+    // A machine whose pin is unknown gets an unknown address, because the pin may move the machine.
     check_plan(
         &lan("a=? b"),
         "a=10.0.0.10 b=10.0.0.11",

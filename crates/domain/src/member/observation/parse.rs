@@ -18,7 +18,7 @@ impl Status {
     }
 }
 
-/// Reduces the status for app placement, which only needs to know whether a member accepts workloads.
+/// Converts to the simpler `MemberStatus`, which the placement of apps uses to find members that accept workloads.
 impl From<Status> for MemberStatus {
     fn from(status: Status) -> Self {
         match status {

@@ -77,7 +77,7 @@ fn bootstrap(machine: &Machine) -> Result<(), &'static str> {
 }
 
 impl Machine {
-    /// Creates a cluster with this machine as its only member, as the first machine's seed does.
+    /// Creates a cluster with this machine as its only member, like an IncusOS seed with the role `bootstrap`.
     pub fn create_cluster(&self) {
         self.host().set(ADDRESS, &self.address);
         let (own, incus) = (self.certificate(), self.incus());

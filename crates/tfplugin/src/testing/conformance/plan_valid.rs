@@ -5,7 +5,7 @@ use super::Rule;
 use super::finding::{Finding, short};
 use crate::{Attribute, Kind, Nesting, Path, Value};
 
-/// Checks the planned state of a create or update. All three values must conform to the schema.
+/// Checks the planned state of a create or update. `prior`, `config` and `planned` must conform to the schema.
 pub(super) fn plan_valid(
     attributes: &[Attribute],
     prior: &Value,
@@ -97,7 +97,7 @@ fn check_nested(
                 judge(before, wanted, got, &path.clone().index(index as i64))
             });
             let judged: Result<(), Finding> = judged.try_for_each(|one| one);
-            // If only the order differs, report the whole list. That is clearer than reporting one element.
+            // If the plan only reorders the list, report an error for the whole list instead of for one element.
             judged.map_err(|finding| {
                 if is_reordered(configured, planned) {
                     differs(configured, planned, path)
@@ -142,7 +142,7 @@ fn differs(configured: &Value, planned: &Value, path: &Path) -> Finding {
         Difference::Presence | Difference::Content => Rule::PlanDiffersFromConfig,
     };
     let seen = format!(
-        "The plan has {}, but the configuration has {}.",
+        "The planned value is {}, but the configured value is {}.",
         short(planned),
         short(configured)
     );

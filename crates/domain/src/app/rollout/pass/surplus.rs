@@ -63,7 +63,7 @@ impl Pass<'_> {
         Some(self.start(stopped, stopped.healthy_since.is_some()))
     }
 
-    /// Gracefully deletes all workloads of the highest surplus place.
+    /// Gracefully deletes the workloads of one undeclared place, highest first: replica 3 goes before replica 2.
     pub(super) fn delete_surplus(&self) -> Option<Decision> {
         let highest = self.surplus().map(|workload| &workload.place).max()?;
         let at_place = self.surplus().filter(|one| one.place == *highest);

@@ -20,7 +20,7 @@ pub(crate) fn at(map: &'static str, key: &str, attribute: &'static str) -> Vec<S
     path
 }
 
-/// Reads every element of a map, so that one issue doesn't hide another.
+/// Calls `read` on every element of a map, even after an invalid element, so that the user sees all issues at once.
 pub(crate) fn read_each<T, U>(
     given: &Given<BTreeMap<String, Given<T>>>,
     mut read: impl FnMut(&str, &T) -> Option<U>,
@@ -85,7 +85,7 @@ pub(crate) fn absolute_path(text: &str, at: Vec<Step>, issues: &mut Vec<Issue>) 
         Some(_) if text.len() > PATH_MAX => "It is too long",
         Some(_) if text.contains(char::is_control) => "It contains a control character",
         Some(rest) if rest.split('/').all(is_name) => return Some(text.to_owned()),
-        Some(_) => "It has a part that is empty, too long, \".\" or \"..\"",
+        Some(_) => "A component of the path is empty, too long, \".\" or \"..\"",
     };
     issues.push(Issue::new(
         at,

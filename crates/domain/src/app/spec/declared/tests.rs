@@ -1,4 +1,4 @@
-//! Tests the validation of `homelab_app`: the attribute of each issue, the defaults and the hash.
+//! Tests the validation of `homelab_app`: which attribute each error points to, the defaults, and the spec's hash.
 
 use super::*;
 use crate::app::spec::{Check, Kind, Replicas};
@@ -407,7 +407,7 @@ fn spec_round_trips_through_json() {
             exec(&["check", "-v"], known("3s")),
             r#"{"exec":{"command":["check","-v"],"timeout":3000}}"#,
         ),
-        // A duration is truncated to milliseconds, as it is stored. Otherwise every plan would show a change.
+        // Validation truncates durations to milliseconds to match the stored spec, or every plan would show a change.
         (
             exec(&["check", "-v"], known("3.333333333333s")),
             r#"{"exec":{"command":["check","-v"],"timeout":3333}}"#,

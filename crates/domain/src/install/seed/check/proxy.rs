@@ -49,7 +49,7 @@ pub(super) fn check(proxy: &DeclaredProxy, issues: &mut Vec<Issue>) {
             path,
             "A host in proxy.no_proxy is not valid",
             format!(
-                "The host is {seen}. Expected a name or an address, such as \"*.example.net\"."
+                "The no_proxy entry is {seen}. Expected a name or an address, such as \"*.example.net\"."
             ),
         ));
     }

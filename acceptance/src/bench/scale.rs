@@ -1,5 +1,5 @@
-//! Times a plan of 300 apps or 10,000 workloads against the plan's list requests, sent directly. A lab can't run that
-//! many instances, so the server is a debug build of the simulator. Both times include the simulator's response time.
+//! Times a plan of 300 apps or 10,000 workloads, and compares it with sending the same requests without OpenTofu. A lab
+//! can't run that many instances, so both measurements use a debug build of the simulator and include its latency.
 
 use std::thread;
 use std::time::{Duration, Instant};
@@ -19,7 +19,7 @@ use crate::workspace::Workspace;
 
 const ROUNDS: usize = 3;
 const MEMBERS: usize = 5;
-/// The number of parallel connections that create the additional replicas.
+/// The number of parallel connections over which `add_replicas` creates instances.
 const CONNECTIONS: usize = 4;
 
 /// A simulated cluster and a workspace whose plans are measured.
@@ -68,7 +68,7 @@ impl<'a> PlanBench<'a> {
         })
     }
 
-    /// Creates `apps` apps. The apply bypasses the proxy, because the proxy needs a thread for each connection.
+    /// Creates `apps` apps. The apply bypasses the request-recording proxy, which needs a thread for each connection.
     fn declare(&self, apps: usize, replicas: usize) -> Result<()> {
         let write = |endpoint: String| {
             let apps = many_apps(apps).replace("replicas = 1", &format!("replicas = {replicas}"));

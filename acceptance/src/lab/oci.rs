@@ -116,7 +116,7 @@ pub(super) fn list(own: &Image, other: &Image) -> Result<Blob> {
         entry["platform"] = json!({ "architecture": architecture, "os": "linux" });
         entry
     };
-    // The foreign image comes first, to catch a client that takes the first entry.
+    // List the other architecture first, so that a client that just takes the first entry fails the test.
     let list = json!({
         "schemaVersion": 2,
         "mediaType": INDEX,

@@ -50,7 +50,7 @@ pub(super) async fn run(exec: Exec) -> Result<ExitCode> {
     let Some(workload) = workloads.iter().find(|one| one.status == Status::Running) else {
         let (name, status) = (&workloads[0].name, workloads[0].status.word());
         return Err(format!(
-            "{name} is not running: its status is {status}. `homelabctl status {app}` says why"
+            "workload {name} is not running: its status is {status}. `homelabctl status {app}` says why"
         )
         .into());
     };
@@ -60,7 +60,7 @@ pub(super) async fn run(exec: Exec) -> Result<ExitCode> {
         config.get(key).map_or(Ok(0), |id| {
             id.parse().map_err(|_| {
                 format!(
-                    "{key} of {} is not a number. Choose a user with --user",
+                    "the config key {key} of instance {} is not a number. Choose a user with --user",
                     workload.name
                 )
             })
@@ -124,7 +124,8 @@ pub(super) async fn run(exec: Exec) -> Result<ExitCode> {
     Ok(code.into())
 }
 
-/// Sends SIGINT to the remote command at the first Ctrl-C, and returns at the second. A raw terminal raises no SIGINT.
+/// Sends SIGINT to the remote command at the first Ctrl-C, and returns at the second. In raw terminal mode, Ctrl-C is
+/// ordinary input, so this function never returns.
 async fn second_interrupt(control: Sender<Control>) -> io::Result<()> {
     tokio::signal::ctrl_c().await?;
     let _ = control.send(Control::Signal(SIGINT)).await;

@@ -58,7 +58,6 @@ pub(crate) struct KernelPaths {
 }
 
 impl KernelPaths {
-    /// Returns the real paths.
     pub(crate) fn running() -> Self {
         Self {
             proc: "/proc".into(),
@@ -136,7 +135,7 @@ fn uses_of(kernel: &KernelPaths, folder: &Path) -> io::Result<Vec<String>> {
     for mount in mounts.lines() {
         let (before, behind) = mount.split_once(" - ").unwrap_or((mount, ""));
         let fields: Vec<&str> = before.split(' ').collect();
-        // File systems such as btrfs report their own device numbers, so also compare the mount source.
+        // For btrfs, `mountinfo` shows a virtual device number, so also match the device path, such as `/dev/sdb1`.
         let is_its = fields.get(2) == Some(&numbers.as_str())
             || behind.split(' ').nth(1) == Some(node.as_str());
         if let Some(place) = fields.get(4).filter(|_| is_its) {

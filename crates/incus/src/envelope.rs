@@ -47,8 +47,8 @@ struct Envelope<'a> {
 }
 
 impl Reply {
-    /// Parses the envelope, and fails if it reports an error. Status 200 does not prove success, because `/wait` sends
-    /// its status before it knows the outcome.
+    /// Parses the JSON envelope, and fails if it reports an error. HTTP status 200 does not prove success: for
+    /// `/1.0/operations/ID/wait`, Incus sends the status before the operation has finished.
     fn envelope(&self) -> Result<Envelope<'_>, ResponseError> {
         let parsed = if self.truncated {
             Err(malformed("the response exceeds the size limit"))

@@ -32,9 +32,9 @@ const OUTPUTS: [&str; 2] = ["stdout", "stderr"];
 
 /// Runs a command and waits for it to exit. A non-zero exit code is not an error.
 ///
-/// Deletes the output files on the server afterwards, also after a failure.
+/// Incus records stdout and stderr in files on the server. This function deletes them, even after a failure.
 ///
-/// Incus can't cancel the command, so give it its own limit, such as `timeout 10 …`. If the future is dropped, the
+/// Incus can't cancel a command, so callers should wrap it in `timeout 10 …` or similar. If the future is dropped, the
 /// command keeps running and the output files stay.
 pub async fn exec_recorded(
     client: &Client,

@@ -138,8 +138,8 @@ pub(crate) async fn has_any(cluster: &Cluster, names: &[String]) -> Result<bool,
     Ok(false)
 }
 
-/// Returns the names of the members that are being evacuated or restored. For a cluster healing operation the name is
-/// empty, because its `location` is a healthy member that still accepts workloads.
+/// Returns the names of the members that are being evacuated or restored. A cluster healing operation adds an empty
+/// name instead: that operation runs on a healthy member, which must not be reported as evacuating.
 async fn moving(cluster: &Cluster) -> Result<BTreeSet<String>, Error> {
     let operations = operation::list(&cluster.project);
     let operations = cluster.client.send(operations).await?.into_iter();
@@ -185,7 +185,7 @@ pub(crate) async fn custom_volumes(
     for pool in cluster.client.send(storage::pools()).await? {
         let list = volume::list_of(&cluster.project, &pool.name);
         let volumes = match cluster.client.send(list).await {
-            // The preflight reports a missing pool to the apps that need it.
+            // Treat a missing pool as empty. If an app needs that pool, the app's preflight check reports the error.
             Err(error) if error.is_not_found() => Vec::new(),
             other => other?,
         };
@@ -240,7 +240,7 @@ pub(crate) fn other_project(ours: &str, volume: &volume::Volume) -> Option<Strin
     if users.iter().any(|user| user == ours) {
         return None;
     }
-    // Older versions of homelab didn't set `key::PROJECT`. Then go by an instance that uses the volume, or assume ours.
+    // Old volumes lack `key::PROJECT`. Use the project of an instance that has the volume attached, or else `ours`.
     let recorded = volume.config.get(key::PROJECT).cloned();
     recorded
         .or_else(|| users.into_iter().next())
@@ -274,7 +274,7 @@ pub(crate) async fn members(cluster: &Cluster) -> Result<Vec<Member>, Error> {
     Ok(machines(cluster).await?.members)
 }
 
-/// The members, or the only server.
+/// The members of the cluster, or the standalone server if Incus is not clustered.
 #[derive(Default)]
 struct Machines {
     urls: BTreeMap<String, String>,

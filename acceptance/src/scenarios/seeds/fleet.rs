@@ -1,4 +1,4 @@
-//! Tests a fleet of seeds, and the modules.
+//! Tests the install seeds of several machines, and the OpenTofu modules in `modules/`.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -276,7 +276,7 @@ pub(super) fn modules(context: &Context) -> Result<()> {
                 .succeeded()?;
         }
     }
-    // The proxy module's example is in its README, which another scenario applies.
+    // Run only `tofu test` for `modules/proxy`. Another scenario applies the example in that module's README.
     let tested = workspace.run(&["-chdir=modules/proxy", "test", "-no-color"])?;
     tested.succeeded()?.says("15 passed, 0 failed")?;
     let formatted = workspace.run(&["fmt", "-check", "-recursive", "-no-color"])?;

@@ -78,7 +78,7 @@ pub(super) fn preseeds(context: &Context) -> Result<()> {
         profile["devices"]["incus-socket"]["type"] == "proxy",
         "{profile:#}"
     );
-    // The cluster address is on the LAN, but the daemon must also listen on the overlay.
+    // Check that Incus also listens on the overlay address, although its cluster address is on the LAN.
     let address = format!("{OVERLAY}/24");
     let add = [
         "-n",

@@ -7,7 +7,7 @@ use anyhow::{Result, ensure};
 use super::ToyFixture;
 use crate::process::wait_until;
 
-/// The timeout for the toy provider to start or stop its work. The provider checks often whether it must stop.
+/// How long the test waits for the toy provider to begin its work, or to react to Ctrl-C.
 const SOON: Duration = Duration::from_secs(10);
 
 fn a_box(work_time: &str) -> String {

@@ -51,7 +51,7 @@ pub const METRICS_FILES: [&str; 2] = ["metrics_crt", "metrics_key"];
 /// The inputs for rendering a workload other than its spec.
 #[derive(Debug, Clone, Default)]
 pub struct RenderContext {
-    /// The secret values of the versions that the spec names.
+    /// The values of the app's secrets, in the versions that the spec refers to.
     pub secrets: Secrets,
     /// The Incus API of each machine. Only collectors use this.
     pub apis: BTreeMap<String, Api>,
@@ -63,7 +63,6 @@ pub struct RenderContext {
     pub root_disk: Option<(String, BTreeMap<String, String>)>,
     /// The properties of the server, the project and the profiles.
     pub target: Target,
-    /// The app's stack.
     pub stack: Option<crate::stack::StackSpec>,
 }
 
@@ -122,7 +121,7 @@ pub fn render(
     stop_on_evacuation(&mut rendered, spec);
     stack::render(&mut rendered, spec, render_context);
     match spec.r#type {
-        // The provider adds no variables: only the user knows what the image reads.
+        // Generic apps get only the environment variables that the user declared, with no defaults.
         AppType::GenericStateless | AppType::GenericExclusive => {
             environment(
                 &mut rendered,

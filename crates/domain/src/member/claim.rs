@@ -19,7 +19,7 @@ pub struct Claimant<'a> {
 pub enum EntryAction {
     /// Write nothing yet: the cluster does not list the member, and no old entry exists.
     Wait,
-    /// Keep the latest revision: the claimant owns it, it matches the declaration, and it is marked as applied.
+    /// Write nothing: the entry already belongs to this configuration, matches its declaration, and is applied.
     Keep(Box<MemberEntry>),
     /// Publish this new revision.
     Publish(Box<MemberEntry>),
@@ -116,7 +116,7 @@ fn is_behind(entry: &MemberEntry) -> bool {
     applied.is_none_or(|applied| applied.revision < entry.revision)
 }
 
-/// Whether the member has another owner than `owner`. A tombstone has no owner.
+/// Whether a configuration other than `owner` owns the member's entry. Nobody owns the entry of a removed member.
 pub fn is_foreign(highest: Option<&MemberEntry>, owner: Option<&str>) -> bool {
     highest.is_some_and(|entry| has_other_owner(entry, owner))
 }

@@ -152,8 +152,8 @@ fn too_long(stack: &str, volume: &str) -> Option<Issue> {
             element("volumes", volume),
             "The name of a storage volume is too long",
             format!(
-                "Incus would call it {name:?}, which has {} characters. Expected at most {VOLUME_NAME_LENGTH}. Choose a shorter name \
-                 for the volume or for the stack.",
+                "The volume's name in Incus would be {name:?}, which has {} characters. Expected at most \
+                 {VOLUME_NAME_LENGTH}. Choose a shorter name for the volume or for the stack.",
                 name.len()
             ),
         )
@@ -168,8 +168,8 @@ fn check_mixed_classes(volumes: &BTreeMap<String, SharedVolume>) -> Option<Issue
         element("volumes", local),
         "Local and replicated volumes in one stack",
         format!(
-            "Volume {local:?} is on one member, and volume {replicated:?} on all of them. The local one would keep the stack from \
-             moving. Give all volumes the same `class`."
+            "Volume {local:?} is local and volume {replicated:?} is replicated. A stack with a local volume can't \
+             move to another member. Give all volumes the same `class`."
         ),
     ))
 }

@@ -101,7 +101,7 @@ pub async fn exec_attached(
     // caller may take longer to read the output.
     let waiting = async {
         match client.follow(&doing, &operation).await {
-            // Incus reports -1 for a command that it could not start.
+            // Exit code -1 means that Incus could not start the command, so return the error instead of the code.
             Err(error) if matches!(&error, Error::OperationFailed { operation, .. } if return_code(operation) == Some(-1)) => {
                 Err(error)
             }

@@ -80,7 +80,7 @@ struct Target {
 pub(crate) struct CreateInputs {
     /// The fingerprint of the image in the cluster.
     pub(crate) fingerprint: String,
-    /// Maps a member to its own agent image (a fingerprint), if the member needs another CPU architecture.
+    /// The fingerprint of the agent image for each member that has a different CPU architecture than the main image.
     pub(crate) member_fingerprints: BTreeMap<String, String>,
     pub(crate) render: RenderContext,
 }
@@ -170,7 +170,7 @@ impl<'a> Rollout<'a> {
                 .await;
         }
         let outcome = result?;
-        // If the clean-up fails, the next rollout repeats it.
+        // Delete unused images. A failure is ignored, because the next rollout tries again.
         let (_, addresses) = tokio::join!(
             self.deadline()
                 .run_step(image::sweep_after_rollout(self.cluster())),
@@ -257,7 +257,7 @@ impl<'a> Rollout<'a> {
         Ok(())
     }
 
-    /// Reloads the rollout record. Call this after a process that rolls out an older revision has written a record.
+    /// Reloads the rollout record after another process, still rolling out an older revision, has written a new record.
     pub(crate) async fn catch_up(&mut self) -> Result<(), Error> {
         let newest = store::catch_up(self.cluster(), &self.spec.name, self.revision).await?;
         (self.work_revision, self.work) = newest;

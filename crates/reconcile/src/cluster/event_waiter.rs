@@ -18,7 +18,7 @@ use tokio::time::sleep;
 
 use crate::cluster::Cluster;
 
-/// The events that can mean an outside change to a workload. Our own reads and patches cause other events.
+/// The lifecycle events that wake a waiting rollout. Omits the events that our own GET and PATCH requests cause.
 const WAKE_ACTIONS: [&str; 6] = [
     "instance-started",
     "instance-ready",
@@ -28,13 +28,13 @@ const WAKE_ACTIONS: [&str; 6] = [
     RESTARTED,
 ];
 
-/// The restart event. Incus 6.0.6 and later do not update the start time when a VM guest reboots itself.
+/// The only sign that a VM guest has rebooted itself, because Incus 6.0.6 and later don't update the VM's start time.
 const RESTARTED: &str = "instance-restarted";
 
 /// How many events are buffered for an app that is not waiting. An app that has missed events wakes at once.
 const BACKLOG: usize = 256;
 
-/// The stream of events of a process, open as long as an app listens.
+/// The Incus event stream that all apps of this process share. It stays open while at least one app listens.
 #[derive(Default)]
 pub(crate) struct SharedEvents(Mutex<Weak<Stream>>);
 
@@ -77,11 +77,11 @@ impl SharedEvents {
     }
 }
 
-/// Passes the events on until the stream ends.
+/// Broadcasts instance events to the listening apps until Incus's event stream ends.
 async fn read(mut events: EventStream, sender: broadcast::Sender<InstanceEvent>) {
     while let Some(Ok(event)) = events.next().await {
         if let Some(event) = instance_event(&event.payload) {
-            // This fails while no app listens.
+            // `send` fails if no app is listening, which is harmless.
             let _ = sender.send(event);
         }
     }

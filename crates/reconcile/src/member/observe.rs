@@ -44,13 +44,13 @@ const APPLICATIONS: [&str; 2] = ["incus", "incus-lts-7.0"];
 /// The observed state of a cluster, with extra details for display.
 #[derive(Debug, Clone, Default)]
 pub struct ClusterSnapshot {
-    /// The part that decisions use.
+    /// The cluster state from which `domain` decides how to join, repair or remove a member.
     pub seen: ObservedCluster,
     /// The members as Incus lists them, by name.
     pub members: BTreeMap<String, cluster::Member>,
     /// The certificate of the cluster.
     pub fingerprint: Option<Fingerprint>,
-    /// The cluster's host name, if a certificate authority vouches for it.
+    /// The cluster's host name, if its certificate is signed by a certificate authority.
     pub host: Option<String>,
 }
 
@@ -95,7 +95,7 @@ pub(super) fn unobserved() -> Candidate {
     Candidate::Unreachable("the machine was not contacted".to_owned())
 }
 
-/// A client for the machine at an address. It accepts the server with this certificate, or any server if none is given.
+/// Returns a client for the machine at `address`. If `server` is set, the machine's certificate must match it.
 pub(super) fn machine(
     cluster: &Cluster,
     address: &Address,
@@ -112,7 +112,7 @@ pub(super) fn machine(
 }
 
 async fn candidate(cluster: &Cluster, address: &Address) -> Result<Candidate, Error> {
-    // Use a new client each time, because the join changes the certificate.
+    // Use a new client each time, because a machine gets the cluster's certificate when it joins.
     let client = machine(cluster, address, None)?;
     match client.send(server::get()).await {
         Err(error) => Ok(
@@ -129,7 +129,7 @@ async fn candidate(cluster: &Cluster, address: &Address) -> Result<Candidate, Er
         ),
         Ok(server) => match read_machine(&client, server).await {
             Ok(machine) => Ok(Candidate::Trusting(Box::new(machine))),
-            // The machine answered the first request, but its daemon restarts during a join.
+            // Treat a failed read as an unreachable machine: Incus may be restarting, as it does during a join.
             Err(error) => Ok(Candidate::Unreachable(error.to_string())),
         },
     }

@@ -55,8 +55,8 @@ impl WorkloadChange {
         })
     }
 
-    /// Returns the verbs of the recorded steps that can cause this request. A `remove` step also stops the workload,
-    /// and a `create` step also starts it.
+    /// Returns the kinds of rollout step that can send this request. For example, a stop request can come from a `stop`
+    /// step or from a `remove` step.
     pub(crate) fn decided_as(&self) -> &'static [&'static str] {
         match self.verb.as_str() {
             "create" => &["create"],

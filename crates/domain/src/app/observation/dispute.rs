@@ -3,7 +3,7 @@
 
 use crate::value::issue::{Issue, attribute};
 
-/// A manual change that blocks the creation of all workloads of the app.
+/// A manual change to an app's instances. Until it is resolved, no new workload of the app is created.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Dispute {
     /// A workload's name differs from the recorded name.
@@ -14,7 +14,7 @@ pub enum Dispute {
         /// The recorded uuid of the original workload.
         uuid: String,
     },
-    /// A copy has a volume of the app attached.
+    /// A manual copy of a workload has one of the app's volumes attached.
     HasVolume {
         name: String,
         /// The device that attaches the volume.

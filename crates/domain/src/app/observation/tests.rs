@@ -1,4 +1,4 @@
-//! Tests which app owns an instance. Its keys decide first, then the rollout record, then its name.
+//! Tests which app owns an instance. The instance's config keys decide first, then the rollout record, then the name.
 
 use super::*;
 use crate::app::spec::key;
@@ -60,8 +60,8 @@ impl Member {
     }
 }
 
-/// Parses "web-g0 web 0 g0": the instance name, then the app, place and generation in its keys. A name alone gives an
-/// instance whose member doesn't answer.
+/// Builds an instance from text such as "web-g0 web 0 g0": its name, app, place and generation. With only a name, the
+/// instance has no config, as when its member doesn't answer.
 fn seen(words: &str) -> ListedInstance {
     let words: Vec<&str> = words.split(' ').collect();
     let config = match words.as_slice() {
@@ -105,15 +105,15 @@ fn workloads(there: &[&str], work: &RolloutRecord) -> (Vec<String>, Vec<String>)
     (ours, observation.foreign.into_keys().collect())
 }
 
-/// An evacuation moves some instances and sets their origin key, and stops the others. The rollout must start none of
-/// them during the evacuation. The origin key alone proves nothing: it stays set if the member leaves the cluster or
-/// the restore skips the instance.
+/// An evacuation moves some instances and stops the others. A rollout must start none of them meanwhile. Incus sets the
+/// config key `moves::ORIGIN` on a moved instance, but that key doesn't prove that an evacuation is in progress: it
+/// stays set if the evacuated member leaves the cluster, or if the member's restore skips the instance.
 #[test]
 fn workloads_stopped_by_an_evacuation_are_not_reported_as_stopped() {
     for (origin, status, busy, expected) in [
         ("", MemberStatus::Online, "", Status::Stopped),
         ("", MemberStatus::Evacuated, "", Status::Evacuated),
-        // A member that is Blocked until Incus is upgraded won't start the instance later, so it counts as stopped.
+        // An instance on a member with another status, such as Blocked, counts as stopped: Incus won't start it.
         ("", MemberStatus::Other, "", Status::Stopped),
         // Incus 6.0 reports a member as Online as soon as its restore begins.
         ("", MemberStatus::Online, "m1", Status::Evacuated),
@@ -141,7 +141,7 @@ fn workloads_stopped_by_an_evacuation_are_not_reported_as_stopped() {
     }
 }
 
-/// The keys identify a workload. A manual copy has them too, but belongs to the user.
+/// A copy made with `incus copy` has the workload's config keys, but belongs to the user and not to the app.
 #[test]
 fn manual_copies_are_foreign() {
     let check = |there: &[&str], record: &str, ours: &[&str], foreign: &[&str]| {
@@ -157,10 +157,10 @@ fn manual_copies_are_foreign() {
         &[],
     );
     check(&[original, "web-g1 db 0 g0"], "", &["web-g0"], &["web-g1"]);
-    // The observation omits instances whose names can't collide with ours.
+    // Instances of other apps aren't even listed as foreign, unless `web` could need their names.
     let unrelated = [original, "db-g0 db 0 g0", "webs-g0 webs 0 g0"];
     check(&unrelated, "", &["web-g0"], &[]);
-    // The instance with the name that we would choose wins, regardless of its position in the list.
+    // If several instances have the same config keys, the one with the generated name (`web-g0`) is the workload.
     check(
         &[copy, original, "z web 0 g0"],
         "",
@@ -168,7 +168,7 @@ fn manual_copies_are_foreign() {
         &["a", "z"],
     );
     check(&[copy, "web-0-g0 web 0 g0"], "", &["web-0-g0"], &["a"]);
-    // The recorded name wins over the conventional name.
+    // The name in the rollout record (`a`) takes priority over the generated name (`web-g0`).
     check(&[copy, original], "a", &["a"], &["web-g0"]);
     // A copy stays foreign even after the original or the record is gone.
     check(&[copy], "", &[], &["a"]);

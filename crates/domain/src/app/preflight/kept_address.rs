@@ -24,7 +24,7 @@ pub(super) fn check(spec: &AppSpec, facts: &Facts, observation: &Observation) ->
             let ClusterInstance { name, project, .. } = other;
             Some(Issue::new(
                 [],
-                format!("The instance {name} has the address of {}", workload.name),
+                format!("The instance {name} has the same address as the workload {}", workload.name),
                 format!(
                     "An exclusive app keeps its IP and MAC addresses, so a copy of its workload has the same addresses. Incus then starts \
                      neither instance. Nothing was stopped. Delete {name}, or remove its NIC: `incus config device remove {name} {} \

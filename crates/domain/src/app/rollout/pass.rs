@@ -25,7 +25,7 @@ use crate::app::spec::place::Place;
 use crate::store::rollout_record::RolloutRecord;
 use crate::value::moment::Moment;
 
-/// One call of [`decide`].
+/// The inputs and the computed slots for one call of [`decide`].
 pub(super) struct Pass<'a> {
     pub(super) inputs: Inputs<'a>,
     pub(super) slots: &'a [(Place, Slot<'a>)],
@@ -74,7 +74,7 @@ impl<'a> Pass<'a> {
             .unwrap_or_else(|| self.converged())
     }
 
-    /// Returns the decision of `act` for the first slot to which it applies.
+    /// Calls the rule `act` on each slot in turn, and returns the first decision that it makes.
     fn first_slot(
         &self,
         act: fn(&Self, &Place, &Slot<'a>) -> Option<Decision>,
@@ -142,7 +142,7 @@ impl<'a> Pass<'a> {
         // The workload that served at this place is deleted or on an Offline member. Clear `serving` in the rollout
         // record. Otherwise the old workload would displace the new one when the Offline member returns.
         if !decision.steps.is_empty() {
-            // Use `get_mut`, not `entry`: adding a new place to the record would make it skip generation 0.
+            // Don't insert a missing place into the record: the place's first workload would then skip generation 0.
             if let Some(slot) = decision.work.slots.get_mut(place) {
                 slot.serving = None;
             }
@@ -183,7 +183,7 @@ impl<'a> Pass<'a> {
                 let healthy_for = now.since(since);
                 health.min_healthy_time.saturating_sub(healthy_for)
             }
-            // This pass writes the stamp, so all of `min_healthy_time` remains.
+            // The candidate counts as healthy only from this pass on, so all of `min_healthy_time` remains.
             _ if healthy => health.min_healthy_time,
             _ => PROBE_INTERVAL,
         };
@@ -236,8 +236,8 @@ impl<'a> Pass<'a> {
         Some(decision)
     }
 
-    /// Ends the rollout if an exclusive workload is on an offline member. That workload can't be replaced. The app
-    /// already lacks one replica then, so the rollout must not stop another.
+    /// Fails the rollout if an exclusive workload is on an offline member, where it can't be replaced. With that
+    /// replica already down, the rollout must not stop a second replica to upgrade it.
     fn fail_if_unreachable(&self) -> Option<Decision> {
         let lost = self.slots.iter().filter_map(|(_, slot)| match slot {
             Slot::Unreachable(workload) => Some((*workload).clone()),
@@ -285,7 +285,7 @@ impl<'a> Pass<'a> {
                     // The clock was set back, so the stamp is in the future. Stamp again, or `min_healthy_time` would
                     // only start counting once the clock has caught up.
                     (Probe::Healthy, Some(since)) if since > self.now => Some(stamp(name)),
-                    // The stamp predates a restart or a gap in the checks.
+                    // The workload has restarted or gone unchecked since its health stamp, so write a new stamp.
                     (Probe::Healthy, Some(_)) if self.has_stale_stamp(candidate) => {
                         Some(stamp(name))
                     }
@@ -409,8 +409,8 @@ pub(super) fn with_trials<'a>(
         else {
             continue;
         };
-        // A start in the future means that the clock was set back. Restart the trial, or its deadline would be too far
-        // away.
+        // If the trial's recorded start is in the future, the clock was set back. Restart the trial, so that its
+        // deadline isn't too far away.
         let began_at = work.trial_since(place, candidate.generation);
         if began_at.is_none_or(|began_at| began_at > now) {
             next.to_mut().begin_trial(candidate, now);

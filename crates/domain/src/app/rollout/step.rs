@@ -62,7 +62,7 @@ pub enum Step {
         /// In bytes.
         size: u64,
     },
-    /// Write the spec hashes on a workload whose volumes are resized.
+    /// Update the spec hashes in a workload's config after a volume resize, so that the workload counts as up to date.
     SetSpecHash {
         name: String,
         spec: String,
@@ -99,12 +99,12 @@ pub enum Step {
         place: Place,
         generation: u64,
         name: String,
-        /// Whether to upload the files first. An interrupted create of the current spec may have left the workload
-        /// without them.
+        /// Whether to upload the app's files before the start. If the workload's creation was interrupted, the files
+        /// may be missing.
         with_files: bool,
         /// The volumes whose owner must still be set, in case the workload's create was interrupted.
         volumes: Vec<AttachedVolume>,
-        /// Whether to first restore the fixed addresses and volumes that the workload has released.
+        /// Whether to first undo [`Step::ReleaseAddresses`] and [`Step::DetachVolumes`] on this workload.
         with_released: bool,
     },
     /// Write the health stamp: the time of the workload's first healthy check.
@@ -183,7 +183,7 @@ impl Step {
     }
 }
 
-/// The part of a step's result that the next observation can't show.
+/// What a step reports back to the rollout, because listing the instances afterwards wouldn't reveal it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum StepOutput {
     None,
@@ -220,7 +220,7 @@ pub struct OwnerChange {
 }
 
 impl OwnerChange {
-    /// Returns the change if the volume is new or its declared owner has changed.
+    /// Returns the owner to set on a volume, if the volume is new and for an OCI image, or its declared owner changed.
     pub(crate) fn of(spec: &AppSpec, seen: &ObservedVolume) -> Option<Self> {
         let volume = spec.volumes.get(&seen.volume)?;
         let is_new = seen.is_new && spec.image.is_oci();

@@ -60,7 +60,7 @@ fn pool_error(volume: &SharedVolume, facts: &Facts) -> Option<(String, String)> 
         return Some((
             format!("The storage pool {name:?} is not ready"),
             format!(
-                "`incus storage show {name}` shows its status. In a cluster, create the pool on every member first."
+                "Check the pool with `incus storage show {name}`. In a cluster, create the pool on every member first."
             ),
         ));
     }
@@ -106,16 +106,16 @@ pub fn conflicts(
             issues.push(Issue::new(
                 at(name, "class"),
                 "This change would leave a volume's data behind",
-                "The class has changed, and the provider doesn't move data. Declare a volume of another name and copy \
-                 the data, or change `class` back.",
+                "The volume's `class` has changed, but the provider doesn't move data. Declare a second volume and \
+                 copy the data to it, or change `class` back.",
             ));
         } else if let Some(pool) = volume.pool.as_ref().filter(|pool| **pool != seen.pool) {
             issues.push(Issue::new(
                 at(name, "pool"),
                 "This change would leave a volume's data behind",
                 format!(
-                    "The volume {} is in the pool {}, and would be empty in {pool}. The provider doesn't move data. Set `pool = {:?}`, \
-                     or declare a volume of another name and copy the data.",
+                    "The volume {} is in the pool {}, and the provider can't move its data to the pool {pool}. \
+                     Set `pool = {:?}`, or declare a second volume and copy the data to it.",
                     seen.name, seen.pool, seen.pool
                 ),
             ));
@@ -160,8 +160,8 @@ fn needs_sftp(volume: &str, attribute: &'static str, deed: &str, version: &str) 
         at(volume, attribute),
         format!("Incus {version} can't {deed}"),
         format!(
-            "Upgrade to an Incus with the API extension `custom_volume_sftp`, such as 7.0. Or leave `{attribute}` out, and set it from \
-             inside a workload."
+            "Upgrade to an Incus with the API extension `custom_volume_sftp`, such as 7.0. Or leave `{attribute}` \
+             out, and run `chown` or `chmod` on the volume inside a workload."
         ),
     )
 }

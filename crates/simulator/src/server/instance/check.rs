@@ -35,7 +35,7 @@ pub(super) fn name(name: &str) -> Result<(), ApiError> {
     ))
 }
 
-/// Runs the checks that Incus makes inside the operation, after it has accepted the request.
+/// Runs the checks that Incus makes in the background operation of a create, after accepting the request.
 pub(super) fn order(state: &State, order: &AcceptedCreate) -> Result<(), ApiError> {
     let AcceptedCreate { of, instance, .. } = order;
     let no = |text| Err(ApiError::new(500, text));
@@ -51,7 +51,7 @@ pub(super) fn order(state: &State, order: &AcceptedCreate) -> Result<(), ApiErro
     }
     let failed =
         |code, text: &str| ApiError::new(code, format!("Failed creating instance record: {text}"));
-    // Inside the operation, Incus reports this error as 500 instead of 400.
+    // Incus reports an invalid config key with code 500, not 400, when a background operation finds it.
     check_keys(&instance.config).map_err(|refusal| failed(500, &refusal.text))?;
     if state.instances.contains_key(of) {
         return Err(failed(

@@ -123,7 +123,7 @@ fn drift_plans_an_update_with_the_same_image() {
     assert_eq!(steps, Some(1));
 }
 
-/// A failed change stays published after the user reverts the configuration, so an apply must publish the old spec.
+/// If the user reverts a failed change, the cluster still stores the failed spec, so the plan must show an update.
 #[test]
 fn reverting_a_failed_change_plans_an_update() {
     let (state, mut seen) = applied();
@@ -305,7 +305,7 @@ fn tracked(track: &str, followed: Option<&str>) -> Value {
     planned(config, &state, seen.write())
 }
 
-/// The plan pins the digest, so that the apply can't roll out an image that was pushed later.
+/// With `track = "follow"`, the plan names the new digest, so the apply can't roll out an image pushed after the plan.
 #[test]
 fn followed_alias_plans_its_new_digest() {
     let plan = tracked("follow", Some("d2"));
@@ -341,7 +341,7 @@ fn missing_replica_with_deleted_image_uses_the_current_digest() {
     seen.observation.workloads.clear();
     let plan = planned(config(), &state, seen.write());
     assert_eq!(plan.attr("image_digest").as_str(), Some("d2"));
-    // An interrupted apply published the spec, and the state still has the previous image.
+    // An interrupted apply has stored `app/v1` in the cluster, but the OpenTofu state still has `app/v0`.
     let mut before = state.clone();
     before.set_attr("image", Value::object([("alias", "app/v0".into())]));
     let plan = planned(config(), &before, seen.write());
@@ -368,7 +368,7 @@ fn another_spelling_of_a_server_changes_nothing() {
     assert_eq!(server(&plan), server(&state));
 }
 
-/// A new member gets its per-node workload in the apply that adds the member, so that apply must store its secrets.
+/// Adding a member to `node_secrets_wo` plans an update, because the member's new workload needs those secrets.
 #[test]
 fn secrets_for_a_new_machine_plan_an_update() {
     let (mut state, mut seen) = applied();

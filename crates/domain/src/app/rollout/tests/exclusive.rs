@@ -69,7 +69,7 @@ fn waits_for_a_running_create() {
     );
 }
 
-/// If an apply is interrupted after stopping the old workload, it restarts that workload unless the successor runs.
+/// An interrupted apply restarts the old workload that it had stopped, unless the new workload is running.
 #[test]
 fn an_interrupted_apply_rolls_back() {
     let back = "web-0-g0: not healthy; replica 0: start generation 0; again";
@@ -159,8 +159,8 @@ fn stopped_replicas_are_upgraded_first() {
     );
 }
 
-/// Three generations exist, because Incus executed an interrupted create late. The rollout keeps the stopped generation
-/// 0, because the rollout record names it as serving.
+/// Generations 0, 1 and 2 all exist, because Incus finished the create of an interrupted apply late. The rollout keeps
+/// the stopped generation 0 for a rollback, because the rollout record names it as serving.
 #[test]
 fn a_late_create_does_not_displace_the_rollback_target() {
     check(
@@ -170,8 +170,8 @@ fn a_late_create_does_not_displace_the_rollback_target() {
     );
 }
 
-/// If the spec changes during a rollout, the candidate is deleted. The old workload is kept, because it was stopped on
-/// purpose.
+/// If the spec changes during a rollout, the rollout deletes the candidate. It keeps the stopped old workload, which it
+/// needs for a rollback.
 #[test]
 fn a_spec_change_during_a_rollout_keeps_the_rollback_target() {
     check(
@@ -189,7 +189,7 @@ fn a_spec_change_during_a_rollout_keeps_the_rollback_target() {
     );
 }
 
-/// If the old workload was started again, the next step stops it.
+/// If someone starts the old workload while the candidate exists, the rollout stops the old workload again.
 #[test]
 fn an_old_workload_running_next_to_the_candidate_is_stopped() {
     check(
@@ -219,7 +219,7 @@ fn an_unreachable_workload_is_not_replaced() {
     );
 }
 
-/// Volumes are created before the old workload stops, and the new workload goes to their member.
+/// The rollout creates volumes before stopping the old workload, and puts the new workload on the volumes' member.
 #[test]
 fn a_workload_goes_where_its_volume_is() {
     check(

@@ -19,7 +19,7 @@ pub(super) fn read(
         Given::Unknown => return None,
         Given::Absent if r#type == Some(AppType::Agent) => return Some(agent::image()),
         Given::Absent => {
-            // While the type is unknown, the app may still turn out to be an agent.
+            // Report the missing `image` only once `type` is known, because an agent app needs no image.
             issues.extend(r#type.map(|_| missing()));
             return None;
         }
@@ -58,7 +58,7 @@ fn read_docker_reference(image: &DeclaredImage, issues: &mut Vec<Issue>) -> Opti
         issues.push(Issue::new(
             at(name),
             format!("An image has both `reference` and `{name}`"),
-            format!("`reference` names the registry and the image. Remove `{name}`."),
+            format!("`reference` already names both the registry and the image. Remove `{name}`."),
         ));
     }
     let refuse = |error| {
@@ -101,8 +101,8 @@ pub(super) fn check_kind(
         issues.push(Issue::new(
             vec![Step::Attribute("workload"), Step::Attribute("kind")],
             "An OCI image can't run as a virtual machine",
-            "The kind is \"vm\" and the image is from a registry of OCI images, which start as containers only. Expected \
-             `kind = \"container\"`, or an image of another protocol.",
+            "`kind` is \"vm\", but OCI images run only as containers. Expected `kind = \"container\"`, or a virtual \
+             machine image from an Incus or simplestreams server.",
         ));
     }
 }
@@ -141,7 +141,7 @@ fn read_server(
         }
         Given::Known(url) => url,
     };
-    // A wrong address is an error even if the protocol is unknown.
+    // Validate the URL even if `protocol` is unknown, by assuming the protocol `incus`.
     let parsed = ImageServer::parse(protocol.unwrap_or(Protocol::Incus), url);
     if let Err(reason) = &parsed {
         issues.push(Issue::new(
@@ -170,8 +170,8 @@ fn refuse_protocol_alone(protocol: Option<Protocol>, issues: &mut Vec<Issue>) {
             at("server"),
             "The image protocol needs a server",
             format!(
-                "`protocol` is {:?} and `server` is not set, which means the cluster's own images. Set `server` to where the \
-                 image is, or remove `protocol`.",
+                "`protocol` is {:?} but `server` is not set. Set `server` to the image server's URL, or remove \
+                 `protocol` to use an image that is stored in the cluster.",
                 protocol.as_str()
             ),
         ));

@@ -28,7 +28,7 @@ fn a_state_with_one_address_twice_is_refused() {
     );
 }
 
-/// The error states the counts and names the machines that get no address.
+/// If addresses run out, the error counts the machines and the addresses, and names the machines that get none.
 #[test]
 fn an_exhausted_range_reports_the_counts() {
     check_issues(
@@ -48,7 +48,7 @@ fn an_exhausted_range_reports_the_counts() {
         "",
         &[&["cidr: The network has 0 addresses for 2", "Widen cidr"]],
     );
-    // With an unknown pin, new machines get no address yet. Too many machines are still an error.
+    // Too many machines are an error even while the pinned address of `a` is unknown.
     check_issues(
         &lan("a=? b c d e f"),
         "",

@@ -39,7 +39,7 @@ fn a_change_needs_the_owner() {
         (None, Err(Refusal::Gone)),
         (Some(entry(3, "a", true, false)), Ok(4)),
         (Some(entry(3, "a", false, false)), Ok(4)),
-        // The configuration that destroyed an app may still update it, even if the destroy was interrupted.
+        // After a destroy, finished or not, only the app's owner ("a") may still write a new revision.
         (Some(entry(3, "a", true, true)), Ok(4)),
         (Some(entry(3, "b", true, true)), Err(Refusal::OtherOwner)),
         (Some(entry(3, "b", true, false)), Err(Refusal::OtherOwner)),
@@ -66,7 +66,7 @@ fn adoption_resumes_its_own_entry_or_takes_over_an_unfinished_one() {
     }
 }
 
-/// An apply doesn't take over workloads whose entry is lost, or is in another fleet project.
+/// An apply refuses existing workloads if the fleet project has no stored entry for their app.
 #[test]
 fn refuses_workloads_without_an_entry() {
     let alone = Workload::running("web-g0", Place::FIRST, None);
@@ -84,7 +84,7 @@ fn refuses_workloads_without_an_entry() {
             vec![],
             "web-g0, web-1-g4 on m2, web-m1-g2 on m1",
         ),
-        // The instances that an import adopts are exempt.
+        // An imported instance is accepted even though its app has no entry yet.
         (None, &one, vec![by_hand.clone()], ""),
         (
             None,
@@ -92,7 +92,7 @@ fn refuses_workloads_without_an_entry() {
             vec![by_hand],
             "web-1-g4 on m2, web-m1-g2 on m1",
         ),
-        // An interrupted create or destroy has left these workloads.
+        // Workloads left by an interrupted create or destroy are accepted, because their app still has an entry.
         (Some(never_finished), &one, vec![], ""),
         (Some(buried), &three, vec![], ""),
     ] {
@@ -133,7 +133,7 @@ fn check_result(entry: Entry, has_record: bool) -> String {
     checked.map_or_else(|refusal| refusal.to_string(), |()| "may".to_owned())
 }
 
-/// The provider neither updates nor destroys an entry that it can't parse or that the agent executes.
+/// The provider refuses to update or destroy an app if it can't parse the app's entry, or if agents run its rollouts.
 #[test]
 fn refuses_unreadable_and_agent_executed_entries() {
     let unread = |entry| Entry {
@@ -154,7 +154,7 @@ fn refuses_unreadable_and_agent_executed_entries() {
         (unread(entry(3, "a", false, false)), false, not_read),
         (agents(entry(3, "a", true, false)), recorded, not_ours),
         (agents(entry(3, "a", false, false)), false, not_ours),
-        // An unreadable or agent-executed entry is refused during a destroy, and accepted after the destroy has ended.
+        // The app is being destroyed. The refusal lasts until the destroy has deleted the app's rollout record.
         (unread(entry(3, "a", true, true)), recorded, not_read),
         (agents(entry(3, "a", true, true)), recorded, not_ours),
         (unread(entry(3, "a", true, true)), false, "may"),

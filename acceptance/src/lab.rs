@@ -75,8 +75,8 @@ impl Lab {
         Lab::make(slug, &vec![incus; members], |lab| lab.provision(members))
     }
 
-    /// Starts a lab with `members + 1` daemons on one network. The last daemon in [`Lab::members`] forms a separate
-    /// cluster of its own.
+    /// Starts a cluster of `members` daemons, and a second cluster of one daemon on the same network. That extra daemon
+    /// is the last in [`Lab::members`].
     pub fn up_with_second_cluster(slug: &str, members: usize) -> Result<Lab> {
         let daemons = vec![Incus::chosen()?; members + 1];
         Lab::make(slug, &daemons, |lab| {

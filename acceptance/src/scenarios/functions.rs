@@ -290,7 +290,7 @@ output "opened" {{ value = "yes" }}
     };
     workspace.main(&kinds("wireguard"))?;
     workspace.apply_changes()?;
-    // Prove that OpenTofu evaluates the conditions: a client certificate in place of a WireGuard pair must fail them.
+    // Prove that OpenTofu evaluates postconditions: the one for WireGuard keys must fail for a client certificate.
     workspace.main(&kinds("client-certificate"))?;
     workspace.plan_fails_with("no pair for WireGuard")?;
     workspace.main(&kinds("ssh"))?;

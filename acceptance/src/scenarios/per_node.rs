@@ -221,7 +221,7 @@ fn side_by_side(context: &Context) -> Result<()> {
     let (apply, seen) = watch(&observer, "each", || workspace.apply())?;
     apply.succeeded()?;
     seen.expect_served(3, Duration::from_secs(6))?;
-    // Six workloads prove that the three members roll in parallel. One member at a time would give at most four.
+    // Three old and three new workloads at once prove a parallel upgrade. A serial upgrade would peak at four.
     seen.expect_most(6)?;
     expect_on(&observer, "each", &all, VERSION_2)?;
     workspace.destroy_after_empty_plan()?;
@@ -275,7 +275,7 @@ fn evacuated(context: &Context) -> Result<()> {
     let same = restored.iter().find(|one| one.machine == "m3");
     let same = same.context("m3 has no workload")?;
     ensure!(same.name == before[2].name, "{same:#?}");
-    // The restored member missed the update, so the next apply updates it.
+    // The workload on `m3` missed the upgrade while `m3` was evacuated, so this apply upgrades it.
     workspace.apply_changes()?;
     expect_on(&observer, "stay", &["m1", "m2", "m3"], VERSION_2)?;
     workspace.expect_empty_plan()?;

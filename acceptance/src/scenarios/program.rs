@@ -33,7 +33,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
 
 const DATABASE_URL: &str = "postgres://web:correct-horse@db/web";
 const TOKEN: &str = "glc_battery-staple";
-/// The path of the marker file in the example's volume.
+/// A file that the test writes into the database's volume, to check that the data survives an upgrade.
 const LEFT: &str = "/var/lib/postgresql/data/left";
 const DATABASE_PORT: u16 = 5432;
 
@@ -141,7 +141,7 @@ impl Site {
         })
     }
 
-    /// Returns the example with the lab's servers and shorter durations.
+    /// Returns the HCL of `examples/apps`, changed to use the lab's servers and shorter durations.
     fn example(&mut self) -> Result<String> {
         let path = repository().join("examples/apps/main.tf");
         let mut text = fs::read_to_string(&path).context("reading the example")?;
@@ -236,7 +236,7 @@ impl Site {
         )
     }
 
-    /// Checks that the new database runs on the same member, has the marker file, and listens on its port.
+    /// Checks that the upgraded database still runs on member `location`, has kept its data, and listens on its port.
     fn expect_data(&self, location: &str) -> Result<()> {
         let database = self.expect("postgres", 1, "postgres:18")?.remove(0);
         ensure!(database.location == location, "{database:#?}");
@@ -245,7 +245,7 @@ impl Site {
         self.expect_port(location, true)
     }
 
-    /// Checks whether this member accepts connections on the database port.
+    /// Checks that the database port on `member` is open if `taken` is true, and closed otherwise.
     fn expect_port(&self, member: &str, taken: bool) -> Result<()> {
         let address = self.lab.member(member)?.address().to_owned();
         let network = Path::new("/run/netns").join(self.lab.operator()?);

@@ -1,4 +1,4 @@
-//! Relays client packets, which pass through the agent only during a handover.
+//! Relays client packets, which pass through the agent only while a service address moves to another member.
 //!
 //! The kernel merges the TCP packets that it receives, and leaves checksums to the NIC. So the agent splits large
 //! packets again and computes their checksums.

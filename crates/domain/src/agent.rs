@@ -31,16 +31,16 @@ pub const RESYNC_INTERVAL: Duration = Duration::from_secs(30);
 /// The time between two passes while the cluster cannot be read or a member does not answer.
 pub const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
-/// The time limit for reading the cluster. The agent discards a slower read: the database leader may have changed.
+/// The agent discards a cluster read that takes this long, because the database leader may have changed meanwhile.
 pub const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A member counts as failed when complete reads have shown it Offline for this long.
+/// A member counts as failed once the agent has seen it Offline for this long, without a failed read in between.
 const OFFLINE_TIME: Duration = Duration::from_secs(30);
 
-/// The whole fleet, as one read has shown it.
+/// A snapshot of all apps and members, from one read of the cluster.
 #[derive(Debug)]
 pub struct FleetView<'a> {
-    /// The fleet project.
+    /// The specs and records that are stored in the fleet project.
     pub fleet: &'a Fleet,
     /// The observed state of each app that is registered in the fleet project, by app name.
     pub apps: BTreeMap<&'a str, Observation>,
@@ -61,7 +61,7 @@ pub struct Agent {
     timers: Timers,
     /// The members that were not Online in the last complete read.
     away: BTreeSet<String>,
-    /// The instance stops that events have reported.
+    /// Tracks which instances have stopped, according to Incus's lifecycle events.
     pub stops: Stops,
     pub schedule: Schedule,
 }
@@ -74,7 +74,7 @@ pub enum UnreliableRead {
     /// Incus lists all members as Offline for some seconds after its database leader has failed.
     #[error("the cluster does not list this member as Online")]
     NotOnline,
-    /// The instance list lacks this agent: the agent is a copy, its member was removed, or the list is incomplete.
+    /// No listed workload is this agent: its instance is a copy, its member was removed, or the list is incomplete.
     #[error("the fleet does not list this agent")]
     NotListed,
 }

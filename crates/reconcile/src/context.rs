@@ -22,7 +22,7 @@ pub struct Context {
 pub enum Actor {
     /// A person, through OpenTofu or `homelabctl`.
     User,
-    /// The acting agent. It may change the cluster only as long as it has that role.
+    /// The elected leader of the agents. It may change the cluster only while it remains the leader.
     Agent(Box<Acting>),
 }
 

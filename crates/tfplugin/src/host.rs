@@ -59,8 +59,8 @@ impl Host {
         ConnectionGuard(self.clone())
     }
 
-    /// Waits until no connection is open and OpenTofu is gone. It counts as gone if the parent process has exited, or
-    /// if a connection broke during a call and wasn't reopened. The latter covers a parent that only wraps OpenTofu.
+    /// Waits until no connection is open and OpenTofu is gone: either the parent process has exited, or a connection
+    /// broke during a call and wasn't reopened. The parent may be a wrapper that outlives OpenTofu, hence both tests.
     pub(crate) async fn wait_until_gone(&self) {
         while !self.is_gone(parent_id() != self.parent) {
             tokio::time::sleep(POLL_INTERVAL).await;

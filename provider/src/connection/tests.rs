@@ -151,7 +151,7 @@ fn unknown_remote_fails_on_use_not_on_validation() {
         );
         connection.cluster(&variable)
     };
-    // The remote's project is ignored, so that `incus project switch` never moves workloads.
+    // The provider ignores the remote's project (`lab`), so that `incus project switch` never moves workloads.
     assert_eq!(connect("box").expect("a cluster").project, "default");
     let error = connect("bax").err().expect("no such remote");
     assert!(error.detail.contains("it has box"), "{}", error.detail);

@@ -97,7 +97,7 @@ impl Resource for App {
                 let mut applied = change::create(&cluster, request, call).await;
                 let warning = service::warning(&self.session, &cluster, &applied, call).await;
                 applied.diagnostics.extend(warning);
-                // Warnings about the server's certificate usually come from a refresh, but a new app has had none.
+                // A refresh usually reports the certificate warnings. No refresh precedes a create, so add them here.
                 applied.diagnostics.extend(self.session.notices(&cluster));
                 applied
             }
@@ -217,7 +217,7 @@ impl App {
         let nothing = AppRecord::default();
         let record = look.fleet.apps.get(name).unwrap_or(&nothing);
         self.warn_unresponsive_members(&observation, &mut read.diagnostics);
-        // If the app lives in another project, the snapshot doesn't include its workloads.
+        // The snapshot lists only the provider's Incus project, so it lacks the workloads of an app in any other.
         if let Some(elsewhere) = wrong_project_error(name, cluster, record, &read.state) {
             return read.diagnostics.push(elsewhere);
         }
@@ -296,7 +296,7 @@ impl App {
         read.private = private.write();
     }
 
-    /// After a failed rollout, looks up which digest the image's name has now. `None` makes the plan treat it as new.
+    /// After a failed rollout, looks up the image's current digest. On `None`, the plan assumes that the image changed.
     async fn failed_image(&self, cluster: &Cluster, record: Option<&AppRecord>) -> Option<String> {
         let record = record?;
         let published = record.entry.as_ref()?.spec.as_ref()?;
@@ -374,7 +374,7 @@ impl App {
     }
 }
 
-/// The results of the extra requests that a refresh sends.
+/// The data that a refresh requests for one app, in addition to the shared cluster snapshot.
 struct RefreshLookups {
     /// The addresses of workloads that are not in the state yet, by instance name.
     addresses: BTreeMap<String, Vec<String>>,
@@ -382,12 +382,12 @@ struct RefreshLookups {
     failed: Option<String>,
     /// The current digest of an image with `track = "follow"`.
     followed: Option<String>,
-    /// The digest that the image's name points to now. Set only if the app's old image was deleted.
+    /// The current digest of the image's alias or tag. Set only if the image that the app used was deleted.
     remade: Option<String>,
 }
 
-/// Looks up a new digest for the image's name if the app must recreate workloads but its image was deleted. Returns
-/// `None` otherwise, or if the lookup fails. The apply repeats a failed lookup.
+/// Returns the new digest of the image's alias or tag, if workloads are missing and the image that they used was
+/// deleted. Returns `None` otherwise, or if the lookup fails. The apply repeats a failed lookup.
 async fn remade(cluster: &Cluster, name: &str, look: &Snapshot) -> Option<String> {
     let record = look.fleet.apps.get(name)?;
     let published = record.entry.as_ref()?.spec.as_ref()?;
@@ -401,7 +401,7 @@ async fn remade(cluster: &Cluster, name: &str, look: &Snapshot) -> Option<String
     renewed.ok().filter(|renewed| renewed != pinned)
 }
 
-/// Returns an error if this configuration owns the app but its workloads are in another project.
+/// Returns an error if this configuration owns the app, but the app's Incus project is not the provider's project.
 fn wrong_project_error(
     name: &str,
     cluster: &Cluster,

@@ -100,7 +100,7 @@ impl Resource for Seed {
         applied.diagnostics.extend(left);
         match output::path(&applied.state) {
             Some(_) => applied,
-            // The seed has no `output`, so keep the private state, which holds the digest of any earlier file.
+            // This update wrote no file. Keep the private state, which has the digest of the last file written.
             None => applied.private(request.private),
         }
     }

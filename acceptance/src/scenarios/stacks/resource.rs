@@ -75,7 +75,7 @@ pub(super) fn life(context: &Context) -> Result<()> {
     for entry in entries.filter(|name| name.starts_with("stack.shelf.")) {
         observer.remove(&format!("/1.0/profiles/{entry}?project={FLEET}"))?;
     }
-    // Add a stack to the member with the volume of `shelf`. The provider must still put `shelf` on this busier member.
+    // `shelf` must return to the member that has its volume, even though a second stack makes that member the busiest.
     let neighbour = stack("one", &format!("member = \"{home}\""));
     workspace
         .deploy(&(block.clone() + &neighbour))?

@@ -22,9 +22,9 @@ const FIRST_PASS_TIMEOUT: Duration = Duration::from_secs(60);
 pub enum Role {
     /// The agent only reads.
     Follow,
-    /// The agent changes the cluster. If its heartbeat is due, the field is the lead record to write after the pass.
+    /// The agent is the leader and changes the cluster. `Some` holds a heartbeat to write after the pass.
     Act(Option<LeadRecord>),
-    /// The agent writes the next lead record, which names itself or its successor.
+    /// The agent writes this record, to become the leader or to make its successor the leader.
     Claim(LeadRecord),
 }
 
@@ -102,7 +102,7 @@ impl<'a> Agents<'a> {
         }
     }
 
-    /// Returns a failed health check for each agent on trial that has yet to prove itself, by instance name.
+    /// Returns a failing health check, by instance name, for each new agent that has not yet shown that it can work.
     pub fn health_overrides(&self, probes: &BTreeMap<String, Probe>) -> BTreeMap<String, Probe> {
         let has_counted = self.lead.is_some_and(|lead| lead.counter > 0);
         let proven = self
@@ -112,16 +112,16 @@ impl<'a> Agents<'a> {
         let objection = |agent: &Workload| {
             if self.is_rejected(agent) {
                 Some(Probe::Unfit(
-                    "it became the acting agent, but then stopped or did not complete a pass"
+                    "the new agent became the acting agent, but then stopped or did not complete a pass"
                         .to_owned(),
                 ))
             } else if !self.seen.ready.contains(&agent.name) {
                 Some(Probe::Unhealthy(
-                    "it has not read the cluster yet; check `socket`".to_owned(),
+                    "the agent has not read the cluster yet; check `socket`".to_owned(),
                 ))
             } else if self.is_new(agent) && self.may_act(agent) && proven != Some(&agent.spec) {
                 Some(Probe::Unhealthy(
-                    "no agent of its version has acted yet".to_owned(),
+                    "no agent of the new version has acted yet".to_owned(),
                 ))
             } else {
                 None
@@ -158,7 +158,7 @@ impl<'a> Agents<'a> {
         })
     }
 
-    /// Whether `agent` is new and runs the agent app's latest spec. If that spec is unreadable, every new agent counts.
+    /// Whether `agent` is the new agent in an upgrade and runs the latest spec. An unreadable spec counts as a match.
     fn is_on_trial(&self, agent: &Workload) -> bool {
         self.is_new(agent)
             && self
@@ -172,7 +172,7 @@ impl<'a> Agents<'a> {
             && self.is_new(agent)
     }
 
-    /// Returns the new agent to which `own` should hand the role.
+    /// Returns the upgraded agent that should replace `own` as the acting agent.
     fn successor(&self, own: &Workload) -> Option<&'a Workload> {
         self.seen.workloads.iter().find(|agent| {
             agent.spec != own.spec

@@ -34,7 +34,7 @@ pub struct AdoptableInstance {
     pub description: String,
 }
 
-/// The config keys to write on one adopted instance. An empty value removes the key.
+/// The config keys to write on one adopted instance. A key with an empty value is removed from the instance.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KeyUpdate {
     pub name: String,
@@ -48,7 +48,7 @@ pub struct KeyUpdate {
 /// The writes that the first apply makes before the rollout begins.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Adoption {
-    /// The rollout record that lists the instances as the app's workloads. Store it before the keys are written.
+    /// The rollout record that lists the adopted instances as workloads. The caller must store it before `stamps`.
     pub work: RolloutRecord,
     /// The config keys to write on each instance.
     pub stamps: Vec<KeyUpdate>,
@@ -239,7 +239,7 @@ pub fn decide(
     Ok(adoption)
 }
 
-/// Returns the plan's lines for the adoption, and the resulting observation. Fails like [`assign_places`].
+/// Returns the adoption's `rollout_steps`, and `observation` as it will be afterwards. Fails like [`assign_places`].
 pub fn forecast(
     spec: &AppSpec,
     found: &[AdoptableInstance],

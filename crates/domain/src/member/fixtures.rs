@@ -185,7 +185,6 @@ pub(super) fn set(names: &[&str]) -> std::collections::BTreeSet<String> {
     names.iter().map(|name| (*name).to_owned()).collect()
 }
 
-/// Returns the server of a member that answers.
 pub(super) fn server_of(member: &mut Member) -> &mut MemberServer {
     member.server.as_mut().expect("a member that answers")
 }
@@ -332,7 +331,7 @@ pub(super) fn trusting(observation: Observation, name: &str, kind: TrustKind) ->
     changed(observation, |cluster| cluster.trusted.push(certificate))
 }
 
-/// Returns a candidate for the case that member `a` answers at the address declared for `b`.
+/// Returns what the provider observes if the address declared for `b` really belongs to member `a`.
 pub(super) fn other_member() -> Candidate {
     open(Server {
         name: "a".to_owned(),

@@ -1,4 +1,4 @@
-//! Facts about a member that no single observation shows, and the limits that decisions compare them with.
+//! What the provider remembers while it joins or removes a member, such as failed joins, and the related limits.
 
 use core::time::Duration;
 
@@ -19,7 +19,7 @@ pub struct History {
     pub distrusted_for: Duration,
     /// Whether this process has sent the machine a join request.
     pub asked_to_join: bool,
-    /// How long the cluster has had exactly two members that both vote.
+    /// How long the cluster has had exactly two members, both of them database voters.
     pub both_voted_for: Duration,
     /// Whether other members are being removed at the same time.
     pub others_leave: bool,
@@ -32,8 +32,8 @@ pub struct History {
 /// The number of failed joins after which the apply gives up. Each attempt uses a token and needs a clean-up.
 pub const MAX_FAILED_JOINS: u32 = 3;
 
-/// How long a machine may present the cluster's certificate while it is missing from the member list. During a join or
-/// a removal, this state lasts a few seconds. It lasts forever if the machine never learned that it was removed.
+/// How long to wait for a machine that presents the cluster's certificate but is not in the member list. During a join
+/// or a removal, this state lasts a few seconds. It lasts forever if the machine never learned of its removal.
 pub(super) const SETTLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How long a reachable machine may distrust the provider. A seed adds the provider's certificate seconds after Incus

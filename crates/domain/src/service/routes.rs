@@ -27,7 +27,7 @@ pub struct Route {
     pub successor: Option<String>,
     /// Whether the listen address is the member's own, so that programs on the member may already use the ports.
     pub is_on_host: bool,
-    /// Whether this change removes the forward of a `service.address` that must first move to another member.
+    /// Whether this change removes the forward of a `service.address`. If so, another member must take over first.
     pub hands_over: bool,
 }
 
@@ -123,8 +123,8 @@ impl Router<'_> {
             || !workloads.iter().any(is_proven);
         let rank = |one: &Workload| {
             let is_healthy = runs(one) && one.healthy_since.is_some();
-            // Prefer the workload that already gets this member's traffic over a replica that an evacuation moved here.
-            // Incus stops the moved replica when the evacuated member is restored.
+            // Prefer the forward's current target. Another replica may be on this member only because of an evacuation,
+            // and Incus stops such a replica when it moves the replica back.
             let is_current = in_place.contains(&(&one.member, &one.name));
             (
                 is_proven(one),
@@ -208,7 +208,7 @@ impl Router<'_> {
         let forward = self.service_state.network.forwards.get(&listen);
         let mut before = self.service_state.rules().map(|(_, rule)| rule);
         let before = before.find(|rule| rule.is_check && rule.workload == workload.name);
-        // Hash the time into the port number, so that the next pass tries another port if the chosen port is in use.
+        // Derive the port from the current time, so that the next pass tries a different port if this port is in use.
         let start =
             stable_hash(&format!("{} {}", workload.name, now.0)) as usize % CHECK_PORTS.len();
         let numbers = before.map(|rule| rule.port.listen).into_iter();
@@ -236,7 +236,7 @@ impl Router<'_> {
     }
 }
 
-/// Whether the forward's member is online, and so can change the forward. An evacuated member may be switched off.
+/// Whether the member that has this forward is online. Evacuated doesn't count: such a member may be switched off.
 fn is_reachable(observation: &Observation, ForwardKey { member, .. }: &ForwardKey) -> bool {
     let mut workloads = observation.workloads.iter();
     member

@@ -21,7 +21,7 @@ pub(crate) async fn run(rollout: &mut Rollout<'_>) -> Result<(), Error> {
     let listing = observe::list(cluster).await?;
     let Adoption { work, stamps } = decide(spec, &listing, &rollout.work)?;
     match rollout.record(work).await {
-        // A process that rolls out an older revision wrote the record first. It will stop, so catch up and try again.
+        // The rollout of an older revision has just written the rollout record. Read the record again and retry.
         Err(Error::Store(StoreError::RecordTaken { .. })) => {
             rollout.catch_up().await?;
             let again = decide(spec, &listing, &rollout.work)?;

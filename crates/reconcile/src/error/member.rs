@@ -1,4 +1,4 @@
-//! Why a step of a member has failed or was not started.
+//! The errors of the steps that join, repair or remove a cluster member.
 
 #[derive(Debug, thiserror::Error)]
 pub enum StepError {
@@ -9,7 +9,7 @@ pub enum StepError {
         #[source]
         cause: incus::EndpointError,
     },
-    /// A request of a step has failed.
+    /// An Incus request failed while the step was running.
     #[error("could not {doing}")]
     MemberStep {
         doing: String,
@@ -23,7 +23,7 @@ pub enum StepError {
         #[source]
         cause: Box<incus::Error>,
     },
-    /// The cluster that answers is not the one that the machine was to join.
+    /// The endpoint or the join token belongs to a different cluster than the machine should join.
     #[error(
         "expected the cluster certificate {expected}, but the cluster has {seen} and the join token names {token}"
     )]

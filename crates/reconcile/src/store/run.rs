@@ -53,7 +53,7 @@ impl RunState {
         self.state().apps > 0
     }
 
-    /// Returns the next counter to write. `None` if another app of this process has just written the counter.
+    /// Returns the next heartbeat to write, or `None` if this process wrote one less than `HEARTBEAT_INTERVAL` ago.
     fn next(&self) -> Option<Run> {
         let mut state = self.state();
         (state.written_at.elapsed() >= HEARTBEAT_INTERVAL).then(|| {
@@ -62,7 +62,7 @@ impl RunState {
         })
     }
 
-    /// Counts an app as finished. Returns `true` if it was the last app and the counter's profile must be deleted.
+    /// Counts an app as finished. Returns `true` if no app remains and the caller must delete the heartbeat's profile.
     fn leave(&self) -> bool {
         let mut state = self.state();
         state.apps -= 1;

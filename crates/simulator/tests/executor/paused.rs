@@ -21,7 +21,7 @@ use crate::site::Site;
 
 const IMAGES: [&str; 3] = ["v1", "v2", "v3"];
 
-/// Signals a pause after `after` requests. Counts writes and profile reads, from the POST that publishes the revision.
+/// Signals a pause after `after` requests. Counts only writes and profile reads, starting with the first profile POST.
 struct Pause {
     after: u64,
     done: AtomicU64,

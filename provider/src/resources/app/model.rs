@@ -76,7 +76,7 @@ fn read_map<T>(map: &Value, read: fn(&Value) -> T) -> BTreeMap<String, Given<T>>
         .collect()
 }
 
-/// Returns only the keys of a map whose values are secret.
+/// Returns the names in a map of secrets, without the secret values.
 fn names(map: &Value) -> BTreeSet<String> {
     let keys = map.as_map().into_iter().flatten();
     keys.map(|(key, _)| key.clone()).collect()

@@ -121,8 +121,8 @@ fn workload() -> Attribute {
         ),
         Attribute::map("devices", Type::map(Type::String)).optional().describe(
             "Incus devices by name. If neither these devices nor a profile include a root disk, the provider adds one \
-             in the provider block's `storage_pool`. An app with replicated volumes gets its root disk in their pool, \
-             unless you declare one here.",
+             in the provider block's `storage_pool`. An app with replicated volumes gets its root disk in the pool of \
+             those volumes, unless you declare a root disk here.",
         ),
         Attribute::list("profiles", Type::String).optional().validate(validate_no_nulls).describe(
             "The Incus profiles to apply, in order. The default is `[\"default\"]`.",
@@ -163,7 +163,7 @@ fn health() -> Attribute {
         Attribute::single("check", checks()).optional().describe(
             "The health check. Set exactly one kind of check; the default is `running = {}`. The provider runs `http` \
              and `tcp` checks from the machine that runs OpenTofu. If that machine has no route to a managed bridge, \
-             the provider uses a temporary port on the workload's member.",
+             the provider reaches the workload through a temporary port forward on the workload's member.",
         ),
         duration("min_healthy_time").describe(
             "How long a new generation must stay healthy without interruption before it is promoted; `30s` if unset.",
@@ -232,7 +232,7 @@ fn outputs() -> Vec<Attribute> {
         computed(Attribute::string("update_strategy")).describe(
             "How a new generation replaces the old one, which depends on `type`: `blue-green` or `stop-replace`.",
         ),
-        computed(Attribute::string("executor")).describe("The executor recorded in the app's entry in the fleet \
+        computed(Attribute::string("executor")).describe("The program that manages the app, as recorded in the fleet \
             project. This version of the provider always records `provider`."),
         computed(Attribute::number("revision")).describe("The revision number of the app's declaration in the fleet \
             project."),

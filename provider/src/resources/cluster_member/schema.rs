@@ -11,7 +11,7 @@ pub(super) fn schema() -> Schema {
         0,
         "Adds a machine to the cluster, keeps it as declared, and removes it. The first machine creates the cluster; \
          the others join it.\n\nCreating a member waits until the machine is installed and running, so you can start \
-         the apply first. It fails after two minutes if the machine answers, but does not trust the provider's client \
+         the apply first. The create fails if the machine answers for two minutes without trusting the provider's client \
          certificate. If a member has joined but still lacks something, `missing` lists it and the next apply adds it. \
          A new member gets its instances of `per-node` apps before the create returns.\n\nA member that no \
          configuration owns is taken over by the first configuration that declares it, with or without an import. \
@@ -36,7 +36,7 @@ fn inputs() -> Vec<Attribute> {
         ),
         Attribute::string("server_fingerprint").optional().same_meaning(same_fingerprint).describe(
             "The SHA-256 fingerprint of the certificate that the machine presents before it joins. The provider \
-             refuses any other machine. If unset, it accepts the machine that answers at `address`. Ignored once the \
+             refuses any other machine. If unset, any machine at `address` is accepted. Ignored once the \
              machine is a member.",
         ),
         Attribute::list("groups", Type::String).optional().same_meaning(same_groups).describe(
@@ -49,11 +49,11 @@ fn inputs() -> Vec<Attribute> {
         ),
         Attribute::string("failure_domain").optional().describe(
             "The member's failure domain, such as `rack-1`. Give members that are likely to fail together the same \
-             domain. If unset, the provider does not change it.",
+             domain. If unset, the member keeps its current failure domain.",
         ),
         Attribute::string("state").optional().describe(
             "The desired state: `online` or `evacuated`. Evacuating moves the member's instances to other members and \
-             stops those that cannot move. If unset, the provider does not change it.",
+             stops those that cannot move. If unset, the member keeps its current state.",
         ),
         storage(),
         Attribute::string("metrics_certificate").optional().same_meaning(same_certificate).describe(
@@ -62,8 +62,8 @@ fn inputs() -> Vec<Attribute> {
         ),
         Attribute::single("on_destroy", [
             Attribute::bool("evacuate").optional().describe(
-                "Whether to move the member's instances to other members first. If unset, a member with instances is \
-                 not removed.",
+                "Whether to move the member's instances to other members before the removal. If unset, the provider \
+                 refuses to remove a member that has instances.",
             ),
             Attribute::bool("force").optional().describe(
                 "Whether to remove the member even if it does not answer or still has data. That data is lost.",
@@ -80,7 +80,7 @@ fn inputs() -> Vec<Attribute> {
 
 fn storage() -> Attribute {
     Attribute::single("storage", [
-        // `pool` and `driver` are optional only in the schema. We require them ourselves, to suggest IncusOS's values.
+        // Our validation requires `pool` and `driver`. Unlike OpenTofu's error, ours can suggest IncusOS's values.
         Attribute::string("pool").optional().describe("The name of the pool. Required."),
         Attribute::string("driver").optional().describe("The storage driver: `btrfs`, `dir`, `lvm` or `zfs`. Required."),
         Attribute::string("source").optional().describe("The pool's `source` on the machine, such as a disk, a folder \
@@ -101,8 +101,8 @@ fn outputs() -> Vec<Attribute> {
             "Declared pools, volumes, settings or trusted certificates that the member does not have. The next apply adds them.",
         ),
         computed(Attribute::string("owner")).describe(
-            "The ID of the configuration that owns the member. Null after the import of a member without an owner, \
-             until its first change.",
+            "The ID of the configuration that owns the member. If you import a member that has no owner, this is null \
+             until an apply changes the member.",
         ),
         computed(Attribute::string("status")).describe(
             "The member's status: `Online`, `Offline`, `Evacuated`, `Blocked`, `Evacuating` or `Restoring`.",

@@ -45,7 +45,7 @@ fn lacks_trust_file(plan: &Plan<'_>) -> bool {
     file.is_some_and(|name| plan.prior.attr("files").attr(&name).is_null())
 }
 
-/// Returns the keys to reuse, or `None` for a new seed or a changed `rotate`.
+/// Returns the machine's keys from the state. Returns `None` if the seed is new or `rotate` has changed.
 fn reusable_keys(plan: &Plan<'_>) -> Result<Option<MachineKeys>, Diagnostic> {
     if plan.is_create() || plan.attr_changed("rotate") {
         return Ok(None);
@@ -160,8 +160,8 @@ fn warn_of_plain_text(plan: &mut Plan<'_>) {
     plan.diagnostics.push(
         Diagnostic::warning(format!("The seed of machine {name} is written in plain text"))
             .detail(
-                "The seed contains secrets, and `encrypt_to` is not set. Set it to your age recipient, which \
-                 `age-keygen -y` prints; `homelabctl image write --identity` decrypts the seed.",
+                "The seed contains secrets, and `encrypt_to` is not set. Set `encrypt_to` to your age recipient, which \
+                 `age-keygen -y` prints. Later, `homelabctl image write --identity` decrypts the seed.",
             )
             .at("encrypt_to"),
     );
@@ -188,7 +188,7 @@ fn warning(name: &str, advice: Advice) -> Diagnostic {
         Advice::WindowsInUtc => {
             Diagnostic::warning(format!("The maintenance windows of machine {name} are in UTC"))
                 .detail(
-                    "IncusOS takes the hours of the windows in the machine's time zone, which is UTC unless you set it. Add \
+                    "IncusOS interprets maintenance windows in the machine's time zone, which is UTC by default. Add \
                      time = { timezone = \"Europe/Vienna\" } with your own zone, or \"UTC\" if you mean UTC.",
                 )
                 .at(tfplugin::Path::new("update").attr("maintenance_windows"))
@@ -211,7 +211,7 @@ fn warning(name: &str, advice: Advice) -> Diagnostic {
         }
         Advice::SmallDisk => Diagnostic::warning(format!("Machine {name} may have too small a disk"))
             .detail(
-                "IncusOS needs a disk of 50 GiB or more, and install_disk allows smaller ones. Set min_size to 50GiB or more.",
+                "IncusOS needs a disk of 50 GiB or more, but install_disk.min_size allows smaller disks. Set min_size to 50GiB or more.",
             )
             .at(tfplugin::Path::new("machine").attr("install_disk")),
     }

@@ -132,8 +132,8 @@ impl DryRun {
     }
 }
 
-/// Removes the `recursive` option from disk devices. That option makes Incus require the disk's source folder on the
-/// member that validates the profile, which may lack the folder.
+/// Removes the `recursive` option from disk devices. With that option, Incus checks that the disk's source folder
+/// exists. But the member that validates the profile may not be the member that has the folder.
 fn without_member_settings(mut devices: Devices) -> Devices {
     for device in devices.values_mut() {
         if device.get("type").is_some_and(|r#type| r#type == "disk") {

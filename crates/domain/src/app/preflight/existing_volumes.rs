@@ -1,12 +1,12 @@
-//! Refuses a spec that would leave an existing volume behind in another pool, or whose volume exists on several
-//! members.
+//! Refuses a spec if one of the app's volumes already exists in a different pool than the spec selects, or exists on
+//! several members.
 
 use super::Facts;
 use crate::app::observation::{Observation, ObservedVolume};
 use crate::app::spec::{AppSpec, find_outside_pool, wrong_pool_message};
 use crate::value::issue::{Issue, Step};
 
-/// Reports existing volumes that are on several members, or in a different pool than `spec` now resolves to.
+/// Reports existing volumes that are on several members, or that are not in the pool that `spec` selects.
 pub(super) fn check(
     spec: &AppSpec,
     facts: &Facts,
@@ -52,8 +52,8 @@ fn check_duplicates(name: &str, pool: &str, observation: &Observation) -> Option
         vec![Step::Attribute("volumes"), Step::Key(name.to_owned())],
         "A volume exists on several members",
         format!(
-            "{} of {} is {}. The provider can't tell which one holds the data. Rename a copy (`incus storage volume rename {pool} \
-             {} NEW-NAME`). The provider then ignores it.",
+            "The volume {} of {} is {}. The provider can't tell which one holds the data. Rename the unwanted copy, \
+             so that the provider ignores it: `incus storage volume rename {pool} {} NEW-NAME`.",
             first.name,
             first.place,
             told.join(", and "),

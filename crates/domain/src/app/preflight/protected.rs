@@ -1,5 +1,5 @@
-//! Refuses a rollout that would delete a protected workload or stop an ephemeral one.
-//! The provider never protects a workload, so a user has set the protection, possibly before an adoption.
+//! Refuses a rollout that would delete a protected workload or stop an ephemeral one. Only users set
+//! `security.protection.delete`. The provider never does.
 
 use crate::app::observation::{Observation, Workload};
 use crate::app::render::PROTECTION;
@@ -22,7 +22,7 @@ pub(super) fn check(spec: &AppSpec, observation: &Observation, issues: &mut Vec<
             Vec::new(),
             format!("Instance {} is protected against deletion", workload.name_and_member()),
             format!(
-                "This change would delete it, with its root disk. Nothing was changed. To delete it, remove the protection and \
+                "This change would delete the instance and its root disk. Nothing was changed. To delete it, remove the protection and \
                  apply again: `incus config set {} {PROTECTION}=false`.",
                 workload.name
             ),

@@ -1,10 +1,10 @@
-//! Validates an app name and a replica that a user gives, and builds the workload's instance name from them.
+//! Builds an instance name such as `web-1-g0` from user input, and validates that input.
 
 use crate::app::spec;
 use crate::value::name;
 
-/// The limit for the combined length of a per-node app's name and a machine name. With two hyphens, `g` and a
-/// five-digit generation, the instance name has 63 characters.
+/// The maximum length of a per-node app's name plus a machine name. It keeps `<app>-<machine>-g99999` within Incus's
+/// limit of 63 characters.
 pub const APP_AND_MACHINE_LENGTH: usize = 55;
 
 /// An invalid workload name.

@@ -32,7 +32,7 @@ pub(super) enum Claim {
     /// Keep the current address, or else take the next free one.
     Next,
     Pinned(Ipv4Addr),
-    /// The pin is unknown or invalid.
+    /// The user has pinned the machine to an address, but that address is unknown or invalid.
     Undecided,
 }
 
@@ -67,7 +67,7 @@ impl Network<'_> {
         };
         let resolvers = match kind {
             Kind::Lan => {
-                // Return `None` while the gateway is unknown, or a machine might get the gateway's address.
+                // Return `None` while the gateway is unknown. Otherwise a machine might get the gateway's address.
                 self.gateway?;
                 self.dns.as_ref()?.iter().filter_map(ipv4).collect()
             }

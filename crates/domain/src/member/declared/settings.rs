@@ -9,7 +9,7 @@ use crate::value::duration;
 use crate::value::given::Given;
 use crate::value::issue::{Issue, Step, attribute, element, item};
 
-/// The storage drivers that are local to a member. The daemon volumes need such a pool.
+/// The storage drivers that are local to a member. Incus's volumes `backups`, `images` and `logs` need one of them.
 const LOCAL_DRIVERS: [&str; 4] = ["btrfs", "dir", "lvm", "zfs"];
 
 /// The maximum length of a cluster group's name.
@@ -37,7 +37,7 @@ pub(super) fn read_groups(
                     item("groups", index),
                     "The name of a cluster group is not valid",
                     format!(
-                        "It is {name:?}. Expected 1 to {MAX_GROUP_LENGTH} letters, digits, hyphens, dots and underscores."
+                        "The group name is {name:?}. Expected 1 to {MAX_GROUP_LENGTH} letters, digits, hyphens, dots and underscores."
                     ),
                 )),
                 Some(name) if !groups.insert(name.clone()) => issues.push(Issue::new(
@@ -89,7 +89,7 @@ fn config_issue(key: &str, given: &Given<String>) -> Option<Issue> {
     match (key, given.known()) {
         ("scheduler.instance", Some(value)) if !scheduler.contains(&value.as_str()) => refuse(
             "Unknown scheduler of a member",
-            format!("It is {value:?}. Expected \"all\", \"group\" or \"manual\"."),
+            format!("The scheduler is {value:?}. Expected \"all\", \"group\" or \"manual\"."),
         ),
         ("scheduler.instance", _) => None,
         _ if key
@@ -101,7 +101,7 @@ fn config_issue(key: &str, given: &Given<String>) -> Option<Issue> {
         _ => refuse(
             "Unknown configuration key of a member",
             format!(
-                "It is {key:?}. Expected \"scheduler.instance\" or a key that starts with \"user.\". Use `incus config set` for \
+                "The key is {key:?}. Expected \"scheduler.instance\" or a key that starts with \"user.\". Use `incus config set` for \
                  settings of the server."
             ),
         ),
@@ -148,7 +148,7 @@ fn check_storage(declared: &DeclaredStorage, issues: &mut Vec<Issue>) {
                 at(name),
                 format!("The storage of a member has no {name}"),
                 format!(
-                    "storage is set, and its {name} is not. Set {name}. On IncusOS you can remove storage instead: the \
+                    "storage.{name} is missing. Set {name}. On IncusOS you can remove storage instead: the \
                      default is the pool \"local\" with the driver \"zfs\"."
                 ),
             ));
@@ -162,7 +162,7 @@ fn check_storage(declared: &DeclaredStorage, issues: &mut Vec<Issue>) {
         issues.push(Issue::new(
             at("pool"),
             "The name of a storage pool is not valid",
-            format!("It is {pool:?}. Expected 1 to 64 characters without slashes and spaces, such as \"local\"."),
+            format!("The pool name is {pool:?}. Expected 1 to 64 characters without slashes and spaces, such as \"local\"."),
         ));
     }
     if let Given::Known(driver) = &declared.driver
@@ -172,7 +172,7 @@ fn check_storage(declared: &DeclaredStorage, issues: &mut Vec<Issue>) {
             at("driver"),
             "The storage pool of a member needs a local driver",
             format!(
-                "It is {driver:?}. Expected one of {}. Incus keeps its own volumes in this pool, so members can't share it.",
+                "The driver is {driver:?}. Expected one of {}. Incus keeps its own volumes in this pool, so members can't share it.",
                 LOCAL_DRIVERS.join(", ")
             ),
         ));

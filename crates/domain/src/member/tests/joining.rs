@@ -50,7 +50,7 @@ fn a_joiner_waits_for_temporary_conditions() {
     expect(unreachable, "joining: join b at 10.0.0.2:8443");
 }
 
-/// A seed adds the provider's certificate within seconds. If the trust is still missing after 120 s, the join fails.
+/// A new machine trusts the provider's certificate within seconds. If it still doesn't after 120 s, the join fails.
 #[test]
 fn lasting_distrust_is_an_error() {
     let after = |seconds| History {
@@ -159,10 +159,10 @@ fn gives_up_after_three_failed_joins_but_cleans_up_first() {
     }
     let left = cluster(|cluster| cluster.trusted.push(server_certificate("b", OWN)));
     assert!(decision_text_with(&spec(), &left, &failed(3)).contains("stop trusting"));
-    // A pool left by this process's own attempt is deleted.
+    // The provider deletes a pool that its own failed join left on the machine.
     let pool = machine(|server| server.pools = set(&["local"]));
     assert!(decision_text_with(&spec(), &pool, &failed(1)).contains("delete pool local"));
-    // A different machine now answers at the address. Its pool is no leftover of the failed join, so it is kept.
+    // The machine at the address is not the one whose join failed, so the provider must not delete its pool.
     let other = machine(|server| {
         server.fingerprint = "other".to_owned();
         server.pools = set(&["local"]);
@@ -174,7 +174,7 @@ fn gives_up_after_three_failed_joins_but_cleans_up_first() {
     );
 }
 
-/// The cluster can refuse a version that passed our check, because members list only the API extensions they share.
+/// Our version check sees only the API extensions that all members share, so Incus may still refuse the join.
 #[test]
 fn a_refused_version_causes_a_clean_up_and_then_a_wait() {
     let refused = History {

@@ -44,7 +44,7 @@ fn leftovers_of_a_failed_join_are_cleaned_up_first() {
     expect(with_token(before(), "x"), "joining: join b");
 }
 
-/// While the provider waits, another machine could join the cluster with the unused token.
+/// The provider revokes an unused join token before it waits. Otherwise another machine could join with that token.
 #[test]
 fn an_unused_token_is_revoked_before_any_wait() {
     for waiting in [
@@ -55,7 +55,7 @@ fn an_unused_token_is_revoked_before_any_wait() {
     ] {
         expect(with_token(waiting, "b"), "joining: revoke a join token");
     }
-    // A busy machine is using the token right now.
+    // The token is not revoked while the machine is busy, because the machine is using it to join.
     let busy = machine(|server| server.busy = true);
     expect(with_token(busy, "b"), "joining: the machine is joining");
 }

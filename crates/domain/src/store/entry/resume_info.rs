@@ -14,18 +14,18 @@ pub struct ResumeInfo {
     pub run: Option<String>,
     /// The id of the OpenTofu configuration that owned the agent's app when this revision was published.
     pub agent: Option<String>,
-    /// The resource's attributes as the user wrote them. A successful rollout copies them to the entry's `applied`.
+    /// The `homelab_app` attributes as the user wrote them. A successful rollout copies them to `Entry::applied`.
     pub declaration: serde_json::Value,
     /// The provider's pool for root disks and local volumes.
     pub storage_pool: String,
     /// The provider's pool for replicated volumes.
     pub shared_pool: Option<String>,
-    /// The registry logins for the images of this revision and of `last_good`. Serde skips them, because the profile
-    /// stores them under a config key of their own.
+    /// The registry logins for the images of this revision and of `last_good`. They are not part of this struct's JSON:
+    /// the revision's Incus profile stores them under a separate config key.
     #[serde(skip)]
     pub logins: Logins,
     /// The last spec whose rollout succeeded. If this revision fails, the agent recreates workloads from that spec.
     pub last_good: Option<AppSpec>,
-    /// Only in a tombstone: the volumes to delete with the app.
+    /// The volumes to delete with the app. Set only in the revision that a destroy publishes.
     pub delete_volumes: Option<BTreeMap<String, Volume>>,
 }

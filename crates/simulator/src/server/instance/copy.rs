@@ -1,5 +1,5 @@
-//! Copies an instance. The copy gets every key of the original except the `volatile` ones, so the copy of a workload
-//! has the product's ownership keys but another uuid.
+//! Copies an instance with all config keys except the `volatile` ones. A copy of a workload therefore has the same
+//! `user.homelab-ops.*` keys as the original, but a new uuid.
 
 use super::Instance;
 

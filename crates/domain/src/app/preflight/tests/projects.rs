@@ -12,7 +12,7 @@ fn project_limit_requires_an_instance_limit_and_counts_profiles() {
     };
     let missing = "workload.config: The project \"default\" demands `limits.memory`";
     expect(&stateless(1), &there, &[missing]);
-    // An up-to-date workload needs no new instance.
+    // If the workload is up to date, the rollout creates no instance, so the project limit causes no issue.
     let same = workload("web-g0", &stateless(1).hash());
     assert_eq!(issue_texts(&stateless(1), &there, &[same]), [""; 0]);
     let limits = device(&[("limits.memory", "3GiB")]);
@@ -116,7 +116,7 @@ fn a_volume_of_another_project_is_never_attached() {
             .summary
             .contains("web-data belongs to the project \"staging\"")
     );
-    // If the app already has its volume, there is no conflict.
+    // Once the app has its own volume, a volume of the same name in another project is no conflict.
     seen.volumes.push(data_volume("local", "n1"));
     assert_eq!(
         check_foreign_volumes(&declared, &facts(), &seen, &[other("local")]),
@@ -143,7 +143,7 @@ fn refuses_volume_names_that_are_too_long() {
     );
 }
 
-/// Incus would delete the workload when the upgrade stops it, so a rollback would be impossible.
+/// Incus deletes an ephemeral instance when it stops. An upgrade that stops one could therefore not be rolled back.
 #[test]
 fn an_ephemeral_workload_is_not_stopped_for_its_successor() {
     let mut seen = workload("web-g0", "other");

@@ -68,8 +68,8 @@ impl Pass<'_> {
         Ok(decision)
     }
 
-    /// If the spec has fixed addresses, returns the steps that release the addresses of the place's stopped workloads.
-    /// This includes workloads that have released addresses before, because they may still hold other addresses.
+    /// Returns the steps that take fixed IP and MAC addresses away from the place's stopped workloads. A workload gets
+    /// this step even if an earlier pass ran it, because the workload may still hold other addresses.
     fn release_steps(&self, place: &Place) -> Vec<Step> {
         let mut devices = self.spec.workload.devices.values();
         if !devices.any(|device| fixed_address(device).is_some()) {
@@ -130,8 +130,8 @@ impl Pass<'_> {
                 })
             };
         }
-        // Clients of a service connect to the member's address, so even a deleted workload is recreated on the same
-        // member.
+        // If the app has a service, recreate a deleted workload on its previous member, because clients connect to that
+        // member's address.
         let has_service = self.spec.service.is_some();
         let stays = has_service || self.is_exclusive();
         let slot = self.work.slots.get(place).filter(|_| has_service);
@@ -151,8 +151,7 @@ impl Pass<'_> {
         }
     }
 
-    /// Returns the steps that create the place's missing volumes on this member, and resize those with another size
-    /// than declared.
+    /// Returns the steps that create the place's missing volumes on `member`, and give existing ones the declared size.
     fn volume_steps(&self, place: &Place, member: Option<&str>) -> Vec<Step> {
         let declared = self.spec.volumes.iter();
         let step = |(volume, declared): (&String, &Volume)| {
@@ -205,8 +204,8 @@ impl Pass<'_> {
         })
     }
 
-    /// Returns the next generation number and its instance name. Skips a number if the name is used by a workload of
-    /// this app or in another Incus project. Fails if any other instance in the app's project has the name.
+    /// Returns the next generation number and its instance name. Skips a name that belongs to a workload of this app,
+    /// or to an instance in another Incus project. Fails if an unrelated instance in the app's project has the name.
     pub(super) fn free_name(&self, place: &Place) -> Result<(u64, String), Conflict> {
         // Reuse the name of an interrupted create. Don't recompute the name: `replicas` may have changed since.
         if let Some(stored) = self.unconfirmed_create(place)
@@ -238,9 +237,9 @@ impl Pass<'_> {
         }
     }
 
-    /// Returns the newest recorded workload at an exclusive app's place, if Incus has never listed that workload. Incus
-    /// may still execute the interrupted create request minutes later. The next workload therefore takes the same name,
-    /// so that Incus refuses the late request as a duplicate.
+    /// Returns the workload that an interrupted rollout of an exclusive app tried to create, if Incus never listed it.
+    /// Incus may still execute that create request minutes later. The retry therefore uses the same instance name, so
+    /// that Incus refuses the late request as a duplicate.
     pub(super) fn unconfirmed_create(&self, place: &Place) -> Option<&WorkloadRecord> {
         if !self.is_exclusive() {
             return None;

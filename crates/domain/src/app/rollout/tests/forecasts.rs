@@ -7,8 +7,8 @@ fn forecast(declared: &str, state: &str) -> Vec<String> {
     forecast::steps(&there.inputs(&spec(declared)))
 }
 
-/// A line names the place, the generation and the image as written. Members, digests, times and bookkeeping steps don't
-/// appear.
+/// Each planned step names the place, the generation and the image as the user wrote it. The plan omits members,
+/// digests, times and bookkeeping steps.
 #[test]
 fn forecasts_read_as_the_plan_shows_them() {
     for (declared, state, expected) in [
@@ -61,7 +61,7 @@ fn forecasts_read_as_the_plan_shows_them() {
     }
 }
 
-/// The next apply resumes the trial of a killed apply, however old the trial is.
+/// If an apply is killed during a candidate's health trial, the next apply resumes that trial, even hours later.
 #[test]
 fn forecasts_the_promotion_of_a_killed_applys_candidate() {
     assert_eq!(
@@ -85,11 +85,11 @@ fn omits_steps_that_wait_for_unreachable_members() {
     assert_eq!(forecast("v2 x2", surplus_is_silent), [""; 0]);
     let missing = forecast("v1 x3", surplus_is_silent);
     assert_eq!(missing, ["replica 2: create generation 0 from v1"]);
-    // The forecast can't know whether this workload will run again.
+    // No step is planned for a moving workload, because it may or may not run again after the move.
     assert_eq!(forecast("v1 x1", "0 g0 v1 moving"), [""; 0]);
 }
 
-/// A plan shows all steps without waiting, even for the longest trial of the largest app.
+/// The forecast lists all 240 steps for 120 replicas, even though each health trial takes an hour.
 #[test]
 fn forecasts_a_large_rollout_completely() {
     let mut spec = spec("v2 x120");

@@ -60,7 +60,7 @@ fn check_blue_green_device(
         device_path(name, setting),
         "The old and the new generation can't share a device",
         format!(
-            "The device {name:?} {what}, and both generations run during an upgrade. Remove it and use `service` for ports, or set \
+            "The device {name:?} {what}, and both generations run during an upgrade. Remove the device and use `service` for ports, or set \
              `type = \"generic-exclusive\"`, which stops the old generation first."
         ),
     ));

@@ -100,7 +100,7 @@ fn read_ports(
                 "Each listening port can be forwarded to only one workload port. Remove one of the entries.",
             )),
             Ok(port) if is_on_member && port.listen == SSH && port.protocol == Transport::Tcp => {
-                let why = "A network forward of this port would lock you out of the member.";
+                let why = "Forwarding the SSH port to a workload would lock you out of the member.";
                 issues.push(Issue { path, ..check::in_use(port, "SSH", why) });
             }
             Ok(port) => ports.push(port),

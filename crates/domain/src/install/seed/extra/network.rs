@@ -9,7 +9,7 @@ use crate::install::seed::json::Json;
 use crate::value::given::Given;
 use crate::value::mac::Mac;
 
-/// The name of the NIC with `machine.mac`. To configure that NIC, `extra_files` declares an interface of this name.
+/// The interface name of the NIC whose MAC address is `machine.mac`. Users refer to it by this name in `extra_files`.
 pub(in crate::install::seed) const UPLINK: &str = "uplink";
 /// The interface name of the WireGuard tunnel.
 pub(in crate::install::seed) const TUNNEL: &str = "wg0";
@@ -85,7 +85,7 @@ fn text<'a>(value: &'a Json, name: &str) -> &'a str {
     }
 }
 
-/// Refuses the fields of the `uplink` interface that are generated from the attribute `machine`.
+/// Refuses fields such as `hwaddr` on the `uplink` interface, because the provider generates them from `machine`.
 fn check_uplink_fields(device: &Json, at: &str, faults: &mut Vec<String>) {
     for name in [
         "hwaddr",
@@ -96,7 +96,7 @@ fn check_uplink_fields(device: &Json, at: &str, faults: &mut Vec<String>) {
     ] {
         if device.get(name).is_some() {
             faults.push(format!(
-                "{at}.{name} is generated from the attribute machine for the interface {UPLINK}. Remove the field."
+                "{at}.{name} is generated from `machine`, so you can't set it on the interface {UPLINK}. Remove the field."
             ));
         }
     }

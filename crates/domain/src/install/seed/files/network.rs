@@ -139,7 +139,7 @@ pub(super) fn render(seed: &Declared, keys: Option<&Keys>) -> Option<String> {
     }
 }
 
-/// Merges `network` from `extra_files` into the generated `file`. By default, booting doesn't wait for added devices.
+/// Merges the user's `extra_files.network` into `file`. By default, the boot doesn't wait for the user's devices.
 fn merge_extra(file: &str, further: Json) -> Option<String> {
     let (Ok(Json::Object(mut file)), Json::Object(further)) = (json::parse(file), further) else {
         return None;
@@ -193,7 +193,7 @@ fn not_required(mut device: Json) -> Json {
     device
 }
 
-/// Renders the `time` section, or `Some(None)` if it is empty. Adding an empty section would change existing seeds.
+/// Renders the `time` section. Returns `Some(None)` to omit an empty section, so that existing seeds stay unchanged.
 fn time(declared: &DeclaredTime) -> Option<Option<Time>> {
     let time = Time {
         ntp_servers: list_if_known(&declared.ntp_servers)?,
@@ -220,7 +220,7 @@ fn interface(machine: &machine::Declared) -> Option<Interface> {
         .map(|address| with_prefix(address, cidr))
         .into_iter()
         .collect();
-    // `dhcp` defaults to true if the machine has no static address. A user may set both, to get DNS or a gateway.
+    // DHCP is the default without a static address. With one, a user may still enable DHCP to get DNS or a gateway.
     if dhcp.unwrap_or(address.is_none()) {
         addresses.push("dhcp4".to_owned());
     }

@@ -64,7 +64,7 @@ fn name(text: &str) -> Result<String, String> {
         return Ok(text.to_owned());
     }
     Err(format!(
-        "it has {length} characters; expected 1 to {most}, without control characters"
+        "the name has {length} characters; expected 1 to {most}, without control characters"
     ))
 }
 
@@ -163,7 +163,7 @@ fn create(
     path: &Path,
     #[cfg_attr(
         windows,
-        expect(unused, reason = "files inherit the permissions of their folder")
+        expect(unused, reason = "Windows files inherit their folder's permissions")
     )]
     mode: u32,
     fill: impl FnOnce(&mut File) -> io::Result<()>,

@@ -51,7 +51,7 @@ fn moved_tag(_: &Context) -> Result<()> {
 
     let newer = push(&registry, "v2", "app v2")?;
     ensure!(older != newer, "both versions are {older}");
-    // Incus caches the image of a tag for hours.
+    // Incus caches the image of a tag for hours, so this instance still gets v1 although the tag now points to v2.
     create(&observer, &registry, "kept", BY_TAG)?;
     expect(&observer, "kept", "v1", "app v1")?;
     create(&observer, &registry, "exact", &by_digest(&newer))?;

@@ -1,5 +1,5 @@
-//! Tests that OpenTofu and the registries accept the output of `make install` and `make release`. Both scripts get the
-//! prebuilt provider, so nothing is compiled here.
+//! Tests that OpenTofu and the provider registries accept the output of `make install` and `make release`. The tests
+//! pass a prebuilt provider to both commands, so nothing is compiled here.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -99,7 +99,7 @@ fn install(context: &Context) -> Result<()> {
         .succeeded()?;
     expect_addresses(&workspace)?;
 
-    // A different build of the same version breaks the lock file's checksum, so the install script must name that file.
+    // Another build of the same version fails the lock file's checksum, so `make install` must mention the lock file.
     let other = workspace.folder().join("other-build");
     fs::copy(context.programs.provider(), &other)?;
     fs::write(
@@ -402,7 +402,7 @@ fn source_version() -> Result<String> {
         .to_owned())
 }
 
-/// Returns the registries' name for this machine's platform.
+/// Returns this machine's platform as provider registries name it, such as `linux_amd64`.
 fn platform() -> Result<String> {
     match std::env::consts::ARCH {
         "x86_64" => Ok("linux_amd64".to_owned()),

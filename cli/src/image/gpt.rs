@@ -30,7 +30,7 @@ pub(crate) struct Layout {
     pub(crate) seed_size: u64,
     /// The minimum size of the image, which ends with the backup table.
     pub(crate) image_size: u64,
-    /// The sector size. Firmware finds the table only on a device with the same sector size.
+    /// The image's sector size. Firmware finds the partition table only if the boot device has this sector size too.
     pub(crate) sector: u64,
 }
 

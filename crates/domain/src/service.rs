@@ -74,7 +74,7 @@ impl Transport {
 }
 
 impl Port {
-    /// Whether both listen on the same port number and protocol.
+    /// Whether `self` and `other` listen on the same port number and protocol.
     pub fn collides(self, other: Port) -> bool {
         self.listen == other.listen && self.protocol == other.protocol
     }
@@ -125,7 +125,7 @@ impl FromStr for Port {
     }
 }
 
-/// Hashes `text` to pick an address or port. Different texts rarely pick the same one, even in separate processes.
+/// Hashes `text`, to choose an address or a port. The result is the same in every process.
 pub fn stable_hash(text: &str) -> u32 {
     use sha2::{Digest as _, Sha256};
     let digest = Sha256::digest(text.as_bytes());

@@ -28,7 +28,7 @@ fn load() -> Vec<CertificateDer<'static>> {
     rustls_native_certs::load_native_certs().certs
 }
 
-/// Reads the CA bundle file of macOS. The keychain would need Apple's SDK, but we cross-compile releases on Linux.
+/// Reads the CA bundle file of macOS. Reading the keychain would need Apple's SDK, which our Linux build host lacks.
 #[cfg(target_os = "macos")]
 fn load() -> Vec<CertificateDer<'static>> {
     use rustls::pki_types::pem::PemObject as _;

@@ -50,7 +50,7 @@ pub(crate) use resume::resume_within;
 pub struct ApplyRequest {
     /// The declaration. If its image has a digest, workloads are created from exactly that image.
     pub spec: AppSpec,
-    /// The secret values that the caller has. Some may be missing.
+    /// The secret values that the caller has. The spec may name secrets that are not included here.
     pub secrets: Secrets,
     /// The random id of the configuration that owns the app.
     pub owner: String,
@@ -60,7 +60,7 @@ pub struct ApplyRequest {
     pub imported: Vec<String>,
     /// The resource's attributes as the user wrote them. A successful apply stores them, so an import can restore them.
     pub declaration: Json,
-    /// Whether the apply runs the rollout itself even if an agent could.
+    /// The resource's `wait` attribute. If `true`, the apply runs the rollout instead of leaving it to an agent.
     pub waits: bool,
 }
 
@@ -71,7 +71,7 @@ pub struct App {
     pub observation: Observation,
     /// The addresses of each workload, by instance name.
     pub addresses: BTreeMap<String, Vec<String>>,
-    /// Whether the rollout has left out a replica that the agent was not allowed to change.
+    /// Whether the agent skipped a replica in this rollout, because the agent's policy forbids changing that replica.
     pub is_partial: bool,
 }
 
@@ -81,7 +81,7 @@ pub struct App {
 pub struct ApplyError {
     #[source]
     pub error: Error,
-    /// The revision that was published. `None`: nothing was changed.
+    /// The revision that the apply published before it failed. `None` if the apply changed nothing.
     pub published: Option<Box<Entry>>,
 }
 
@@ -171,8 +171,8 @@ async fn converge(context: &Context, published: &Published, scope: Scope) -> Res
     })
 }
 
-/// Marks a revision as applied. If `is_apply`, also sets `created`, which means that the app is in an OpenTofu state.
-/// A resumed rollout doesn't set `created`, because it adds nothing to an OpenTofu state.
+/// Marks a revision as applied. If `is_apply`, also sets the `created` time, which records that an OpenTofu state
+/// contains the app. A resumed rollout passes `false`, because it writes no OpenTofu state.
 async fn finish(cluster: &Cluster, mut app: App, is_apply: bool) -> Result<App, Error> {
     if let Some(entry) = &mut app.record.entry
         && let (Some(spec), Some(resume_info)) = (&entry.spec, &entry.resume_info)

@@ -20,7 +20,7 @@ pub use store::StoreError;
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// A request failed; the message says what it was for.
+    /// A request to Incus failed. The message names the action, such as "reading member m1".
     #[error(transparent)]
     Incus(#[from] incus::Error),
     #[error(transparent)]
@@ -102,7 +102,7 @@ impl Error {
         cause.is_some_and(|cause| cause.is_interrupted() || cause.is_unreachable())
     }
 
-    /// Whether a member refuses because it is shutting down, or because its database, pool or network is not up yet.
+    /// Whether Incus returned 503: the member is shutting down, or its database, pool or network is not up yet.
     pub(crate) fn is_unavailable(&self) -> bool {
         self.cause().and_then(incus::Error::status) == Some(503)
     }

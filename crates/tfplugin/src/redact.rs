@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use crate::path::PathStep;
 use crate::{Diagnostic, Diagnostics, Value};
 
-/// Redacts URL credentials in each diagnostic. If the diagnostic's path names an attribute with credentials, removes
-/// the path and mentions it in the detail text, because OpenTofu would print that attribute's source line.
+/// Redacts URL credentials in each diagnostic. OpenTofu prints the source line of the attribute that a diagnostic's
+/// path names. So if that attribute holds credentials, this function moves the path into the detail text.
 pub(crate) fn redact_credentials(config: &Value, diagnostics: Diagnostics) -> Diagnostics {
     let mut found = BTreeMap::new();
     for (name, value) in config.as_map().into_iter().flatten() {
@@ -86,7 +86,7 @@ fn masked(word: &str) -> Option<String> {
     if scheme.is_empty() {
         return None;
     }
-    // Redact `scheme://me:password`, which lacks `@host`. Unlike in `host:443` or `[::1]`, a non-number follows `:`.
+    // Redact `scheme://me:password` even without `@host`. Leave `host:443` (a numeric port) and `[::1]` (IPv6) alone.
     let authority = rest
         .split(['/', '?', '#'])
         .next()

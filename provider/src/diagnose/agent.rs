@@ -9,8 +9,8 @@ use tfplugin::Diagnostic;
 pub(crate) fn newer_agent(published: &AppSpec) -> Diagnostic {
     let newer = published.image.agent_version().unwrap_or_default();
     Diagnostic::warning("The agent is newer than the provider").detail(format!(
-        "The fleet runs version {newer} of the agent, and this provider has version {}. The agent stays as it is. Upgrade the \
-         provider: `tofu init -upgrade`.",
+        "The fleet runs version {newer} of the agent, and this provider has version {}. The provider won't downgrade \
+         the agent. Upgrade the provider: `tofu init -upgrade`.",
         agent::VERSION
     ))
 }
@@ -39,7 +39,7 @@ pub(crate) fn on_hold(hold: &Hold) -> Diagnostic {
     };
     let reason = hold.reason.as_ref().map(|reason| format!(": {reason}"));
     Diagnostic::warning(summary).detail(format!(
-        "The hold was set by {}{}. It pauses the agent, but applies still work. To end the hold, run `homelabctl unhold {target}`.",
+        "The hold was set by {}{}. A hold pauses the agent, but `tofu apply` still works. To end the hold, run `homelabctl unhold {target}`.",
         hold.by,
         reason.unwrap_or_default()
     ))
@@ -47,8 +47,8 @@ pub(crate) fn on_hold(hold: &Hold) -> Diagnostic {
 
 /// Warns that both Incus (because of the config key `key`) and the agent restart the app's workloads.
 pub(crate) fn conflicting_restart_setting(app: &str, key: &str) -> Diagnostic {
-    Diagnostic::warning(format!("App {app} is restarted by `{key}` and by the agent")).detail(format!(
-        "The agent starts a workload of this app only after it has stayed stopped for 30 seconds. Remove `{key}` from \
-         `workload.config` to leave restarts to the agent."
+    Diagnostic::warning(format!("Both Incus (through `{key}`) and the agent restart app {app}")).detail(format!(
+        "Because `{key}` is set, the agent waits 30 seconds before it starts a stopped workload of this app. Remove \
+         `{key}` from `workload.config` to leave restarts to the agent."
     ))
 }

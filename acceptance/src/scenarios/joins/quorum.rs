@@ -17,7 +17,7 @@ const LONGEST_PLAN: Duration = Duration::from_secs(90);
 /// The names of all members. The scenario kills two voters, and spares m1 and the member that doesn't vote.
 const ALL: [&str; 4] = ["m1", "m2", "m3", "m4"];
 
-/// Tests both Incus releases concurrently.
+/// Tests the recovery from a lost quorum on Incus 6.0 and 7.0 concurrently.
 pub(super) fn recovered(context: &Context) -> Result<()> {
     thread::scope(|scope| {
         let newer = scope.spawn(|| with(context, "quorum-newer", Incus::V7));

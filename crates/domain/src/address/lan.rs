@@ -7,9 +7,9 @@ pub type Mac = [u8; 6];
 /// The MAC addresses of one agent.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct AgentMacs {
-    /// The agent's own NIC.
+    /// The MAC address of the agent's own NIC.
     pub nic: Mac,
-    /// The LAN interface of the agent's member.
+    /// The MAC address of the LAN interface of the member that runs the agent.
     pub member: Mac,
 }
 
@@ -20,11 +20,11 @@ pub enum Message {
     Ask,
     /// An ARP announcement that the address is at this MAC address.
     Announce(Mac),
-    /// To all agents: this member wants to hand the address over.
+    /// Tells all agents that the sender wants another member to take over the address.
     Offer,
     /// Answers an `Offer`: the sender's member can serve the address. The field is the recipient's MAC address.
     Accept(Mac),
-    /// Tells the accepting agent to announce the address now. The field is that agent's MAC address.
+    /// Tells the agent that sent `Accept` to announce the address now. The field is that agent's MAC address.
     Give(Mac),
 }
 

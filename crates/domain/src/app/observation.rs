@@ -107,7 +107,7 @@ pub struct Workload {
     pub image: String,
     /// The hash of the spec that the workload was created from. Empty if unknown.
     pub spec: String,
-    /// The spec hash without volume sizes. Empty if no volume has a size, or an older release created the workload.
+    /// The spec hash without volume sizes. Empty if no volume has a size, or an older provider created the workload.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub unsized_spec: String,
     pub status: Status,
@@ -116,7 +116,7 @@ pub struct Workload {
     /// The time of the last start, in Incus's format.
     #[serde(default)]
     pub started_at: String,
-    /// Whether the workload has restarted since it was stamped healthy. The stamp is then stale.
+    /// Whether the workload has restarted since `healthy_since`, which makes that time stale.
     #[serde(default)]
     pub restarted: bool,
     pub ever_started: bool,
@@ -151,7 +151,7 @@ pub struct ObservedVolume {
     pub volume: String,
     /// The size limit in bytes.
     pub size: Option<u64>,
-    /// The owner that was last set on the volume.
+    /// The user and group that were last set as the owner of the volume.
     #[serde(skip)]
     pub owner: Option<crate::app::spec::Owner>,
     /// Whether the volume is still marked as new, because no workload has started with it.
@@ -169,7 +169,7 @@ pub enum Status {
     Failed,
     /// Frozen, starting or stopping.
     Other,
-    /// Stopped on an evacuated member. Incus starts it during the restore, so the rollout must not.
+    /// Stopped on an evacuated member. The rollout must not start the workload; Incus does when it restores the member.
     Evacuated,
     /// Incus is moving the workload for an evacuation or a restore, and will start it shortly.
     Moving,
@@ -229,7 +229,7 @@ pub struct Observation {
     /// The NICs of the workloads, by instance name.
     #[serde(skip)]
     pub nics: BTreeMap<String, Nics>,
-    /// The bridges and network forwards for the app's `service`. `None` during a plan, or if the app needs neither.
+    /// The bridges and network forwards for the app's `service`. `None` during a plan, or if the app doesn't use them.
     #[serde(skip)]
     pub service_state: Option<ServiceState>,
     /// Whether a network forward of the app is missing, wrong or left over.
@@ -253,7 +253,7 @@ pub struct Observation {
     /// Members that only accept workloads whose `placement` names one of their cluster groups.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub group_only: BTreeSet<String>,
-    /// Members that the project may not use.
+    /// Members on which the app's Incus project may not create instances.
     #[serde(skip)]
     pub forbidden: BTreeSet<String>,
     /// Members on which another instance already uses a host port or an address that this app needs.
@@ -268,11 +268,11 @@ pub struct Observation {
     /// Workloads that a person has renamed, or may have replaced with a copy.
     #[serde(skip)]
     pub disputes: Vec<Dispute>,
-    /// The names of workloads that a person has copied. The rollout record keeps such a workload even after it is
-    /// deleted, because without the recorded uuid the copy could be mistaken for the original.
+    /// The names of workloads that a user has copied. The rollout record keeps the uuid of each original even after the
+    /// original is deleted, so that the copy is not mistaken for the original.
     #[serde(skip)]
     pub copied: BTreeSet<String>,
-    /// The agents that have read the cluster since they started.
+    /// The instance names of the agents that are ready: each has read the cluster from Incus since it was started.
     #[serde(skip)]
     pub ready: BTreeSet<String>,
     /// The version that each agent has written on its instance, by instance name.

@@ -84,7 +84,7 @@ pub struct Forward {
     pub is_managed: bool,
     /// Each app's rules, keyed by `<project>/<app>`.
     pub shares: BTreeMap<String, Share>,
-    /// The ports that were added by hand, as the protocol and a list such as `80,8000-8010`.
+    /// The ports that a user added by hand, as pairs of protocol and port list, such as `("tcp", "80,8000-8010")`.
     pub manual_ports: Vec<(String, String)>,
 }
 
@@ -114,7 +114,7 @@ impl Forward {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Share {
     pub rules: Vec<Rule>,
-    /// Whether `rules` must be written to Incus a second time. After one write, the kernel may still use the old rules.
+    /// Whether `rules` must be written to Incus again, because the kernel may keep the previous rules after one write.
     pub is_pending: bool,
 }
 
@@ -181,7 +181,7 @@ impl Network {
         forwards.filter_map(move |(listen, forward)| Some((listen, forward.shares.get(owner)?)))
     }
 
-    /// Whether the app `owner` has a forward on `address`. If `address` is `None`, checks `port` on member addresses.
+    /// Whether the app `owner` has a forward on `address`, or, if `address` is `None`, forwards `port` of a member.
     pub fn forwards_to(&self, owner: &str, address: Option<Ipv4Addr>, port: Port) -> bool {
         self.shares(owner).any(|(listen, share)| match address {
             Some(address) => listen.address == address,

@@ -39,8 +39,8 @@ impl From<Member> for MemberPut {
     }
 }
 
-/// How to remove a member. There is no variant for `pending=1`, Incus's option to remove a half-joined member. In tests
-/// that option also removed active members, and a new join replaces a half-joined member anyway.
+/// How to remove a member. Incus's option `pending=1`, which removes a half-joined member, has no variant. In our tests
+/// that option also removed active members. We don't need it, because joining again replaces a half-joined member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Removal {
     /// The member becomes a standalone server. Incus refuses this while the member is not empty.

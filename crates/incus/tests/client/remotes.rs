@@ -112,7 +112,7 @@ fn a_remote_is_used_as_the_client_uses_it() {
     }
 }
 
-/// `incus remote add NAME TOKEN` writes every address of the token.
+/// A remote can have several addresses, because `incus remote add NAME TOKEN` stores every address in the token.
 #[test]
 fn all_addresses_of_a_remote_are_used_and_the_last_that_worked_is_the_first() {
     let (_folder, folders, _) = user();
@@ -130,7 +130,7 @@ fn all_addresses_of_a_remote_are_used_and_the_last_that_worked_is_the_first() {
     assert_eq!(addresses(&remote("moved")), ["https://10.0.0.1:8443"]);
 }
 
-/// `images:alpine/3.22` is how the client and its documentation name images.
+/// The `incus` client and its documentation name images as `REMOTE:ALIAS`, such as `images:alpine/3.22`.
 #[test]
 fn resolves_the_remote_prefix_of_an_image_name() {
     let (_folder, folders, _) = user();

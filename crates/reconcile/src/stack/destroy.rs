@@ -1,4 +1,4 @@
-//! Destroys a stack. The tombstone comes first, so that no app joins the stack while its volumes are deleted.
+//! Destroys a stack. Publishes a tombstone first, so that no app joins the stack while its volumes are being deleted.
 
 use domain::stack::observed::ObservedVolume;
 use domain::stack::{StackSpec, admit, step};
@@ -41,7 +41,7 @@ pub enum Destroyed {
     Kept,
 }
 
-/// Deletes a stack, if it still belongs to the configuration that asks for it.
+/// Deletes a stack, unless the stack belongs to an OpenTofu configuration other than `destroy.owner`.
 ///
 /// # Errors
 /// If the stack still has apps, or may not be changed. The next destroy continues from the current state.
@@ -83,7 +83,7 @@ async fn run(context: &Context, destroy: &Destroy) -> Result<Destroyed, StackErr
     Ok(Destroyed::Gone { left })
 }
 
-/// Deletes the volumes if the destroy asks for that. Returns those that stay.
+/// Deletes the stack's shared volumes if `destroy.deletes_volumes` is set. Returns the volumes that remain.
 async fn remove_volumes(
     context: &Context,
     spec: &StackSpec,

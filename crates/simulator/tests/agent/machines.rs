@@ -158,7 +158,7 @@ impl Machines {
         let agent = Box::pin(homelab_agent::run(
             Config {
                 instance: own.name.clone(),
-                // As in a real container, only one of the two socket paths exists.
+                // The agent tries two socket paths. As in a real container, only one of them exists.
                 sockets: vec![
                     self.folder.path().join("missing"),
                     self.socket(&own.name, Some(&own.member)),

@@ -14,7 +14,7 @@ impl Server {
             let kind = shared.resources.find(&request.type_name)?;
             let before = request.prior_identity.clone();
             let request = kind.plan_request(request)?;
-            // Ignore the prior identity in a create. In a replacement, Terraform sends the old object's identity there.
+            // Ignore the prior identity in a create: if the create is part of a replacement, it is the old object's.
             let before = before.filter(|_| !request.prior.is_null());
             let (config, prior) = (request.config.clone(), request.prior.clone());
             let mut planned = planning::plan(&*kind.handler, kind.schema(), request);

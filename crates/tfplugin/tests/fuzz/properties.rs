@@ -11,8 +11,8 @@ use crate::MEMORY;
 use crate::input::{Input, Target};
 use crate::stored::{SHAPE, Thing, VERSION};
 
-/// A decoder's total allocations may be a fixed amount plus an amount per input byte. The worst case is a 9-byte float,
-/// which expands to 1074 decimal places.
+/// A decoder may allocate `BASE_MEMORY` bytes plus `MEMORY_PER_BYTE` for each input byte. The most expensive input is a
+/// 9-byte float, which expands to 1074 decimal places.
 const BASE_MEMORY: usize = 8 << 10;
 const MEMORY_PER_BYTE: usize = 1 << 10;
 
@@ -293,7 +293,7 @@ fn whole_numbers(value: &Value) -> bool {
     }
 }
 
-/// Tests unusual attribute paths, such as index `i64::MIN`. The fuzzer sees only the paths in decoder errors.
+/// Tests unusual attribute paths, such as index `i64::MIN`, which the fuzzer never generates.
 #[test]
 fn a_path_survives_the_wire() {
     let steps = vec![

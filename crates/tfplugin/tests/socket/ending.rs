@@ -275,7 +275,7 @@ async fn shutdown_waits_for_handlers_to_reach_a_safe_point() {
     }
 }
 
-/// A shell starts the provider and then exits without calling Shutdown.
+/// The parent process in this test is a shell, which starts the provider and exits without calling the Shutdown RPC.
 #[test]
 fn exits_when_its_parent_process_dies() {
     let mut shell = Command::new("sh")

@@ -131,7 +131,7 @@ async fn a_stop_ends_every_call_that_waits() {
 
 #[tokio::test]
 async fn a_host_that_dies_in_the_middle_of_a_call_ends_the_process() {
-    // Run all cases concurrently, because each provider waits five seconds for a reconnect.
+    // Run all cases concurrently, because each provider waits five seconds for its client to reconnect before exiting.
     let mut ends = tokio::task::JoinSet::new();
     for index in 0..8 {
         ends.spawn(disconnect_during_call(index));

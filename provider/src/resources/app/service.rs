@@ -18,7 +18,7 @@ use super::model::declared;
 use crate::diagnose;
 use crate::session::Session;
 
-/// How long to wait for a read of the cluster. A plan that times out skips its check, which the apply repeats.
+/// The timeout for reading the cluster. On a timeout, the plan skips the conflict check and leaves it to the apply.
 const READ_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// How long an apply waits for an agent to announce a new address. The same apply may still be creating the agent.

@@ -36,7 +36,7 @@ pub(super) fn members(bytes: &[u8]) -> Vec<String> {
     read(bytes).members
 }
 
-/// Whether, at the last refresh, this configuration had started to change or remove the member and not finished.
+/// Whether the last refresh found that this configuration had left a change or removal of the member unfinished.
 pub(super) fn is_unsettled(bytes: &[u8]) -> bool {
     read(bytes).unsettled
 }
@@ -88,7 +88,7 @@ mod tests {
         }
     }
 
-    /// Earlier releases stored only `cluster`.
+    /// Earlier releases of the provider stored only the field `cluster` in the private state.
     #[test]
     fn an_earlier_private_state_is_read() {
         let text = format!(r#"{{"cluster":"{}"}}"#, "ab".repeat(32));

@@ -24,9 +24,9 @@ pub fn may_be_moving(seen: &[ListedInstance]) -> bool {
         .any(|one| one.power == Power::Stopped && ours(one))
 }
 
-/// Marks the `busy` members, which are being evacuated or restored, as Evacuated, and the moved instances as `Moving`.
-/// Incus 6.0 reports a member as Online as soon as its restore begins, but starting an instance there would make the
-/// restore fail.
+/// Marks the `busy` members (those being evacuated or restored) as `Evacuated`, and the instances being moved as
+/// `Moving`. Incus's own status is not enough: 6.0 reports a member as Online as soon as its restore begins, although
+/// starting an instance on that member would make the restore fail.
 pub fn mark(seen: &mut [ListedInstance], members: &mut [Member], busy: &BTreeSet<String>) {
     if busy.is_empty() {
         return;

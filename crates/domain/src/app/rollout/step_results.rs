@@ -11,24 +11,24 @@ use crate::app::spec::place::Place;
 use crate::store::rollout_record::RolloutRecord;
 use crate::value::moment::Moment;
 
-/// How many killed workloads a rollout record lists at most. A few suffice, because replicas usually fail alike.
+/// The maximum number of killed workloads in a rollout record. A few suffice, as replicas usually fail the same way.
 const MAX_KILLS: usize = 5;
 
 /// The number of attempts before a start counts as failed. Incus briefly refuses a start while it finishes an
 /// interrupted create.
 const MAX_STARTS: u32 = 3;
 
-/// The number of consecutive failed passes that are tolerated. Incus refuses requests for a busy instance, and so does
-/// a member that is shutting down.
+/// How many passes in a row may fail before the rollout gives up. Some failures are temporary: Incus refuses requests
+/// while an instance is busy or a member is shutting down.
 pub const MAX_FAILED_PASSES: u32 = 10;
 
 #[derive(Debug, Clone, Default)]
 pub struct StepResults {
     /// The workloads that this process has started.
     started: BTreeSet<String>,
-    /// The started workloads that were later seen stopped.
+    /// The workloads that this process started and later saw stopped.
     pub(super) exited: BTreeSet<String>,
-    /// Candidates that did not answer after the forward was switched to them.
+    /// Candidates that did not answer after the app's network forward was pointed to them.
     pub(super) unreachable: BTreeSet<String>,
     /// The number of consecutive passes in which a step failed.
     failed_passes: u32,
@@ -82,7 +82,7 @@ impl StepResults {
         for (name, (place, error)) in now {
             let mut workloads = observation.workloads.iter();
             if workloads.any(|workload| workload.name == name) {
-                // The instance exists, so count one failed start. Later passes retry the start, or see that it runs.
+                // The create failed but left an instance, so count a failed start. A later pass retries the start.
                 self.record_failed_start(&name, &error);
             } else if strategy == Strategy::StopReplace || place.machine().is_some() {
                 self.create_errors.insert(name, error);
@@ -148,7 +148,7 @@ impl StepResults {
         }
     }
 
-    /// Handles instances that Incus has restarted: marks each as exited if this process had started it.
+    /// Takes the `names` of instances that Incus has restarted, and marks those that this process started as exited.
     pub fn record_restarts(&mut self, names: &BTreeSet<String>) {
         self.exited
             .extend(names.intersection(&self.started).cloned());

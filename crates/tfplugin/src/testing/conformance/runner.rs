@@ -1,5 +1,5 @@
-//! Starts the provider and runs the conformance cases of each registered type. It first calls functions and validation,
-//! which must work on an unconfigured provider. Checks that reconfigure the provider run last.
+//! Starts the provider and runs the conformance cases of each registered type. Function calls and validation run first,
+//! because they must work on an unconfigured provider. Checks that reconfigure the provider run last.
 
 use std::fmt;
 use std::time::Instant;
@@ -148,8 +148,8 @@ impl Runner {
         self.is_alive()
     }
 
-    /// Returns the results of validation and function calls for the first few cases. The caller compares the results
-    /// from before and after it configures the provider. Rule violations are reported later, when all cases run.
+    /// Runs validation and function calls for the first few cases, and returns the results. The caller compares the
+    /// results before and after configuring the provider. Only the later, full run reports rule violations.
     async fn sample_results(&self, registered: &Registered) -> Vec<String> {
         let mut heard = Vec::new();
         for kind in &registered.resources {

@@ -30,8 +30,8 @@ impl<'a> Pass<'a> {
                 ..self.no_steps()
             });
         }
-        // Keep a failed workload that has served and is the only one at its place. There is no older generation to roll
-        // back to.
+        // Keep a failed workload if it has served before and is the only workload of its replica, because that replica
+        // has no older generation to roll back to.
         let (kept, deleted): (Vec<&Workload>, Vec<&Workload>) =
             candidates.into_iter().partition(|one| self.has_served(one));
         let mut decision = self.delete(&deleted, DeleteReason::Failed);
@@ -50,7 +50,7 @@ impl<'a> Pass<'a> {
         Some(decision)
     }
 
-    /// Whether the record names this workload as serving, and its place has no other reachable workload.
+    /// Whether the rollout record lists `workload` as serving, and its replica has no other reachable workload.
     fn has_served(&self, workload: &Workload) -> bool {
         let mut others = self.observation.workloads.iter();
         let is_other = |one: &Workload| {
@@ -59,7 +59,7 @@ impl<'a> Pass<'a> {
         self.work.serves(workload) && !others.any(is_other)
     }
 
-    /// Records a create that failed without leaving an instance. The next pass then sees `Slot::Failed` there.
+    /// Records a failed create that left no instance, so that the next pass sees `Slot::Failed` at `place`.
     pub(super) fn record_failed_create(&self, place: &Place, slot: &Slot<'a>) -> Option<Decision> {
         if !matches!(slot, Slot::Outdated(_) | Slot::Missing) {
             return None;
@@ -102,7 +102,7 @@ impl<'a> Pass<'a> {
             return Some(self.start(stopped, stopped.healthy_since.is_some()));
         }
         let kept = serving.is_some_and(|workload| workload.name == failure.candidate);
-        // The error names the workload that still serves. After a change of `replicas`, that may be a surplus one.
+        // Find a running workload for the error message. If `replicas` was lowered, a surplus workload counts too.
         let mut others = self.surplus();
         let serving = serving.filter(|workload| slot::is_running(workload));
         let serving = serving.or_else(|| others.find(|workload| slot::is_running(workload)));
@@ -121,8 +121,8 @@ impl<'a> Pass<'a> {
         })
     }
 
-    /// Restarts an exclusive app's old workloads that were stopped for an upgrade, unless their successors run. The old
-    /// workloads then serve until the next apply. Returns `None` if there is nothing to start.
+    /// Restarts each old workload of an exclusive app that was stopped for an upgrade, unless its replacement is
+    /// running. The old workloads then serve until the next apply. Returns `None` if there is nothing to start.
     pub(in crate::app::rollout) fn rollback(&self) -> Option<Decision> {
         let restarts = |(place, slot): &'a (Place, Slot<'a>)| {
             let down = match slot {

@@ -1,5 +1,5 @@
-//! Adds the steps for network forwards and addresses to a decision. A service first switches its forwards, then waits
-//! for open connections to close, and only then deletes the old workload.
+//! Adds the steps for network forwards and addresses to a rollout decision. The rollout first points the forwards to
+//! the new workload, then waits for open connections to close, and only then deletes the old workload.
 
 use core::time::Duration;
 
@@ -16,7 +16,7 @@ use crate::service::routes::Router;
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 impl Pass<'_> {
-    /// Adds the forward and address steps to a decision, and postpones deletions that must wait for them.
+    /// Adds steps that update network forwards and addresses. Postpones deleting workloads until those steps are done.
     pub(super) fn with_service(&self, mut decision: Decision) -> Decision {
         let Some(service_state) = &self.observation.service_state else {
             return decision;
@@ -77,7 +77,7 @@ impl Pass<'_> {
         decision
     }
 
-    /// Adds the address steps to a rollback decision.
+    /// Extends a rollback decision so that each replica keeps its IP and MAC address.
     pub(in crate::app::rollout) fn with_addresses(&self, mut decision: Decision) -> Decision {
         if let Some(service_state) = &self.observation.service_state {
             self.keep_addresses(

@@ -89,7 +89,7 @@ fn read_arguments(
     })
 }
 
-/// Refuses an attribute if `workload.config` also sets the corresponding Incus key.
+/// Refuses an attribute such as `working_dir` if `workload.config` also sets its Incus key, such as `oci.cwd`.
 fn check_raw_keys(workload: &DeclaredWorkload, issues: &mut Vec<Issue>) {
     let Some(config) = workload.config.known() else {
         return;
@@ -118,8 +118,8 @@ fn check_raw_keys(workload: &DeclaredWorkload, issues: &mut Vec<Issue>) {
         if is_set && config.get(key).is_some_and(Given::is_set) {
             issues.push(Issue::new(
                 attribute_path(&["workload", name]),
-                format!("`{name}` and the key {key} set the same thing"),
-                format!("Remove `{name}`, or remove the setting from `workload.config`."),
+                format!("`{name}` and the config key {key} set the same thing"),
+                format!("Remove `{name}`, or remove its equivalent from `workload.config`."),
             ));
         }
     }

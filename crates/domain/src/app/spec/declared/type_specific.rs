@@ -9,7 +9,7 @@ use crate::value::given::Given;
 use crate::value::issue::{Issue, Step, attribute};
 use crate::value::name;
 
-/// Returns the spec's parameters, which hold only `socket`. Reports each entry in the user's `params` as an error.
+/// Builds the spec's `params` from the `socket` attribute. Refuses every entry that the user has set in `params`.
 pub(super) fn read_params(
     declared: &Declared,
     r#type: Option<AppType>,
@@ -29,7 +29,7 @@ pub(super) fn read_params(
             vec![Step::Attribute("params"), Step::Key(key.clone())],
             "An app of this type has no such parameter",
             format!(
-                "The parameter is {key:?}, and apps of type {:?} take none. Remove it.",
+                "`params` sets {key:?}, but apps of type {:?} take no parameters. Remove it.",
                 r#type.name()
             ),
         ));
@@ -62,7 +62,7 @@ fn read_socket(
     Some(Some(path.clone()))
 }
 
-/// Sets unset `profiles` to `[]` if the image is the bundled agent, because a profile could give the agent a NIC.
+/// Defaults `profiles` to `[]` for the bundled agent image, so that no profile gives the agent an unwanted NIC.
 pub(super) fn default_agent_profiles(mut workload: Template, image: Option<&Image>) -> Template {
     if image.and_then(Image::agent_version).is_some() && workload.profiles.is_none() {
         workload.profiles = Some(Vec::new());
@@ -157,8 +157,8 @@ fn read_destination(
             && let Some(fault) = url_error(url)
         {
             let detail = format!(
-                "{fault}. Expected an address that starts with http:// or https://. Put a login into `username` and \
-                 `password_secret`."
+                "{fault}. Expected an address that starts with http:// or https://. If the server needs a login, \
+                 set `username` and `password_secret`."
             );
             refuse(
                 Some(attribute),
@@ -214,15 +214,15 @@ fn url_error(url: &str) -> Option<&'static str> {
         .strip_prefix("https://")
         .or_else(|| url.strip_prefix("http://"));
     let Some(rest) = rest else {
-        return Some("It begins with neither http:// nor https://");
+        return Some("The URL begins with neither http:// nor https://");
     };
     let plain = |c: char| c.is_ascii_graphic() && !matches!(c, '"' | '\\');
     if rest.contains('@') {
-        Some("It contains an @, which marks a login")
+        Some("The URL contains an @, which marks a login")
     } else if rest.is_empty() || rest.starts_with('/') {
-        Some("It names no host")
+        Some("The URL names no host")
     } else if !rest.chars().all(plain) {
-        Some("It contains a space, a quote, a backslash or another character that URLs don't allow")
+        Some("The URL contains a space, a quote, a backslash or another forbidden character")
     } else {
         None
     }

@@ -45,7 +45,7 @@ pub(crate) async fn delete(
     name: &str,
     grace: Duration,
 ) -> Result<StepOutput, Error> {
-    // If the stop has failed and the workload still runs, Incus refuses the delete.
+    // Ignore a failed stop. If the workload still runs, Incus refuses the delete below, and we return that error.
     let stopped = stop_or_kill(fence, name, grace)
         .await?
         .unwrap_or(StepOutput::None);
@@ -72,7 +72,7 @@ async fn stop_or_kill(
     if !grace.is_zero() {
         match fence.finish(stop(false)).await {
             Ok(_) => return Ok(Ok(StepOutput::None)),
-            // Incus has refused, or the grace period is over.
+            // Incus refused the graceful stop, or the grace period is over, so kill the workload below.
             Err(Error::Incus(error)) if !(error.is_interrupted() || error.is_busy()) => {
                 forced = StepOutput::Killed
             }

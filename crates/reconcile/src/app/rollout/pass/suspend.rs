@@ -6,11 +6,11 @@ use core::time::Duration;
 use domain::value::moment::Moment;
 use tokio::time::Instant;
 
-/// A suspend is assumed when the wall clock has advanced this much more than the monotonic clock. Clock corrections are
-/// smaller, and a shorter suspend does no harm.
+/// If the wall clock advances this much more than the monotonic clock, we assume that the computer was suspended.
+/// Corrections of the wall clock are smaller than this gap, and a suspend shorter than this gap does no harm.
 const GAP: Duration = Duration::from_secs(10);
 
-/// When the last pass began, by both clocks.
+/// When the last pass began, by the wall clock and by the monotonic clock.
 #[derive(Default)]
 pub(super) struct SuspendDetector {
     last: Option<(Moment, Instant)>,
@@ -40,7 +40,7 @@ mod tests {
     fn detects_a_suspend_but_not_a_slow_pass() {
         for (wall_time, awake, expected) in [
             (1, 1, false),
-            // Slow steps.
+            // A slow pass advances both clocks equally, so it doesn't count as a suspend.
             (600, 600, false),
             // The wall clock was corrected forwards or backwards.
             (3, 1, false),

@@ -36,8 +36,8 @@ fn changing_track_starts_no_generation() {
     assert_eq!(pinned.hash(), valid_app().spec().expect("sound").hash());
 }
 
-/// An alias can name one image for containers and another for virtual machines. A local alias may also point to a new
-/// image by now.
+/// The same alias can name one image for containers and another image for virtual machines. A local alias may also have
+/// been moved to a different image since the last apply.
 #[test]
 fn workload_kind_is_part_of_the_image_identity() {
     let of_kind = |mut declared: Declared, kind: Kind| {

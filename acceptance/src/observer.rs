@@ -36,7 +36,7 @@ impl Observer {
         &self.socket
     }
 
-    /// Sends a request with any body and returns status and content of the response.
+    /// Sends a request with a raw body, and returns the response's status and body.
     pub fn exchange(
         &self,
         method: &str,
@@ -48,7 +48,7 @@ impl Observer {
         Ok((head.status(), content))
     }
 
-    /// Sends a request with any body, and returns the head and body of the response.
+    /// Sends a request with a raw body, and returns the response's head and body.
     pub fn ask(
         &self,
         method: &str,
@@ -138,7 +138,7 @@ impl Observer {
         self.request_and_wait("DELETE", path, None).map(drop)
     }
 
-    /// Waits for the operation of an envelope, and returns the operation's final state. Fails if the operation failed.
+    /// Waits for the operation named in an Incus response. Returns the finished operation, or an error if it failed.
     pub fn wait_for_operation(&self, envelope: Value) -> Result<Value> {
         let Some(operation) = envelope["operation"]
             .as_str()

@@ -73,7 +73,7 @@ impl Workspace {
             wrapper: None,
         };
         workspace.use_provider_of(programs)?;
-        // Benchmarks use release builds, and must run with the settings that users have.
+        // Apply these settings only to debug builds. Benchmarks use release builds, and need the defaults of a user.
         if programs.build == Build::Debug {
             let log = workspace.folder.join(LOG);
             // Make Go collect garbage less often. Otherwise OpenTofu spends a quarter of its run time on that.
@@ -179,7 +179,7 @@ impl Workspace {
         command
             .env("CHECKPOINT_DISABLE", "1")
             .env("TF_IN_AUTOMATION", "1");
-        // A plan without endpoints must not reach the Incus of this machine.
+        // Without `endpoints` the provider uses the local Incus socket. Keep it away from this machine's real Incus.
         command.env("INCUS_DIR", self.folder.join("home"));
         command.envs(self.environment.iter().map(|(name, value)| (name, value)));
         command

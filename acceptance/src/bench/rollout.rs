@@ -1,4 +1,4 @@
-//! Times a blue-green rollout against the same steps through the raw API. The time for trials is subtracted.
+//! Compares the time of a blue-green rollout, minus its health trials, with the same steps as direct Incus API calls.
 
 use std::time::{Duration, Instant};
 
@@ -11,10 +11,10 @@ use crate::observer::Observer;
 use crate::scenario::Context;
 use crate::scenarios::App;
 
-/// An odd number, so that the median is a measured value. Each round switches to the other image.
+/// The number of timed rollouts, which alternate between two images. It is odd, so the median is a measured value.
 const ROUNDS: usize = 5;
 const REPLICAS: u32 = 2;
-/// The health window of each candidate. Replicas are replaced one at a time, so the windows add up.
+/// How long each new workload must stay healthy. Replicas are replaced in turn, so a rollout waits once per replica.
 const MIN_HEALTHY_TIME: Duration = Duration::from_secs(2);
 
 pub(super) fn run(context: &Context, lab: &Lab) -> Result<()> {

@@ -1,5 +1,5 @@
-//! Removes the processes, namespaces, cgroups and files of a lab, using only its record. It is safe to run twice, even
-//! concurrently.
+//! Removes the processes, namespaces, cgroups and files of a lab, using only the record file in the lab's folder.
+//! Running a teardown twice is safe, even concurrently.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;
@@ -32,7 +32,7 @@ pub(super) fn take_down(record: &Record) -> Result<()> {
         attempt(delete_namespace(namespace));
     }
     if failures.is_empty() {
-        // Remove the folder last, because a retry needs the record in it.
+        // Remove the lab's folder last, because a repeated teardown needs the record file in that folder.
         return remove_folder(&record.directory);
     }
     bail!("taking down {}: {}", record.id, failures.join("; "))

@@ -46,7 +46,7 @@ impl Incus {
         }
     }
 
-    /// Returns the root file system of this release, or `None` for the host's.
+    /// Returns the root file system that contains this Incus release. `None` if the release is installed on the host.
     pub(super) fn rootfs(self) -> Option<PathBuf> {
         match self {
             Incus::V6 => None,
@@ -54,7 +54,7 @@ impl Incus {
         }
     }
 
-    /// Returns the path of the daemon on the host.
+    /// Returns the path of this release's `incusd`, as seen from the host.
     pub fn daemon(self) -> PathBuf {
         self.rootfs().map_or_else(
             || PathBuf::from(INCUSD),

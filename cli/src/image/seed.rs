@@ -97,7 +97,7 @@ fn identities(path: &Path) -> Result<Identities, SeedError> {
     })
 }
 
-/// Rejects files that IncusOS would ignore or fail to parse. Does not validate single fields.
+/// Rejects files that IncusOS would ignore or fail to parse. Does not validate the fields inside a file.
 fn check(path: &Path, files: &Files) -> Result<(), SeedError> {
     for (name, text) in files {
         let (path, name) = (path.to_owned(), name.clone());

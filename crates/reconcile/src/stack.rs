@@ -47,11 +47,10 @@ pub struct Wanted {
     pub owner: String,
     /// Whether this is a create rather than an update.
     pub is_new: bool,
-    /// Every attribute as the user spelled it, for a later import.
     pub declaration: Json,
 }
 
-/// Why a stack is not as declared.
+/// The reason why applying or destroying a stack failed.
 #[derive(Debug, thiserror::Error)]
 pub enum StackError {
     /// A check failed, and nothing was changed.
@@ -60,7 +59,7 @@ pub enum StackError {
     /// The user stopped the call, or its time limit has passed.
     #[error("the change of the stack was stopped or timed out")]
     Ended,
-    /// A request failed, or another apply has continued with the stack.
+    /// A request to Incus failed, or another apply has changed the stack in the meantime.
     #[error(transparent)]
     Cluster(#[from] Error),
 }
@@ -94,7 +93,7 @@ pub async fn apply(context: &Context, wanted: &Wanted) -> Result<Published, Box<
     } = context;
     let mut published = None;
     let work = async {
-        // Place stacks one at a time, so that each sees the members that the others have chosen.
+        // Choose members for one stack at a time, so that each choice takes the earlier stacks into account.
         let prepared = async {
             (
                 cluster.reads.placing.lock().await,
@@ -212,7 +211,7 @@ async fn execute(context: &Context, spec: &StackSpec, step: &Step) -> Result<(),
                 (stack::KEY, spec.name.as_str()),
                 (key::VOLUME, volume),
                 (key::PROJECT, &cluster.project),
-                // Without this key, two containers that start at once can both shift the volume's file owners on disk.
+                // Map file owners at mount time. Otherwise two containers that start at once may both chown the files.
                 ("security.shifted", "true"),
             ];
             let mut config = volume::initial_keys(declared.owner, declared.mode);

@@ -27,7 +27,7 @@ pub struct IdentitySchema {
 /// One attribute of an identity.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IdentityAttribute {
-    /// The name. By default, the value comes from the state attribute with the same name.
+    /// The attribute's name. By default, the identity copies its value from the state attribute of that name.
     pub name: String,
     /// The type. OpenTofu allows only bool, number, string, or a list of one of these.
     pub of: Type,
@@ -126,8 +126,8 @@ pub(crate) fn by_name(schema: Option<IdentitySchema>, state: &Value) -> Value {
     Value::Object(members)
 }
 
-/// Derives an object's identity from its state. Fails if that changes a known attribute of the previous identity,
-/// `before`. Returns `before` if the derived identity is partly unknown or all null. Returns null for a null state.
+/// Derives an object's identity from `state`. Fails if it differs from `before`, the previous identity, in a known
+/// attribute. Returns `before` if the new identity is partly unknown or all null. Returns null if `state` is null.
 pub(crate) fn of_state(
     resource: &dyn Resource,
     schema: &IdentitySchema,
@@ -165,7 +165,7 @@ fn attributes_of(identity: &Value) -> impl Iterator<Item = &Value> {
 fn changed(name: &str) -> Diagnostic {
     Diagnostic::error(format!("The object's identity attribute {name:?} changed")).detail(
         "An object's identity must never change. Either a different object now has the same name, or the provider has a \
-         bug: a change of this attribute should replace the object.",
+         bug: it planned an update where it must replace the object.",
     )
 }
 

@@ -83,7 +83,7 @@ fn log(level: Level, message: &str, fields: &[Field<'_>]) {
 }
 
 /// Returns the minimum log level from `TF_LOG_PROVIDER` or `TF_LOG`. As in OpenTofu, an empty variable counts as unset
-/// and an unknown level means trace. The default is warn, which is cheap even though OpenTofu then hides the lines.
+/// and an unknown level means trace. If both are unset, the level is warn, although OpenTofu then shows no log.
 fn min_level(variable: impl Fn(&str) -> Option<String>) -> Level {
     let set = |name| variable(name).filter(|wish| !wish.is_empty());
     let wish = set("TF_LOG_PROVIDER").or_else(|| set("TF_LOG"));

@@ -50,7 +50,7 @@ pub(super) fn read(registries: &Value) -> (Logins, Diagnostics) {
         if !seen.insert(registry.clone()) {
             refuse(
                 "is given twice",
-                "Two keys name the same registry. Remove one of them.",
+                "Two keys of `registries` name the same registry. Remove one of them.",
             );
         }
         if login.is_unknown() {

@@ -16,8 +16,7 @@ use tfplugin::{Attribute, Call, DataSource, Diagnostic, Diagnostics, Schema, Typ
 use crate::diagnose;
 use crate::session::{NoCluster, Session};
 
-/// The timeout for reading a member's version. It expires if a member is unreachable but Incus still lists it as
-/// online.
+/// The timeout for reading a member's version. It limits the wait for a dead member that Incus still lists as online.
 const MEMBER_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(crate) struct ClusterSource {
@@ -59,7 +58,7 @@ impl DataSource for ClusterSource {
             ),
             Attribute::string("server_version")
                 .computed()
-                .describe("The version of Incus on the member that answered."),
+                .describe("The Incus version of the server that the provider is connected to."),
         ])
     }
 

@@ -91,7 +91,7 @@ fn front_matter_value<'a>(text: &'a str, key: &str) -> Option<&'a str> {
     Some(value.lines().next()?.trim().trim_matches('"'))
 }
 
-/// Renders the "Import" section from the import examples that exist.
+/// Renders the "Import" section from the resource's import examples. Skips example files that are missing.
 fn import(name: &str, identity: Option<&IdentitySchema>, files: &Files) -> String {
     let said = [
         ("shell", "With the command:"),
@@ -121,7 +121,6 @@ fn fence(language: &str, text: &str) -> String {
     format!("```{language}\n{}\n```\n\n", text.trim_end())
 }
 
-/// Ends the page with exactly one line break.
 pub(super) fn with_final_newline(page: String) -> String {
     format!("{}\n", page.trim_end())
 }

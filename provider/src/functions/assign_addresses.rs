@@ -146,8 +146,8 @@ fn held(value: &Value) -> Result<CurrentAddresses, FunctionError> {
         };
         let address = text.parse::<Ipv4Addr>().map_err(|_| {
             let message = format!(
-                "In held, machine {machine:?} has {text:?}. Expected the IPv4 address of that machine, such as \
-                 \"192.168.1.210\", or null if it has none"
+                "In the argument held, machine {machine:?} has {text:?} as its address. Expected the IPv4 address \
+                 of that machine, such as \"192.168.1.210\", or null if it has none"
             );
             FunctionError::at(HELD, message)
         })?;

@@ -9,7 +9,7 @@ use crate::lab::{self, POOL};
 use crate::observer::Observer;
 use crate::scenario::Context;
 
-/// Recreates the cluster that a release left behind. Returns the names of the instances, except the agents.
+/// Recreates the Incus objects in the fixture of an earlier homelab release. Returns the non-agent instances' names.
 pub(super) fn restore(
     context: &Context,
     observer: &Observer,
@@ -68,8 +68,8 @@ pub(super) fn restore(
     Ok(apps.iter().map(|one| text(&one["name"])).collect())
 }
 
-/// Imports the current agent image under the alias of the release's agent image, which is too large for a fixture. As a
-/// side effect, this tests that the current agent can read the release's records.
+/// Imports the current agent image under the alias that `release` used, because the old image is too large for a
+/// fixture. As a side effect, this tests that the current agent can read the records that `release` wrote.
 fn give_agent(context: &Context, observer: &Observer, release: &Release) -> Result<()> {
     context.programs.agent()?;
     let alias = format!("homelab-agent/{}", release.version);

@@ -15,7 +15,7 @@ use crate::scenarios::exec_in;
 
 const DOWNLOAD: Duration = Duration::from_secs(20);
 
-/// How long a download must go on after traffic has switched to the new workload. An idle workload drains sooner.
+/// How long a download from the old workload lasts after traffic has switched. Draining an idle workload takes less.
 const AFTER_SWITCH: Duration = Duration::from_secs(8);
 
 const PATIENCE: Duration = Duration::from_secs(90);
@@ -75,7 +75,8 @@ fn roll_during_a_download(site: &Site<'_>, client: &Client) -> Result<()> {
     downloaded
 }
 
-/// Upgrades an exclusive app. The old workload must answer until it stops, and the new one before it is healthy.
+/// Upgrades an exclusive app. The old workload must answer until it stops. The new one must answer even before its
+/// health check passes.
 fn exclusive(context: &Context, lab: &Lab, name: &str) -> Result<()> {
     let proxy = context.proxy(name, lab)?;
     let mut site = Site::new(context, lab, name, 8102)?;
@@ -84,7 +85,7 @@ fn exclusive(context: &Context, lab: &Lab, name: &str) -> Result<()> {
     let (client, old) = (site.client()?, site.image);
     site.next_image();
     site.check = r#"exec = { command = ["test", "-e", "/run/well"] }"#;
-    // The client opens connections only during the apply. Prolong the apply, so that `expect_no_loss` gets enough.
+    // Prolong the apply, because `expect_no_loss` needs enough connections and the client connects only during it.
     site.min_healthy_time = "3s";
     let stop = format!("/1.0/instances/{name}-g0/state").leak();
     proxy.arm(Trap::first_write(stop, TrapTiming::Before, Fault::Hold));

@@ -19,7 +19,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
     for generation in 0..2 {
         site.next_image();
         site.apply()?;
-        // The image has no UDP server, so the test listens in the network of the workload.
+        // The image has no UDP server, so the test binds a socket in the workload's network namespace.
         let state = lab
             .observer()
             .get(&format!("/1.0/instances/datagram-g{generation}/state"))?;

@@ -86,7 +86,7 @@ resource "toy_box" "safe" {{
     ensure!(room.workspace.attributes("toy_box.safe")?["locked"] == true);
     nowhere_in_files(&room, &keys, &shown)?;
 
-    // The write-only key changes only when `key_version` does.
+    // The provider applies a new write-only key only when `key_version` changes, so this plan is empty.
     room.workspace.expect_empty_plan()?;
     room.workspace.deploy(&texts[1])?;
     ensure!(

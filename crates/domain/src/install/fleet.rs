@@ -22,7 +22,7 @@ pub struct Fleet {
     pub apps: Entries<App>,
 }
 
-/// A network, either declared directly or embedded in a machine.
+/// An entry of `networks`, or the `network` attribute of a machine.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Network {
     pub name: Given<String>,

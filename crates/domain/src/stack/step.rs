@@ -66,7 +66,7 @@ pub fn unowned<'a>(
     volumes.filter(|volume| volume.owner.is_none()).collect()
 }
 
-/// Returns the volumes to delete when a stack is destroyed with `delete_volumes`. Spares possible copies of a volume.
+/// Returns the volumes that `delete_volumes` deletes with a stack. Omits any that may be a user's copy of a volume.
 pub fn to_delete<'a>(spec: &StackSpec, observed: &'a ObservedStack) -> Vec<&'a ObservedVolume> {
     let volumes = || observed.volumes.iter();
     let is_data = |one: &&ObservedVolume| {

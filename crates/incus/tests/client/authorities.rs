@@ -14,10 +14,10 @@ use rustls::sign::CertifiedKey;
 use crate::https::profiles;
 use crate::server::{Server, client};
 
-/// The variable with the path of the CA file. It is set only in the child process.
+/// The environment variable that holds the path of the CA file. It is set only when the test reruns itself.
 const AUTHORITIES: &str = "TEST_AUTHORITIES";
 
-/// Root certificates are loaded once per process, so this test reruns itself in a child process.
+/// A process loads its root certificates only once, so this test reruns itself in a child that trusts the test CA.
 #[tokio::test]
 async fn a_renewed_certificate_is_accepted_for_the_name_that_an_authority_vouches_for() {
     let Ok(file) = std::env::var(AUTHORITIES) else {

@@ -1,6 +1,6 @@
 //! The image of the agent, which ships as a file with the provider and with `homelabctl`.
 //!
-//! The fingerprint is computed from the file, so an app can be published before the upload, as with remote images.
+//! The fingerprint is computed from that file, so the agent's spec can be stored before Incus has the image.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -15,7 +15,7 @@ use crate::cluster::Cluster;
 use crate::error::{Error, ImageError};
 use crate::observe;
 
-/// The agent for one architecture.
+/// The agent's image archive for one CPU architecture.
 struct Shipped {
     fingerprint: String,
     archive: Bytes,
@@ -27,7 +27,7 @@ pub(super) async fn resolve(cluster: &Cluster, image: &Image) -> Result<Option<S
     Ok(shipped.map(|shipped| shipped.fingerprint))
 }
 
-/// Returns the fingerprint of an agent image for each member whose architecture differs from that of `declared`.
+/// Maps members to the fingerprint of their agent image. Omits members with the architecture of the image `declared`.
 pub(crate) async fn of_members(
     cluster: &Cluster,
     image: &Image,
@@ -117,8 +117,8 @@ fn file_name(architecture: &str) -> String {
     format!("homelab-agent_{architecture}.tar.gz")
 }
 
-/// The folder with the images of the agent: beside the program that is running, or where `make install` puts them for
-/// `homelabctl`.
+/// Returns the folder with the agent's images: `agent` next to the running program. If that folder is missing and
+/// `../share/homelab/agent` exists, returns the latter, which `make install` creates for `homelabctl`.
 pub fn folder() -> Option<PathBuf> {
     let program = std::env::current_exe().ok()?;
     let beside = program.parent()?.join("agent");

@@ -17,7 +17,7 @@ use crate::observe::Listing;
 /// How long an address found on a machine's interfaces is cached.
 const HOST_CACHE_TTL: Duration = Duration::from_secs(300);
 
-/// Reads bridges, forwards and the addresses of members, once for all apps that ask at the same time.
+/// Reads bridges, network forwards and the addresses of members. Concurrent callers share one read.
 pub(crate) async fn network(cluster: &Cluster, listing: &Listing) -> Result<Arc<Network>, Error> {
     cluster
         .reads

@@ -22,14 +22,14 @@ pub(super) use super::clock::now;
 const RETENTION: Duration = Duration::from_secs(5);
 
 pub(super) struct Job {
-    /// The description that Incus uses.
+    /// The operation's description, worded as in real Incus.
     pub(super) description: &'static str,
     pub(super) project: String,
     /// The member that runs the operation.
     pub(super) location: String,
     /// The URLs of the affected objects, by kind.
     pub(super) resources: Value,
-    /// Whether the operation's URL includes the project. In Incus it does if the request went on to another member.
+    /// Whether the operation's URL includes the project. Real Incus includes it for requests forwarded between members.
     pub(super) names_project: bool,
 }
 
@@ -70,7 +70,7 @@ impl Operations {
         format!("00000000-0000-4000-8000-{:012x}", self.counted)
     }
 
-    /// Removes the first token operation whose id and metadata match. Returns `None` if none matches.
+    /// Removes the first join token operation whose id and metadata satisfy `is_it`. Returns `None` if there is none.
     pub(super) fn end_token(&mut self, is_it: impl Fn(&str, &Value) -> bool) -> Option<()> {
         let mut all = self.by_id.values().map(|one| &one.shown);
         let token = all.find(|one| one.class == "token" && is_it(&one.id, &one.metadata))?;
@@ -179,7 +179,7 @@ fn end(incus: &Incus, id: &str, outcome: Result<Value, ApiError>) {
     incus.events.operation(&project, &location, &told);
 }
 
-/// Sets the metadata of an operation that is about to fail. In Incus, an exec of a missing command fails with metadata.
+/// Sets an operation's metadata before it fails. Real Incus does so, for example, when an exec finds no such command.
 pub(super) fn set_metadata(incus: &Incus, id: &str, metadata: Value) {
     if let Ok(operation) = incus.state().operations.find(id) {
         operation.shown.metadata = metadata;

@@ -1,4 +1,4 @@
-//! The apps that the stories declare.
+//! The app specs that the executor tests apply.
 
 use std::time::Duration;
 

@@ -20,7 +20,7 @@ pub(crate) struct Traffic {
     pub(crate) writes: Vec<Request>,
     /// Chooses the outcome of each write request.
     pub(crate) on_write: Option<Decide>,
-    /// A callback that runs once, after the first request that starts with this text.
+    /// A prefix and a callback. The callback runs once, after the first request whose line starts with the prefix.
     pub(crate) after: Option<(&'static str, Act)>,
 }
 
@@ -58,7 +58,7 @@ impl FaultInjector for Port {
     }
 }
 
-/// Locks the traffic. An assertion that fails in a server task poisons the lock, which fails the test here.
+/// Locks `traffic`. Panics if a failed assertion in a server task has poisoned the mutex, so that the test fails.
 pub(crate) fn lock(traffic: &Mutex<Traffic>) -> MutexGuard<'_, Traffic> {
     traffic.lock().expect("no request breaks an invariant")
 }

@@ -80,8 +80,8 @@ pub(super) fn workloads(
     Value::Map(shown.into_iter().map(element).collect())
 }
 
-/// Returns the running workloads that `before` doesn't list, such as imported ones or those on a new member. A refresh
-/// requests the addresses of only these workloads, so it usually sends no such request.
+/// Returns the running workloads that the prior state `before` doesn't list, such as imported ones. A refresh asks
+/// Incus for the addresses of only these workloads, so most refreshes need no address request.
 pub(super) fn new_workloads(observation: &Observation, before: &Value) -> Observation {
     let is_new = |workload: &&Workload| {
         workload.status == Status::Running && !is_same(workload, before.attr(&workload.place.key()))
@@ -158,7 +158,7 @@ pub(super) fn endpoints(object: &Value, observation: &Observation) -> Value {
     }
 }
 
-/// Builds `endpoints` from `service.address`. Returns `None` if the address is unset, or it or a port is unknown.
+/// Builds `endpoints` from `service.address`. Returns `None` if the address is unset or unknown, or a port is unknown.
 pub(super) fn own_endpoints(object: &Value) -> Option<Value> {
     let service = object.attr("service");
     let address = service.attr("address").as_str()?;

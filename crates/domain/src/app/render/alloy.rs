@@ -30,8 +30,8 @@ const CREDENTIALS: [&str; 2] = ["/etc/alloy/metrics.crt", "/etc/alloy/metrics.ke
 /// Only root may read the files, because they include a private key.
 const MODE: u32 = 0o600;
 
-/// The proxy device that leads to the machine's Incus API, and its address in the container. A workload may have no
-/// other route to its host, for example on a macvlan.
+/// The name of the proxy device through which Alloy reaches its host's Incus API, and the device's listen address in
+/// the container. The device is needed because a container on a macvlan, for example, can't reach its host.
 const DEVICE: &str = "homelab-incus";
 const PROXY_LISTEN: &str = "127.0.0.1:8443";
 
@@ -46,7 +46,7 @@ pub struct Api {
     pub address: String,
     /// The server certificate, in PEM form.
     pub certificate: String,
-    /// The name to verify the certificate against; `None` if it is valid for 127.0.0.1 or has no name.
+    /// The TLS server name that Alloy expects. `None` if the certificate is valid for 127.0.0.1 or contains no name.
     pub server_name: Option<String>,
 }
 
@@ -93,7 +93,7 @@ pub(super) fn collector(
     }
 }
 
-/// Removes the secrets that become files, leaving those that become environment variables.
+/// Returns the secrets that Alloy gets as environment variables: all except the metrics certificate and key.
 pub(super) fn variables(mut named: SecretMap) -> SecretMap {
     named.retain(|name, _| !METRICS_FILES.contains(&name.as_str()));
     named

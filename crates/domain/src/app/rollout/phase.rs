@@ -49,8 +49,8 @@ impl Phase {
     }
 }
 
-/// Returns the phase of the first place that differs from the spec. A serving app with wrong network forwards is
-/// `Degraded`.
+/// Returns the app's phase, which is the phase of the first replica that differs from the spec. If all replicas match
+/// but the network forwards don't, the phase is `Degraded`.
 pub fn of(inputs: &Inputs<'_>) -> Phase {
     match of_workloads(inputs) {
         Phase::Serving if inputs.observation.is_misrouted => Phase::Degraded,

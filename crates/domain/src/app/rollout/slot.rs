@@ -15,7 +15,7 @@ use crate::value::moment::Moment;
 /// The failure reason for a workload that exited.
 const ENDED: &str = "it ended by itself";
 
-/// The failure reason for a candidate that passed its health check, but didn't answer through the forward.
+/// The failure reason for a candidate that passed its health check, but didn't answer on a port of the app's `service`.
 const UNREACHABLE: &str =
     "it did not answer on a port of `service` on which the previous generation answered";
 
@@ -31,7 +31,7 @@ pub enum Slot<'a> {
     Unknown(&'a Workload),
     /// The place has no workload, or only one on an Offline member.
     Missing,
-    /// Workloads to delete: they are marked for deletion, superseded, or neither the newest nor the serving generation.
+    /// Workloads to delete. Each is marked for deletion, has been replaced, or is neither the newest nor serving.
     Leftovers(Vec<&'a Workload>),
     /// A workload that should run is stopped.
     Stopped {
@@ -39,8 +39,8 @@ pub enum Slot<'a> {
         /// Whether the workload has served before. If so, the rollout clears its health stamp before the start.
         served: bool,
     },
-    /// The serving workload needs a restart. Either it is a hung virtual machine, or it runs without the volumes or
-    /// addresses that it gave up for a successor. The `Start` step gives the volumes and addresses back.
+    /// The serving workload needs a restart. Either it is a hung virtual machine, or it still lacks the volumes or
+    /// addresses that a rollout detached for the next generation. The `Start` step attaches them again.
     Hung(&'a Workload),
     /// A workload of the current spec is on trial.
     OnTrial {
@@ -58,7 +58,7 @@ pub enum Slot<'a> {
     Pending,
     /// The old generation of an exclusive app runs next to the candidate, and must stop.
     OldStillRunning(&'a Workload),
-    /// The current revision has failed here, and is not retried.
+    /// The rollout of the current revision has failed at this place, and is not retried.
     Failed {
         failure: &'a FailureRecord,
         /// The workload that served before the failure.
@@ -114,7 +114,7 @@ impl<'a> Inputs<'a> {
         let is_moving = here.iter().any(|one| one.status == Status::Moving);
         match self.classify(place, here) {
             slot @ (Slot::Converged | Slot::Skipped) => slot,
-            // Incus will start the moving workload shortly, and no other may run next to it.
+            // Incus will start the workload after moving it. An exclusive app must not run a second workload.
             _ if is_moving && self.is_exclusive() => Slot::Pending,
             slot => slot,
         }
@@ -172,8 +172,8 @@ impl<'a> Inputs<'a> {
         }
     }
 
-    /// Removes all workloads that are marked for deletion from `live`, and returns those that can be deleted now. A
-    /// stateless app's marked workload that still serves can't be deleted until another workload has passed its trial.
+    /// Takes the workloads that are marked for deletion out of `live`, and returns those that can be deleted now. A
+    /// stateless app keeps a marked workload that still serves, until another workload has passed its trial.
     fn take_pending_deletes(&self, live: &mut Vec<&'a Workload>) -> Vec<&'a Workload> {
         // Fast path: hardly any place has a marked workload.
         if !live
@@ -190,7 +190,7 @@ impl<'a> Inputs<'a> {
         let proven = |workload: &&Workload| {
             is_running(workload) && has_min_healthy_time(workload, self.spec, self.now)
         };
-        // A stateless app keeps its serving workload until a successor has passed. An exclusive app can't run both.
+        // A stateless app keeps its serving workload until a successor passes its trial. An exclusive app can't wait.
         if !self.is_exclusive() && !live.iter().any(proven) {
             pending_delete.retain(|workload| !serves(workload));
         }
@@ -272,8 +272,8 @@ impl<'a> Inputs<'a> {
         }
     }
 
-    /// Whether the workload has served here and has not become healthy again after a restart. The rollout reports it
-    /// and keeps it, because it may hold the only copy of some data.
+    /// Whether the workload served earlier, but has not become healthy again after a restart. The rollout reports the
+    /// failure but keeps the workload, which may hold the only copy of some data.
     fn failed_after_serving(&self, workload: &Workload) -> bool {
         self.work.serves(workload)
             && self.is_up_to_date(workload)
@@ -352,7 +352,7 @@ impl<'a> Inputs<'a> {
         if serving.is_some() && self.memory.steps.unreachable.contains(&candidate.name) {
             return on_trial(Trial::Failed(UNREACHABLE.to_owned()));
         }
-        // An old health stamp doesn't prove that checks ran since, so the rollout record must show no open trial.
+        // A workload whose trial is open in the rollout record isn't proven: checks may have paused since its stamp.
         let alone_and_sustained = serving.is_none()
             && has_min_healthy_time(candidate, self.spec, self.now)
             && !self.work.is_on_trial(candidate);
@@ -363,12 +363,12 @@ impl<'a> Inputs<'a> {
             return Slot::OldStillRunning(rival);
         }
         match candidate.status {
-            // The workload gave up its volumes or addresses, and was then started by hand. Our restart returns them.
+            // A rollout detached its volumes or addresses, and a user then started it. A restart reattaches them.
             Status::Running if alone_and_sustained && candidate.released => Slot::Hung(candidate),
             Status::Running | Status::Other if alone_and_sustained => Slot::Converged,
             Status::Failed if alone_and_sustained => Slot::Hung(candidate),
             Status::Evacuated | Status::Moving if alone_and_sustained => Slot::Skipped,
-            // A candidate stays on trial while Incus moves it, so its deadline also limits the move.
+            // A candidate stays on trial while Incus moves it, so a slow move can miss the trial's deadline.
             Status::Running
             | Status::Failed
             | Status::Other
@@ -406,7 +406,7 @@ impl<'a> Inputs<'a> {
         }
     }
 
-    /// Whether the workload was never started, or another process's start may still be in progress.
+    /// Whether a stopped workload may yet start: it has never run, or another process may be starting it right now.
     fn may_be_starting(&self, workload: &Workload) -> bool {
         !workload.ever_started || self.was_found_stopped(workload)
     }

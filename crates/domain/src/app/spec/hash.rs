@@ -1,6 +1,6 @@
-//! The spec hash, which decides whether a change starts a new generation. An existing spec must keep its hash, or a
-//! rollout replaces its workloads. So a new field must be omitted from the hashed text while it is unset.
-//! The patterns here have no `..`, so a new field doesn't compile until it is classified.
+//! The spec hash, which decides whether a change starts a new generation. A provider upgrade must not change a spec's
+//! hash, or the app's workloads are replaced. So a new field must be left out of the hashed text while it is unset. The
+//! struct patterns here have no `..`, so a new field is a compile error until you decide whether to hash it.
 
 use std::collections::BTreeMap;
 

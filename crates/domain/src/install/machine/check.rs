@@ -60,14 +60,14 @@ fn check_address(machine: &Declared, issues: &mut Vec<Issue>) {
         (Given::Known(_), Given::Absent) => issues.push(Issue::new(
             attribute("address"),
             "A machine in a network has no address",
-            "network is set and address is not. Set address, usually to homelab_network.NAME.assignments[each.key], or \
+            "The machine sets network but not address. Set address, usually to homelab_network.NAME.assignments[each.key], or \
              leave network out and let the machine use DHCP.",
         )),
         (Given::Absent, Given::Absent) if machine.dhcp == Given::Known(false) => {
             issues.push(Issue::new(
                 attribute("dhcp"),
                 "A machine needs an address or DHCP",
-                "dhcp is false, and there is no address. Set network and address, or dhcp = true.",
+                "dhcp is false, and the machine has no address. Set network and address, or set dhcp = true.",
             ));
         }
         _ => {}
@@ -106,7 +106,7 @@ fn check_network(network: &DeclaredNetwork, issues: &mut Vec<Issue>) -> Option<S
         {
             issues.push(Issue::new(
                 path,
-                "An address in the network of a machine is not valid",
+                "The gateway or a DNS server of a machine is not valid",
                 format!("The address {text:?} {error}. Expected an IPv4 address."),
             ));
         }

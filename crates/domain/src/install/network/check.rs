@@ -86,7 +86,7 @@ fn check_presence(config: &Config, kind: Option<Kind>, issues: &mut Vec<Issue>) 
             for (name, absent) in only_lan {
                 if !absent {
                     let detail = format!(
-                        "A network of kind \"overlay\" takes cidr and claims only, and {name} is set. \
+                        "A network of kind \"overlay\" accepts only cidr and claims, but {name} is set. \
                          Remove it, or set kind = \"lan\" for a local network."
                     );
                     issues.push(Issue::new(
@@ -269,7 +269,7 @@ fn check_claims<'a>(
     Some(typed)
 }
 
-/// Checks that a pin is inside the subnet and the range, and is not reserved.
+/// Checks that a pinned address is inside the subnet and `static_range`, and is not reserved.
 fn check_pin(
     text: &str,
     network: &Network<'_>,

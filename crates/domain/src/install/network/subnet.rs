@@ -6,10 +6,10 @@ use core::net::{Ipv4Addr, Ipv6Addr};
 
 use ipnet::{IpAdd, IpSub, Ipv4Net};
 
-/// The largest private network is 10.0.0.0/8. A larger subnet could include unusable addresses, such as loopback.
+/// The shortest allowed prefix, that of 10.0.0.0/8. A larger subnet could include unusable addresses, such as loopback.
 const MIN_PREFIX: u8 = 8;
 
-/// A smaller subnet has no room for the network address, a gateway, a machine and the broadcast address.
+/// The longest allowed prefix. A /30 just fits the network address, a gateway, a machine and the broadcast address.
 const MAX_PREFIX: u8 = 30;
 
 /// An IPv4 subnet from /8 to /30, without host bits.
@@ -92,7 +92,7 @@ impl Subnet {
         self.0.broadcast()
     }
 
-    /// Returns the first host address, which is the hub's in an overlay.
+    /// Returns the first host address. In a WireGuard overlay, the hub gets this address.
     pub(crate) fn first_usable(self) -> Ipv4Addr {
         self.network().saturating_add(1)
     }

@@ -1,11 +1,11 @@
-//! Makes a removal wait for create requests that another process may still send.
+//! Delays the removal of an app while another process may still ask Incus to create one of the app's workloads.
 
 use std::collections::BTreeSet;
 
 use domain::app::observation::Observation;
 use domain::store::rollout_record::RolloutRecord;
 
-/// How many more times a removal lists the instances, a second apart, while a recorded workload has not appeared.
+/// How often a removal lists the instances again, a second apart, to wait for a workload that may still be created.
 const LATE_READS: u32 = 5;
 
 /// The workloads that the rollout record names, but that Incus has not listed yet. Another process may still send a

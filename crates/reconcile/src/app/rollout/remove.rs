@@ -1,4 +1,4 @@
-//! Removes an app whose tombstone is published: runs passes until its workloads are gone, and then deletes its records.
+//! Removes a destroyed app: runs passes until the app's workloads are gone, and then deletes the app's records.
 
 use std::collections::BTreeMap;
 
@@ -29,7 +29,7 @@ pub struct Removed {
 
 /// The state that a removal keeps between passes.
 pub(super) struct Removal {
-    /// The volumes to delete, as last applied. `None` keeps all volumes.
+    /// The app's `volumes` from its last apply, which the removal deletes. `None` keeps all volumes.
     volumes: Option<BTreeMap<String, Volume>>,
     /// The volumes to keep, because they may be copies of the app's data.
     copies: Vec<ObservedVolume>,
@@ -49,8 +49,8 @@ impl Rollout<'_> {
         mut self,
         volumes: Option<BTreeMap<String, Volume>>,
     ) -> Result<Removed, Error> {
-        // Delete unused images now, and again at the end. If the final clean-up is interrupted, OpenTofu doesn't repeat
-        // the destroy, because the app is already gone.
+        // Delete unused images before the removal as well as after it. If the second clean-up is interrupted, it never
+        // runs again: the app is already gone, so OpenTofu doesn't repeat the destroy.
         self.deadline().run_step(image::sweep(self.cluster())).await;
         let mut removal = Removal {
             volumes,
@@ -113,7 +113,7 @@ impl Removal {
 }
 
 /// Fails if an unreachable member has an instance that may belong to the app. Incus can't show the config of such an
-/// instance, so without a rollout record the instance's name is the only evidence.
+/// instance. So if no rollout record lists the instance, this function judges by the instance's name.
 async fn check_silent_members(
     cluster: &Cluster,
     app: &str,

@@ -10,7 +10,7 @@ use crate::value::given::Given;
 use crate::value::issue::{Issue, attribute, item};
 use crate::value::name;
 
-/// The limit for the aliases of an app. Every workload of the stack has them in its hosts file.
+/// The maximum number of aliases per app. Each alias is written to `/etc/hosts` in every workload of the stack.
 const MAX_ALIASES: usize = 32;
 
 pub(super) fn read(
@@ -25,7 +25,7 @@ pub(super) fn read(
         if matches!(r#type, Some(AppType::Agent | AppType::Alloy)) {
             refuse("stack", "An app of this type can't be in a stack", "The app runs on every machine, but a stack runs on only one. Remove `stack`.");
         } else if replicas.is_some_and(|replicas| replicas != Replicas::Count(1)) {
-            refuse("replicas", "An app in a stack has one replica", "All apps of a stack run on one member. Set `replicas = 1`, or remove `stack`.");
+            refuse("replicas", "An app in a stack must have exactly one replica", "All apps of a stack run on one member. Set `replicas = 1`, or remove `stack`.");
         }
         if declared.placement.known().is_some_and(|one| one.group.is_set() || one.member.is_set()) {
             refuse("placement", "An app in a stack can't have a placement", "The app runs on its stack's member. Set `member` in the `homelab_stack` instead.");
@@ -50,7 +50,7 @@ pub(super) fn read_aliases(
         0 => None,
         _ if !declared.stack.is_set() => Some("Aliases are names inside a stack. Set `stack`, or remove `aliases`.".to_owned()),
         _ if r#type == Some(AppType::GenericStateless) => Some(
-            "A stateless app has no name in its stack, because its address changes with each upgrade. Set `type = \"generic-exclusive\"`, or remove `aliases`.".to_owned(),
+            "A stateless app gets no host name in its stack, because its address changes with each upgrade. Set `type = \"generic-exclusive\"`, or remove `aliases`.".to_owned(),
         ),
         count if count > MAX_ALIASES => Some(format!("The app has {count} aliases, and the limit is {MAX_ALIASES}.")),
         _ => None,
@@ -158,7 +158,7 @@ fn check_volume(
         refuse(
             "read_only",
             "A stateless app can't write to a shared volume",
-            "Two generations run during an upgrade, and both would write. Set `read_only = true`, or `type = \"generic-exclusive\"`.",
+            "During an upgrade, the old and the new workload would both write to the volume. Set `read_only = true`, or `type = \"generic-exclusive\"`.",
         );
     }
 }

@@ -48,7 +48,7 @@ pub(super) fn render(seed: &Declared) -> BTreeMap<String, Given<String>> {
     }
 }
 
-/// Renders `{name}.json`, starting from its entry in `extra_files`, if any. Adds `break_glass_certificate` if missing.
+/// Renders `{name}.json` from its entry in `extra_files`, if any, and makes the file trust `break_glass_certificate`.
 fn render_with_certificate(seed: &Declared, name: &str) -> Option<String> {
     let files = if_known(&seed.extra_files)?;
     let declared = files
@@ -72,7 +72,7 @@ fn render_with_certificate(seed: &Declared, name: &str) -> Option<String> {
     if !trusted.iter().any(is_ours) {
         trusted.push(Json::Text(certificate::normalised(ours)));
     }
-    // In schema order, this field comes right after `version`.
+    // IncusOS's schema lists the trusted certificates right after `version`, so keep that order.
     fields.insert(1, (FIELD.to_owned(), Json::List(trusted)));
     to_json(&Json::Object(fields))
 }

@@ -1,5 +1,5 @@
-//! Updates the hosts files of the app's stack in the first pass, and after the app's addresses or running workloads
-//! have changed.
+//! Updates `/etc/hosts` in the workloads of the app's stack. This happens in a rollout's first pass, and again whenever
+//! the app's addresses or running workloads change.
 
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
@@ -39,7 +39,7 @@ impl Passes<'_, '_> {
 }
 
 impl Hosts {
-    /// Updates the hosts files if they may need it. After an error, the next call tries again.
+    /// Updates the hosts files, unless their `Inputs` are unchanged since the last successful update.
     async fn sync(&mut self, rollout: &Rollout<'_>, seen: &Observation) -> Result<(), Error> {
         // If the app has left a stack, update that stack too, to remove the app's names from its hosts files.
         let specs = [Some(rollout.spec), rollout.found.last_good()]

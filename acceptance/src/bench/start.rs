@@ -26,7 +26,7 @@ const ROUNDS: usize = 41;
 
 pub(super) fn run(context: &Context) -> Result<()> {
     let provider = context.programs.provider();
-    // The first start reads the binary from disk.
+    // Don't measure the first start, which is slower because it reads the binary from disk.
     handshake(&provider)?;
     let rounds: Vec<(Duration, f64)> = (0..ROUNDS)
         .map(|_| handshake(&provider))

@@ -63,7 +63,7 @@ impl ProxyListener {
         let client = Client::new(operator)?;
         let (beside, name) = (member.network(), member.name().to_owned());
         let connect = move |accepted: TcpStream| {
-            // Connect from the member's namespace. In the operator's namespace, `at` is the proxy's own address.
+            // Connect from the member's network namespace: only there does the address `at` reach the real Incus.
             let plain = in_network(&beside, || Ok(TcpStream::connect(at)?));
             Ok(Connection {
                 member: name.clone(),

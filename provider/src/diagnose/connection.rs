@@ -85,8 +85,8 @@ pub(crate) fn notice(notice: &Notice) -> Diagnostic {
         Notice::Lapsed {
             endpoint, lapse, ..
         } => Diagnostic::warning(format!("The certificate of {endpoint} {lapse}")).detail(
-            "The provider accepts the certificate because `server_fingerprints` lists it. Add the fingerprint of a new \
-             certificate to that list, then renew the certificate with `incus cluster update-certificate`.",
+            "The provider accepts the certificate because `server_fingerprints` lists it. To renew it, create a new \
+             certificate, add the new fingerprint to that list, then run `incus cluster update-certificate`.",
         ),
         other => Diagnostic::warning(capitalised(&other.to_string())),
     }
@@ -96,8 +96,8 @@ pub(crate) fn notice(notice: &Notice) -> Diagnostic {
 pub(crate) fn two_clusters(error: &Error) -> Diagnostic {
     Diagnostic::error("The provider's settings name two clusters").detail(format!(
         "{} All resources of a provider block must be on one cluster. If you renewed the cluster's certificate or \
-         replaced the cluster, add the new fingerprint to `server_fingerprints`. If `remote` points to a different \
-         cluster than the state does, change it back. Resources on another cluster need a provider block of their own.",
+         replaced the cluster, add the new fingerprint to `server_fingerprints`. If you pointed `remote` at another \
+         cluster, change `remote` back. Resources on another cluster need a provider block of their own.",
         with_causes(capitalised(&error.to_string()), error.source())
     ))
 }

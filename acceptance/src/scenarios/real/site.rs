@@ -38,7 +38,7 @@ impl Site {
     pub(crate) fn turn_off_br_netfilter(&self) -> Result<()> {
         for member in self.lab.members() {
             process::in_network(&member.network(), || {
-                // A kernel without the module has no such folder.
+                // Ignore a read error, because `/proc/sys/net/bridge` exists only if `br_netfilter` is loaded.
                 let settings = fs::read_dir("/proc/sys/net/bridge").into_iter().flatten();
                 for setting in settings {
                     fs::write(setting?.path(), "0")?;

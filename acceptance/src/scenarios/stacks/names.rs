@@ -155,7 +155,7 @@ pub(super) fn kept_address(context: &Context) -> Result<()> {
     let workspace = context.workspace_on(&lab, "kept-address", "validate-kept-address")?;
     let hcl = |image| container("keeper", "exclusive", image, "");
     workspace.deploy(&hcl(VERSION_1))?;
-    // Imitate an earlier release, which let Incus choose the IP and MAC addresses.
+    // Imitate a workload from an earlier provider release, which let Incus choose the IP and MAC addresses.
     let card = json!({ "devices": { "eth0": { "type": "nic", "network": NETWORK } } });
     observer.stop("keeper-g0")?;
     observer.request_and_wait("PATCH", "/1.0/instances/keeper-g0", Some(&card))?;

@@ -7,7 +7,7 @@ use super::{app, stack};
 use crate::lab::{Incus, Lab};
 use crate::scenario::Context;
 
-/// An entry point that writes its name into each mounted shared folder, and serves `/shared`.
+/// A container script that writes a file named `$0` into `/shared` and `/own`, if mounted, and serves `/shared`.
 const SCRIPT: &str = "trap 'exit 0' TERM; for d in /shared /own; do test ! -d $d || echo $0 >$d/$0 || exit 1; done; httpd -f -p 8080 -h /shared & wait";
 
 pub(super) fn writers(context: &Context) -> Result<()> {

@@ -26,7 +26,7 @@ pub use files::{SOCKET_PATH, SOCKET_PROFILE, tunnel_key};
 pub use release::{NEWEST_FIELDS, OLDEST_SUPPORTED};
 
 impl Declared {
-    /// Validates the known values and returns all issues. The machine's issues are under the path `machine`.
+    /// Validates the known values and returns all issues. The path of an issue about the machine starts at `machine`.
     pub fn check(&self) -> Vec<Issue> {
         check::check(self)
     }
@@ -39,14 +39,14 @@ impl Declared {
     /// Renders the files by name, such as `install.json`. A file is unknown while any value in it is unknown. `keys` is
     /// `None` until the keys are generated. Don't use the result if `check` reports issues.
     ///
-    /// A file that may not exist, for example while `update` is unknown, is listed as unknown.
-    /// [`Declared::file_names_are_known`] says whether the names are final.
+    /// If an unknown attribute, such as `update`, decides whether a file exists, the file is listed as unknown.
+    /// [`Declared::file_names_are_known`] says whether the list of files is final.
     pub fn render(&self, keys: Option<&Keys>) -> BTreeMap<String, Given<String>> {
         files::render(self, keys)
     }
 
-    /// Returns the name of the seed file, such as `operations-center.json`, that makes an application other than Incus
-    /// trust the break-glass certificate. Seeds from early provider versions lack this file.
+    /// If the machine runs an IncusOS application other than Incus, returns the file that makes this application trust
+    /// the break-glass certificate, such as `operations-center.json`. Early provider versions didn't write the file.
     pub fn trust_file(&self) -> Option<String> {
         let application = files::trusting_application(self);
         application.known().map(|name| format!("{name}.json"))

@@ -1,5 +1,5 @@
 //! The last error of an app, stored as the profile `status.<app>` when a rollout fails. The last write wins.
-//! It is for display. The only decision that reads it is whether to pull an image again.
+//! The error is shown to users. Rollouts read it only to decide whether to pull an image again.
 
 use serde::{Deserialize, Serialize};
 

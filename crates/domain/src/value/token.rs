@@ -41,9 +41,9 @@ pub enum Error {
         "The token is incomplete: its length of {length} characters or its padding is not valid for base64"
     )]
     CutOff { length: usize },
-    #[error("The token is base64 of {length} bytes that are not JSON")]
+    #[error("The token decodes to {length} bytes that are not JSON")]
     NotJson { length: usize },
-    #[error("The token is base64 of JSON, but of {found} instead of an object")]
+    #[error("The JSON in the token is {found} instead of an object")]
     NotAnObject { found: &'static str },
     #[error(
         "The token adds a client to the trust store (`incus config trust add`). For a join token, run `incus cluster \
@@ -60,7 +60,7 @@ pub enum Error {
     },
     #[error("The field {field} of the token is empty")]
     EmptyField { field: &'static str },
-    #[error("The field fingerprint of the token is not 64 hexadecimal digits")]
+    #[error("The fingerprint in the token is not 64 hexadecimal digits")]
     Fingerprint,
 }
 

@@ -281,7 +281,7 @@ async fn a_client_without_endpoints_says_so() {
     assert!(error.to_string().ends_with("none is configured"), "{error}");
 }
 
-/// Incus serves no other client on its socket while one client has connected and sent nothing.
+/// The client must close a connection on which it sent nothing, because such a connection blocks the socket of Incus.
 #[tokio::test]
 async fn a_withheld_request_keeps_no_silent_connection() {
     let server = Server::start(C1, profiles);

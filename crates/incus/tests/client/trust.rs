@@ -1,4 +1,4 @@
-//! Tests that the expected cluster takes precedence over the cluster that answers first.
+//! Tests that a client uses the cluster that it was told to expect, even if another cluster's endpoint answers first.
 
 use std::error::Error as _;
 
@@ -74,7 +74,7 @@ async fn pins_override_the_stored_cluster() {
         ..Trust::default()
     };
     let client = client_with_trust(&[&renewed.endpoint], trust);
-    // A client with a pinned fingerprint ignores `expect_cluster`, so contradictory calls succeed.
+    // With `server_fingerprints` set, the client ignores `expect_cluster`, so calls for different clusters all succeed.
     for kept in [C1, C2, C1] {
         let expected = client.expect_cluster(fingerprint(kept));
         expected.expect("pins override the stored cluster");

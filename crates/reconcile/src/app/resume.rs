@@ -33,7 +33,7 @@ pub(crate) async fn resume_within(
     scope: Scope,
 ) -> Result<(), Error> {
     let cluster = &context.cluster;
-    // Refuse an app whose workloads are in another Incus project, because they would all seem to be missing.
+    // Refuse an app outside `cluster.project`: the rollout wouldn't find the app's workloads in that project.
     admission::check_may_change(cluster, record, app)?;
     let resumed = record
         .resume_info()
@@ -70,7 +70,7 @@ pub(crate) async fn resume_within(
     Ok(())
 }
 
-/// The secrets that a declaration refers to.
+/// Returns the secrets that the fleet project stores for `spec`.
 async fn stored_secrets(
     cluster: &Cluster,
     spec: &AppSpec,

@@ -12,7 +12,7 @@ use crate::context::clock;
 
 pub(super) async fn file(cluster: &Cluster, target: &ProbeTarget, path: &str) -> Option<Probe> {
     let name = target.name.as_str();
-    // Check the state first, because the file still looks fresh for a while after the workload has stopped.
+    // Check first that the workload runs, because the heartbeat file of a just stopped workload still looks fresh.
     if let Err(why) = running(cluster, target).await? {
         return Some(Probe::Unhealthy(why));
     }
@@ -34,7 +34,7 @@ pub(super) async fn file(cluster: &Cluster, target: &ProbeTarget, path: &str) ->
     })
 }
 
-/// Returns why the file is not a valid heartbeat. Prefers the member's clock, because the local clock may be wrong.
+/// Returns why the heartbeat file fails the check. Takes the current time from the response of Incus, if possible.
 fn fault(age: &Age, started_at: Option<Moment>) -> Option<String> {
     if matches!(age.kind.as_str(), "directory" | "symlink") {
         return Some(format!("is a {}, not a file", age.kind));

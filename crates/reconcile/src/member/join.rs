@@ -32,7 +32,7 @@ pub(super) async fn bootstrap(
     Ok(())
 }
 
-/// Pins the new cluster certificate, which replaces the machine's own.
+/// Makes the client expect the new cluster's certificate, which the machine serves after its bootstrap.
 async fn pin(cluster: &Cluster, machine: &Client) {
     let Ok(server) = machine.send(server::get()).await else {
         // The machine may be restarting its listener, so skip pinning its certificate. The client then trusts the first
@@ -40,8 +40,7 @@ async fn pin(cluster: &Cluster, machine: &Client) {
         return;
     };
     if let (true, Some(fingerprint)) = (server.environment.server_clustered, machine.cluster()) {
-        // If the client already expects another cluster, it keeps that pin and reports the mismatch on the next
-        // request.
+        // Ignore a mismatch with an already pinned cluster, because the client reports it on the next request.
         let _ = cluster.client.expect_cluster(fingerprint);
     }
 }
@@ -90,7 +89,7 @@ pub(super) async fn join(context: &Context, step: &Join) -> Result<(), Error> {
         .finish(request::join(&join))
         .await
     {
-        // Nothing was sent.
+        // The machine was unreachable and never got the join request, so this doesn't count as a join attempt.
         Err(Error::Incus(cause @ incus::Error::Unreachable { .. })) => Err(not_begun(cause)),
         done => ignore_interrupted(done.map(drop), doing),
     }

@@ -17,10 +17,10 @@ use crate::context::Context;
 use crate::context::deadline::Deadline;
 use crate::error::{Error, StepError};
 
-/// The default poll interval. Installing a machine takes minutes, and querying it takes a second.
+/// The default poll interval. Polling faster wouldn't help, because installing a machine takes minutes.
 pub(super) const PAUSE: Duration = Duration::from_secs(2);
 
-/// The poll interval after a version mismatch. Each join attempt costs a token, and an update takes minutes.
+/// The poll interval while a machine's Incus version differs from the cluster's. Each retry uses up a join token.
 const LONG_PAUSE: Duration = Duration::from_secs(10);
 
 /// The poll interval while waiting for a bootstrap or a join, which usually ends quickly.
@@ -30,12 +30,12 @@ const SHORT_PAUSE: Duration = Duration::from_millis(250);
 pub enum PassOutcome {
     /// The machine is a member, and no step is left.
     Settled {
-        /// User-facing descriptions of the declared settings that it still lacks.
+        /// The declared settings that the member still lacks, described for the user.
         missing: Vec<String>,
         /// The last snapshot of the cluster.
         view: Box<ClusterSnapshot>,
     },
-    /// Something has to happen elsewhere first.
+    /// No step is possible yet. The caller waits, and then starts the next pass.
     Waiting(Waiting),
     /// A person or another process has to act first.
     Refused(Refusal),
@@ -48,9 +48,8 @@ pub enum RemovalOutcome {
         /// Warnings for the operator.
         warnings: Vec<removal::Warning>,
     },
-    /// Something has to happen elsewhere first.
+    /// The removal can't continue yet, for example while the member is being evacuated.
     Waiting(removal::Waiting),
-    /// The removal was refused.
     Refused(removal::Refusal),
     /// Another configuration owns the member, and nothing was changed.
     Foreign,
@@ -58,9 +57,9 @@ pub enum RemovalOutcome {
 
 /// Executes steps until the member matches its declaration or has to wait.
 ///
-/// The first observation needs no permit, so an unreachable machine delays no other member. Steps run under the permit,
-/// so one process changes one member at a time, the bootstrap first. The declaration is published as soon as the
-/// cluster lists the member.
+/// Steps run under a lock (the permit), so this process changes one member at a time, the bootstrap member first. The
+/// pass first reads the machine without that lock, so an unreachable machine delays no other member. The pass stores
+/// the member's spec in the fleet project as soon as the cluster lists the member.
 ///
 /// # Errors
 /// A failed step, which the next pass retries. `StepError::MemberStopped` between two steps. `StepError::OtherOwner`,
@@ -156,9 +155,9 @@ fn to_outcome(
 
 /// Executes removal steps until the member is gone or has to wait. `applied` is the last applied `on_destroy`.
 ///
-/// Without `force`, deletes nothing that belongs to other owners. Writes the tombstone before the first step, and
-/// checks before each step that no apply has added the member again. A removal that is refused or cancelled before its
-/// first step writes nothing.
+/// Without `force`, deletes no instances or volumes of other owners. Before the first step, marks the member as
+/// destroyed in the fleet project (the tombstone). Before each later step, checks that no apply has added the member
+/// again. A removal that is refused or cancelled before its first step writes nothing.
 ///
 /// # Errors
 /// A failed step, which the next pass retries. `StepError::MemberStopped` or `StoreError::Overtaken` between two steps.
@@ -182,7 +181,7 @@ pub async fn remove(
         }
         attempts.update_timers(spec, &observation);
         attempts.record_other_removals(changes.others_leave());
-        // Without a cluster there is no fleet project to read, and the decision is to wait.
+        // Check the owner only if a cluster was found, because the owner is stored in the cluster's fleet project.
         if observation.cluster.is_some() && tombstone.is_foreign(cluster).await? {
             return Ok(RemovalOutcome::Foreign);
         }
@@ -234,7 +233,7 @@ async fn perform(
     {
         Some(Ok(())) => Ok(()),
         Some(Err(error)) => attempts.record_failure(step, error),
-        // The call ended before the step began, or while Incus was still running it.
+        // The deadline expired or the apply was cancelled, either before the step or while Incus was running it.
         None => Err(stopped(spec, step)),
     }
 }

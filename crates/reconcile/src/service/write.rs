@@ -26,10 +26,10 @@ use crate::error::{Error, RolloutError};
 /// The maximum number of tries when another process overwrites a change.
 const MAX_ROUNDS: usize = 10;
 
-/// How many times the forward is written before a new workload that doesn't answer counts as failed.
+/// The maximum number of tries to point a forward at a new workload, before that workload counts as unreachable.
 const MAX_SWITCHES: usize = 3;
 
-/// The pause before a written forward is verified, so that a concurrent write of the old ports has time to arrive.
+/// The pause between writing a forward and reading it back. Without it, the read could miss a competing write.
 const SETTLE: Duration = Duration::from_millis(500);
 
 /// Writes the app's ports into each route's forward. Returns the new workloads that are unreachable through a forward.
@@ -38,8 +38,8 @@ pub(crate) async fn forward(
     app: &str,
     routes: &[Route],
 ) -> Result<Vec<String>, Error> {
-    // A member may give up an address only after the member that takes over has its forward. So write the routes with
-    // `hands_over` last.
+    // A route with `hands_over` makes its member pass the address to another member, whose forward must exist by
+    // then. So write those routes last.
     let (leaving, others): (Vec<&Route>, Vec<&Route>) =
         routes.iter().partition(|route| route.hands_over);
     let mut unreachable = Vec::new();
@@ -123,8 +123,8 @@ impl<'a> Writer<'a> {
             .iter()
             .map(|rule| rule.port)
             .partition(|port| before.has(*port));
-        // Check that no program on the member listens on the new ports. Skip the check after an interrupted change,
-        // because a leftover rule of this app would look like such a program.
+        // Check that no program on the member listens on the new ports. Skip the check if the last write of the forward
+        // was interrupted: the app's own leftover rule could accept the connection, like a listening program.
         if route.is_on_host && !before.is_pending {
             let used = in_use(dialer, self.listen, new).await;
             self.refuse(
@@ -166,7 +166,7 @@ impl<'a> Writer<'a> {
         }))
     }
 
-    /// Writes `share` as the app's ports. Returns `false` if the current ports aren't `expected`, or after a lost race.
+    /// Writes `share` as the app's ports. Returns `false` if the current ports aren't `expected` or a write conflicts.
     async fn write(&self, share: &Share, expected: Option<&Share>) -> Result<bool, Error> {
         let cluster = self.fence.cluster();
         let ForwardKey {

@@ -1,4 +1,4 @@
-//! The stack-related steps of an app: before it is published, before its rollout, and before a workload starts.
+//! Checks and prepares an app that belongs to a stack: at preflight, before a rollout, and before a workload starts.
 
 use domain::app::observation::Observation;
 use domain::app::preflight::Facts;
@@ -50,8 +50,7 @@ pub(crate) fn is_about_placement(spec: &AppSpec, issue: &Issue) -> bool {
 /// Reads the stack that an app belongs to, before the app's rollout. `None` if the app is in no stack.
 ///
 /// # Errors
-/// If the stack or one of its volumes is gone and the app needs a new workload. Existing workloads can start without
-/// them.
+/// If the app needs a new workload, but the stack or one of the stack's volumes is gone.
 pub(crate) async fn of_rollout(
     cluster: &Cluster,
     spec: &AppSpec,

@@ -1,6 +1,5 @@
-//! Admission: whether this process may publish the next revision of an app. A refusal changes nothing.
-//!
-//! `domain::store::entry` decides.
+//! Checks whether this process may publish the next revision of an app. The checks write nothing. The rules are in
+//! `domain::store::entry`.
 
 use domain::app::spec::AppSpec;
 use domain::store::entry::{self, Refusal};
@@ -10,7 +9,7 @@ use crate::error::{Error, StoreError};
 use crate::observe::{self, Listing};
 use crate::store::AppRecord;
 
-/// Returns the revision number for a create.
+/// Checks that the app may be created, and returns the number of the revision to publish.
 ///
 /// # Errors
 /// `StoreError::Refused` if the app exists, this provider may not change it, or it has workloads that the fleet project
@@ -28,8 +27,8 @@ pub(crate) fn create(
     Ok(number)
 }
 
-/// Returns the next revision number for an update by the configuration `owner`. The first update after an import of
-/// instances is checked like a create.
+/// Checks that the OpenTofu configuration `owner` may update the app, and returns the next revision number. If the
+/// update adopts imported Incus instances, it is checked like the creation of an app.
 ///
 /// # Errors
 /// As for [`create`], or if the app is gone or has another owner.

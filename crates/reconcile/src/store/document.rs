@@ -43,7 +43,7 @@ pub(super) fn fleet(profiles: &[Profile]) -> Fleet {
     let (records, mut named): (Vec<_>, Vec<_>) = named
         .into_iter()
         .partition(|(name, _)| name.kind == Kind::Work);
-    // Keep only the highest revision of each name, but keep all secrets, because revisions refer to them by number.
+    // Keep only the highest revision of each entry. Keep all revisions of secrets, because a spec may use an older one.
     named.dedup_by(|(lower, _), (higher, _)| {
         lower.kind != Kind::Secret && (lower.kind, &lower.name) == (higher.kind, &higher.name)
     });
@@ -168,7 +168,7 @@ pub(super) fn write_entry<D: Document>(entry: &Entry<D>) -> Result<Keys, Error> 
     Ok(keys)
 }
 
-/// Returns the keys that mark a revision as applied and created.
+/// Returns the profile keys that store `applied` and the time `created`. Omits the key of a value that is `None`.
 pub(super) fn marks(applied: Option<&Applied>, created: Option<Moment>) -> Result<Keys, Error> {
     let mut keys = Keys::new();
     if let Some(applied) = applied {

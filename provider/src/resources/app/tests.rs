@@ -196,7 +196,7 @@ fn refresh_reports_what_an_apply_would_refuse() {
             "serving",
             false,
         ),
-        // The app was destroyed in a different Incus project. It stays in the state while it has workloads there.
+        // A destroyed app outside the provider's Incus project stays in the state while it still has workloads.
         (
             record(Some(buried(elsewhere.clone())), recorded),
             &in_other,
@@ -259,7 +259,7 @@ fn refresh_reads_addresses_only_of_new_workloads() {
     assert_eq!(again, shown, "known addresses should be kept");
 }
 
-/// The fleet project may still say `delete_volumes = true` after the user turned it off, which changes only the state.
+/// Turning `delete_volumes` off changes only the OpenTofu state, so a `true` in the fleet project may be outdated.
 #[test]
 fn import_never_enables_delete_volumes() {
     let on_destroy = |delete: bool| {

@@ -109,16 +109,16 @@ fn waiting_warning(plan: &Plan<'_>) -> Diagnostic {
 
 fn parallelism_warning() -> Diagnostic {
     Diagnostic::warning(format!("More than {PARALLELISM} machines join in one apply")).detail(format!(
-        "OpenTofu changes {PARALLELISM} resources at a time. If that many members are waiting to join, OpenTofu never \
-         gets to the bootstrap member, which creates the cluster. Run `tofu apply -parallelism=N`, with N above the \
-         number of members."
+        "OpenTofu changes {PARALLELISM} resources at a time. Joining members can fill all these slots while they wait \
+         for the cluster, so the bootstrap member never gets to create it. Run `tofu apply -parallelism=N`, with N \
+         above the number of members."
     ))
 }
 
 fn two_members_warning(change: &str) -> Diagnostic {
     Diagnostic::warning(format!("{change} the cluster has two members, and does not survive the loss of either")).detail(
-        "Only one of two members votes. If the voting member fails, the other accepts no changes. Use one member, or \
-         at least three. Ignore this if the plan adds or removes more members.",
+        "With two members, only one is a database voter. If the voter fails, the cluster accepts no changes. Use one \
+         member, or at least three. Ignore this if the plan adds or removes more members.",
     )
 }
 

@@ -85,14 +85,14 @@ pub(super) fn path(value: &Value) -> Option<&str> {
     value.attr("output").attr("path").as_str()
 }
 
-/// Returns the SHA-256 of a file, or `None` if it is unreadable or empty. The private state stores this digest to
-/// recognise the file, even if it is encrypted.
+/// Returns the SHA-256 of a file, or `None` if the file is unreadable or empty. The provider keeps this digest in the
+/// private state, so that it can detect changes to a seed file without decrypting the file.
 pub(super) fn digest(path: &str) -> Option<String> {
     let content = fs::read(path).ok().filter(|content| !content.is_empty())?;
     Some(sha256(content))
 }
 
-/// Whether the file exists and has the digest `noted`. Without a digest, any non-empty file matches.
+/// Whether the file exists and has the digest `noted`. If `noted` is `None`, any non-empty file matches.
 pub(super) fn file_matches(path: &str, noted: Option<&str>) -> bool {
     match (digest(path), noted) {
         (Some(seen), Some(noted)) => seen == noted,
@@ -182,7 +182,7 @@ impl Outputs {
                 "The seed of machine {machine} could not be written"
             ))
             .detail(format!(
-                "{error} Check that you can write to the folder, and apply again."
+                "{error} Check that you can write to the folder of `output.path`, and apply again."
             ))
             .at(tfplugin::Path::new("output").attr("path"))
         })?;
@@ -206,8 +206,8 @@ impl Outputs {
             return Some(
                 Diagnostic::warning(format!("The provider didn't delete the seed of machine {machine}"))
                     .detail(format!(
-                        "{path} has changed since the provider wrote it. Remove it by hand if it is not needed: it may \
-                         hold the machine's secrets."
+                        "{path} has changed since the provider wrote it. Remove it by hand unless you still need it, \
+                         because the file may hold the machine's secrets."
                     )),
             );
         }

@@ -115,7 +115,7 @@ fn check_identity(
     let dispute = match (stored.name == name, recorded == uuid) {
         (true, true) => return Ok(()),
         (false, false) => return Err(None),
-        // A delayed create request has recreated a deleted workload. Accept the instance, so that it gets deleted.
+        // A delayed request has recreated a workload that is due for deletion. Accept it, so the rollout deletes it.
         (true, false) if stored.pending_delete => return Ok(()),
         (true, false) => Dispute::Replaced {
             name: name.to_owned(),

@@ -116,7 +116,7 @@ impl Simulation<'_> {
         }
     }
 
-    /// Returns the time until the first running trial passes.
+    /// Returns the time until the next candidate has been healthy for `min_healthy_time`.
     fn time_to_first_promotion(&self) -> Option<Duration> {
         let on_trial = |workload: &&Workload| {
             let probes = &self.memory.health.probes;

@@ -24,8 +24,8 @@ pub struct Volume {
     /// The size in bytes. If absent, the pool's default applies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub size: Option<u64>,
-    /// The owner of the volume's root folder. If absent, a new volume of an OCI container belongs to the user of the
-    /// process.
+    /// The owner of the volume's root folder. If absent, a new volume of an OCI container belongs to the user that the
+    /// container runs as.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<Owner>,
 }
@@ -58,8 +58,8 @@ pub fn volume_name(app: &str, place: Option<&str>, volume: &str) -> String {
     }
 }
 
-/// Whether `name` is the Incus name of `volume` at `place`. Names are compared because a volume's copy has the same
-/// config keys. Replica 0 may also use the name without an ordinal, from when the app had only one replica.
+/// Whether `name` is the Incus name of `volume` at `place`. Only the name tells a volume from its copy, which has the
+/// same config keys. Replica 0 also matches the name without an ordinal, which an app with one replica uses.
 pub fn is_volume_name(app: &str, place: &Place, volume: &str, name: &str) -> bool {
     let alone = *place == Place::FIRST && name == volume_name(app, None, volume);
     alone || name == volume_name(app, Some(&place.key()), volume)
@@ -80,7 +80,7 @@ pub fn check_data_not_moved(
     if per_node(declared) != per_node(published) && seen.iter().any(is_declared) {
         let detail = format!(
             "`replicas` changes from {} to {}. Per-node apps and apps with a replica count use different volumes, so the \
-             new ones would be empty. Declare an app with another name and copy the data, or change `replicas` back.",
+             app would start empty. Declare an app with another name and copy the data, or change `replicas` back.",
             published.replicas, declared.replicas
         );
         let summary = "This change would leave a volume's data behind";
@@ -129,8 +129,8 @@ pub(crate) fn find_outside_pool<'a>(
     volumes().find(is_outside)
 }
 
-/// Returns the message for a volume whose data is not in `pool`. The message tells the user to declare the old pool
-/// again before a destroy, because `tofu destroy` first runs a normal plan, which would fail with this error.
+/// Returns the error message for a volume whose data is not in `pool`. The advice restores the old `pool` before the
+/// destroy, because `tofu destroy` starts with a normal plan, which would fail with this same error.
 pub(crate) fn wrong_pool_message(seen: &ObservedVolume, pool: &str) -> String {
     let ObservedVolume {
         name: there,
@@ -138,9 +138,9 @@ pub(crate) fn wrong_pool_message(seen: &ObservedVolume, pool: &str) -> String {
         ..
     } = seen;
     format!(
-        "The volume {there} is in the pool {its_pool}, and is declared to be in {pool}, where it would be empty. Set \
+        "The volume {there} is in the pool {its_pool}, but the declared pool is {pool}, where it would be empty. Set \
          `pool = {its_pool:?}`, or give the volume another name to start with an empty one. To move the data, declare \
-         the old pool again and destroy the app without its volumes. Then run `incus storage volume move \
+         the old pool again, and destroy the app but keep its volumes. Then run `incus storage volume move \
          {its_pool}/{there} {pool}/{there}`, declare the new pool, and apply."
     )
 }
@@ -154,7 +154,7 @@ fn two_pools_message(other: &ObservedVolume, pool: &str) -> String {
     format!(
         "A volume {name} exists both in the pool {its_pool} and in the newly declared pool {pool}. The provider can't \
          tell which one holds the data. Rename the copy (`incus storage volume rename POOL {name} NEW-NAME`). The \
-         provider then ignores it."
+         provider then uses the volume that kept its name."
     )
 }
 

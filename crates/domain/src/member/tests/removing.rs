@@ -109,7 +109,7 @@ fn daemon_volumes_are_unset_and_deleted_before_the_member() {
     check(empty, NOTHING, "do: remove b");
 }
 
-/// Data may be lost only if `force` was applied earlier.
+/// A removal that could lose data is refused, unless an earlier apply has set `on_destroy.force`.
 #[test]
 fn possible_data_loss_blocks_the_removal() {
     let hosts = |status| {
@@ -140,7 +140,7 @@ fn possible_data_loss_blocks_the_removal() {
     let tank_data = holds("tank", "default", "data");
     check(tank_data, FORCE, "do: remove b by force");
 
-    // A volume named `logs` belongs to the daemon only on IncusOS, in the pool `local` of the default project.
+    // IncusOS's own volume `logs` is in the pool `local` of the default project. Any other `logs` is user data.
     let in_other_project = holds("local", "web", "logs");
     check(in_other_project, NOTHING, &refused("local/logs"));
     let in_other_pool = holds("tank", "default", "logs");

@@ -70,8 +70,8 @@ async fn refusal(cluster: &Cluster, name: &str, trial: &DryRun) -> Result<Option
         Err(incus::Error::Refused { code, message, .. }) if code == BAD_REQUEST => {
             Ok(Some(message))
         }
-        // After a 403, skip the dry run, because the client may not create profiles. After a second name conflict, the
-        // settings are valid, because Incus validates them before it checks the name.
+        // A 403 means that this client isn't allowed to create profiles, so skip the dry run. A name conflict means
+        // that the settings are valid, because Incus validates the settings before it checks the profile's name.
         Err(error) if error.status() == Some(403) || error.is_conflict() => Ok(None),
         Err(error) => {
             delete(cluster, name).await;

@@ -27,7 +27,7 @@ impl Judge {
         })
     }
 
-    /// A process may delete a volume only if it is a destroy with volume deletion on, and the volume belongs to `web`.
+    /// Only a destroy with `delete_volumes` may delete volumes, and only the volumes of the app `web`.
     pub(super) fn a_volume_is_deleted_only_on_request(&self, who: char, line: &str) -> Judged {
         let is_allowed = self.may_delete_volumes.contains(&who) && line.contains("/custom/web-");
         let holds = is_allowed || !line.starts_with("DELETE");

@@ -36,7 +36,7 @@ pub(super) fn read(
     volumes.for_each(|(name, _)| check_name(name, declared, issues));
     let read = read_each(&declared.volumes, |name, volume| match volume.from_stack {
         Given::Absent => read_one(name, volume, issues).map(Some),
-        // Skip a volume with `from_stack`: the code that validates the stack attributes reads it.
+        // A volume with `from_stack` belongs to the stack, so it is validated together with the attribute `stack`.
         Given::Known(_) => Some(None),
         Given::Unknown => None,
     })?;
@@ -118,7 +118,7 @@ fn read_one(name: &str, volume: &DeclaredVolume, issues: &mut Vec<Issue>) -> Opt
         issues.push(Issue::new(
             at(name, "read_only"),
             "Only a shared volume can be read-only",
-            "An unshared read-only volume would stay empty. Set `from_stack`, or remove `read_only`.",
+            "No other app can write to this volume, so it would stay empty. Set `from_stack`, or remove `read_only`.",
         ));
     }
     Some(Volume {

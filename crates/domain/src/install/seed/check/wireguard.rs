@@ -27,7 +27,7 @@ pub(super) fn check(
             "The public key of the hub is not valid",
             // Don't quote the value: the user may have pasted a private key, which looks like a public key.
             format!(
-                "The text {error}. Expected what `wg pubkey` prints on the hub: 44 characters of base64, the last of them \"=\"."
+                "The key {error}. Expected what `wg pubkey` prints on the hub: 44 characters of base64, the last of them \"=\"."
             ),
         ));
     }
@@ -37,7 +37,7 @@ pub(super) fn check(
         issues.push(Issue::new(
             attribute_path(&["wireguard", "keepalive"]),
             "The keepalive of the overlay is too long",
-            format!("It is {seconds} seconds. Expected 1 to 65535, or 0 for none; 25 works with most NAT routers."),
+            format!("The keepalive is {seconds} seconds. Expected 1 to 65535, or 0 for none; 25 works with most NAT routers."),
         ));
     }
 }
@@ -177,7 +177,7 @@ enum EndpointError {
     MissingPort,
     #[error("has a port that is not a number from 1 to 65535")]
     Port,
-    #[error("has a host that is neither a DNS name nor an address (an IPv6 one in brackets)")]
+    #[error("has a host that is neither a DNS name nor an address (IPv6 addresses need brackets)")]
     Host,
     #[error("has an address that no hub can have")]
     Unusable,

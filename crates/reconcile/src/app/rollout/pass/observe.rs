@@ -23,7 +23,7 @@ use crate::observe::{self, Listing};
 const MAX_RELISTS: u32 = 3;
 
 impl Passes<'_, '_> {
-    /// Reads the app. Returns `None` after a pause if the read has failed temporarily or can't be trusted.
+    /// Reads the app. After a temporary error or a possibly outdated result, pauses and returns `None`.
     pub(super) async fn observe(&mut self) -> Result<Option<Observation>, Error> {
         let started_at = Instant::now();
         self.now = clock::now();
@@ -74,14 +74,14 @@ impl Passes<'_, '_> {
         target.facts.annotate(spec, &mut observation);
         if !spec.volumes.is_empty() {
             observation.volumes = observe::volumes(cluster, &spec.name).await?;
-            // Sort volumes in the expected pool first, because a volume of the same name in another pool is a backup.
+            // If several pools have a volume of the same name, sort the declared pool first. The others hold backups.
             observation.volumes.sort_by_key(|seen| {
                 let declared = spec.volumes.get(&seen.volume);
                 declared.and_then(|declared| cluster.pool_of(declared)) != Some(seen.pool.as_str())
             });
         }
         if is_exclusive(spec) {
-            // Read the facts again in each pass, because other apps may take host ports and addresses meanwhile.
+            // Other apps may have taken host ports or addresses since the last pass, so read `Facts` again.
             let facts = preflight::facts(cluster).await?;
             observation.occupied = occupied_members(spec, &facts, &observation);
         }

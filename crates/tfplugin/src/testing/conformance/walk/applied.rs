@@ -95,7 +95,7 @@ impl ResourceClient {
                 ..Object::none()
             };
             let (seen, said) = self.read(&guess).await?;
-            // `read` may just return `guess`, so only a different state proves that an object exists.
+            // A provider's `read` may return its input unchanged, so only a changed state proves that an object exists.
             if !said.has_errors() && !seen.state.is_null() && seen.state != guess.state {
                 let seen = format!(
                     "The failed create returned a null state, but a read finds {}.",
@@ -248,7 +248,7 @@ impl ResourceClient {
             let applied = self.apply(&Value::Null, &planned, object).await;
             let (left, said) = applied.map_err(|one| one.after(step))?;
             if said.has_errors() && rule == Rule::StateLeft {
-                // This is the first of the two destroys. It may return an error without breaking a rule.
+                // A provider may refuse to destroy an existing object. Only an error in the second destroy is a bug.
                 return Ok(());
             }
             if said.has_errors() || !left.state.is_null() {

@@ -54,7 +54,7 @@ pub(crate) struct Write {
     /// The age identity file that decrypts the seed
     #[arg(long, value_name = "FILE")]
     identity: Option<PathBuf>,
-    /// Confirm that the device may be erased by repeating its name, such as sdb
+    /// Confirm that the output device may be erased. Give its name, such as sdb for /dev/sdb
     #[arg(long, value_name = "NAME")]
     yes: Option<String>,
     /// How much of the image to read back and compare. The default is full for a device, and seed for a file
@@ -109,7 +109,7 @@ pub(crate) enum ImageError {
         #[source]
         source: io::Error,
     },
-    #[error("{path} is not {name} any more: the device has changed. Nothing was written")]
+    #[error("{path} is not {name} any more: the path now leads to a different device. Nothing was written")]
     Changed { path: PathBuf, name: String },
     #[error("Creating a temporary file next to {path} failed")]
     Make {
@@ -194,7 +194,8 @@ fn write_image(write: &Write, base: &Base, files: &Files) -> Result<String, Imag
         }
     };
     Ok(format!(
-        "Wrote {}: {verb}.\nIt contains the {} files of the seed: {}.\nThe installer takes a whole disk of at least 50 GiB, which must have no partition table.",
+        "Wrote {}: {verb}.\nIt contains the {} files of the seed: {}.\nThe installer uses a whole disk of the \
+         machine. That disk needs at least 50 GiB and must have no partition table.",
         write.output.display(),
         files.len(),
         names(files)
@@ -252,8 +253,9 @@ fn write_volume(write: &Write, files: &Files) -> Result<String, ImageError> {
         _ => media::write_output(&write.output, format, files, &[])?,
     }
     Ok(format!(
-        "Wrote {}: a volume {} with {}.\nDetach it when the installation is done: otherwise the machine runs the \
-         installer again. The installer takes a whole disk of at least 50 GiB, which must have no partition table.",
+        "Wrote {}: a volume labelled {} with the files {}.\nDetach it after the installation, or the machine runs \
+         the installer again. The installer uses a whole disk of the machine. That disk needs at least 50 GiB and must \
+         have no partition table.",
         write.output.display(),
         media::VOLUME_LABEL,
         names(files)
@@ -312,8 +314,8 @@ fn check_output(write: &Write, size: u64, sector: Option<u64>) -> Result<Kind, I
     Ok(target.kind)
 }
 
-/// Opens a device exclusively, so that nothing can mount it. Fails if it is already mounted, or if the path now names
-/// another device than the one that was checked.
+/// Opens a device exclusively, so that nothing can mount it. Fails if the device is already mounted, or if `path` no
+/// longer leads to `judged`, the device that passed the safety checks.
 fn open_device(path: &Path, judged: &Device) -> Result<File, ImageError> {
     let failed = |source| ImageError::OpenDevice {
         path: path.to_owned(),

@@ -166,7 +166,7 @@ fn parse_list<T>(
             // Reject a null element. Skipping a null fingerprint could make the client accept any server.
             None => diagnostics.push(
                 Diagnostic::error(format!("An element of {name} is null"))
-                    .detail("Give it a value, or remove it from the list.")
+                    .detail("Give the element a value, or remove it from the list.")
                     .at(at),
             ),
         }

@@ -88,7 +88,7 @@ impl Connection {
                 let client = self.client.owner()?;
                 let host = process::parent(client).filter(|_| trap.deed == Fault::KillHost);
                 let root = host.unwrap_or(client);
-                // If the test itself is the client, don't kill it.
+                // Never kill the test process, which may itself be the client of this connection.
                 if root != std::process::id() {
                     process::kill_and_wait(&process::with_descendants(&[root]))
                         .map_err(io::Error::other)?;

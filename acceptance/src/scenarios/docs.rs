@@ -49,7 +49,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
 ];
 
-/// Without this block, OpenTofu looks for the provider in its default namespace.
+/// The `required_providers` block. Without it, OpenTofu would look for `homelab` in the default registry namespace.
 const REQUIREMENT: &str = "terraform {\n  required_providers {\n    homelab = { source = \"homelab-ops/homelab\" }\n  }\n}\n";
 
 fn examples(context: &Context) -> Result<()> {

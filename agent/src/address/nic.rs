@@ -85,7 +85,7 @@ pub(super) fn up() -> io::Result<NetworkInterface> {
         .find(|one| one.name == NAME);
     let nic =
         nic.ok_or_else(|| io::Error::other(format!("the container has no interface {NAME}")))?;
-    // Disable IPv6, or a router would give the NIC an address. A kernel without IPv6 has no such file.
+    // Disable IPv6, or a router would give the NIC an address. Ignore errors, because the kernel may lack IPv6.
     let _ = fs::write(format!("/proc/sys/net/ipv6/conf/{NAME}/disable_ipv6"), "1");
     // `struct nlmsghdr` and `struct ifinfomsg` of rtnetlink(7).
     let message: [&[u8]; 7] = [

@@ -1,6 +1,7 @@
 //! `homelabctl logs`: prints the console output of an app's workloads. With `--follow`, it continues across rollouts.
 //!
-//! Incus clears a console on each read. So `logs` skips a workload on trial: a failed rollout must quote its output.
+//! Incus clears a console on each read. So `logs` skips a workload whose health a rollout is checking: if the rollout
+//! fails, its error must quote that workload's output.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write as _};
@@ -19,7 +20,7 @@ use super::Result;
 use super::connection::Connection;
 use super::replica::Selection;
 
-/// How often `--follow` reads the consoles. It must get a workload's last lines before a rollout deletes the workload.
+/// How often `--follow` reads the consoles. Short enough to get a workload's last lines before a rollout deletes it.
 const READ_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The number of console reads after which `--follow` lists the workloads again.
@@ -150,7 +151,8 @@ impl Printer {
             }
             if !self.force && is_being_checked(workload, &record) {
                 self.note(format!(
-                    "a rollout is checking {name}, and needs its output to report a failure. Wait for the result, or use --force."
+                    "skipping workload {name}: a rollout is checking its health and needs its output to report a \
+                     failure. Wait for the rollout, or use --force."
                 ));
                 return false;
             }

@@ -146,7 +146,7 @@ fn a_refused_command_writes_nothing() {
     );
 }
 
-/// The path can point to another device between the check and the open.
+/// A path such as `/dev/sdb` can lead to a different device after the safety checks, before the command opens it.
 #[test]
 fn opening_fails_if_the_device_has_changed() {
     let home = home();
@@ -158,7 +158,7 @@ fn opening_fails_if_the_device_has_changed() {
     }
 }
 
-/// A used USB stick has signatures of old file systems, both right after a small volume and at the end of the device.
+/// A used USB stick can have old file system signatures just past the new seed volume, and at the end of the stick.
 #[test]
 fn writing_a_volume_erases_old_signatures() {
     const MIB: usize = 1 << 20;

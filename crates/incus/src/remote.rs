@@ -28,7 +28,7 @@ pub struct Remote {
     /// The addresses in the order in which the `incus` client tries them; at least one.
     pub endpoints: Vec<Endpoint>,
     /// The client certificate, and the server certificate that the user accepted when adding the remote.
-    /// The server certificate is not a pin: if the OpenTofu state names another cluster, the state takes precedence.
+    /// If the OpenTofu state records a different cluster, the client expects that cluster instead of this certificate.
     pub trust: Trust,
 }
 
@@ -146,7 +146,7 @@ impl ClientPaths {
         let home = || set("HOME").map(|home| home.join(".config"));
         let shared = || match std::env::consts::OS {
             "windows" => set("APPDATA"),
-            // Older clients use `~/.config` on macOS too.
+            // Older versions of the `incus` client use `~/.config` on macOS too.
             "macos" => set("HOME")
                 .map(|home| home.join("Library/Application Support"))
                 .filter(|folder| folder.join("incus").exists())
@@ -161,7 +161,7 @@ impl ClientPaths {
         })
     }
 
-    /// Looks up a remote by name. If `given` is set, it is used instead of the `incus` client's own certificate.
+    /// Looks up a remote by name. `given` is a client certificate to use instead of the one that `incus` has stored.
     ///
     /// # Errors
     /// Fails if the remote does not exist, is an image server, or needs an interactive login.

@@ -70,7 +70,7 @@ pub fn unpack(reader: impl Read) -> Result<Files, UnpackError> {
     }
     let mut archive = tar::Archive::new(first.as_slice().chain(&mut reader));
     let files = entries(&mut archive);
-    // Read to EOF, because only the last block proves that an encrypted seed is complete.
+    // Read past the end of the archive to EOF, because decryption detects a truncated seed only at the last block.
     let rest = files.and_then(|files| {
         let rest = archive.into_inner();
         io::copy(&mut { rest }, &mut io::sink()).map_err(UnpackError::Read)?;

@@ -31,7 +31,7 @@ pub(crate) enum Error {
     #[error("binding the socket {}", .0.display())]
     Bind(PathBuf, #[source] io::Error),
     #[error(
-        "placing the socket in {}: its path would be longer than {} bytes; set PLUGIN_UNIX_SOCKET_DIR \
+        "placing the socket in {}: the socket's path would be longer than {} bytes; set PLUGIN_UNIX_SOCKET_DIR \
          to a shorter path", .0.display(), LONGEST_PATH - 1
     )]
     PathTooLong(PathBuf),
@@ -72,7 +72,8 @@ impl Socket {
         })
     }
 
-    /// Sends new connections to the returned receiver until it is dropped. Dropping the `TempDir` removes the socket.
+    /// Returns a receiver of new connections, and a `TempDir` that removes the socket when dropped. Dropping the
+    /// receiver stops accepting connections.
     pub(crate) fn accept(
         self,
         acceptor: Option<TlsAcceptor>,

@@ -26,7 +26,7 @@ pub(crate) fn volumes_kept(name: &str, project: &str, volumes: &[ObservedVolume]
         )
     };
     Diagnostic::warning(format!("The destroy kept the volumes of app {name}")).detail(format!(
-        "A new app with the same name uses them again. To delete the data, run:\n{}",
+        "A new app with the same name reuses these volumes. If you want to delete their data, run:\n{}",
         volumes.iter().map(command).collect::<String>()
     ))
 }

@@ -69,7 +69,7 @@ impl Site {
         Ok(site)
     }
 
-    /// Switches to the provider and `homelabctl` binaries of `context`, which belong to another release.
+    /// Switches to a different homelab release: uses the provider and `homelabctl` binaries of `context` from now on.
     pub(crate) fn switch_to(&mut self, context: &Context) -> Result<()> {
         context.programs.agent()?;
         self.homelabctl = context.programs.homelabctl()?;

@@ -90,7 +90,7 @@ fn run_json(text: &str) -> Result<Value> {
     serde_json::from_str(text).context("parsing the outputs")
 }
 
-/// Returns a `wg-quick` configuration in the format of `wg setconf` with `private_key` added, and the `Address` value.
+/// Converts a `wg-quick` configuration for `wg setconf` and adds `private_key`. Also returns the removed `Address`.
 fn stripped(config: &str, private_key: &str) -> (String, String) {
     let of = |line: &str| line.strip_prefix("Address = ").map(str::to_owned);
     let address = config.lines().find_map(of).unwrap_or_default();

@@ -16,10 +16,10 @@ use std::net::SocketAddrV4;
 
 use super::lan::{AgentMacs, Mac, Message, Segment};
 
-/// The old agent cancels a handover after 5 s (20 election ticks) without an answer from another agent.
+/// The agent that offers an address cancels the handover if no other agent answers for 5 s (20 election ticks).
 const TIMEOUT_TICKS: usize = 20;
 
-/// The old connections have finished after 2 s without a packet.
+/// Connections from before the handover count as finished after 2 s (8 election ticks) without a packet.
 const IDLE_TICKS: usize = 8;
 
 /// A handover stops draining after this many new connections, because the agent keeps each of them in memory.

@@ -6,8 +6,8 @@ use super::history::{History, SETTLE_TIMEOUT, TRUST_TIMEOUT};
 use super::observation::{Candidate, Cluster, Server};
 use super::spec::MemberSpec;
 
-/// Returns the server if it trusts the provider and matches `server_fingerprint`. Otherwise returns a wait or a
-/// refusal.
+/// Returns the machine's Incus server if that server trusts the provider and matches `server_fingerprint`. Otherwise
+/// returns the decision to wait or to refuse the join.
 pub(super) fn trusted_server<'a>(
     spec: &MemberSpec,
     candidate: &'a Candidate,
@@ -46,8 +46,8 @@ fn is_clustered(candidate: &Candidate) -> bool {
     }
 }
 
-/// Decides for a machine that presents the cluster's certificate but isn't listed under the declared name. It may be
-/// another member, be in the middle of a join, or have missed its own removal.
+/// Decides what to do if a machine presents the cluster's certificate, but no member has the declared name. The machine
+/// may be a member under another name, may still be joining, or may not know that the cluster has removed it.
 pub(super) fn clustered_but_unlisted(
     spec: &MemberSpec,
     cluster: &Cluster,

@@ -15,7 +15,7 @@ pub use parse::Roles;
 /// A snapshot of the cluster and of one machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Observation {
-    /// `None` until a clustered server answers.
+    /// The cluster, or `None` if no server that belongs to a cluster has answered yet.
     pub cluster: Option<Cluster>,
     /// The machine at the declared address.
     pub candidate: Candidate,
@@ -99,17 +99,16 @@ pub struct MemberServer {
     pub config: BTreeMap<String, String>,
 }
 
-/// The version of an Incus server. It must be equal on both sides of a join.
+/// The version of an Incus server. A joining machine must have the same version as the cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Version {
     /// The version number, such as `6.0.4`.
     pub text: String,
-    /// The number of API extensions. Members of a mixed-version cluster list only those that all of them have.
+    /// The number of API extensions. In a mixed-version cluster, only extensions that all members have count.
     pub extensions: usize,
 }
 
 impl Version {
-    /// Returns the major version.
     pub fn major(&self) -> Option<u32> {
         self.text.split('.').next()?.parse().ok()
     }
@@ -164,7 +163,6 @@ pub struct TrustedCertificate {
     pub fingerprint: String,
 }
 
-/// The type of a trusted certificate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TrustKind {
     Client,

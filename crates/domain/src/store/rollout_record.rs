@@ -41,7 +41,7 @@ pub struct RolloutRecord {
     /// Whether the agent has written this record.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub by_agent: bool,
-    /// Set when the rollout has ended with an error, which means that no apply is working on the app.
+    /// Set when the rollout has ended with an error. While this field is set, no apply is working on the app.
     #[serde(rename = "setback", default, skip_serializing_if = "Option::is_none")]
     pub failed_attempt: Option<FailedAttempt>,
     /// The workloads that the rollout of this revision had to kill.
@@ -105,7 +105,7 @@ pub struct WorkloadRecord {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TrialStart {
     pub began_at: Moment,
-    /// The revision that began the trial. A later revision restarts the trial, because health checks paused in between.
+    /// The app revision under which the trial began. A newer revision restarts the trial, as health checks had paused.
     pub revision: u64,
 }
 
@@ -131,8 +131,8 @@ pub struct FailureRecord {
 impl RolloutRecord {
     /// Whether this record is for an older revision than `revision`.
     ///
-    /// When two processes race to write a record, the loser calls this on the winner's record. If true, the loser
-    /// continues, because the winner will see the newer revision and stop. If false, the loser stops.
+    /// If two processes race to write, the loser calls this on the winner's record, with its own revision. If true, the
+    /// loser continues, because the winner will see the newer revision and stop. If false, the loser stops.
     pub fn is_older_than(&self, revision: u64) -> bool {
         self.revision < revision
     }
@@ -143,7 +143,6 @@ impl RolloutRecord {
         (clock.revision == self.revision).then_some(clock.began_at)
     }
 
-    /// Returns the record of one workload.
     pub fn workload_record(&self, place: &Place, generation: u64) -> Option<&WorkloadRecord> {
         self.slots
             .get(place)?
@@ -184,7 +183,6 @@ impl RolloutRecord {
         })
     }
 
-    /// Marks a workload for deletion.
     pub(crate) fn mark_pending_delete(&mut self, workload: &Workload) {
         let known = self.workload_record(&workload.place, workload.generation);
         let trial = known.and_then(|made| made.trial);
@@ -192,7 +190,6 @@ impl RolloutRecord {
         (made.trial, made.pending_delete) = (trial, true);
     }
 
-    /// Whether the workload is marked for deletion.
     pub fn is_pending_delete(&self, workload: &Workload) -> bool {
         self.workload_record(&workload.place, workload.generation)
             .is_some_and(|made| made.pending_delete && made.name == workload.name)

@@ -16,9 +16,9 @@ pub enum Error {
     Digits(usize),
     #[error("has its digits in unusual groups")]
     Groups,
-    #[error("is all zeros, which is the address of no network card")]
+    #[error("is all zeros, which no network card has")]
     Zero,
-    #[error("is the broadcast address, which means every network card")]
+    #[error("is the broadcast address, which reaches all network cards instead of naming one")]
     Broadcast,
     #[error("is a multicast address (its first byte is odd), which no network card has")]
     Multicast,

@@ -24,9 +24,9 @@ pub(super) struct EndpointCache(Mutex<CachedEndpoint>);
 
 #[derive(Default)]
 struct CachedEndpoint {
-    /// The endpoint in use, as its index and its cluster. `None` until a health check passes, and after a failure.
+    /// The current endpoint's index and cluster. `None` until a health check passes, and after a failed request.
     good: Option<(usize, KnownCluster)>,
-    /// The index at which the next search starts.
+    /// The index of the endpoint that the next search for a healthy endpoint checks first.
     first: usize,
 }
 
@@ -68,7 +68,7 @@ impl Client {
         // The lock is held during the search, so concurrent callers wait for one search and share its result.
         let mut known = self.choice.0.lock().await;
         if let Some((index, cluster)) = &known.good {
-            // Another caller may have set a different expected cluster since the last request.
+            // Check the cached endpoint again, because another caller may have changed which cluster is expected.
             if self.trusted.check_cluster(cluster).is_ok() {
                 return Some(*index);
             }
@@ -82,8 +82,8 @@ impl Client {
         Some(index)
     }
 
-    /// Starts the health checks of the endpoints one after another, and returns the first endpoint that passes. A slow
-    /// check is not cancelled when the next one starts, because all endpoints may be equally slow.
+    /// Returns the first endpoint that passes the health check. If a check is slow, the check of the next endpoint
+    /// starts too. The slow check keeps running, because all endpoints may be equally slow.
     async fn search(
         &self,
         known: &CachedEndpoint,

@@ -66,7 +66,7 @@ pub(super) async fn tcp(
     })
 }
 
-/// The address to check, or why the workload has none. `None`: Incus did not answer.
+/// Returns the address to check, or the reason why the workload has none. Returns `None` if Incus did not answer.
 async fn address(
     cluster: &Cluster,
     target @ ProbeTarget {

@@ -309,7 +309,7 @@ async fn a_workload_without_an_address_is_not_healthy_yet() {
     assert_eq!(why(http(&incus, 80).await), expected);
 }
 
-/// A Docker bridge inside the workload often has the same address as one on this machine, which would then answer.
+/// Docker bridges in the workload and on the checking machine often share an address, so the wrong one would answer.
 #[tokio::test]
 async fn ignores_addresses_of_guest_created_interfaces() {
     let incus = Incus::start(ONLY_DOCKER, &[]);
@@ -448,7 +448,7 @@ async fn exited_workload_fails_every_check() {
     assert_eq!(incus.seen(), vec![state; 4]);
 }
 
-/// Just after a restart, Incus briefly returns errors for workloads that are still running.
+/// Just after the Incus daemon restarts, it briefly returns errors for workloads that are still running.
 #[tokio::test]
 async fn incus_error_gives_no_result() {
     let incus = Incus::start(BUSY, &[]);

@@ -32,7 +32,7 @@ pub struct Publication {
 }
 
 impl Publication {
-    /// `is_new` says that `owner` has never owned the member.
+    /// Prepares to publish `spec`. `is_new` is true if the configuration `owner` has never owned this member.
     pub fn new(spec: &MemberSpec, owner: String, is_new: bool) -> Self {
         Self {
             member: spec.name.clone(),
@@ -60,8 +60,8 @@ impl Publication {
         self.has_per_node_apps
     }
 
-    /// Publishes the declaration if the cluster lists the member. Only the first call checks an unlisted member's
-    /// owner.
+    /// Publishes the declaration if the cluster lists the member. While the member is not listed, only the first call
+    /// checks whether another configuration owns the member.
     ///
     /// # Errors
     /// `StepError::OtherOwner` if another configuration owns the member. `StoreError::Overtaken` if another apply was
@@ -106,7 +106,7 @@ impl Publication {
         Ok(())
     }
 
-    /// Records in the revision that the member's create has finished. If given, stores `declaration` as applied.
+    /// Marks the member as created in its published revision. If `declaration` is given, also stores it as applied.
     ///
     /// # Errors
     /// `StoreError::Overtaken` if a newer revision was published meanwhile.
@@ -118,7 +118,6 @@ impl Publication {
         let Some(entry) = &self.entry else {
             return Ok(());
         };
-        // This revision is already marked as applied.
         let applied = entry.applied.as_ref().map(|applied| applied.revision);
         if applied == Some(entry.revision) {
             return Ok(());
@@ -183,8 +182,8 @@ impl Tombstone {
         }
     }
 
-    /// Deletes the revisions before the tombstone. Ignores errors, because the member is gone and the next write for
-    /// this name deletes leftovers.
+    /// Deletes the member's revisions that are older than its tombstone. Ignores errors: the member is already removed,
+    /// and the next write for a member of the same name deletes any remaining revisions.
     pub(super) async fn clear(&self, cluster: &Cluster) {
         let action = self.found.as_ref().map(|found| &found.action);
         if let Some(RemovalAction::AlreadyDeleted(tombstone)) = action {
@@ -206,7 +205,7 @@ impl Tombstone {
     }
 }
 
-/// Publishes a revision, and deletes expired tombstones. The next write repeats a deletion that fails.
+/// Publishes a revision, and deletes expired tombstones. If a deletion fails, the next write tries it again.
 async fn publish(
     cluster: &Cluster,
     member: &str,

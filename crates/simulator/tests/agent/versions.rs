@@ -59,7 +59,8 @@ async fn expect_upgrade_first(site: &Site) {
     assert!(agents.iter().all(|one| one.image != OLD), "{agents:#?}");
 }
 
-/// A user also gets this refusal if OpenTofu runs with `-parallelism=1` and applies the app before the agent.
+/// An apply refuses a setting that the running agents can't read. With `-parallelism=1`, a user also gets this refusal
+/// if OpenTofu applies the app before it upgrades the agents.
 #[tokio::test(start_paused = true)]
 async fn without_an_upgrade_the_apply_refuses_soon_and_changes_nothing() {
     let site = with_old_agents().await;

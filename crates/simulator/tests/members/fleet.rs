@@ -61,7 +61,7 @@ impl Fleet {
         }
     }
 
-    /// Starts the machines, and creates a cluster on the first one as its seed would.
+    /// Starts the machines. The first machine creates a cluster, as if it had booted with a bootstrap seed.
     pub(crate) async fn with_cluster(names: &[&str]) -> Self {
         let fleet = Self::fresh(names).await;
         fleet[names[0]].create_cluster();
@@ -110,7 +110,7 @@ impl Fleet {
         }
     }
 
-    /// Returns the connection of a new process, with every machine as an endpoint.
+    /// Returns a new cluster client without cached state. Every machine is one of its endpoints.
     pub(crate) fn cluster(&self) -> Cluster {
         self.cluster_beside(None)
     }
@@ -133,7 +133,7 @@ impl Fleet {
         Cluster::new(Client::new(endpoints), settings)
     }
 
-    /// Runs one pass as a new process.
+    /// Runs one pass of a join, as a provider process that has just started and made no attempts yet.
     pub(crate) async fn pass(&self, spec: &MemberSpec) -> Result<PassOutcome, Error> {
         self.pass_after(spec, &mut Attempts::default()).await
     }

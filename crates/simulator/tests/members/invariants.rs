@@ -8,7 +8,7 @@ use crate::fleet::Fleet;
 use crate::site::NAMES;
 use crate::traffic::Request;
 
-/// Asserts that `request` neither creates a second join token for `machine`, nor joins it unless it is empty and ready.
+/// Asserts that `machine` gets no second join token, and is empty and ready if `request` joins it to the cluster.
 pub(crate) fn invariant_only_an_empty_and_ready_machine_joins(
     request: &Request,
     machine: &Machine,
@@ -48,7 +48,7 @@ fn trusted(first: &Machine) -> Vec<String> {
     )
 }
 
-/// The cluster has three complete members, still has all foreign objects, and has no leftovers of failed joins.
+/// Asserts that three members are fully set up, unrelated objects still exist, and failed joins left nothing behind.
 pub(crate) fn invariant_settled_means_complete(fleet: &Fleet) {
     let first = &fleet["a"];
     let expected = ["client b", "server a", "server b", "server c", "server z"];

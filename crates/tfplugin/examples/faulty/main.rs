@@ -37,7 +37,7 @@ type AnyError = Box<dyn std::error::Error>;
 async fn main() -> Result<ExitCode, AnyError> {
     let fault = std::env::var("TFPLUGIN_FAULT").unwrap_or_default();
     if fault == "prints-before-the-handshake" {
-        // The test kills this process after the bad handshake. Start no toy provider, because it would be left running.
+        // Return before starting the toy provider. The test kills this process, which would leave the toy running.
         print("Hello!\n")?;
         return Ok(ExitCode::SUCCESS);
     }

@@ -24,7 +24,7 @@ const VALUES: &[(&str, Name, &[u8])] = &[
         &[2],
     ),
     ("OpenEphemeralResource", Some((1, "toy_key")), &[2]),
-    // `RawState.json` and `DynamicValue.msgpack` are both field 1, so the same bytes work for these RPCs.
+    // The next three RPCs take a `RawState`. Its `json` is field 1 like `DynamicValue.msgpack`, so the same bytes work.
     ("UpgradeResourceState", Some((1, "toy_box")), &[3]),
     ("UpgradeResourceIdentity", Some((1, "toy_box")), &[3]),
     ("MoveResourceState", Some((5, "toy_box")), &[4]),
@@ -224,7 +224,7 @@ async fn accepts_a_200_mib_value_and_rejects_a_257_mib_message() {
         .call_raw("ValidateResourceConfig", request)
         .await;
     assert!(refused.is_err());
-    // The provider holds about three copies: the HTTP/2 frames, the message and the decoded value.
+    // The provider holds the 200 MiB value about three times: as HTTP/2 frames, as a message, and decoded.
     assert!(
         peak_memory_mib(&toy.host) < 900,
         "{} MiB",

@@ -16,7 +16,6 @@ use super::model::{declaration, declared, name, owner as owner_of};
 use super::{private, state};
 use crate::{diagnose, owner};
 
-/// The context of one member change: the cluster, the concurrent changes and the OpenTofu call.
 pub(super) struct ChangeContext<'a> {
     pub(super) cluster: &'a Cluster,
     pub(super) changes: &'a Changes,
@@ -104,7 +103,7 @@ pub(super) async fn update(work: &ChangeContext<'_>, request: UpdateRequest) -> 
     let ends = work.ends(declared(&request.planned).deadlines().update);
     let view = match member::apply(&work.member(&ends), wanted).await {
         Ok(settled) if settled.missing.is_empty() => settled.view,
-        // The member still lacks something. Fail, because the plan showed `missing` as an empty list.
+        // Part of the member's setup is still missing. Fail, because the plan promised an empty `missing` list.
         Ok(settled) => {
             return failed(diagnose::still_missing(&spec.name, &settled.missing).into());
         }
@@ -203,7 +202,7 @@ fn final_state(mut state: Value, spec: &MemberSpec, view: &ClusterSnapshot) -> A
         let known = !value.is_unknown();
         state.set_attr(&name, if known { value } else { Value::Null });
     }
-    // Store `unsettled = false`. The next refresh sets it again if the fleet project shows an unfinished change.
+    // Store `unsettled = false`. The next refresh sets it to true if the fleet project shows an unfinished change.
     Applied::new(state).private(private::encode(view, false))
 }
 
@@ -212,7 +211,7 @@ fn spec_of(object: &Value) -> Result<MemberSpec, Diagnostics> {
     declared(object).spec().map_err(|error| match error {
         SpecError::Refused(issues) => diagnose::issues(&issues),
         SpecError::Unknown => Diagnostic::error(format!(
-            "The declaration of member {} is not known at apply",
+            "The declaration of member {} has unknown values during the apply",
             name(object)
         ))
         .detail("OpenTofu sent unknown values during the apply, which should never happen. Please report this as a bug.")

@@ -57,7 +57,7 @@ pub(super) fn imported(declaration: &Json, owner: &str) -> Value {
         (attribute.name.clone(), value.unwrap_or(Value::Null))
     };
     let mut object = Value::Object(schema().attributes.iter().map(read).collect());
-    // Don't import `delete_volumes = true`: the user may have turned it off since the fleet project stored it.
+    // Don't import `delete_volumes = true`. The stored value may be outdated, and would let a destroy delete data.
     if deletes_volumes(&object) {
         object.set_attr("on_destroy", Value::Null);
     }
@@ -71,9 +71,9 @@ pub(super) fn imported(declaration: &Json, owner: &str) -> Value {
 pub(super) struct Private {
     /// The stack as of the last refresh.
     pub(super) seen: Option<RefreshedStack>,
-    /// The name of the new stack during a replacement. The plan of the create sets it, and the destroy reads it.
+    /// During a replacement, the new stack's name. Planning the new stack sets it, and destroying the old one reads it.
     pub(super) successor: Option<String>,
-    /// The certificate fingerprint of the stack's cluster, and its host if a trusted CA issued the certificate.
+    /// The fingerprint of the cluster's certificate. If a trusted CA issued the certificate, also the cluster's host.
     pub(super) cluster: Option<(String, Option<String>)>,
 }
 

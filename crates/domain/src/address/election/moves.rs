@@ -43,7 +43,7 @@ impl Election {
             return;
         };
         let reply = match (say, &mut *state) {
-            // The offer is from a second agent on this member. Only one of the two agents may hand the address over.
+            // Two agents on this member must not both hand the address over. If both try, the lower NIC MAC wins.
             (Message::Offer, _) if from.member == own.member => {
                 if !is_leaving(state) || from.nic < own.nic {
                     *state = State::standby(now);

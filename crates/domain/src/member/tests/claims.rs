@@ -35,7 +35,7 @@ fn entry(mark: char) -> MemberEntry {
     }
 }
 
-/// Formats an action. `Publish` becomes `a r4` (owner, revision), or `a r4+` if it keeps `created` and `applied`.
+/// Formats an action. `a r4` means that owner `a` publishes revision 4. A `+` means `created` and `applied` are set.
 fn describe(claim: &EntryAction) -> String {
     match claim {
         EntryAction::Wait => "wait".to_owned(),
@@ -171,7 +171,7 @@ fn a_member_is_foreign_if_another_owner_has_a_finished_entry() {
         (Some('f'), Some("a"), false),
         (Some('f'), Some("b"), true),
         (Some('f'), None, true),
-        // The first update of a member that was imported without an entry has failed.
+        // A member was imported while the fleet project had no entry for it. Its first update then failed.
         (Some('u'), None, false),
         (Some('u'), Some("b"), false),
         (Some('t'), Some("b"), false),

@@ -42,7 +42,7 @@ pub(super) struct Outcome {
     pub(super) observation: Observation,
     /// The addresses that the last health checks have seen.
     pub(super) addresses: Addresses,
-    /// Whether the agent has left a replica unchanged because its policy forbids the change.
+    /// Whether the agent skipped a change to a replica because the agent's policy forbids that change.
     pub(super) is_partial: bool,
 }
 
@@ -65,7 +65,7 @@ pub(super) struct Passes<'r, 'a> {
     hosts: hosts::Hosts,
     records: record::Attempts,
     addresses: Addresses,
-    /// The names of the workloads that Incus is known to be no longer creating.
+    /// The names of the workloads whose create operation in Incus is known to have ended.
     created: BTreeSet<String>,
     /// The errors of failed creates, by instance name.
     create_errors: BTreeMap<String, incus::Error>,
@@ -124,7 +124,7 @@ impl<'r, 'a> Passes<'r, 'a> {
 
     async fn new(rollout: &'r mut Rollout<'a>, goal: Goal<'r>) -> Self {
         let mut memory = Memory::default();
-        // If another process began this rollout, restart the health timers: that process used its own clock.
+        // If another process began this rollout, restart the health timers, because its clock may differ from ours.
         memory.health.has_gap = rollout.found.work.revision == rollout.revision;
         Self {
             goal,

@@ -52,7 +52,7 @@ pub(super) enum Origin {
     Nothing,
     /// An existing image, with its type: `container` or `virtual-machine`.
     Image(String),
-    /// An image that doesn't exist. If the request targets a member, Incus accepts it and the operation fails.
+    /// An image that doesn't exist. If the request targets a member, Incus accepts the request but fails the operation.
     Missing,
 }
 
@@ -74,7 +74,7 @@ pub(in super::super) async fn create(incus: &Arc<Incus>, call: &Call) -> Handler
     Ok(operation::begin(incus, job, |_| run_create(at, order)))
 }
 
-/// Runs the checks that reject the request before an operation starts.
+/// Validates a create request. An error here rejects the request before an operation starts.
 fn order(state: &mut State, call: &Call, post: Post) -> Result<AcceptedCreate, ApiError> {
     let kind = match post.r#type.as_str() {
         "" | "container" => "container",
@@ -203,7 +203,7 @@ fn add_volatile_keys(state: &mut State, instance: &mut Instance) {
     instance.config.extend(keys);
 }
 
-/// Runs the operation: makes the remaining checks, adds the instance, and starts it if requested.
+/// Runs the create operation: makes the checks that `order` left out, adds the instance, and starts it if requested.
 async fn run_create(incus: Arc<Incus>, order: AcceptedCreate) -> Result<Value, ApiError> {
     let AcceptedCreate { of, start, .. } = &order;
     {

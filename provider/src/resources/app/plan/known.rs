@@ -41,7 +41,7 @@ pub(super) fn workloads(spec: &AppSpec, seen: &Private, prior: &Value) -> Value 
         }
         (place.key(), planned)
     };
-    // The apply may create no workload on an offline or evacuated machine, so the map's keys are then unknown.
+    // The apply might skip an offline or evacuated machine. If there is one, the keys of `workloads` are unknown.
     let is_closed = |place: Place| {
         place
             .machine()
@@ -83,7 +83,7 @@ pub(super) fn placement_warning(spec: &AppSpec, seen: &Private) -> Option<Diagno
         "Workload {} stays where it is",
         staying.name_and_member()
     ));
-    Some(warning.detail(format!("`placement.member` applies to new workloads. The next upgrade creates them on {member}.")).at("placement"))
+    Some(warning.detail(format!("`placement.member` applies to new workloads. The app's next upgrade creates its workloads on member {member}.")).at("placement"))
 }
 
 /// Returns the entries of `rollout_steps` that change the service.

@@ -17,18 +17,18 @@ pub(super) fn volumes() -> Attribute {
         ),
         Attribute::string("path").required().describe("The mount path inside the workload, such as `/var/lib/data`."),
         Attribute::string("size").optional().same_meaning(same_size).describe(
-            "The size of the volume, such as `50GiB`. If increasing sizes is the only change, the provider resizes the \
-             volumes and the workloads keep running, without a new generation or a restart. If unset, Incus decides: \
-             in a block-based pool (`ceph`, `lvm`, `lvmcluster`, `linstor`) the pool's `volume.size` or else 10 GiB, \
-             and in other pools no limit.",
+            "The size of the volume, such as `50GiB`. If you only increase sizes, the provider resizes the volumes \
+             without replacing or restarting the workloads. If unset, a volume in a block-based pool (`ceph`, `lvm`, \
+             `lvmcluster`, `linstor`) gets the pool's `volume.size`, which defaults to 10 GiB. A volume in any other \
+             pool has no limit.",
         ),
         Attribute::string("owner").optional().describe(
             "The numeric user and group that own the volume's root folder, such as `472:473`. If unset, a new volume \
              for an OCI image belongs to the user that the process runs as, and an existing volume keeps its owner.",
         ),
         Attribute::string("from_stack").optional().describe(
-            "The name of a shared volume of the app's stack to mount. Use it instead of `class`, `pool`, `size` and \
-             `owner`.",
+            "Mounts the shared volume with this name from the app's stack. Set it instead of `class`, `pool`, `size` \
+             and `owner`.",
         ),
         Attribute::bool("read_only").optional().describe(
             "Whether to mount the stack's volume read-only. A stateless app must set this to `true`.",
@@ -43,14 +43,15 @@ pub(super) fn volumes() -> Attribute {
 pub(super) fn secrets() -> [Attribute; 4] {
     [
         Attribute::map("secrets_wo", Type::String).optional().write_only().validate(validate_no_nulls).describe(
-            "Secrets, by name. Each becomes an environment variable and must be a single line, unless `files` uses it. \
+            "Secrets, by name. A secret that `files` doesn't use becomes an environment variable and \
+             must be one line. \
              Secrets never appear in the state or in logs. They appear in a plan file only if they come from a \
              variable that is not `ephemeral`. Anyone who can read the fleet project or the workload in Incus can read \
              them.",
         ),
         Attribute::number("secrets_wo_version").optional().validate(validate_whole).describe(
-            "Raise this number whenever you change `secrets_wo`. That starts a rollout. Until then the workloads keep the old \
-             values.",
+            "Raise this number whenever you change `secrets_wo`. Raising it starts a rollout. Until you raise it, \
+             the workloads keep the old secrets.",
         ),
         Attribute::map("node_secrets_wo", Type::map(Type::String)).optional().write_only().validate(validate_no_nulls).describe(
             "Per-machine secrets, keyed by machine and then by name. Only for `per-node` apps. They override \
@@ -58,8 +59,8 @@ pub(super) fn secrets() -> [Attribute; 4] {
              variables: Alloy uses this certificate and key to read the Incus metrics of its machine.",
         ),
         Attribute::number("node_secrets_wo_version").optional().validate(validate_whole).describe(
-            "Raise this number whenever you change `node_secrets_wo`. That starts a rollout. Adding a machine doesn't \
-             need a new version.",
+            "Raise this number whenever you change `node_secrets_wo`. Raising it starts a rollout. You don't need to \
+             raise it when you add a machine.",
         ),
     ]
 }
@@ -109,8 +110,8 @@ pub(super) fn builtin_type_attributes() -> [Attribute; 6] {
         Attribute::string("joiner_key_wo")
             .optional()
             .write_only()
-            .describe("Has no effect. Type `agent` accepts it, but the provider neither stores nor uses it, because \
-                `homelab_cluster_member` joins machines."),
+            .describe("Has no effect. An app of type `agent` accepts this key but never stores or uses it. To join \
+                machines to the cluster, use `homelab_cluster_member`."),
         Attribute::number("joiner_key_wo_version")
             .optional()
             .validate(validate_whole)
@@ -125,8 +126,8 @@ pub(super) fn placement() -> Attribute {
             .optional()
             .describe("The cluster group whose members run the workloads. In a project with limits or restrictions, an evacuation may move a workload out of the group."),
         Attribute::string("member").optional().describe(
-            "The member on which new workloads are created. Changing it doesn't start a rollout, and is refused for an \
-             app with volumes.",
+            "The member on which new workloads are created. Changing this attribute doesn't start a rollout. The \
+             provider refuses the change if the app has volumes.",
         )],
     )
     .optional()
@@ -142,8 +143,8 @@ pub(super) fn live_migration() -> Attribute {
 pub(super) fn wait() -> Attribute {
     Attribute::bool("wait").optional().describe(
         "Whether the apply waits for the rollout. The default is `true`. With `false`, the apply stores the \
-         declaration and returns, and the agent does the rollout. The apply still waits if no agent is active, if the \
-         app is on hold or was just imported, and for the agent app itself.",
+         declaration and returns, and the agent does the rollout. Even with `false`, the apply waits if no agent is \
+         active, or if the app is on hold, was just imported, or has the type `agent`.",
     )
 }
 

@@ -144,7 +144,7 @@ impl ComparedServer {
     fn with_placeholders(&self, answer: Value) -> Result<Value> {
         let text = answer.to_string().replace(&self.v1, "{v1}");
         let text = text.replace(&self.operation, "{operation}");
-        // Insert `{network}` and `{subnet}` only in responses about network forwards. Other addresses must not change.
+        // Replace the bridge's name and subnet with placeholders, but only in responses about network forwards.
         let text = if text.contains("/forwards/") || text.contains("\"listen_address\"") {
             text.replace(&self.network.0, "{network}")
                 .replace(&self.network.1, "{subnet}")

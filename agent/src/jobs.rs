@@ -29,7 +29,7 @@ struct Job {
     version: Version,
     /// The scope of the job's rollout. `None` if the job is not a rollout.
     scope: Option<Scope>,
-    /// The delay after a panic.
+    /// How long to wait before the job runs again if it panics.
     backoff: Duration,
     limits: watch::Sender<Limits>,
     stop: CancellationToken,

@@ -16,7 +16,7 @@ use tfplugin::{Diagnostic, Provider, Value};
 
 use check::{Typo, Typos};
 
-/// After this time the plan continues without the check.
+/// The time limit of the spelling check. If the check takes longer, the plan continues without its diagnostics.
 const TIME_LIMIT: Duration = Duration::from_secs(10);
 
 /// The stack size of the parser thread. The parser is recursive, and the system only allocates the pages that it uses.
@@ -30,7 +30,7 @@ const STRICT: [&str; 3] = ["files.*", "mounts.*", "workload.tmpfs.*"];
 pub(crate) struct Spelling(Mutex<Typos>);
 
 impl Spelling {
-    /// Checks the resources of `provider` in the module in `folder` and in its local modules.
+    /// Checks the spelling in all resource blocks of `provider`. Reads the module in `folder` and its local submodules.
     pub(crate) fn read(folder: PathBuf, provider: &impl Provider) -> Self {
         let resources = provider.resources().into_iter();
         let types: BTreeMap<_, _> = resources
@@ -45,10 +45,10 @@ impl Spelling {
         ))
     }
 
-    /// Returns the diagnostics for one resource, each only once.
+    /// Removes and returns the diagnostics of the resource block with this `config`, so each is reported only once.
     ///
-    /// OpenTofu doesn't say which block it is validating, so this identifies the block by its `name`, if that is a
-    /// literal.
+    /// OpenTofu doesn't say which block it is validating. The block is therefore found by its `name` attribute, which
+    /// works only if `name` is a literal.
     pub(crate) fn take_diagnostics(&self, type_name: &str, config: &Value) -> Vec<Diagnostic> {
         let mut blocks = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let mut key = (

@@ -100,7 +100,7 @@ fn identity(
 pub(super) struct Tls {
     stream: TcpStream,
     connection: Mutex<Connection>,
-    /// The client's network namespace. Only set on the server side.
+    /// The network namespace of the process that connected to the proxy. `None` for a connection to the daemon.
     network: Option<PathBuf>,
 }
 

@@ -1,5 +1,5 @@
 //! Tests that apps of type `alloy` have their configuration and keys when they start, and can reach their member's
-//! metrics. The test image is not Alloy: it only serves the files that it found.
+//! metrics. Instead of Alloy, the test image runs a server that shows which files existed at its start.
 
 use std::net::{Ipv4Addr, TcpStream};
 use std::path::PathBuf;

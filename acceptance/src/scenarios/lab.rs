@@ -201,7 +201,7 @@ fn power_cut(context: &Context) -> Result<()> {
     app(VERSION_1)?;
     let before = app(VERSION_2)?;
 
-    // A container keeps running without its daemon, and the restarted daemon finds it.
+    // A container keeps running while its Incus daemon is down. After a restart, the daemon finds the container again.
     let deaf = lab.member("m2")?;
     let mut on_it = before.iter().filter(|workload| workload.location == "m2");
     let kept = on_it.next().context("m2 has no replica of the app")?;

@@ -1,5 +1,5 @@
-//! Checks that the simulator behaves like a real cluster, by sending both the same requests. All results from the
-//! simulator depend on this.
+//! Checks that the simulator behaves like a real cluster, by sending both the same requests. Tests that run on the
+//! simulator are only meaningful if these checks pass.
 
 use std::fmt::Write as _;
 use std::sync::Arc;
@@ -77,7 +77,7 @@ fn alike(context: &Context) -> Result<()> {
     Ok(())
 }
 
-/// The number of concurrent writers. It must provoke a lost update, which both 12 and 20 did in every measurement.
+/// The number of concurrent writers: enough that one overwrites another's update. In our runs, even 12 always sufficed.
 const WRITERS: usize = 20;
 
 fn races(context: &Context) -> Result<()> {
@@ -149,7 +149,7 @@ fn events(context: &Context) -> Result<()> {
     Ok(())
 }
 
-/// Takes an instance from create to delete in its own project, and returns its lifecycle events.
+/// Creates, uses and deletes an instance in a separate project. Returns the instance's lifecycle events.
 fn life(observer: &Observer) -> Result<Vec<String>> {
     let features = ["images", "networks", "profiles", "storage.volumes"];
     let features = features.map(|one| (format!("features.{one}"), json!("false")));

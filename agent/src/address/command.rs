@@ -17,8 +17,8 @@ const SOCKET: &str = "\0homelab-hand-over";
 /// `0.0.0.0`. As a `hand-over` request, it means "all addresses". In the response, it ends the list of addresses.
 const ALL: Ipv4Addr = Ipv4Addr::UNSPECIFIED;
 
-/// Asks the agent of this container to hand over one address or all. Returns the addresses that no other member has
-/// taken.
+/// Asks the agent in this container to hand `address` (all addresses if `None`) over to other members. Returns the
+/// addresses that no other member has taken.
 pub async fn hand_over(address: Option<Ipv4Addr>) -> io::Result<Vec<Ipv4Addr>> {
     let mut agent = UnixStream::connect(SOCKET).await?;
     agent.write_u32(address.unwrap_or(ALL).into()).await?;

@@ -13,7 +13,7 @@ use tokio::sync::mpsc::{self, Receiver, Sender};
 const CHUNK: usize = 64 << 10;
 const BACKLOG: usize = 8;
 
-/// Windows has no signal for a resized window, so the size is polled.
+/// How often the terminal's size is polled. Polling is needed because Windows has no signal for a resized window.
 const SIZE_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The number of SIGPIPE on Linux.

@@ -1,5 +1,5 @@
-//! Stubs of the Linux system calls for macOS and Windows, where `homelabctl` writes only files.
-//! The callers fall back to a hidden temporary file and to plain reads and writes.
+//! Stubs of Linux system calls for macOS and Windows, where `homelabctl` writes images to files but not to devices.
+//! Without those system calls, the callers use a hidden temporary file and plain reads and writes.
 
 use std::fs::{File, Metadata};
 use std::io::{self, ErrorKind};

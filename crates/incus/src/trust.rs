@@ -31,7 +31,7 @@ pub enum TrustError {
         seen: Fingerprint,
         expected: Vec<Fingerprint>,
     },
-    /// The server is not in the client's cluster, which is the expected cluster or else the first one that answered.
+    /// The server is in a different cluster than the expected one or, if none is expected, than the first server seen.
     #[error(
         "the server is part of another cluster (its certificate is {seen}, expected {expected})"
     )]
@@ -177,8 +177,8 @@ impl TrustState {
         let before = learnt.cluster.take().filter(|_| self.pins.is_empty());
         let is_first = before.is_none();
         learnt.cluster = Some(match before {
-            // A bootstrap has replaced the cluster's certificate since the client checked this server.
-            // `seen` is therefore outdated, so keep `cluster`.
+            // `seen` differs from the known certificate only if a cluster bootstrap replaced the certificate after the
+            // client checked this server. `seen` is then outdated, so keep `cluster`.
             Some(cluster) if !cluster.known.is(seen) => cluster,
             // Keep the known host name if this endpoint has none, as with a unix socket or an IP address.
             Some(Cluster {
@@ -215,14 +215,14 @@ impl TrustState {
         }
     }
 
-    /// Sets the expected cluster, unless fingerprints are pinned. A pin may be newer than the OpenTofu state.
+    /// Sets the cluster that servers must belong to. Does nothing if fingerprints are pinned: pins take precedence.
     pub(crate) fn expect(&self, expected: KnownCluster) -> Result<(), TrustError> {
         if !self.pins.is_empty() {
             return Ok(());
         }
         let mut learnt = self.learnt();
         match &mut learnt.cluster {
-            // The client already knows this cluster. Keep the known certificate, which is newer than `expected`.
+            // The client already knows the expected cluster. Keep the certificate it has, as `expected` may be older.
             Some(cluster) if cluster.known.is(&expected) => {
                 cluster.is_expected = true;
                 cluster.known.host = cluster.known.host.take().or(expected.host);

@@ -64,7 +64,7 @@ impl<T: HasSchema + ?Sized> Kind<T> {
         what: &str,
     ) -> Result<Value, Diagnostic> {
         dynamic::from_wire(value, &self.described().1).map_err(|error| {
-            let summary = format!("OpenTofu sent {what} of {} that cannot be read", self.name);
+            let summary = format!("OpenTofu sent {what} for the type {}, but the value cannot be read", self.name);
             let detail = format!("{error}. This is a protocol error between OpenTofu and the provider. Please report it.");
             Diagnostic::error(summary).detail(detail).at(error.path)
         })

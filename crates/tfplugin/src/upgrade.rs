@@ -1,5 +1,5 @@
-//! Decodes a stored state for UpgradeResourceState, which OpenTofu calls even if the schema version is current. If it
-//! is, extra attributes are dropped and missing ones become null. Otherwise `Resource::upgrade` converts the state.
+//! Decodes a stored state for UpgradeResourceState. If the state has the current schema version, extra attributes are
+//! dropped and missing ones become null. For any other version, `Resource::upgrade` converts the state.
 
 use crate::plan_rules::null_write_only;
 use crate::{Diagnostic, Resource, Schema, Value, json};

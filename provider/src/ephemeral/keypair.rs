@@ -21,7 +21,7 @@ const CLIENT_CERTIFICATE: &str = "client-certificate";
 const DEFAULT_COMMON_NAME: &str = "homelab";
 /// The maximum length of a common name in X.509 (`ub-common-name` in RFC 5280).
 const LONGEST_COMMON_NAME: usize = 64;
-/// A certificate is valid for ten years by default, as with the Incus client, because nothing renews it.
+/// The default `validity` is ten years, as in the Incus client, because nothing renews the certificate.
 const DEFAULT_VALIDITY: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
 /// The minimum `validity`. With less, a certificate could expire before its first use.
 const SHORTEST_VALIDITY: Duration = Duration::from_secs(60);
@@ -63,7 +63,7 @@ impl EphemeralResource for Keypair {
                 let summary = format!("A WireGuard key has no {name}");
                 let diagnostic = Diagnostic::error(summary).detail(detail).at(name);
                 let value = config.attr(name);
-                // Report only known values, because an unknown value may turn out to be null.
+                // Report an attribute only if its value is known, as an unknown value may turn out to be null.
                 (!value.is_null() && !value.is_unknown()).then_some(diagnostic)
             }));
         }
@@ -140,7 +140,8 @@ fn validate_validity(value: &Value) -> Result<(), Diagnostic> {
         Ok(validity) if validity >= SHORTEST_VALIDITY => Ok(()),
         Ok(_) => Err(
             Diagnostic::error("The validity of a certificate is too short").detail(format!(
-                "The validity is {text:?}. Expected at least \"1m\". Set a longer one, or leave it out for ten years."
+                "The validity is {text:?}. Expected at least \"1m\". Set a longer one, or leave it out to get the \
+                 default of ten years."
             )),
         ),
         Err(error) => Err(

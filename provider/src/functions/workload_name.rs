@@ -19,7 +19,7 @@ impl Function for WorkloadName {
         .describe(
             "Names the Incus instance that runs one generation of an app: `<app>-g<N>` for an app with one replica, \
              `<app>-<ordinal>-g<N>` for an app with several replicas, and `<app>-<machine>-g<N>` for a per-node app. \
-             The function works offline. `workloads` of the app lists the instances that \
+             The function works offline. The `workloads` attribute of `homelab_app` lists the instances that \
              exist.\n\n```terraform\nprovider::homelab::workload_name(\"web\", 3)           # \
              \"web-g3\"\nprovider::homelab::workload_name(\"web\", 3, 0)        # \"web-0-g3\"\n```",
         )
@@ -50,7 +50,7 @@ impl Function for WorkloadName {
         let generation = arguments.get(GENERATION).and_then(Value::as_i64);
         let Some(generation) = generation.and_then(|number| u64::try_from(number).ok()) else {
             let message = "The generation is not a whole number of at least 0. Expected the number after \"-g\" in the \
-                name of an instance, as in `workloads` of the app";
+                name of an instance, such as 3 for web-g3";
             return Err(FunctionError::at(GENERATION, message));
         };
         let name = workload::name(text(APP).unwrap_or_default(), text(MEMBER), generation);

@@ -102,8 +102,8 @@ impl<'a> Check<'a> {
             }
             let names = || known.keys().map(String::as_str);
             let meant = closest(name, names()).filter(|meant| object.attribute(meant).is_none());
-            // An object in a local or variable may have extra keys on purpose. Report such a key only if it resembles a
-            // known name and no expression reads it.
+            // An object in a local or variable may have extra keys on purpose. Report an extra key only if the key
+            // resembles a name in the schema and no expression reads the key.
             if object.is_shared && (meant.is_none() || self.is_read(name)) {
                 continue;
             }

@@ -1,4 +1,4 @@
-//! Kills the provider around each write to an image.
+//! Kills the provider just before and just after each request that creates, changes or deletes an image.
 
 use anyhow::{Context as _, Result, bail, ensure};
 
@@ -19,7 +19,7 @@ fn declare(site: &Site, proxy: &Proxy, registry: &Registry) -> Result<()> {
         .main(&format!("{provider}{}", app("web", 1, &image)))
 }
 
-/// Returns the positions of the image requests among the recorded writes, starting at 1.
+/// Returns the 1-based positions of the requests to `/1.0/images` among all write requests that `proxy` recorded.
 fn for_images(proxy: &Proxy) -> Vec<usize> {
     let mutations = proxy.mutations();
     let numbered = (1..).zip(&mutations);

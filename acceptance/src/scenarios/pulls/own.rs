@@ -1,4 +1,4 @@
-//! Tests apps from the cluster's local images, whose aliases can move too.
+//! Tests apps whose image is stored in the cluster, under an alias that can later point to a different image.
 
 use anyhow::{Result, ensure};
 use serde_json::json;

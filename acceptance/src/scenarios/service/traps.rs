@@ -1,4 +1,4 @@
-//! Tests two pitfalls of network forwards: Incus accepts harmful ports, and lists rules that the kernel has lost.
+//! Tests two pitfalls of network forwards: Incus forwards ports that are in use, and lists rules that the kernel lost.
 
 use std::net::TcpListener;
 use std::time::Duration;
@@ -158,7 +158,7 @@ fn rivals(context: &Context, site: &mut Site<'_>) -> Result<()> {
     rival
         .declare()?
         .plan_fails_with("A port belongs to one app in the whole cluster")?;
-    // A renamed app must not conflict with its own ports.
+    // After a rename, the app's ports must not be reported as taken by the app with the old name.
     let name = std::mem::replace(&mut site.name, "renamed".to_owned());
     site.declare()?.expect_changes()?;
     site.name = name;

@@ -43,7 +43,7 @@ output "boxes" {{ value = data.toy_count.all.count_of_boxes }}
     let boxes = room.workspace.state()?["values"]["outputs"]["boxes"]["value"].take();
     ensure!(boxes == 1, "the data source saw {boxes} boxes");
     room.workspace.expect_empty_plan()?;
-    // A data source that needs the unknown folder during the plan fails with a clear error.
+    // If the provider's `folder` is still unknown when the plan reads a data source, the plan fails with a clear error.
     room.workspace.write(
         "now.tf",
         "resource \"terraform_data\" \"later\" {}\n\
@@ -168,7 +168,7 @@ resource "toy_box" "after" {{
     };
     room.main(&boxes("panic", "10ms"))?;
     let applied = room.workspace.apply()?.failed()?;
-    // The panic is reported at its resource, and the provider process survives.
+    // OpenTofu shows the panic as an error of the resource that caused it, and the provider process keeps running.
     applied
         .says("the box is cursed")?
         .says("with toy_box.bad")?

@@ -130,7 +130,7 @@ pub struct Failure {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Conflict {
     pub name: String,
-    /// The app that the other instance's keys name, if any.
+    /// The app that owns the instance called `name`, according to that instance's config keys.
     pub owner: Option<String>,
 }
 
@@ -186,7 +186,7 @@ pub fn rollback(inputs: &Inputs<'_>) -> Option<Decision> {
 
 fn with_pass<T>(inputs: &Inputs<'_>, choose: impl FnOnce(&Pass<'_>) -> T) -> T {
     let slots = slot::all(inputs);
-    // New trials start at `checked_at`, not at `now`: slow reads from Incus could otherwise use up a trial's deadline.
+    // Start new trials at `checked_at` instead of `now`, so that slow reads from Incus don't shorten the trial.
     let work = pass::with_trials(inputs.work, &slots, inputs.checked_at());
     choose(&Pass {
         inputs: Inputs {

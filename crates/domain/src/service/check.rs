@@ -49,7 +49,7 @@ pub fn address_in_use(address: Ipv4Addr, holder: &str) -> Issue {
 
 /// Returns the issue for a port on which a program of the member accepts connections.
 pub fn used_by_program(listen: &ForwardKey, port: Port) -> Issue {
-    let why = "A network forward would take all connections away from that program.";
+    let why = "A network forward would take all connections away from the program that listens on this port.";
     in_use(port, &format!("a program on {listen}"), why)
 }
 
@@ -78,7 +78,7 @@ pub fn incus_port_issue(port: Port) -> Issue {
     in_use(port, "Incus", why)
 }
 
-/// Whether `spec` names a missing profile or network, or has no NIC in a cluster without managed bridges.
+/// Whether `spec` names a missing profile or network. Also true if it has no NIC and the cluster has no managed bridge.
 pub fn lacks_network(spec: &AppSpec, facts: &Facts, network: &Network) -> bool {
     let devices = all_devices(spec, &facts.profiles);
     let is_card =
@@ -149,7 +149,7 @@ pub fn check_forward(
             format!("A network forward for {listen} exists already"),
             format!(
                 "Incus allows one forward for each address, and homelab changes only the forwards that it has created. If you \
-                 no longer need this one, run `incus network forward delete {network} {address}{}`.",
+                 no longer need the existing forward, run `incus network forward delete {network} {address}{}`.",
                 target.unwrap_or_default()
             ),
         )];
@@ -166,7 +166,7 @@ pub struct ServiceContext<'a> {
     pub network: &'a Network,
     /// The workloads of the app.
     pub observation: &'a Observation,
-    /// The app's id in forwards: `<project>/<app>`.
+    /// The `<project>/<app>` string that marks this app's ports in network forwards.
     pub owner: &'a str,
 }
 
@@ -199,7 +199,7 @@ impl ServiceContext<'_> {
                     "{} has no IPv4 address",
                     member.as_deref().unwrap_or("The server")
                 ),
-                "`service` forwards ports of the machine's own IPv4 address. Give the machine one, or remove `service`.",
+                "`service` forwards ports of the machine's own IPv4 address. Give the machine an IPv4 address, or remove `service`.",
             )),
         };
         open.cloned().map(Some).chain(alone).map(listen).collect()
@@ -249,8 +249,8 @@ impl ServiceContext<'_> {
             "`service` needs a network card on a managed bridge",
             format!(
                 "Neither `workload.devices` nor a profile has a NIC on a bridge for which Incus hands out IPv4 addresses. \
-                 Add one to `workload.devices`: `eth0 = {{ type = \"nic\", network = \"{bridge}\" }}`. A workload that is \
-                 directly on the LAN needs no `service`: users open its own address."
+                 Add such a NIC to `workload.devices`: `eth0 = {{ type = \"nic\", network = \"{bridge}\" }}`. A workload that is \
+                 directly on the LAN needs no `service`: clients connect to the workload's own address."
             ),
         )
     }
@@ -269,7 +269,7 @@ impl ServiceContext<'_> {
                 issues.push(Issue::new(
                     attribute("service"),
                     format!("Other apps have their services on the bridge {}", at.network),
-                    format!("Incus forwards an address to one bridge only. Connect this app to {} instead of {}.", at.network, listen.network),
+                    format!("Incus forwards an address to one bridge only. Connect this app to the bridge {} instead of {}.", at.network, listen.network),
                 ));
             }
         }
@@ -342,8 +342,8 @@ impl ServiceContext<'_> {
 pub enum Outage {
     /// Until the new workload has started.
     Restart,
-    /// Until the old workload is deleted. Its `proxy` device listens on a specific address, and Incus refuses a network
-    /// forward for that address while the device exists.
+    /// Until the old workload is deleted, after the new workload's trial. The old `proxy` device listens on a specific
+    /// address, and Incus refuses a network forward for that address while the device exists.
     Trial,
 }
 

@@ -33,7 +33,7 @@ const LEASE_TIMEOUT: Duration = Duration::from_secs(15);
 #[derive(Default)]
 pub(crate) struct Tracker {
     network: Option<Arc<Network>>,
-    /// Keyed by workload name and start time.
+    /// The state of each run (start to stop) of a workload, keyed by the workload's name and start time.
     runs: BTreeMap<(String, String), Run>,
     unrouted: BTreeSet<Option<String>>,
 }
@@ -205,8 +205,8 @@ impl Tracker {
         drain.is_over(since.elapsed(), bytes, limit)
     }
 
-    /// Adds the workload's member to `unrouted` if this process reaches the member but not the workload. Health checks
-    /// then go through a temporary forward. Does nothing if that forward would cause a conflict.
+    /// Adds the workload's member to `unrouted` if this process can reach the member but not the workload, so that
+    /// health checks use a temporary network forward. Skips the member if forwards or `proxy` devices conflict.
     async fn test_route(
         &mut self,
         context: &Context,

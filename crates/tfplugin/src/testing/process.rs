@@ -217,7 +217,6 @@ impl Host {
     pub async fn ended(mut self, patience: Duration) -> Result<Ended, HostError> {
         let begun = Instant::now();
         loop {
-            // If `try_wait` fails, retry until `patience` runs out.
             if let Ok(Some(status)) = self.child.try_wait() {
                 let join = |thread: Option<JoinHandle<String>>| {
                     thread.and_then(|thread| thread.join().ok())

@@ -17,7 +17,7 @@ pub(super) fn fleet(value: &Value) -> Result<Fleet, Vec<String>> {
     if !value.is_unknown() {
         match value.as_map() {
             None => faults.push(format!(
-                "The fleet is {}. Expected an object of networks, machines and apps",
+                "The argument fleet is {}. Expected an object of networks, machines and apps",
                 type_name(value)
             )),
             Some(members) => faults.extend(
@@ -25,7 +25,7 @@ pub(super) fn fleet(value: &Value) -> Result<Fleet, Vec<String>> {
                     .keys()
                     .filter(|name| !KINDS.contains(&name.as_str()))
                     .map(|name| {
-                        format!("The fleet has {name:?}, which is an unknown attribute. Expected networks, machines and apps only; correct the name")
+                        format!("The argument fleet has {name:?}, which is an unknown attribute. Expected networks, machines and apps only; correct the name")
                     }),
             ),
         }
@@ -67,7 +67,7 @@ fn entries<T>(
         }
         (None, None) => {
             faults.push(format!(
-                "{kind} is {}. Expected a map or a list of {kind}",
+                "The attribute {kind} is {}. Expected a map or a list of {kind}",
                 type_name(value)
             ));
             return Given::Absent;
@@ -96,8 +96,8 @@ fn non_object_error(kind: &str, step: &Step, entry: &Value) -> Option<String> {
     let may_be = entry.is_null() || entry.is_unknown() || entry.as_map().is_some();
     (!may_be).then(|| {
         format!(
-            "{} is {}. Expected an object, such as a whole resource; {kind} is a map or a list of objects, so put a \
-             single resource in brackets, as in {kind} = [ … ]",
+            "The entry {} is {}. Expected an object, such as a whole resource. If you passed a single resource as \
+             {kind}, put it in brackets, as in {kind} = [ … ]",
             entry_path(kind, step),
             type_name(entry)
         )

@@ -66,13 +66,13 @@ fn existing_app_state(
     };
     let Some(applied) = &entry.applied else {
         return Err(format!(
-            "The first apply of app {app} never finished. Nothing needs to be imported: apply the configuration, which continues \
-             from there."
+            "The first apply of app {app} never finished. Nothing needs to be imported: apply the configuration \
+             again to finish creating the app."
         ));
     };
     let mut object = state::from_declaration(&schema::schema(), &applied.declaration);
-    // Never import `delete_volumes = true`. The user may have turned it off since, and such a change is saved only in
-    // OpenTofu's state, not in the fleet project.
+    // Never import `delete_volumes = true`, because the value may be outdated: when the user turns it off, only
+    // OpenTofu's state records the change, and the fleet project keeps the old value.
     if object.attr("on_destroy").attr("delete_volumes").as_bool() == Some(true) {
         object.set_attr("on_destroy", Value::Null);
     }
@@ -80,7 +80,7 @@ fn existing_app_state(
     object.set_attr("rollout_steps", schema::no_steps());
     if let Some(spec) = &entry.spec {
         object.set_attr("update_strategy", spec.r#type.update_strategy());
-        // Import the digest only if the latest revision was applied. Otherwise it may belong to a failed image.
+        // Import the latest revision's digest only if that revision's apply succeeded. Otherwise its image may be bad.
         let digest = spec.image.digest.as_deref();
         let digest = digest.filter(|_| applied.revision == entry.revision);
         object.set_attr("image_digest", Value::from(digest));

@@ -92,8 +92,8 @@ fn root_disk(spec: &AppSpec, facts: &Facts) -> BTreeMap<String, String> {
 }
 
 impl Probe {
-    /// Returns an issue if the create error says that the folder is missing. Ignores other errors, which the rollout
-    /// will report.
+    /// Returns an issue if `error`, the response to this probe, says that the host folder is missing. Ignores other
+    /// errors, which the rollout will report.
     pub fn check_error(&self, error: &str) -> Option<Issue> {
         let is_missing = error.contains("Missing source path")
             && error.contains(&format!("for disk {FOLDER:?}"));
@@ -102,7 +102,7 @@ impl Probe {
             Issue::new(
                 at("mounts", &self.mount, "source"),
                 format!("The folder {} does not exist on {machine}", self.source),
-                format!("Create it on {machine}, or correct `source`. Nothing was changed."),
+                format!("Create the folder on {machine}, or correct `source`. Nothing was changed."),
             )
         })
     }

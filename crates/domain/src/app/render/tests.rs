@@ -128,7 +128,7 @@ fn secrets_are_variables_of_the_workload() {
     assert!(!format!("{rendered:?} {render_context:?}").contains("hunter"));
 }
 
-/// The agent reaches the Incus of its member through a socket. The user's own settings stay.
+/// The agent's container gets devices for its member's Incus socket, and keeps the user's `workload.config`.
 #[test]
 fn an_agent_reaches_the_incus_of_its_member() {
     let mut spec = spec(AppType::Agent, Replicas::PerNode);
@@ -271,7 +271,7 @@ fn a_collector_sends_everything_to_each_destination() {
     );
 }
 
-/// Alloy's configuration omits logs or metrics without a destination, and omits metrics if the Incus API is unknown.
+/// Alloy collects logs and metrics only if each has a destination. Metrics also need the address of the Incus API.
 #[test]
 fn collector_omits_unusable_sources() {
     let logs = || destination(Some("http://l"), None, None);

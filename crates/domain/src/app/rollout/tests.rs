@@ -315,7 +315,6 @@ fn decide_on(declared: &str, there: &Fixture) -> Decision {
     decide(&there.inputs(&spec(declared)))
 }
 
-/// Returns the summary of the decision.
 fn outcome(declared: &str, there: &Fixture) -> String {
     summarize(&decide_on(declared, there))
 }

@@ -14,7 +14,7 @@ pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// The alias prefix of the images that ship with the provider.
 const PREFIX: &str = "homelab-agent/";
 
-/// The key in which an agent writes its version on its own instance.
+/// The config key of the agent's own instance in which the agent records its version.
 pub const VERSION_KEY: &str = "user.homelab-ops.agent-version";
 
 /// The parameter that overrides the path of the Incus socket on the members.
@@ -73,8 +73,8 @@ impl Image {
 }
 
 impl AppSpec {
-    /// If both specs use an agent image that ships with the provider, takes the image version from `published`. The
-    /// user doesn't declare that version, so a difference is not a change of the declaration.
+    /// Copies the agent image from `published`, if `self` and `published` both use a `homelab-agent/VERSION` image.
+    /// The provider chooses that version, so a different version doesn't mean that the user changed the app.
     #[must_use]
     pub fn with_agent_of(mut self, published: &AppSpec) -> Self {
         let both_ship =
@@ -85,7 +85,7 @@ impl AppSpec {
         self
     }
 
-    /// Keeps the newer of both agent images, so that an older provider doesn't downgrade the agent.
+    /// Takes the agent image of `published` if that image is newer, so that an old provider never downgrades the agent.
     #[must_use]
     pub fn with_newer_agent(self, published: &AppSpec) -> Self {
         if self.has_older_agent(published) {

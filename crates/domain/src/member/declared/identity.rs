@@ -15,8 +15,8 @@ pub(super) fn read_fingerprint(given: &Given<String>, issues: &mut Vec<Issue>) -
                 attribute("server_fingerprint"),
                 "The fingerprint of a machine is not valid",
                 format!(
-                    "It has {} characters. Expected the SHA-256 of the certificate that the machine shows before it \
-                     joins: 64 hexadecimal digits, with or without colons between the bytes.",
+                    "The fingerprint has {} characters. Expected the SHA-256 of the certificate that the machine shows \
+                     before it joins: 64 hexadecimal digits, with or without colons between the bytes.",
                     text.chars().count()
                 ),
             ));

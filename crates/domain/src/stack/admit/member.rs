@@ -1,4 +1,4 @@
-//! Chooses the member of a stack. The choice is kept, because the provider never moves a stack's data or workloads.
+//! Chooses the cluster member that runs a stack. The stack stays there, as the provider never moves data or workloads.
 
 use std::collections::BTreeSet;
 
@@ -41,7 +41,8 @@ pub fn choose_member(
         homes => Err(refusal(
             format!("Stack {} has data on several members", declared.name),
             format!(
-                "The stack has volumes or workloads on {}. The provider can't tell which are copies. Set `member`.",
+                "The stack has volumes or workloads on the members {}. The provider can't tell which member has the \
+                 current data. Set `member`.",
                 homes.join(" and ")
             ),
         )),
@@ -59,7 +60,7 @@ pub fn check_move(
     if observed.members.is_empty() || before == Some(member) {
         return None;
     }
-    // A replicated volume has no member, so count it as being on the stack's current member, if that member exists.
+    // A replicated volume has no member. Treat it as being on the stack's current member, unless that member is gone.
     let before = before.filter(|before| observed.has_member(Some(before)));
     let elsewhere = |all: Vec<Located>| -> Vec<String> {
         let is_here = |name: &str| {
@@ -83,7 +84,7 @@ pub fn check_move(
             format!("Stack {name} has volumes, so it can't move to {member}"),
             format!(
                 "These volumes would stay behind: {}. The provider doesn't move data. Set `member` to the member that has them, or \
-                 leave it out.",
+                 leave `member` out.",
                 volumes.join(", ")
             ),
         ));
@@ -120,14 +121,14 @@ fn check_declared(
     if !names.contains(&member) {
         let seen = match &observed.standalone {
             Some(server) => format!("The server {server} is not in a cluster. Leave `member` out."),
-            None => format!("The cluster has {}. Choose one of them.", names.join(", ")),
+            None => format!("The members are {}. Choose one of them.", names.join(", ")),
         };
         return Err(refusal(format!("The member {member} does not exist"), seen));
     }
     if cluster.forbidden.contains(member) {
         return Err(refusal(
             format!("The project may not use the member {member}"),
-            "The member is in none of the project's `restricted.cluster.groups`. Choose another one.",
+            "The member is in none of the project's `restricted.cluster.groups`. Choose another member.",
         ));
     }
     Ok(())
@@ -155,7 +156,8 @@ fn least_busy(fleet: &Fleet, cluster: &Observation) -> Result<String, Issue> {
     best.cloned().ok_or_else(|| {
         refusal(
             "No member can take the stack",
-            "No member is online and open for new instances. `incus cluster list` shows the members. Bring one back, or set `member`.",
+            "No member is online and open for new instances. `incus cluster list` shows the members. Bring a \
+             member back online, or set `member`.",
         )
     })
 }

@@ -90,7 +90,7 @@ impl Repository {
             let url = self.url(kind, "");
             return Err(Error::unusable(
                 &url,
-                "it contains a digest that is not SHA-256",
+                "the image refers to a digest that is not SHA-256",
             ));
         }
         let url = self.url(kind, digest);
@@ -99,7 +99,7 @@ impl Repository {
         if digest_of(&reply.body) != digest {
             return Err(Error::unusable(
                 &url,
-                "the content does not match its digest",
+                "the downloaded document does not match its digest",
             ));
         }
         serde_json::from_slice(&reply.body).map_err(|error| Error::unusable(&url, error))

@@ -1,5 +1,5 @@
-//! The state that a machine keeps outside the database: its OS, local settings and disk. The IncusOS responses follow
-//! its sources and were not checked against a real machine.
+//! The state that a machine keeps outside the Incus database: its OS, local settings and disk. The simulated IncusOS
+//! responses are based on the IncusOS source code, and were not checked against a real machine.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,7 +17,7 @@ pub struct Host {
     pub certificate: Certificate,
     /// The member-specific server settings.
     pub config: BTreeMap<String, String>,
-    /// The datasets that are not empty.
+    /// The ZFS datasets that already hold data. A join fails if a storage pool's `source` is one of them.
     pub datasets: BTreeSet<String>,
     /// Whether the machine trusts all clients. Otherwise it trusts none.
     pub trusts_clients: bool,

@@ -63,7 +63,7 @@ rules! {
     RegistryDisagrees "registry-disagrees" 22
         "The schema, metadata and function RPCs must list the same names."
     UnknownSettingRefused "unknown-setting-refused" 21
-        "The provider must accept unknown values in its block. Only a call that needs those values may fail."
+        "The provider must accept unknown values in the `provider` block. Only a call that needs those values may fail."
     NeedsConfiguration "needs-configuration" 22
         "Validation and functions must give the same results before and after the provider is configured."
     TooFewCases "too-few-cases" 0
@@ -125,7 +125,7 @@ rules! {
     ApplyLosesPrivate "apply-loses-private-state" 24
         "An update must not drop the private state."
     ApplyLosesIdentity "apply-loses-identity" 25
-        "An apply must return the object's identity, and must not change it."
+        "An apply must return the object's identity, and must not change that identity."
     DeleteOfAbsentFails "delete-of-absent-fails" 16
         "Destroying an object that is already gone must succeed."
 

@@ -28,7 +28,7 @@ fn a_success_returns_what_was_planned() {
     assert!(applied.state.attr("status").is_null());
 }
 
-/// Updating a dead member always fails, but `on_destroy` must reach the state so that the user can force the removal.
+/// An update of a dead member fails but must still save `on_destroy`, so that the user can then force the removal.
 #[test]
 fn failed_update_still_applies_on_destroy() {
     let force = Value::object([("force", true.into())]);

@@ -120,14 +120,14 @@ fn the_only_serving_workload_is_kept_when_it_fails() {
     );
 }
 
-/// The record names a restarted workload as serving before the start is executed.
+/// The decision that restarts a workload also marks the workload as serving in the rollout record.
 #[test]
 fn a_restarted_workload_is_recorded_as_serving() {
     let decision = decide_on("v1 x1", &fixture("0 g0 v1 unfinished healthy"));
     assert_eq!(decision.work.slots[&Place::FIRST].serving, Some(0));
 }
 
-/// A start uploads `files`, in case the create was interrupted. It uploads none to a workload of an earlier spec.
+/// The start step uploads `files`, in case the create was interrupted, but only if the workload has the current spec.
 #[test]
 fn a_start_uploads_files_only_for_the_current_spec() {
     let files = |declared: &str, workloads: &str| {
@@ -212,7 +212,7 @@ fn members_that_do_not_answer() {
     );
 }
 
-/// A new generation number exceeds all numbers in the rollout record, on workloads and in unreachable instances' names.
+/// A new generation number exceeds every number in use: in the record, on workloads, in names of unreachable instances.
 #[test]
 fn generations_and_names_that_are_taken() {
     check(

@@ -56,7 +56,7 @@ pub fn resolve(
         if let Some((before, stored)) = stored
             && before.node_secrets == spec.node_secrets
         {
-            // Machines with stored secrets keep them. A new machine gets its `given` secrets without a version change.
+            // A machine with stored secrets keeps them. A new machine uses `given`, even with the same version.
             for (machine, named) in &mut settled.machines {
                 if let Some(stored) = stored.machines.get(machine) {
                     named.clone_from(stored);
@@ -118,8 +118,8 @@ fn new_names<'a>(
             attribute(version),
             "A new secret needs a new version",
             format!(
-                "`{secrets}` has {names}, which the provider didn't store because the version is unchanged. Raise \
-                 `{version}`, so that the workloads get the change. Nothing was changed."
+                "`{secrets}` has {names}. The provider didn't store these new secrets, as the version is unchanged. Raise \
+                 `{version}`, so that the workloads get them. Nothing was changed."
             ),
         )
     })

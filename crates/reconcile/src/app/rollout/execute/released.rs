@@ -1,5 +1,5 @@
-//! Moves fixed addresses and volumes from a workload to its successor, and back on rollback. The old workload keeps its
-//! removed device settings in a config key, so any later process can restore them, even an older provider.
+//! Moves fixed addresses and volumes from a workload to its successor, and back on rollback. The device settings that
+//! are removed from the old workload are saved in its config, so any later process can restore them.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,6 @@ use crate::error::Error;
 /// The settings of a device.
 type Device = BTreeMap<String, String>;
 
-/// Devices by name.
 type Devices = BTreeMap<String, Device>;
 
 /// Removes device settings from a stopped workload, and adds them to those already saved in its config. `split` divides

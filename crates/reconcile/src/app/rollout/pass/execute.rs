@@ -16,7 +16,7 @@ use crate::app::rollout::execute::{Template, execute};
 use crate::context::journal;
 use crate::error::{Error, StoreError};
 
-/// A step whose request gets no response counts as failed after this many passes in a row.
+/// A step counts as failed once its request has gone unanswered in this many consecutive passes.
 const MAX_UNANSWERED: u32 = 3;
 
 /// How many places are worked on at a time. This equals OpenTofu's default `-parallelism`.
@@ -33,8 +33,8 @@ impl Passes<'_, '_> {
         decision: Decision,
         observation: &Observation,
     ) -> Result<Next, Error> {
-        // An agent never deletes itself. The recorded decision moves the acting role to another agent, which then
-        // executes the delete.
+        // An agent never deletes its own workload. It stops here: the stored decision makes another agent the acting
+        // agent, and that agent executes the delete.
         let own = self.rollout.context.agent().map(|agent| &agent.own.name);
         if decision
             .steps
@@ -135,7 +135,7 @@ impl Passes<'_, '_> {
                     }
                     steps.record_success(&step, output);
                 }
-                // The fence has blocked the request, so nothing was sent.
+                // The request was never sent: another process has taken over the app, or the check for that failed.
                 Err(error)
                     if error.is_overtaken()
                         || matches!(error, Error::Store(StoreError::Unchecked { .. })) =>

@@ -3,7 +3,7 @@
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 
-/// The longest head that is accepted; Incus sends well under one kilobyte.
+/// The size limit for the first line and headers of an HTTP message. Incus sends well under one kilobyte.
 const LONGEST_HEAD: usize = 64 * 1024;
 
 /// The first line and the headers of a request or a response.
@@ -130,7 +130,7 @@ pub fn ask(
         head.push_str(&format!("{name}: {value}\r\n"));
     }
     head.push_str(&format!("Content-Length: {}\r\n\r\n", body.len()));
-    // Write head and body together. A server that rejects the head may close before a separate write of the body.
+    // Send head and body in one write. A second write could fail if the server rejects the head and disconnects.
     connection.write_all(&[head.as_bytes(), body].concat())?;
     let mut answer = BufReader::new(connection);
     let head = Head::read(&mut answer)?

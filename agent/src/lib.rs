@@ -39,7 +39,7 @@ pub struct Config {
     pub instance: String,
     /// The paths at which the member's Incus socket may be.
     pub sockets: Vec<PathBuf>,
-    /// The projects and pools of the provider that has created the agent.
+    /// The project and pool settings, copied from the provider that created this agent.
     pub settings: Settings,
 }
 
@@ -83,7 +83,7 @@ pub async fn run(config: Config, stop: impl Future<Output = ()>) {
     tokio::select! {
         biased;
         () = stop => {}
-        // HTTP and TCP health checks need the container's proxy devices. Only a restart makes those work again.
+        // HTTP and TCP health checks use the agent's proxy devices. If those break, the container must restart.
         () = tunnels.broken() => tracing::warn!("Incus has lost the devices of this container; the agent exits, so that Incus restarts it"),
         () = passes(config, jobs, &addresses) => {}
     }

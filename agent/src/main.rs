@@ -55,14 +55,14 @@ async fn main() -> io::Result<ExitCode> {
 async fn hand_over(address: Option<String>) -> ExitCode {
     let Ok(address) = address.map(|address| address.parse()).transpose() else {
         tracing::error!(
-            "Type `hand-over` for all addresses of this member, or `hand-over 192.168.1.220` for one."
+            "Type `hand-over` to move all app addresses off this member, or `hand-over 192.168.1.220` to move one."
         );
         return ExitCode::FAILURE;
     };
     match homelab_agent::hand_over(address).await {
         Ok(kept) if kept.is_empty() => return ExitCode::SUCCESS,
         Ok(kept) => tracing::error!(
-            "No other member has taken {kept:?}. Run `homelabctl status` to see whether another member runs the app."
+            "No other member has taken over the addresses {kept:?}. Run `homelabctl status` to see whether another member runs their apps."
         ),
         Err(error) => tracing::error!(
             "The agent does not answer: {error}. Read its log with `incus console --show-log`."

@@ -100,9 +100,9 @@ pub(crate) fn created_in_part(name: &str, error: &Error) -> Diagnostic {
 /// Reports a missing app that may still exist, because the provider's endpoints may lead to different clusters.
 pub(crate) fn app_not_found(name: &str) -> Diagnostic {
     Diagnostic::error(format!("App {name} was not found, and may be on another cluster")).detail(
-        "The first endpoint that answered doesn't have the app, and the state doesn't say which cluster it is on. Set \
-         `server_fingerprints` in the provider block, so that the provider uses only the right cluster. If the app is really \
-         gone, remove it from the state: `tofu state rm`.",
+        "The first endpoint that answered doesn't have the app, and the state doesn't say which cluster runs the app. \
+         Set `server_fingerprints` in the provider block, so that the provider uses only the right cluster. If the app is \
+         really gone, remove it from the state: `tofu state rm`.",
     )
 }
 
@@ -126,7 +126,7 @@ pub(crate) fn follow_lookup_failed(spec: &AppSpec, error: &Error) -> Diagnostic 
 pub(crate) fn empty_variables(names: &[&str]) -> Diagnostic {
     Diagnostic::warning("Incus doesn't set empty environment variables")
         .detail(format!(
-            "Workloads don't get {}. Remove each empty variable, or give it a value that the program treats as empty.",
+            "Workloads don't get {} in their environment. Remove each empty variable, or give it a value that the program treats as empty.",
             names.join(", ")
         ))
         .at(Path::root().attr("workload").attr("environment"))
@@ -196,14 +196,14 @@ fn with_causes(mut text: String, mut cause: Option<&(dyn std::error::Error + 'st
 fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
     Some(match error {
         Error::Rollout(RolloutError::RolloutFailed { failure, .. }) if failure.kept => format!(
-            "The provider kept the workload, because its replica has no other workload. `incus start {0}` and `incus \
+            "The provider kept the unhealthy workload, because nothing else runs this replica. `incus start {0}` and `incus \
              console {0} --show-log` show what is wrong with it. To recreate it, delete it (`incus delete --force \
              {0}`) and apply again.",
             failure.candidate
         ),
         Error::Rollout(RolloutError::RolloutFailed { failure, .. }) => match &failure.serving {
             Some(serving) => format!(
-                "The provider deleted the new workload. The app runs on {serving}, its previous generation. Correct the image, the \
+                "The provider deleted the new workload. The previous generation, {serving}, still runs the app. Correct the image, the \
                  workload or the health check and apply again, or undo your change. The next apply looks up the image alias again."
             ),
             None => "The provider deleted the new workload, and there is no previous generation to go back to. Correct the image, \
@@ -225,7 +225,7 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
             "`homelabctl status {name}` shows what runs now. Correct the declaration and apply again."
         ),
         Error::Store(StoreError::RecordTaken { .. }) => {
-            "This apply has stopped before its next step. Wait until the other apply is done, then apply again."
+            "This apply has stopped before its next step. Wait until the other process is done, then apply again."
                 .to_owned()
         }
         Error::Rollout(RolloutError::Adoption { refused, .. }) => {
@@ -241,12 +241,12 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
                 .to_owned()
         }
         Error::Image(ImageError::ImageGone { written, .. }) => format!(
-            "The app needs this image for missing workloads. Apply again to use the image that {written:?} points to \
+            "Recreating the app's missing workloads needs this image. Apply again to use the image that {written:?} points to \
              now, or import the old image first (`incus image import`). The running workloads are unchanged."
         ),
         Error::Image(ImageError::ImageServer { cause, .. }) => format!("{} Nothing was changed.", image::lookup_hint(cause)),
         Error::Image(ImageError::NoOci { .. }) => {
-            "OCI images need Incus 6.3 or newer, with `skopeo` and `umoci` on its members. Upgrade Incus, or use an image of \
+            "OCI images need Incus 6.3 or newer, with `skopeo` and `umoci` on every member. Upgrade Incus, or use an image of \
              another protocol. Nothing was changed."
                 .to_owned()
         }
@@ -269,9 +269,9 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
         }
         Error::Image(ImageError::RateLimit { .. }) => "The running workloads are unchanged. Run `tofu apply` again later.".to_owned(),
         Error::Image(ImageError::SameLayers { fingerprint, .. }) => format!(
-            "Incus identifies OCI images by their layers, so it cannot keep both images. The provider deletes only \
+            "Incus identifies OCI images by their layers, so it can't store two with the same layers. The provider deletes only \
              images that it pulled. Delete the existing image yourself (`incus image delete {}`; running instances \
-             don't need it), or declare it by its fingerprint. The running workloads are unchanged.",
+             don't need it), or use its fingerprint as the app's image. The running workloads are unchanged.",
             fingerprint.get(..12).unwrap_or(fingerprint)
         ),
         Error::Rollout(RolloutError::Conflict { conflict, .. }) => match &conflict.owner {
@@ -293,8 +293,8 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
         }
         Error::Rollout(RolloutError::Irreplaceable { .. }) => {
             "The provider doesn't replace these workloads, because two copies must never run at once, or because a \
-             stack can't move to another member. The app's other workloads are unchanged. Bring the members back and \
-             apply again. Or make sure that the machines are off, remove them for good with `incus cluster remove \
+             stack can't move to another member. The app's other workloads are unchanged. Bring the offline members \
+             back and apply again. Or make sure that they are powered off, remove them for good with `incus cluster remove \
              --force NAME`, and apply again."
                 .to_owned()
         }
@@ -304,14 +304,14 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
                 .to_owned()
         }
         Error::Store(StoreError::NoSecretsYet { .. }) => {
-            "Add the member to `node_secrets_wo`; you don't need to raise the version. If you have added the member \
-             already, this apply stores the member's secrets when it updates the app."
+            "Add the member to `node_secrets_wo`; you don't need to raise `node_secrets_wo_version`. If the member is \
+             already listed, do nothing: this apply stores the member's secrets when it updates the app."
                 .to_owned()
         }
         Error::Rollout(RolloutError::Unmade(_)) => "The failed attempt left nothing behind. Apply again.".to_owned(),
         Error::Rollout(RolloutError::OutOfReach { .. }) => {
-            "The rest of the app was removed. Bring the members back and run `tofu destroy` again, or remove dead \
-             members for good with `incus cluster remove --force NAME`."
+            "The rest of the app was removed. Bring the offline members back and run `tofu destroy` again, or remove \
+             dead members for good with `incus cluster remove --force NAME`."
                 .to_owned()
         }
         Error::Version { .. } => {

@@ -22,9 +22,9 @@ pub(crate) struct Session {
     members: Shared<Option<MembersSnapshot>>,
     /// The cache of image lookups.
     pub(crate) names: ImageCache,
-    /// The cluster data that the checks of new apps share.
+    /// Cluster data that is read once and shared by the plan-time checks of all new apps.
     pub(crate) first_plan: FirstPlan,
-    /// The stacks and their apps planned so far.
+    /// The stacks that this process has planned so far, and their apps.
     pub(crate) stacks: crate::resources::PlannedStacks,
     told: Mutex<BTreeSet<String>>,
 }
@@ -70,7 +70,7 @@ impl Session {
             .unwrap_or(Err(NoCluster::NotConfigured))
     }
 
-    /// Returns the configured cluster. If the private state recorded a cluster (`kept`), the client rejects all others.
+    /// Returns the configured cluster. If a resource's private state names a cluster (`kept`), allows only that one.
     pub(crate) fn expected_cluster(
         &self,
         kept: Option<KnownCluster>,
@@ -84,7 +84,7 @@ impl Session {
         }
     }
 
-    /// Returns the shared snapshot of all apps. The number of requests doesn't depend on the number of resources.
+    /// Returns a snapshot of all apps. All resources share it, so more resources don't cause more requests.
     pub(crate) async fn look(&self, cluster: &Cluster) -> Result<Arc<Snapshot>, Arc<Error>> {
         let of = |look: &Snapshot| Some(look.cluster.as_ref()?.certificate);
         read_cached(&self.look, cluster, || snapshot::read(cluster), of).await
@@ -133,7 +133,7 @@ impl Session {
     }
 }
 
-/// Returns the cached result, or calls `look` and caches its result. `of` returns the cluster that a result came from.
+/// Returns the cached result, or calls `look` and caches its result. `of` extracts a result's cluster fingerprint.
 async fn read_cached<T, F>(
     cache: &Shared<T>,
     cluster: &Cluster,
@@ -167,8 +167,8 @@ impl NoCluster {
             NoCluster::NotConfigured => Diagnostic::error("The provider is not configured")
                 .detail("This resource needs a cluster. Add a `provider \"homelab\"` block, or correct its errors."),
             NoCluster::NotKnownYet => Diagnostic::error("The provider's endpoints are not known yet").detail(
-                "The `endpoints` of the provider block come from a value that does not exist yet, and this step needs \
-                 them. First apply the resources that provide the value, with `-target` or `-exclude`.",
+                "The `endpoints` of the provider block depend on a value that is not known yet, so the provider can't \
+                 connect. First apply the resources that provide the value, with `-target` or `-exclude`.",
             ),
             NoCluster::Unusable(diagnostic) => *diagnostic,
         }

@@ -19,7 +19,7 @@ pub(super) const TOOL: &str = "wg";
 /// The name of the WireGuard interface.
 const INTERFACE: &str = "wg0";
 
-/// A script that starts wireguard-go with a private `/run`, because the path of its socket in `/run` is fixed.
+/// A script that starts wireguard-go with a private `/run`. Otherwise all peers would use the same socket path.
 const ENTER: &str = r#"
 mount --make-rprivate /
 exec nsenter --net="/run/netns/$1" sh -ec '

@@ -1,5 +1,5 @@
-//! Feeds the address election with frames and ticks, and sends its messages to the LAN. A separate thread reads the
-//! NIC, so that a busy agent still answers.
+//! Passes received Ethernet frames and timer ticks to the address election, and sends the election's messages to the
+//! LAN. A separate thread reads the NIC, so that a busy agent still answers.
 
 use std::io::{self, ErrorKind};
 use std::net::Ipv4Addr;
@@ -21,7 +21,7 @@ use super::relay::relay;
 /// The largest IPv4 packet with its Ethernet header.
 const LARGEST_FRAME: usize = 65_535 + 14;
 
-/// The state that the passes, the event stream and the NIC thread share.
+/// The election state, shared by the agent's control loop, its event reader and the thread that reads the NIC.
 #[derive(Default)]
 pub(crate) struct Lan {
     state: Mutex<State>,
@@ -116,7 +116,7 @@ impl State {
             return;
         };
         for frame in frames {
-            // The election and TCP both resend lost frames.
+            // Ignore a failed send: the election repeats its messages, and TCP retransmits lost packets.
             let _ = sender.send_to(&frame, None);
         }
     }

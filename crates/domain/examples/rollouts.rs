@@ -1,5 +1,5 @@
-//! Benchmarks the time and the allocations of deciding for ten thousand workloads (`make bench`). The baseline is a
-//! clone of the observation and the rollout record, measured in the same run.
+//! Measures the time and the allocations of the rollout decisions for ten thousand workloads (`make bench`). For
+//! comparison, it also measures cloning the observation and the rollout record.
 #![expect(
     clippy::print_stdout,
     clippy::disallowed_macros,
@@ -126,7 +126,7 @@ fn cost(mut work: impl FnMut()) -> Cost {
     let allocations = memory.change().allocations;
     let before = cpu_time();
     let (mut runs, mut time) = (0, Duration::ZERO);
-    // The limit on runs ends the loop on systems without a CPU clock.
+    // Without a CPU clock, `time` stays zero, so `runs` needs a limit too.
     while time < MIN_MEASURE_TIME && runs < 10_000 {
         (0..RUNS).for_each(|_| work());
         runs += RUNS;

@@ -77,7 +77,7 @@ impl Fleet {
         own.is_some_and(|own| !own.volumes.is_empty()) || apps.any(|spec| !spec.volumes.is_empty())
     }
 
-    /// Returns the apps of a stack. An app that leaves the stack counts until its rollout or destroy has finished.
+    /// Returns the apps of a stack. An app that is leaving the stack is included until its rollout or destroy ends.
     pub fn apps_of<'a>(&'a self, stack: &'a str) -> impl Iterator<Item = (&'a str, &'a AppRecord)> {
         let apps = self.apps.iter().filter(move |(_, record)| {
             let mut specs = record.spec().into_iter().chain(record.last_good());

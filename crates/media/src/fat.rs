@@ -20,7 +20,7 @@ const CLUSTER: u64 = SECTOR * SECTORS_PER_CLUSTER;
 /// The number of 32-byte root directory entries. 512 is usual, and 40 files with the longest names need only 280.
 const ROOT_ENTRIES: u64 = 512;
 const ROOT_SECTORS: u64 = ROOT_ENTRIES * 32 / SECTOR;
-/// FAT drivers treat a volume with fewer than 4085 clusters as FAT12. Some count differently, so add 32 as a margin.
+/// FAT drivers treat a volume with under 4085 clusters as FAT12. Drivers disagree slightly, so add a margin of 32.
 const MIN_CLUSTERS: u64 = 4085 + 32;
 /// The media descriptor of a non-removable disk, stored in the boot sector and in the FAT.
 const FIXED_DISK: u8 = 0xf8;

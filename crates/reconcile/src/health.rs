@@ -23,15 +23,15 @@ use dialer::Dialer;
 /// Longest part of a command's output, or of a web server's error, that a failure quotes.
 const LONGEST_QUOTE: usize = 500;
 
-/// A workload to check. Its start time and NICs keep a check from accepting another workload's heartbeat or response.
+/// A workload to check. `started_at` and `nics` keep a check from accepting another workload's heartbeat or response.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ProbeTarget {
     pub(crate) name: String,
     /// The time of the workload's last start, by the clock of its member.
     started_at: Option<Moment>,
     nics: Nics,
-    /// The working directory of an OCI container. Incus doesn't apply it to an exec, so the check passes it. Empty for
-    /// other workloads.
+    /// The working directory of an OCI container, or empty for other workloads. An exec check passes this directory
+    /// explicitly, because Incus doesn't use it by default.
     working_dir: String,
     /// How the check reaches the workload.
     access: Access,
@@ -92,8 +92,8 @@ impl ProbeTarget {
     }
 }
 
-/// Checks one running workload, and hides the secrets in its output. `None`: Incus did not answer, which does not count
-/// against the workload.
+/// Runs the health check of a running workload, and redacts secrets in the check's output. Returns `None` if Incus did
+/// not answer, which doesn't count as a failed check.
 pub(crate) async fn probe(
     cluster: &Cluster,
     dialer: Dialer<'_>,
@@ -142,7 +142,7 @@ async fn running(cluster: &Cluster, target: &ProbeTarget) -> Option<Result<Insta
     }
 }
 
-/// Returns the global addresses of a workload, those of `nics` first.
+/// Returns a workload's global IP addresses. The addresses of the interfaces in `nics` come first.
 pub(crate) fn addresses(state: &InstanceState, nics: &Nics) -> Vec<String> {
     let found = state.global_addresses(|name, hwaddr| nics.has(name, hwaddr));
     found.iter().map(ToString::to_string).collect()

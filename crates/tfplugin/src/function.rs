@@ -118,7 +118,7 @@ pub struct Parameter {
     pub description: String,
     /// Whether the argument may be null. If not, null is an error and the function isn't called.
     pub allow_null: bool,
-    /// Whether the argument may be unknown. If not, an unknown argument makes the result unknown without a call.
+    /// Whether the argument may be unknown. If not, OpenTofu skips the call and treats the result as unknown.
     pub allow_unknown: bool,
 }
 

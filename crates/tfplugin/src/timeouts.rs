@@ -110,7 +110,7 @@ fn parse_part(text: &str) -> Option<(u64, &str)> {
     } else {
         whole.parse().ok()?
     };
-    // Drop the digits after the ninth decimal place. Even if the unit is hours, they amount to under 4 microseconds.
+    // Keep only nine decimal places. The dropped digits are worth under 4 microseconds, even if the unit is hours.
     let fraction = &fraction[..fraction.len().min(9)];
     let fraction_value: u64 = if fraction.is_empty() {
         0

@@ -14,8 +14,8 @@ use crate::workspace::Run;
 
 const VOTERS: [&str; 3] = ["m1", "m2", "m3"];
 
-/// Tests a removal, then a join of the same machine. The order matters: an earlier death of the leader could make that
-/// machine a voter, and removing it while the leader is dead would lose two of three votes.
+/// Kills the database leader while m4 is removed, and again while m4 rejoins. The removal comes first, because a
+/// leader's death can make m4 a voter. Removing a voter while the leader is dead would lose two of three votes.
 pub(super) fn dies(context: &Context) -> Result<()> {
     let site = Site::clustered(context, "leader", &[Incus::V6; 4], 4)?;
     let members: Vec<&Member> = site.lab.members().iter().collect();
@@ -48,8 +48,8 @@ pub(super) fn dies(context: &Context) -> Result<()> {
     site.down()
 }
 
-/// Applies `members` through a follower, and powers off the leader when the given request is sent. Then checks the
-/// recovery, and returns the interrupted apply.
+/// Applies `members` through a non-leader, and powers off the leader once the provider sends the request `method path`.
+/// Checks that a second apply recovers, and returns the result of the first apply.
 fn apply_while_leader_dies(
     site: &Site,
     proxy: &Proxy,

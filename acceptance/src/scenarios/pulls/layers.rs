@@ -90,7 +90,7 @@ pub(super) fn foreign(context: &Context) -> Result<()> {
         "the refused apply created a workload"
     );
 
-    // Repeat the conflict with a cached image: delete `app:theirs`, and let Incus pull it for a new instance.
+    // Cause the fingerprint conflict again with a cached image: delete `app:theirs`, then create an instance from it.
     site.observer.remove(&path)?;
     source["alias"] = "app:theirs".into();
     let instance = json!({

@@ -69,7 +69,7 @@ pub(super) fn newest(context: &Context) -> Result<()> {
         &[("20261115_05:24", &older), ("20261130_05:24", &newer)],
     );
     site.workspace.expect_empty_plan()?;
-    // The apply that switches to `follow` keeps the old image. The plan after that apply shows the newer image.
+    // The apply that sets `track = "follow"` keeps the old image. Only the next plan shows the newer image.
     site.deploy(&web("follow"))?;
     ensure!(
         site.expect("web", 1, "v8")? == made,

@@ -1,4 +1,4 @@
-//! Tests killed applies, and concurrent applies that change the same forward.
+//! Tests applies that are killed, and concurrent applies that change the same Incus network forward.
 
 use anyhow::{Context as _, Result, bail, ensure};
 

@@ -1,6 +1,5 @@
 //! Parses OCI image names: `repository[:tag]`, `repository@sha256:…` or `repository:tag@sha256:…`.
 
-/// The default tag.
 const LATEST: &str = "latest";
 
 /// Registries refuse longer names.

@@ -1,5 +1,5 @@
-//! Lists the differences between a member and its spec, each with the step that repairs it, in the order of repair. If
-//! the user has set a key such as `storage.images_volume` to another volume, that doesn't count as a difference.
+//! Lists the differences between a member and its spec, each with the step that repairs it, in the order of repair. A
+//! key such as `storage.images_volume` is left alone if the user has pointed it at a volume of their choice.
 
 use std::collections::BTreeMap;
 
@@ -54,8 +54,8 @@ pub(super) fn differences(
     gaps
 }
 
-/// If another member listens on a wildcard such as `:8443`, adds a repair that makes `member` do so too. The seed can't
-/// set the wildcard, because Incus 6.0 refuses to join a machine that listens on one.
+/// Adds a repair that makes `member` listen on a wildcard address such as `:8443`, if another member does. The install
+/// seed can't set a wildcard address, because Incus 6.0 refuses to join a machine that has one.
 fn listening(spec: &MemberSpec, cluster: &Cluster, member: &Member, gaps: &mut Vec<Difference>) {
     let core = |member: &Member| {
         let server = member.server.as_ref()?;
@@ -80,7 +80,7 @@ fn listening(spec: &MemberSpec, cluster: &Cluster, member: &Member, gaps: &mut V
     }
 }
 
-/// Adds the metrics certificate to the cluster's trust store, because a join replaces the machine's own trust store.
+/// Adds a repair if the cluster doesn't trust the metrics certificate. A machine loses its trust store when it joins.
 fn metrics(spec: &MemberSpec, cluster: &Cluster, gaps: &mut Vec<Difference>) {
     let Some(certificate) = &spec.metrics_certificate else {
         return;
@@ -101,8 +101,8 @@ fn metrics(spec: &MemberSpec, cluster: &Cluster, gaps: &mut Vec<Difference>) {
     }
 }
 
-/// Returns the step that removes the metrics certificate from the trust store. Returns `None` if the entry's type is
-/// not `metrics`, because the provider didn't add such an entry.
+/// Returns the step that removes the metrics certificate from the trust store. Returns `None` unless the certificate is
+/// trusted with the type `metrics`, which is the only type that the provider gives it.
 pub(super) fn remove_metrics_trust(spec: &MemberSpec, cluster: &Cluster) -> Option<Step> {
     let fingerprint = &spec.metrics_certificate.as_ref()?.fingerprint;
     let ours = cluster

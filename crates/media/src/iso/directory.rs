@@ -14,7 +14,7 @@ const DATE: [u8; 7] = [80, 1, 1, 0, 0, 0, 0];
 const FILE_MODE: u32 = 0o100_600;
 const FOLDER_MODE: u32 = 0o40_700;
 
-/// The extension that stores the full file names.
+/// The ISO 9660 extension that a directory uses to store long file names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
     /// Plain ISO 9660 names, each followed by Rock Ridge fields for Linux.

@@ -16,7 +16,7 @@ use crate::context::retry::retry_transient;
 use crate::error::Error;
 use crate::observe::snapshot::{Snapshot, read_basic};
 
-/// How long to wait for an upgrade of the agents to begin. The time counts only while this process runs no rollout.
+/// How long to wait for an upgrade of the agents to begin. Any rollout in this process restarts the timer.
 const GRACE: Duration = Duration::from_secs(20);
 
 /// The polling interval while waiting for an upgrade of the agents.
@@ -49,7 +49,7 @@ pub(super) async fn wait_for_upgrade(
         let Some(outdated) = OutdatedAgents::find(&settings, &observation) else {
             return Ok(latest.is_some());
         };
-        // Another apply is upgrading the agents. The acting agent finishes the upgrade even if that apply is killed.
+        // Whether another apply has begun to upgrade the agents. If that apply dies, the acting agent takes over.
         let is_upgrading = outdated.are_being_replaced(record)
             && snapshot.fleet.hold(&agent_app.name, snapshot.at).is_none()
             && matches!(snapshot.acting(&cluster.project), Some(Ok(_)));

@@ -74,7 +74,7 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
         spec.adopts = adoption::pending(highest, Some(owner), wanted.imported.clone());
         admission::change(cluster, &before, listing, &spec, owner)?
     };
-    // A new app inherits nothing from earlier revisions, which may be from another configuration's unfinished create.
+    // For a create, ignore stored revisions: another configuration's unfinished create may have left them behind.
     let predecessor = predecessor(&before).filter(|_| !wanted.is_new);
     if let Some(published) = predecessor {
         spec = spec
@@ -136,8 +136,8 @@ async fn image_config(
     }
 }
 
-/// Whether an agent can run the rollout. The provider must roll out the agents themselves, because only it has their
-/// image. The provider must also roll out an imported app, because agents don't adopt instances.
+/// Whether an agent can run the rollout. Only the provider can roll out the agent app, because only the provider has
+/// the agent's image. Only the provider can roll out an imported app, because agents don't adopt instances.
 fn can_leave_to_agent(cluster: &Cluster, snapshot: &Snapshot, spec: &AppSpec) -> bool {
     spec.r#type != AppType::Agent
         && spec.adopts.is_empty()
@@ -250,7 +250,7 @@ async fn write(
     ))
 }
 
-/// Stores the secrets if they are new. Returns the number by which a revision refers to them, and their values.
+/// Stores the secrets if they are new. Returns the number under which they are stored, and their values.
 async fn store_secrets(
     cluster: &Cluster,
     before: &AppRecord,

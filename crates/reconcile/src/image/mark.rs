@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 /// The image property that holds the mark.
 const PROPERTY: &str = "homelab-ops.source";
 
-/// The property in which Incus keeps the name by which it has pulled an OCI image. No later pull changes it.
+/// The image property in which Incus stores the name used for an OCI image's first pull. Later pulls don't change it.
 const PULLED_AS: &str = "id";
 
 /// The source of a pulled image.

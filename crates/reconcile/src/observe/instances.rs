@@ -1,4 +1,4 @@
-//! Lists instances. Reduces each to the fields that `domain` needs during parsing, because there can be thousands.
+//! Lists instances. There can be thousands, so the parser keeps only the fields that `domain` needs.
 
 use std::collections::BTreeMap;
 
@@ -93,8 +93,8 @@ fn seen(mut instance: Instance) -> ListedInstance {
         power: match instance.status.as_str() {
             "Running" | "Ready" => Power::Running,
             "Stopped" => Power::Stopped,
-            // "Error" without a config only means that the instance's member doesn't answer. The power state is then
-            // unknown, not failed.
+            // Incus also reports "Error", but no config, if the instance's member doesn't answer. So only an instance
+            // with a config has really failed.
             "Error" if instance.config.is_some() => Power::Failed,
             _ => Power::Other,
         },

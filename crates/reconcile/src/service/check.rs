@@ -1,4 +1,4 @@
-//! Finds conflicts that prevent a service. It only reads, so a plan runs it too.
+//! Finds port and address conflicts of an app's `service`. The checks change nothing, so they also run during a plan.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
@@ -77,7 +77,7 @@ impl Survey {
                     issues.extend(of_address(Dialer::Direct, spec, site).await);
                 }
             }
-            // The app already has its ports. Skip the member checks, so that one bad member can't block its rollouts.
+            // The app's ports are already forwarded. Skip `of_member`, so that a broken member can't block a rollout.
             Ok(listens) if site.is_established(spec, &listens) => {}
             Ok(listens) => {
                 let checks = listens
@@ -128,8 +128,8 @@ impl Survey {
     }
 }
 
-/// Returns an issue if the app's address is taken: the cluster uses it, or a machine accepts or refuses a TCP
-/// connection to it. This misses a machine that drops the connection, which the agent later finds by ARP.
+/// Returns an issue if the cluster uses the app's `service.address`, or if a machine accepts or refuses a TCP
+/// connection to that address. A machine that silently drops packets goes unnoticed until the agent finds it by ARP.
 async fn of_address(dialer: Dialer<'_>, spec: &AppSpec, site: ServiceContext<'_>) -> Option<Issue> {
     let (address, port) = (spec.address()?, *spec.ports().first()?);
     if let Some(user) = site.user_of(address) {

@@ -43,7 +43,7 @@ pub async fn sweep(
     for (app, record) in &fleet.apps {
         let entry = record.entry.as_ref();
         let expired = entry.filter(|entry| entry::is_expired(entry, now));
-        // Skip the apps of another executor or project: this process can't see their remaining workloads and volumes.
+        // Keep the tombstone if the app belongs to another executor or Incus project, where leftovers can't be seen.
         let may_delete = record.admission_state(app).check(&cluster.project).is_ok();
         if let Some(entry) = expired.filter(|_| may_delete && own != (Kind::App, app))
             && is_gone(cluster, app, record).await?
@@ -77,7 +77,7 @@ async fn is_gone(cluster: &Cluster, app: &str, record: &AppRecord) -> Result<boo
     }
     let listing = observe::list(cluster).await?;
     let seen = listing.of_app(app, &record.work);
-    // Volumes count as leftovers too, because the interrupted destroy may have had to delete them.
+    // A volume also keeps the app from being gone: an interrupted destroy may not have deleted the volume yet.
     let left = observe::volumes(cluster, app).await?;
     Ok(seen.workloads.is_empty() && seen.unclear.is_empty() && left.is_empty())
 }

@@ -111,7 +111,7 @@ impl ApiError {
         self.answer_with(self.code)
     }
 
-    /// Builds the error response with this HTTP status. Incus sends errors from `/wait` with status 200.
+    /// Builds an error response whose HTTP status may differ from the error code: Incus's `/wait` sends errors as 200.
     pub(super) fn answer_with(&self, status: u16) -> Answer {
         let body = json!({
             "type": "error", "status": "", "status_code": 0, "operation": "", "error_code": self.code, "error": self.text,

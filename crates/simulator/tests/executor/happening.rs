@@ -1,4 +1,4 @@
-//! External events in a story: member failures and manual changes. They occur between applies or just before a request.
+//! Events that disturb a simulated app: member failures and manual changes, between applies or just before a request.
 
 use domain::app::spec::place::Place;
 use reconcile::context::clock;
@@ -9,7 +9,7 @@ use crate::random::Random;
 use crate::seen::{self, COPY, Instance};
 use crate::witness::Notes;
 
-/// An external event. A `usize` selects a workload or member, modulo their number.
+/// An event that the provider didn't cause. A `usize` is an index into the workloads or members, and wraps around.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ExternalEvent {
     /// A person stops a workload.
@@ -18,7 +18,7 @@ pub(crate) enum ExternalEvent {
     Started(usize),
     /// A person deletes a workload.
     Deleted(usize),
-    /// A person copies a workload, with its keys.
+    /// A person copies a workload, including its `user.homelab-ops.*` config keys.
     Copied(usize),
     /// A person creates an instance with the name that the first replica's next workload would get.
     NameTaken,

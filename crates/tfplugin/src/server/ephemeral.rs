@@ -35,7 +35,7 @@ impl Server {
             let succeeded = !opened.diagnostics.has_errors();
             let (result, mut diagnostics) =
                 apply::check_result(kind.schema(), opened.result, opened.diagnostics);
-            // If `open` succeeded with an invalid result, close the resource here. OpenTofu won't, as it gets an error.
+            // Close a resource whose `open` returned an invalid result. OpenTofu sees only an error and won't close it.
             if succeeded && diagnostics.has_errors() {
                 diagnostics.extend(kind.handler.close(private.clone(), &call).await);
             }

@@ -111,7 +111,7 @@ pub(crate) fn msgpack(rng: &mut Rng, of: &Type, depth: usize, out: &mut Vec<u8>)
     }
 }
 
-/// Picks a collection length. Returns 0 once the output exceeds 200 bytes, because small inputs find most bugs.
+/// Picks a collection length, or 0 if over 200 bytes are already `written`. Small fuzz inputs find most bugs.
 fn collection_length(rng: &mut Rng, written: usize) -> usize {
     if written > 200 { 0 } else { rng.small(20) }
 }

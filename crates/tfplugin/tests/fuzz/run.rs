@@ -1,5 +1,5 @@
-//! The fuzzing loop. It doesn't measure branch coverage. Instead, it keeps each input that gives a new error message or
-//! value shape. The seed and the number of inputs fully determine a run.
+//! The fuzzing loop. It doesn't measure branch coverage. An input joins the corpus if it produces a new error message
+//! or a new shape of value. The random seed and the number of inputs fully determine a run.
 
 use std::collections::HashSet;
 use std::fs::File;
@@ -33,8 +33,8 @@ pub(crate) struct Report {
     pub(crate) time: Duration,
 }
 
-/// Checks `inputs` inputs, and stops at the first that violates a property. The error has the property and the shrunk
-/// input. Each input is first written to the file `current`, so that you can find it after a crash.
+/// Checks `inputs` generated inputs. At the first failure, returns the violated property and a minimised input. Writes
+/// each input to the file `current` before checking it, so that the input of a crash isn't lost.
 pub(crate) fn run(seed: u64, inputs: u64, current: &File) -> Result<Report, String> {
     let begun = Instant::now();
     let (mut rng, mut report) = (Rng::new(seed), Report::default());

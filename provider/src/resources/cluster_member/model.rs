@@ -63,7 +63,7 @@ pub(super) fn name(object: &Value) -> &str {
     object.attr("name").as_str().unwrap_or("(not known yet)")
 }
 
-/// Returns the owner ID. An imported member has none if the fleet project had no entry for it.
+/// Returns the `owner` attribute, or `None` for a member that was imported without an entry in the fleet project.
 pub(super) fn owner(object: &Value) -> Option<String> {
     let owner = object.attr("owner").as_str()?;
     (!owner.is_empty()).then(|| owner.to_owned())

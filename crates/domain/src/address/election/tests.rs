@@ -20,7 +20,7 @@ fn station(agent: usize) -> AgentMacs {
 struct Lan {
     agents: [Election; 3],
     cut: Option<usize>,
-    /// Whether a machine without an agent has the address.
+    /// Whether a machine that runs no agent already uses `ADDRESS`.
     has_stranger: bool,
     /// The MAC address in the client's ARP cache.
     cached: Option<Mac>,

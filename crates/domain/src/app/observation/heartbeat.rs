@@ -5,13 +5,13 @@ use core::time::Duration;
 use crate::value::duration;
 use crate::value::moment::Moment;
 
-/// The interval at which a workload should write the file.
+/// The interval at which a workload should write its heartbeat file.
 pub const TICK: Duration = Duration::from_secs(30);
 
 /// The maximum age of a heartbeat file. It is three times [`TICK`], so one write may be late and one may be missed.
 pub const MAX_AGE: Duration = Duration::from_secs(90);
 
-/// The tolerated clock skew. Without a limit, a timestamp far in the future would stay fresh after its writer has died.
+/// How far in the future a heartbeat may be dated. Without a limit, it could stay fresh long after the workload died.
 pub const MAX_CLOCK_SKEW: Duration = TICK;
 
 /// The reason why a heartbeat doesn't count. Each message continues the sentence "the file …".

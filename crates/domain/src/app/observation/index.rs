@@ -9,8 +9,8 @@ use crate::store::rollout_record::RolloutRecord;
 /// An index of Incus's instance list. Each `usize` in a `Vec` is a position in that list.
 #[derive(Debug, Clone, Default)]
 pub struct Index {
-    /// The instances relevant to each app: those whose config keys name the app, and those whose name a workload of the
-    /// app could need.
+    /// The instances relevant to each app. For the app `web`, these are the instances whose config names `web` as their
+    /// app, and all instances called `web-…`, because their names could collide with a new workload.
     by_app: BTreeMap<String, Vec<usize>>,
     /// The instances on members that don't answer.
     unclear: Vec<usize>,
@@ -49,7 +49,7 @@ impl Index {
         }
     }
 
-    /// Returns the observation of `app`. `seen` must be the list that was indexed.
+    /// Returns the observation of `app`. `seen` must be the same list that was passed to [`Index::new`].
     pub fn of_app(
         &self,
         app: &str,

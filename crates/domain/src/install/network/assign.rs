@@ -72,7 +72,7 @@ fn kept_addresses<'a>(
         .collect()
 }
 
-/// Reports an address that an unpinned machine keeps, if a second machine is pinned to it or has it in the state.
+/// Reports an unpinned machine's address if another machine is pinned to that address or also has it in the state.
 fn collisions(claims: &BTreeMap<&str, Claim>, keepers: &BTreeMap<&str, Ipv4Addr>) -> Vec<Issue> {
     let mut issues = Vec::new();
     let mut kept_by: BTreeMap<Ipv4Addr, &str> = BTreeMap::new();
@@ -80,8 +80,8 @@ fn collisions(claims: &BTreeMap<&str, Claim>, keepers: &BTreeMap<&str, Ipv4Addr>
         // Only a state that was edited by hand can have one address for two machines.
         if let Some(other) = kept_by.insert(*address, machine) {
             let detail = format!(
-                "The state has {address} for the machines {other:?} and {machine:?}. Expected one machine for \
-                 each address. Pin one of the two to another address in claims."
+                "The state gives the address {address} to both {other:?} and {machine:?}. Expected one machine for \
+                 each address. Pin one of these machines to another address in `claims`."
             );
             let summary = format!("Machine {machine:?} holds the address of another machine");
             issues.push(Issue::new(element("claims", machine), summary, detail));
@@ -130,13 +130,13 @@ fn check_kept_addresses(
         .into_iter()
         .map(|((name, reason), machines)| {
             let detail = format!(
-                "These machines hold an address that is {reason}: {}. A machine keeps its address until it is \
-                 moved deliberately. Change {name} so that it allows these addresses, or pin each of these \
+                "These machines hold an address that is {reason}: {}. The provider never changes a machine's \
+                 address by itself. Change {name} so that it allows these addresses, or pin each of these \
                  machines to a free address in claims. Changing the name of the network replaces it and gives \
                  every machine a new address.",
                 machines.join(", ")
             );
-            let summary = format!("The change of {name} would leave machines without their address");
+            let summary = format!("The new value of {name} would leave machines without their address");
             Issue::new(attribute(name), summary, detail)
         })
         .collect()
@@ -156,7 +156,7 @@ struct Shortage {
     usable: u64,
     taken: u64,
     without: Vec<String>,
-    /// The DNS servers' addresses inside the range, which a machine can get only by pinning them.
+    /// The DNS servers' addresses inside the range. A machine gets such an address only if the user pins it.
     resolvers: Vec<Ipv4Addr>,
 }
 
@@ -181,7 +181,7 @@ impl Shortage {
         let mut ways_out = format!("Widen {name}, or remove claims");
         if !resolvers.is_empty() {
             detail += &format!(
-                " The range also has {}, from dns: only a pin can give a machine the address of a resolver.",
+                " The range also contains the resolvers {}, from dns. A machine gets such an address only if you pin it.",
                 format_first_few(&resolvers)
             );
             ways_out = format!(
@@ -219,8 +219,8 @@ fn format_first_few(addresses: &[Ipv4Addr]) -> String {
     }
 }
 
-/// Assigns addresses to new machines in the order of their names, and returns how many addresses are left. Assigns none
-/// while a pin is unknown, because that pin could be any free address.
+/// Assigns addresses to new machines, ordered by machine name, and returns how many addresses are left. Assigns nothing
+/// while a pinned address is unknown, because it could turn out to be any free address.
 fn newcomers(
     pool: &Pool,
     addresses: &mut BTreeMap<&str, Option<Ipv4Addr>>,

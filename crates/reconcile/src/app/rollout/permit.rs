@@ -4,7 +4,7 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 
 use crate::context::deadline::Deadline;
 
-/// One app's access to the semaphore that limits concurrent rollouts, with the permit if the app holds one.
+/// One app's handle to the semaphore that limits concurrent rollouts. `held` is the app's permit, if it has one.
 pub(super) struct Permit<'a> {
     steps: &'a Semaphore,
     held: Option<SemaphorePermit<'a>>,
@@ -49,7 +49,7 @@ mod tests {
 
     use super::*;
 
-    /// An app that had to wait observes again before it acts, and waits no longer than its deadline.
+    /// After a wait, `acquire` returns false so that the caller reads the app again. The deadline ends the wait.
     #[tokio::test]
     async fn acquire_returns_false_after_waiting() {
         let steps = Semaphore::new(1);

@@ -23,7 +23,7 @@ const ENDS: &str = "image.simulator.ends";
 /// The image property that makes starts fail. Its value is the error text.
 const FAILS: &str = "image.simulator.fails";
 
-/// How long an instance with [`ENDS`] runs. Measured with a real init that exits immediately.
+/// How long an instance with [`ENDS`] runs. Real Incus took this long with an init process that exits immediately.
 const EXIT_DELAY: Duration = Duration::from_millis(600);
 
 /// The base for PIDs. The value is arbitrary: each start of an instance only has to get a new PID.
@@ -187,7 +187,7 @@ fn schedule_exit(incus: &Arc<Incus>, of: &Key) {
     });
 }
 
-/// Stops an instance as if it had exited by itself. The event has no requestor.
+/// Stops an instance as if it had exited by itself, so the lifecycle event names no client as its `requestor`.
 pub(in super::super) fn crash(incus: &Incus, of: &Key, last_words: &str) {
     incus.state().change(of, |instance| {
         instance.stop();

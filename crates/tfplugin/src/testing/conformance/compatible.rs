@@ -50,7 +50,7 @@ fn check_value(planned: &Value, result: &Value, path: &Path) -> Result<(), (Path
             let judged = elements.try_for_each(|(index, (before, after))| {
                 check_value(before, after, &path.clone().index(index as i64))
             });
-            // If only the order differs, report the whole list. That is clearer than reporting one element.
+            // If two lists differ only in order, report the whole list instead of the first mismatched element.
             if matches!(classify_difference(planned, result), Difference::Order) && judged.is_err()
             {
                 differs()

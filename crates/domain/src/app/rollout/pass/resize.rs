@@ -1,4 +1,4 @@
-//! Enlarges the volumes of a workload that needs no other change, and keeps the workload.
+//! Enlarges a workload's volumes without replacing the workload, if only the volume sizes have changed.
 
 use super::Pass;
 use crate::app::observation::Workload;

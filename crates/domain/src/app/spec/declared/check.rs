@@ -30,7 +30,7 @@ pub(super) fn read(given: &Given<DeclaredCheck>, issues: &mut Vec<Issue>) -> Opt
         .filter(|(_, state)| state.known().is_some())
         .map(|(name, _)| *name)
         .collect();
-    // While one kind of check is unknown, don't report that none is set: the unknown one may be set or null.
+    // Don't report a missing check while an attribute such as `http` is unknown, because it may turn out to be set.
     let is_unclear = ways.iter().any(|(_, state)| state.is_unknown());
     if set.len() > 1 || (set.is_empty() && !is_unclear) {
         issues.push(not_exactly_one(&set));

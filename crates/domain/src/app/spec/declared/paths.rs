@@ -1,4 +1,4 @@
-//! Refuses volumes, mounts, tmpfs and files that share a path, or whose path leads through a file.
+//! Refuses volumes, mounts, tmpfs and files that share a path, or that lie below a file (`/a/b` if `/a` is a file).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +14,7 @@ use crate::value::issue::{Issue, Step, element};
 /// A volume, mount, tmpfs or file at a path of the workload.
 struct Occupant<'a> {
     path: &'a str,
-    /// The name in messages, such as `the volume "data"`.
+    /// How error messages refer to this item, such as `the volume "data"`.
     what: String,
     /// The attribute that declares the path.
     at: Vec<Step>,
@@ -37,7 +37,7 @@ pub(super) fn check(declared: &Declared, issues: &mut Vec<Issue>) {
             parents.find(|parent| !parent.is_empty() && files.contains(parent))
         {
             let detail = format!(
-                "{file:?} is in `files`, so it can't contain {what}. Change one of the paths."
+                "`files` declares {file:?} as a file, so that path can't contain {what}. Change one of the paths."
             );
             issues.push(Issue::new(at, "A path leads through a file", detail));
         }

@@ -59,7 +59,7 @@ fn read_kind(given: &Given<String>, issues: &mut Vec<Issue>) -> Option<Kind> {
     }
 }
 
-/// Refuses the config keys that the provider or Incus writes, because they would conflict with the user's value.
+/// Refuses the keys in `workload.config` that the provider or Incus sets itself.
 fn refuse_reserved_config(declared: &Declared, config: &Given<GivenMap>, issues: &mut Vec<Issue>) {
     let replicas = declared.replicas.known().map(String::as_str);
     let moves = declared.live_migration == Given::Known(true);
@@ -67,7 +67,7 @@ fn refuse_reserved_config(declared: &Declared, config: &Given<GivenMap>, issues:
         let instead = if key.starts_with(KEY_PREFIX) {
             "The provider marks its workloads with keys that start with \"user.homelab-ops.\". Choose another key."
         } else if key.starts_with("environment.") {
-            "Environment variables go into `workload.environment`, without the prefix."
+            "Environment variables go into `workload.environment`. Move it there, without the prefix \"environment.\"."
         } else if key.starts_with("volatile.") || key.starts_with("image.") {
             "Incus itself writes this key. Remove it."
         } else if key == PROTECTION {

@@ -224,7 +224,7 @@ const PROVIDER: &[Field] = &[
     field("config", Kind::Object(PROVIDER_CONFIG)),
 ];
 
-/// The keys that IncusOS reads from `config` in the seed file `provider`. IncusOS types `config` as a string map.
+/// The keys that IncusOS reads from `config` in the seed file `provider`. All their values must be strings.
 const PROVIDER_CONFIG: &[Field] = &[
     field("server_url", Kind::Text),
     field("server_token", Kind::Text),

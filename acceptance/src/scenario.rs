@@ -170,7 +170,7 @@ pub struct Options {
     pub describe: bool,
     /// Whether a skip is a failure, unless `allowed_skips` lists it.
     pub strict: bool,
-    /// Tags of needs that may be unmet in strict mode.
+    /// The prerequisites, as [`Need::tag`] names them, whose absence may skip a scenario even in strict mode.
     pub allowed_skips: BTreeSet<String>,
     /// The arguments for libtest-mimic, such as filters, `--list` and `--test-threads`.
     pub rest: Vec<String>,

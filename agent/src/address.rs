@@ -25,7 +25,7 @@ pub use command::hand_over;
 pub(crate) use lan::Lan;
 use lan::Responder;
 
-/// How often the agent checks whether its announced addresses have changed. It calls Incus only if they have.
+/// How often the agent checks which addresses it answers ARP for. It writes the list to Incus only after a change.
 const SYNC_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The timeout for a change to the agent's own container.
@@ -46,7 +46,7 @@ struct Observed {
     has_nic: bool,
     /// Whether this is the only agent on its member. During an upgrade, the old and the new agent both run there.
     is_alone: bool,
-    /// The addresses that the agent's instance config lists as announced.
+    /// The addresses for which this agent answers ARP, according to its instance config.
     announced: BTreeSet<Ipv4Addr>,
 }
 
@@ -62,7 +62,7 @@ impl Addresses {
         let (lan, (observed, updates)) = (Arc::<Lan>::default(), watch::channel(None));
         let mut tasks = JoinSet::new();
         tasks.spawn(sync_loop(Arc::clone(&lan), updates));
-        // If the socket can't be bound, the `hand-over` command reports the error.
+        // Ignore a failure to bind the command socket. The `hand-over` program reports an error when it can't connect.
         let commands = command::serve(Arc::clone(&lan));
         tasks.spawn(async { commands.await.ok() });
         Self {
@@ -80,7 +80,7 @@ impl Addresses {
             .is_some_and(|observed| observed.host.is_some())
     }
 
-    /// Updates the election with the result of a complete pass.
+    /// Tells the election which app addresses this member can serve, according to the agent's last complete pass.
     pub(crate) fn update(&self, cluster: &Cluster, view: &FleetView<'_>, pass: &Pass) {
         let (own, agents) = (&pass.own, &view.apps[pass.app.as_str()]);
         let apps = view
@@ -127,7 +127,7 @@ impl Addresses {
         }));
     }
 
-    /// Reports a failed pass to the election.
+    /// Tells the election of address holders that the agent failed to read the cluster's state.
     pub(crate) fn on_read_failure(&self) {
         self.lan.with(|state| state.election.on_read_failure());
     }
@@ -209,7 +209,7 @@ async fn sync(
                 &own.description,
             ))
             .await?;
-        tracing::info!("this member answers for the addresses {held:?}");
+        tracing::info!("this member answers ARP requests for the app addresses {held:?}");
         observed.announced = held;
     }
     Ok(())

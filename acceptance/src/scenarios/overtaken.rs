@@ -34,7 +34,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
 ];
 
-/// A fragment of the error that the overtaken apply prints.
+/// A fragment of the error that a paused apply prints if a second apply has changed the app during the pause.
 const FASTER: &str = "The other apply stored its change first";
 
 /// How often the test checks whether to pause the provider. The interval is short, so that the provider is paused
@@ -71,7 +71,7 @@ fn creates(context: &Context) -> Result<()> {
             paused.resume()?.wait()?.failed()?.says(FASTER)?;
             Ok(())
         })?;
-        // The paused apply may already have sent a create request. A stateless app tolerates that second workload.
+        // A stateless app may run two workloads, because the paused apply may already have asked Incus to create one.
         let most = if kind == Kind::Exclusive { 1 } else { 2 };
         ensure!(
             seen.most() <= most,

@@ -82,7 +82,7 @@ pub(crate) fn write(
         _ => stream(base, seed, sink, progress)?,
     };
     if let Sink::File(file) = sink {
-        // Skipped zeros at the end did not extend the file, so set its length.
+        // Set the file's length, because a sparse write skips trailing zeros and leaves the file too short.
         file.set_len(size)
             .map_err(|source| CopyError::Write { at: size, source })?;
     }

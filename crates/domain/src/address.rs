@@ -19,11 +19,11 @@ pub const ANNOUNCED: &str = "user.homelab-ops.addresses";
 /// The program in the agent's image that moves app addresses to other members. It waits for open connections to finish.
 pub const HAND_OVER: &str = "/sbin/hand-over";
 
-/// Added to a member's rank while its network forward is being changed, which delays its takeover of the address by 10
-/// s. We write each change twice, and on Incus 7.0 the second write can briefly delete the forward.
+/// Added to a member's rank while we change its network forward, so that the member waits 10 s longer to take over an
+/// address. We write each change twice, and on Incus 7.0 the second write can briefly delete the forward.
 const PENDING_RANK_PENALTY: usize = 20;
 
-/// A member's candidacy for one address.
+/// A member's entry in the election that decides which member answers ARP for one `service.address`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Candidacy {
     /// The takeover order. The member with rank 0 takes over first.
@@ -47,7 +47,7 @@ pub fn candidacies(
     let listens: BTreeSet<&ForwardKey> = listens
         .filter(|listen| !service_state.network.is_host(listen.address))
         .collect();
-    // Accept any running workload on the member, because the forward may name one that our instance list lacks so far.
+    // Match workloads to a forward by member, not by name: the forward's target may be newer than `app.workloads`.
     let position = |listen: &ForwardKey| {
         app.workloads
             .iter()

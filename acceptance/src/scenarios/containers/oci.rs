@@ -133,7 +133,7 @@ pub(super) fn settings(context: &Context) -> Result<()> {
         "another spelling of the same image started a rollout"
     );
 
-    // The next generation gets the stop signal SIGWINCH, which its process ignores. Stopping it will need a kill.
+    // Declare SIGWINCH as the stop signal. The app's process ignores it, so the next rollout must kill the workload.
     expect_output(&observer, &first, "chown 65534:9 /data", "")?;
     workspace.main(&app(&media, alias, "", "SIGWINCH"))?;
     workspace.apply()?.succeeded()?.says_not("was killed")?;

@@ -1,5 +1,5 @@
-//! Kills the provider around the requests of a bootstrap, join or removal, and checks that the next apply recovers. The
-//! scenarios try a few requests, and `make soak` tries all of them with [`sweep`].
+//! Kills the provider just before or after a request of a bootstrap, join or removal, and checks that the next apply
+//! recovers. The scenarios do this for a few requests. `make soak` does it for every write, with [`sweep`].
 
 mod act;
 
@@ -40,7 +40,7 @@ pub(super) fn join(context: &Context) -> Result<()> {
     chosen(context, "killed", MemberOperation::Join, &places)
 }
 
-/// Kills a bootstrap around the request that enables clustering, and after its last write.
+/// Kills the provider during a bootstrap: before and after it enables clustering, and after its last write.
 pub(super) fn bootstrap(context: &Context) -> Result<()> {
     let places = [
         (TrapTiming::Before, KillPoint::At("PUT", "/1.0/cluster")),
@@ -50,7 +50,7 @@ pub(super) fn bootstrap(context: &Context) -> Result<()> {
     chosen(context, "kill-first", MemberOperation::Bootstrap, &places)
 }
 
-/// Kills a removal after the evacuation request, and after the request that deletes the member.
+/// Kills the provider during a member's removal: after the evacuation request, and after the delete request.
 pub(super) fn removal(context: &Context) -> Result<()> {
     let places = [
         (

@@ -29,7 +29,7 @@ fn empty(path: &Path) -> File {
     options.open(path).expect("a file")
 }
 
-/// The rest of an older, longer seed stays in place, as it does with IncusOS's own tools.
+/// If the base image has a longer seed than the new one, the old seed's tail remains, as with IncusOS's own tools.
 #[test]
 fn an_image_differs_from_its_base_in_the_seed_alone() {
     let home = tempfile::tempdir().expect("a folder");
@@ -123,7 +123,7 @@ fn rejects_a_truncated_compressed_image() {
     }
 }
 
-/// A small gzip file could fill the disk. A plain image needs no such limit, because its size is known in advance.
+/// Without a size limit, a small gzip file could expand until the disk is full. Uncompressed images have no limit.
 #[test]
 fn decompression_stops_at_the_size_limit() {
     let home = tempfile::tempdir().expect("a folder");

@@ -79,7 +79,7 @@ pub struct Pool {
     pub is_ready: bool,
 }
 
-/// A storage volume that belongs to an app in another project. Both projects see the same storage volumes.
+/// A storage volume that is visible in the workloads' project, but belongs to an app in a different Incus project.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ForeignVolume {
     pub name: String,
@@ -104,7 +104,7 @@ pub struct ClusterInstance {
     pub devices: Devices,
 }
 
-/// Returns every problem that would stop the rollout of `spec`, each at the attribute that is easiest to change.
+/// Returns every problem that would stop the rollout of `spec`, each naming the attribute that is easiest to change.
 ///
 /// # Assumptions
 /// The caller has read `observation` and `facts` at the same time.
@@ -154,7 +154,7 @@ pub fn check_references(spec: &AppSpec, facts: &Facts) -> Vec<Issue> {
 }
 
 impl Facts {
-    /// Fills in `observation.elsewhere` (instance names in other projects) and `observation.forbidden` (members).
+    /// Records in `observation` the instance names used outside the app's project, and the members the app can't use.
     pub fn annotate(&self, spec: &AppSpec, observation: &mut Observation) {
         observation.elsewhere = names::names_in_other_projects(spec, self);
         self.forbid_members(observation);

@@ -39,7 +39,7 @@ pub(super) fn decide(
     if let Some(step) = next_cleanup_step(spec, cluster, server) {
         return Decision::Do(step);
     }
-    // Waiting for matching Incus versions may take long, so the failed join is cleaned up first (above).
+    // Incus refused the last join because the versions differ. This wait can be long, so it follows the cleanup above.
     if let Some(said) = &history.version_error {
         return Decision::Wait(Waiting::VersionRefused(said.clone()));
     }
@@ -87,7 +87,7 @@ fn check_preconditions(
     if !holds.is_empty() {
         return Some(Decision::Refuse(Refusal::NotEmpty { holds }));
     }
-    // Wait until the first member's seed has created the storage pool. A second member would make that step fail.
+    // Wait until IncusOS has created the first member's storage pool. That fails once a second member has joined.
     if cluster.is_initializing() {
         return Some(Decision::Wait(Waiting::Cluster));
     }
@@ -167,8 +167,8 @@ fn existing_data(cluster: &Cluster, server: &Server, history: &History) -> Vec<S
     holds
 }
 
-/// Whether this machine has tried to join before. Either `history` has its fingerprint from a failed join, or it has
-/// `cluster.https_address`. Incus sets that key at the start of a join, and keeps the key if the join fails.
+/// Whether this machine has tried to join before: `history` records a failed join with the machine's fingerprint, or
+/// the machine has `cluster.https_address` set. Incus sets that key when a join starts, and keeps it after a failure.
 fn has_tried(server: &Server, history: &History) -> bool {
     history.last_failed_fingerprint.as_ref() == Some(&server.fingerprint)
         || server.cluster_address.is_some()

@@ -63,8 +63,8 @@ impl<'a> AddressAllocator<'a> {
         Some(nic)
     }
 
-    /// Returns the NIC and addresses (IP and MAC) for an exclusive app's next workload. A declared address wins.
-    /// Otherwise the previous address in `kept` is reused, or a new one is chosen if an instance on `member` has it.
+    /// Returns the NIC and addresses (IP and MAC) for an exclusive app's next workload. The order of preference is:
+    /// the declared address, the address in `kept` unless another instance on `member` uses it, and a new address.
     pub(crate) fn exclusive_nic(
         &mut self,
         workload: &str,
@@ -138,7 +138,7 @@ impl<'a> AddressAllocator<'a> {
                 .any(|other| other.network == link.network && other.fixed == Some(address))
         };
         let address = match workload.status {
-            // Make the DHCP lease the fixed address. The workload has no fixed address yet, or DHCP gave it another.
+            // Use the workload's DHCP lease as its fixed address, even if a different fixed address is set.
             Status::Running if has_service || link.fixed.is_some() => {
                 let lease = *self.service_state.leases.get(&workload.name)?;
                 (has_service || !is_taken(lease)).then_some(lease)?

@@ -13,8 +13,8 @@ use crate::value::issue::Issue;
 pub use member::{check_move, choose_member};
 pub use volumes::{conflicts, with_pools};
 
-/// Returns the stack's next revision number. Pass `None` as `owner` to create the stack, which also succeeds if any
-/// configuration began to create the stack and didn't finish.
+/// Returns the stack's next revision number. To create the stack, pass `None` as `owner`. A create may take over a
+/// stack whose creation never finished, even if a different OpenTofu configuration began it.
 ///
 /// # Errors
 /// If the stack belongs to another configuration, is gone, or fails [`check_entry`].
@@ -59,7 +59,7 @@ pub fn check_entry<'a>(
             format!("This version of the provider cannot read stack {name}"),
             format!(
                 "The profile stack.{name}.r{} of the fleet project can't be read: {}. Nothing was changed. Upgrade the provider to \
-                 the version that has written it. If no newer version is in use, restore that profile.",
+                 the version that wrote the profile. If nobody uses a newer provider, restore the profile from a backup.",
                 entry.revision,
                 entry.unread.as_deref().unwrap_or_default()
             ),
@@ -67,8 +67,8 @@ pub fn check_entry<'a>(
     })
 }
 
-/// Returns `declared`, with an omitted member or pool copied from `published`. So an existing volume keeps its pool
-/// when the provider's default pool changes.
+/// Returns a copy of `declared`. If it omits the member or a volume's pool, the copy has the value from `published`.
+/// So an existing volume keeps its pool when the provider's default pool changes.
 pub fn with_published_defaults(declared: &StackSpec, published: Option<&StackSpec>) -> StackSpec {
     let mut spec = declared.clone();
     let Some(published) = published else {
@@ -85,7 +85,7 @@ pub fn with_published_defaults(declared: &StackSpec, published: Option<&StackSpe
     spec
 }
 
-/// Reports changes to a stack that would leave its data or workloads behind, or that an existing volume can't make.
+/// Reports a change of member that would leave data or workloads behind, and impossible changes to existing volumes.
 pub fn check_change(
     declared: &StackSpec,
     published: Option<&StackSpec>,
@@ -104,7 +104,7 @@ pub fn check_no_apps(name: &str, fleet: &Fleet) -> Option<Issue> {
             [],
             format!("Stack {name} still has apps"),
             format!(
-                "The stack contains these apps: {}. Nothing was changed. Destroy them first, or remove their `stack` and apply. If they are in \
+                "The stack contains these apps: {}. Nothing was changed. Destroy the apps first, or remove their `stack` attribute and apply. If the apps are in \
                  this configuration, write `stack = homelab_stack.NAME.name`, so that OpenTofu destroys them before the stack.",
                 apps.join(", ")
             ),

@@ -22,7 +22,7 @@ fn operation(status_code: u16, err: &str) -> Value {
     json!({ "id": "u", "status": "x", "status_code": status_code, "err": err })
 }
 
-/// Answers the create request. Another member runs the operation, so its URL has a `project` parameter.
+/// Answers `CREATE` with an operation. The URL includes `?project=`, as when Incus forwards a request to a member.
 fn started(line: &str) -> Option<Answer> {
     let body = json!({
         "type": "async",

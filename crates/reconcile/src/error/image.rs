@@ -16,9 +16,9 @@ pub enum ImageError {
         #[source]
         cause: std::io::Error,
     },
-    /// The image has been deleted since the revision was published.
+    /// The image that the app's stored spec refers to has been deleted from the cluster.
     #[error(
-        "{written:?} was resolved to the image {}, which is gone from the cluster's project {project}",
+        "the image {written:?} was resolved to the fingerprint {}, but that image is gone from the cluster's project {project}",
         digest.get(..12).unwrap_or(digest)
     )]
     ImageGone {
@@ -48,7 +48,7 @@ pub enum ImageError {
     },
     /// A user's image has the same layers as the declared image, so Incus would use the user's image instead.
     #[error(
-        "the cluster has another image with the layers of {written:?}: {fingerprint}{}",
+        "the declared image {written:?} has the same layers as the cluster's existing image {fingerprint}{}",
         Aliases(aliases)
     )]
     SameLayers {
@@ -57,7 +57,7 @@ pub enum ImageError {
         aliases: Vec<String>,
     },
     /// A recent pull has hit the rate limit of the image server.
-    #[error("{server} refuses pulls because of too many requests")]
+    #[error("the image server {server} refuses pulls because of too many requests")]
     RateLimit { server: String },
 }
 

@@ -11,23 +11,23 @@ pub enum RolloutError {
     #[error("generation {} of app {app} failed", failure.record.generation)]
     RolloutFailed { app: String, failure: Box<Failure> },
     /// Another instance has the name that a new workload needs.
-    #[error("the instance name {} that app {app} needs is taken", conflict.name)]
+    #[error("app {app} needs the instance name {}, but that name is taken", conflict.name)]
     Conflict { app: String, conflict: Conflict },
     /// The imported instances can't be adopted, and nothing was changed.
     #[error("taking over instances for app {app}")]
     Adoption { app: String, refused: Vec<Refused> },
     /// Other processes keep overwriting a network forward.
     #[error(
-        "another process keeps overwriting the network forward of {listen}; apply again when it has finished"
+        "another process keeps overwriting the network forward that listens on {listen}; apply again when that process has finished"
     )]
     ForwardOverwritten { listen: String },
     /// A workload has no address to which a network forward could send traffic.
     #[error(
-        "`service` can't forward to {workload}, which has no IPv4 address on a managed bridge; its image must run a DHCP client"
+        "`service` can't forward to the workload {workload}, which has no IPv4 address on a managed bridge; its image must run a DHCP client"
     )]
     NoAddress { workload: String },
     /// The host names of a stack can't be written to a workload's hosts file.
-    #[error("can't write the stack's host names to the hosts file of {workload}: {reason}")]
+    #[error("can't write the stack's host names to the hosts file of the workload {workload}: {reason}")]
     HostsFile {
         workload: String,
         reason: &'static str,
@@ -40,15 +40,15 @@ pub enum RolloutError {
         cause: NoMember,
     },
     /// The agent took over the rollout from this apply, and the rollout failed.
-    #[error("the agent continued the rollout of app {app}, and it failed: {error}")]
+    #[error("the agent continued the rollout of app {app}, and the rollout failed: {error}")]
     AgentFailed { app: String, error: String },
     /// Workloads may be running on members that do not answer, and the app must never run twice.
-    #[error("app {app} cannot be changed while workloads may be running on members that do not answer: {}", workloads.join(", "))]
+    #[error("app {app} cannot be changed while these workloads may be running on members that do not answer: {}", workloads.join(", "))]
     Irreplaceable { app: String, workloads: Vec<String> },
     /// Incus has failed to create a workload.
     #[error("a workload could not be created")]
     Unmade(#[source] CreateFailed),
     /// Workloads that are to be deleted are on members that do not answer.
-    #[error("workloads of app {app} are on members that do not answer: {}", workloads.join(", "))]
+    #[error("these workloads of app {app} are on members that do not answer: {}", workloads.join(", "))]
     OutOfReach { app: String, workloads: Vec<String> },
 }

@@ -24,7 +24,7 @@ use crate::service;
 use crate::stack::observe::SharedVolumes;
 use crate::store::{self, AppRecord, Fleet};
 
-/// The number of attempts when the client switches to another cluster during the read.
+/// How many times `read` tries at most. It tries again if the client connected to a different cluster while reading.
 const ATTEMPTS: usize = 3;
 
 /// The state of Incus and the fleet project at one moment.
@@ -39,7 +39,7 @@ pub struct Snapshot {
     /// The storage volumes of stacks.
     pub shared_volumes: SharedVolumes,
     pub server: Arc<Server>,
-    /// Bridges and network forwards, for each app that may have some.
+    /// The bridges and network forwards by app name. Apps that can't have a forward are left out.
     pub service_states: BTreeMap<String, ServiceState>,
     pub at: Moment,
     /// The cluster that was read.

@@ -56,7 +56,7 @@ pub(crate) type Process = LocalBoxFuture<'static, Result<(), Error>>;
 pub(crate) struct Site {
     machines: Arc<Machines>,
     pub(crate) control: Control,
-    /// The test's own connection. Its requests are neither recorded nor disturbed.
+    /// The test's own connection. Its requests bypass the request log and the injected faults.
     pub(crate) cluster: Cluster,
 }
 
@@ -215,12 +215,12 @@ impl Site {
             .expect("no hold");
     }
 
-    /// Sets the rule that chooses the outcome of all later requests of agents and applies.
+    /// Injects faults: from now on, `rule` chooses the outcome of each request that an agent or an apply sends.
     pub(crate) fn disturb(&self, rule: impl FnMut(&str, &str) -> Fate + Send + 'static) {
         self.machines.notes.lock().expect("notes").rule = Some(Box::new(rule));
     }
 
-    /// Gives all later requests that start with `prefix` this outcome.
+    /// From now on, each request whose request line starts with `prefix` has the outcome `fate`.
     pub(crate) fn disturb_all(&self, prefix: &'static str, fate: Fate) {
         self.disturb(move |_, line| {
             if line.starts_with(prefix) {
@@ -231,7 +231,7 @@ impl Site {
         });
     }
 
-    /// Returns the requests since the last call, each with its sender.
+    /// Empties the request log, and returns the logged requests with their senders.
     pub(crate) fn requests(&self) -> Vec<(String, String)> {
         core::mem::take(&mut self.machines.notes.lock().expect("notes").requests)
     }

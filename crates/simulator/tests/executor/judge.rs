@@ -12,7 +12,7 @@ use crate::invariants::{Judge, Judged};
 use crate::seen::Instance;
 use crate::story::{GOOD, Kind, Setup};
 
-/// Longer than the health window of the stories.
+/// A wait that exceeds the `min_healthy_time` of the test apps.
 const WINDOW: Duration = Duration::from_secs(6);
 
 /// The `Judge` under test, and the network forwards (as JSON) that the next call of `see` shows to it.
@@ -41,7 +41,7 @@ impl History {
         judged
     }
 
-    /// Shows the judge these instances for longer than the health window.
+    /// Shows `instances` to the `Judge` twice, `WINDOW` apart, so that they count as healthy.
     async fn serve(&mut self, instances: &[&str]) {
         self.see(instances).expect("a good beginning");
         advance(WINDOW).await;

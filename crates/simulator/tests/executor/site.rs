@@ -12,14 +12,14 @@ use crate::process::cluster;
 
 pub(crate) struct Site {
     pub(crate) folder: TempDir,
-    /// The socket without injected faults.
+    /// The path of a socket on which the simulated Incus answers without injected faults.
     pub(crate) socket: PathBuf,
     pub(crate) server: Server,
     sockets: usize,
 }
 
 impl Site {
-    /// Starts three members whose changes take `millis` each.
+    /// Starts a simulated cluster of three members, in which each change takes `millis` milliseconds.
     pub(crate) async fn start(millis: u64, images: &[&str]) -> Self {
         let options = Options {
             latency: Duration::from_millis(millis),

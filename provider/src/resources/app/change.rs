@@ -1,5 +1,5 @@
-//! Creates, updates and destroys a `homelab_app` through `reconcile::app`. If a create fails after storing the app's
-//! first revision in the fleet project, it still returns a state. A failed update keeps the old state.
+//! Creates, updates and destroys a `homelab_app` through `reconcile::app`. A failed create still returns an OpenTofu
+//! state if the app's first revision is already in the fleet project. A failed update keeps the prior state.
 
 mod outcome;
 mod wanted;
@@ -135,7 +135,7 @@ fn unchanged(state: Value, private: Vec<u8>, diagnostics: Diagnostics) -> Applie
     }
 }
 
-/// Converts an error to diagnostics. Conflicts with the configuration are attached to their attributes.
+/// Converts an error to diagnostics. Each preflight issue is attached to the attribute that causes it.
 fn error_diagnostics(doing: &str, name: &str, error: &Error) -> Diagnostics {
     match error {
         Error::Preflight { issues, .. } => diagnose::issues(issues),
@@ -145,8 +145,8 @@ fn error_diagnostics(doing: &str, name: &str, error: &Error) -> Diagnostics {
 
 fn foreign_not_destroyed(name: &str) -> Diagnostic {
     Diagnostic::warning(format!("App {name} was not destroyed, because it belongs to another configuration"))
-        .detail("Another configuration has created or imported this app since the last apply. The app is no longer in \
-            this state, and keeps running.")
+        .detail("Another configuration has created or imported this app since the last apply. The app keeps running, \
+            but is no longer in this configuration's OpenTofu state.")
 }
 
 fn name_of(object: &Value) -> String {

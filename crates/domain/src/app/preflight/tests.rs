@@ -173,7 +173,7 @@ fn referenced_objects_must_exist() {
     expect(&stateless(1), &pending, &[]);
 }
 
-/// A stopped old workload still counts against `limits.memory`. Without room for both, every upgrade would roll back.
+/// The project's `limits.memory` must fit the old and the new workload, because Incus also counts stopped instances.
 #[test]
 fn a_project_must_have_memory_for_two_generations() {
     let with = |memory: &str| BTreeMap::from([("limits.memory".to_owned(), memory.to_owned())]);
@@ -205,7 +205,7 @@ fn a_project_must_have_memory_for_two_generations() {
     }
 }
 
-/// The check counts existing instances, missing workloads, and the new generation next to the old one.
+/// A project's limits must cover its existing instances and all workloads that the rollout will add.
 #[test]
 fn a_project_must_have_room() {
     let limited = |limit: &str, most: &str, there: usize| {
@@ -269,7 +269,7 @@ fn reports_instance_names_in_use() {
         all[1].contains("web-1-g0 is taken. It carries the keys of app \"web-1\""),
         "{all:#?}"
     );
-    // An up-to-date workload needs no new name.
+    // The next name, `web-g1`, may be taken if `web-g0` is up to date, because no new workload is created.
     by_hand.name = "web-g1".to_owned();
     let same = workload("web-g0", &stateless(1).hash());
     assert_eq!(

@@ -1,8 +1,8 @@
 //! Renders the files that a workload gets before it starts.
 //!
 //! A file goes to its path in the root disk. If a volume or another mount would hide that path, the file is stored in
-//! [`BOUND_FILES`] and LXC bind-mounts it. So each generation has its own copy, and a rollback brings the old content
-//! back.
+//! [`BOUND_FILES`] and LXC bind-mounts it. Either way the file is on the root disk. So each generation has its own
+//! copy, and a rollback restores the old content.
 
 use core::fmt;
 use std::collections::BTreeSet;

@@ -1,5 +1,5 @@
 //! Detects evacuated members that don't answer. Incus lists them as Evacuated even when they are switched off, so a
-//! rollout would wait for them for ever. The only sign is that their instances are listed without configuration.
+//! rollout would wait for them for ever. We recognise such a member by its instances, which Incus lists without config.
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,7 +13,7 @@ pub const SILENCE_TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SilentMembers {
-    /// The start of each member's uninterrupted silence.
+    /// The time since which each evacuated member has not answered, by member name.
     since: BTreeMap<String, Moment>,
     /// The members that have been silent for [`SILENCE_TIMEOUT`].
     lost: BTreeSet<String>,

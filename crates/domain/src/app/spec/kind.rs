@@ -105,7 +105,7 @@ impl FromStr for Replicas {
 
 /// An invalid value of `replicas`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} is neither a count from 1 without leading zeros nor {PER_NODE:?}")]
+#[error("{0:?} is neither {PER_NODE:?} nor a positive whole number without leading zeros")]
 pub struct ParseReplicasError(String);
 
 impl Serialize for Replicas {

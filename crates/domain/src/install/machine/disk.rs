@@ -117,8 +117,8 @@ fn check_sizes(disk: &Declared, issues: &mut Vec<Issue>) {
             issues.push(issue(
                 name,
                 format!(
-                    "It is {text:?}. Expected a whole number with a unit of B, kB, MB, GB, TB, KiB, MiB, GiB or TiB right after \
-                     it, such as \"500GB\"."
+                    "It is {text:?}. Expected a whole number and a unit without a space, such as \"500GB\". The units \
+                     are B, kB, MB, GB, TB, KiB, MiB, GiB and TiB."
                 ),
             ));
         }
@@ -136,7 +136,7 @@ fn check_sizes(disk: &Declared, issues: &mut Vec<Issue>) {
     if largest.is_some_and(|largest| largest < MIN_SIZE) {
         issues.push(issue(
             "max_size",
-            "No disk fits: IncusOS needs 50 GiB. Expected at least \"50GiB\".".to_owned(),
+            "max_size is below the 50 GiB that IncusOS needs. Expected at least \"50GiB\".".to_owned(),
         ));
     }
 }

@@ -11,7 +11,7 @@ pub enum Removal {
     Do(Step),
     /// Fail, and keep the member.
     Refuse(Refusal),
-    /// The member is removed. The cluster's last member can't be removed, and only leaves the OpenTofu state.
+    /// Drop the member from the OpenTofu state. Either it has left the cluster, or it is the last member and can't.
     Gone { warnings: Vec<Warning> },
 }
 
@@ -29,7 +29,7 @@ pub enum Waiting {
     #[error("the machine is leaving the cluster")]
     Leaving,
     #[error(
-        "it leads the cluster's database, so the other members that are being removed leave first"
+        "the member is the database leader, so its removal waits until all other removals have finished"
     )]
     Others,
     #[error("the cluster is still choosing which of its members vote")]
@@ -75,20 +75,20 @@ pub enum Warning {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     #[error(
-        "the acting agent runs on it: name another machine as `primary` of the agent app first"
+        "the acting agent runs on it: first set `primary` of the agent app to a different machine"
     )]
     Primary,
     #[error("it hosts {}: move or delete them, or apply on_destroy = {{ evacuate = true }} first", .0.join(", "))]
     Instances(Vec<String>),
-    #[error("it was evacuated, and {} could not be moved off it: move or delete them, or apply on_destroy = {{ force = true }} first, which deletes them", .0.join(", "))]
+    #[error("it was evacuated, and {} could not be moved to another member: move or delete these instances, or apply on_destroy = {{ force = true }} first, which deletes them", .0.join(", "))]
     Stuck(Vec<String>),
-    /// The member has custom volumes other than the daemon volumes.
+    /// The member has custom volumes besides those that Incus itself uses, such as `storage.images_volume`.
     #[error("it has the custom volumes {}: move or delete them, or apply on_destroy = {{ force = true }} first, which deletes them", .0.join(", "))]
     Volumes(Vec<String>),
     #[error("it has the only copy of the images {}: copy or delete them, or apply on_destroy = {{ force = true }} \
     first, which deletes them", .0.join(", "))]
     Images(Vec<String>),
-    /// Incus keeps these daemon volumes in use until it restarts.
+    /// The member's Incus daemon uses these volumes for its own data, and releases them only when it restarts.
     #[error("its daemon still uses the custom volumes {}: restart Incus on it, or apply on_destroy = {{ force = true }} first", .0.join(", "))]
     Busy(Vec<String>),
     /// The member is offline, so it can be neither emptied nor notified.
@@ -96,6 +96,6 @@ pub enum Refusal {
         "it does not answer: start it, or apply on_destroy = {{ force = true }} first. With force, everything on it is lost to the cluster, and you must reset it before you start it again"
     )]
     Dead,
-    #[error("without it the cluster would lose its quorum: bring another member back first")]
+    #[error("without it the cluster would lose its quorum: first bring an offline member back online")]
     Quorum,
 }

@@ -22,7 +22,7 @@ fn the_seed_bootstraps_on_incusos_and_the_provider_on_linux() {
         alone(|server| server.system = System::IncusOs { initialized: false }),
         "initializing: the machine is still applying its seed",
     );
-    // The machine has the seed of a joining member.
+    // The bootstrap is refused if the machine's seed created no cluster, as with a seed for the role `join`.
     expect(
         alone(|_| {}),
         "refused: the machine has applied its seed, but has not created a cluster",

@@ -45,7 +45,7 @@ fn no_member_leaves_while_votes_are_reassigned() {
     check(c_is_dead(without_vote(empty())), NOTHING, "do: remove b");
     let no_quorum = "refuse: without it the cluster would lose its quorum";
     check(c_is_dead(empty()), BOTH, no_quorum);
-    // Incus may still count a departed leader and never reassign its vote. So two voters of two wait only 30 seconds.
+    // If both members of a cluster of two vote, the removal waits at most 30 s, because Incus may never correct that.
     for (case, observation, seconds, expected) in [
         ("both of two, for a moment", two(), 29, choosing),
         ("both of two, for good", two(), 30, "do: remove b"),

@@ -49,7 +49,7 @@ async fn run(cluster: &Cluster, probe: Probe) -> Result<Option<Issue>, Error> {
         .iter()
         .fold(create, |request, member| request.target(member));
     match client.finish(create).await.map_err(Error::from) {
-        // The create succeeds if Incus checks folders only at instance start. The probe then proves nothing.
+        // Incus created the probe instance without checking its disks. Delete the instance, and report no issue.
         Ok(_) => {
             client
                 .finish(instance::delete(project, &probe.name))

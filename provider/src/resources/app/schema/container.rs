@@ -79,8 +79,8 @@ pub(super) fn mounts() -> Attribute {
     ])
     .optional()
     .describe(
-        "Folders of the member to mount into the workload, by name. In a cluster they need `placement.member`, a \
-         `stack`, `replicas = \"per-node\"` or `same_everywhere`.",
+        "Folders of the member to mount into the workload, by name. In a cluster, also set one of `placement.member`, \
+         `stack`, `replicas = \"per-node\"` or the mount's `same_everywhere`.",
     )
 }
 

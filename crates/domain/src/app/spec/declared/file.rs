@@ -71,7 +71,7 @@ pub(super) fn read(declared: &Declared, issues: &mut Vec<Issue>) -> Option<BTree
     files
 }
 
-/// Whether a file uses the secret, or might once all values are known. Such a secret is not an environment variable.
+/// Whether an entry of `files` uses the secret `name` as its content, or might once all values are known.
 pub(super) fn may_use_secret(declared: &Declared, name: &str) -> bool {
     let uses = |file: &Given<DeclaredFile>| match file.known().map(|file| &file.secret) {
         Some(Given::Known(secret)) => secret == name,
@@ -93,9 +93,9 @@ fn check_path(path: &str, issues: &mut Vec<Issue>) {
         .iter()
         .any(|file| is_within(file, path) || is_within(path, file))
     {
-        "Incus writes /etc/hosts, /etc/hostname and /etc/resolv.conf at the start. To reach another app by name, put both into a `stack`"
+        "Incus writes /etc/hosts, /etc/hostname and /etc/resolv.conf when a workload starts. To reach another app by name, put both apps into a `stack`"
     } else if MANAGED_FOLDERS.iter().any(|folder| is_within(path, folder)) {
-        "The kernel or the provider fills this folder. Choose another path"
+        "The path is in a folder that the kernel or the provider manages. Choose another path"
     } else {
         return;
     };
@@ -149,8 +149,8 @@ fn read_source(
     Some(source)
 }
 
-/// Whether the app certainly has no secret called `name`. Returns `false` if only the version of the secrets is known,
-/// as in the OpenTofu state. The apply then checks again.
+/// Whether the app certainly has no secret called `name`. The OpenTofu state holds `secrets_wo_version` but not the
+/// secrets' names. For such input this returns `false`, and the apply checks again.
 fn lacks_secret(declared: &Declared, name: &str) -> bool {
     let is_missing = match &declared.secrets {
         Given::Known(names) => !names.contains(name),

@@ -47,7 +47,7 @@ impl Walk<'_> {
             }
             (Kind::Text, Json::Text(text)) => {
                 if secret::is_private_key(&text) {
-                    self.fault(at, "holds a private key, and none is expected in this field (it is not repeated here)");
+                    self.fault(at, "holds a private key, which is not expected in this field (the key is not repeated here)");
                 }
                 Some(Json::Text(text))
             }

@@ -1,5 +1,5 @@
-//! Renders `incus.json`, the preseed that Incus applies at its first start. Its certificates and their names must be
-//! unique. A duplicate fails the preseed halfway, and a retry then fails on the certificates that Incus already added.
+//! Renders `incus.json`, the preseed that Incus applies at its first start. No certificate or certificate name may
+//! appear twice. Incus would stop halfway at the duplicate, and a retry would fail on the certificates already added.
 
 use std::collections::BTreeMap;
 
@@ -54,7 +54,7 @@ struct Certificate {
     certificate: String,
 }
 
-/// Has only the fields that create a cluster. The fields for joining one are omitted on purpose.
+/// The `cluster` section of the preseed. It can only create a cluster, because the provider joins machines later.
 #[derive(Serialize)]
 struct Cluster {
     server_name: String,
@@ -118,7 +118,7 @@ pub(super) fn render(seed: &Declared, keys: Option<&Keys>) -> Option<String> {
     })
 }
 
-/// Returns the config keys for the listen addresses. Every member gets a specific address for the other members. A
+/// Returns the config keys for the listen addresses. Every member listens on its own IP address for cluster traffic. A
 /// bootstrap machine with a WireGuard overlay also listens on the wildcard `:8443`. A joining machine gets `:8443` only
 /// after the join, because Incus refuses to join a machine that listens on a wildcard.
 fn config(start: &BootRole<'_>, has_overlay: bool) -> BTreeMap<&'static str, String> {

@@ -82,7 +82,7 @@ fn lab_up(options: &[&str]) -> Result<()> {
     let lab = Lab::up(slug, members)?;
     lab.connect_default_profile()?;
     if lab.first().incus() == Incus::V7 {
-        // The mirror must outlive this process. The lab's teardown stops it.
+        // Don't drop the lab's image registry, because it must outlive this process. The lab's teardown stops it.
         std::mem::forget(lab.mirror()?);
     }
     let entrance = lab.enter_script();

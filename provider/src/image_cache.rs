@@ -111,7 +111,7 @@ mod tests {
         declared.spec().expect("a sound declaration")
     }
 
-    /// Every lookup that isn't skipped fails here, because it first sends a request to an unreachable cluster.
+    /// The test's cluster is unreachable, so `Failed` means that a lookup was attempted instead of skipped.
     #[tokio::test]
     async fn failed_server_is_not_asked_for_other_images() {
         let nowhere = Endpoint::Unix("/nowhere.socket".into());

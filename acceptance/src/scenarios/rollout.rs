@@ -71,7 +71,7 @@ fn blue_green(context: &Context) -> Result<()> {
     };
     workspace.deploy(&hcl(VERSION_1, "0s"))?;
     let old = expect_serving(&observer, "roll", 2, VERSION_1)?;
-    // Stay healthy for 6 s, which is much longer than a sample, a start or a stop takes, even on a busy machine.
+    // A `min_healthy_time` of 6 s is much longer than polling, starting or stopping a workload, even under load.
     workspace.main(&hcl(VERSION_2, "6s"))?;
     workspace.expect_changes()?;
     let planned = workspace.planned_change("homelab_app.roll")?;

@@ -1,4 +1,4 @@
-//! The image of an app: its server, its name, and the digest that the name resolved to when it was published.
+//! The image of an app: the image server, the image name, and the digest that the provider resolved the name to.
 
 pub mod login;
 
@@ -17,7 +17,7 @@ mod server;
 
 pub use server::{ImageServer, Protocol};
 
-/// Whether this `error` and the previous one both say that Incus can't unpack the image. A full disk doesn't count.
+/// Whether `error` and the last error in `before` both say that Incus can't unpack the image. Ignores full-disk errors.
 pub fn is_damaged(error: &str, before: Option<&AppStatus>) -> bool {
     let is_damage = |text: &str| {
         (text.contains("Unpack failed") || text.contains("Unsupported compression"))
@@ -34,7 +34,7 @@ pub struct Image {
     #[serde(flatten)]
     pub reference: ImageReference,
     /// The image server. If absent, the image is in the cluster's own image store.
-    // Defaults are not serialised, so that the documents and hashes of older versions stay the same.
+    // Omit the default, so that specs stored before this field existed keep their JSON and their hash.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub server: Option<ImageServer>,
     /// Whether the app follows the alias when it points to a new image.

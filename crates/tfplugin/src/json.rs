@@ -67,7 +67,7 @@ fn number_to_json(number: &Number) -> Json {
     })
 }
 
-/// Where the decoder got the type that it expects a JSON value to have.
+/// The source of the expected type during decoding.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum TypeSource {
     TheSchema,
@@ -133,8 +133,8 @@ fn read(
         Type::Object(types) => {
             let members: BTreeMap<String, &RawValue> =
                 serde_json::from_str(text).map_err(|_| wrong())?;
-            // A dynamic value brings its own type, so require all attributes of that type. If missing ones became null,
-            // a small input with many attribute names and many empty objects could allocate a huge number of nulls.
+            // Reject missing attributes if the input itself declares the type. Filling them with nulls would let a
+            // small input exhaust memory: N attribute names and N empty objects would give N² nulls.
             if by == TypeSource::TheValue && members.len() < types.len() {
                 let problem = format!(
                     "expected an object with {} attributes, found {}",

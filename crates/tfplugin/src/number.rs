@@ -76,7 +76,7 @@ impl Number {
 struct Decimal {
     negative: bool,
     exponent: i64,
-    /// Empty for zero.
+    /// The significant digits. Empty if the number is zero.
     digits: String,
 }
 

@@ -175,7 +175,7 @@ impl Position {
         match self {
             Position::Itself => value,
             Position::Key(key) => value.attr(key),
-            // If the element is missing, `attr("")` gives the fallback: unknown if the list is unknown, else null.
+            // A missing element is unknown if the list is unknown, and null otherwise. `attr("")` returns exactly that.
             Position::Index(index) => value
                 .as_list()
                 .and_then(|elements| elements.get(*index))

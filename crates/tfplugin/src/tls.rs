@@ -27,7 +27,7 @@ pub(crate) enum Error {
     Setup(#[source] rustls::Error),
 }
 
-/// The TLS server configuration, and the certificate to send in the handshake line.
+/// The provider's TLS server configuration, and the certificate that it prints to OpenTofu in the plugin handshake.
 pub(crate) struct Identity {
     pub(crate) config: Arc<ServerConfig>,
     pub(crate) certificate: CertificateDer<'static>,
@@ -95,7 +95,7 @@ struct PinnedClientVerifier {
 
 impl ClientCertVerifier for PinnedClientVerifier {
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        // Name no accepted CAs. Otherwise OpenTofu would send its certificate only if one of those CAs had issued it.
+        // Send an empty list of CAs. Given a list, OpenTofu sends its certificate only if a listed CA has issued it.
         &[]
     }
 

@@ -41,8 +41,8 @@ pub(super) fn hint(doing: &str, name: &str, refusal: &Refusal) -> String {
             "The provider's `fleet_project` has no profile `app.{name}.r…`. Nothing was changed.\n\nIf another fleet \
              runs these workloads, choose another name or another `project`, or set `fleet_project` to that fleet's \
              project and import the app: `tofu import ADDRESS {name}`. If the profiles of the fleet project were lost, \
-             restore them. Otherwise remove the keys `user.homelab-ops.*` from the instances, and import them while \
-             they run: `tofu import ADDRESS {name}=INSTANCE,INSTANCE,…`; or delete them and apply again."
+             restore them. Otherwise remove the keys `user.homelab-ops.*` from the running instances, and import them: \
+             `tofu import ADDRESS {name}=INSTANCE,INSTANCE,…`. Or delete the instances and apply again."
         ),
         Refusal::Protected { workloads } => {
             let commands = workloads.iter().map(|name| format!("\n  incus config set {name} {PROTECTION}=false"));
@@ -58,9 +58,9 @@ pub(super) fn hint(doing: &str, name: &str, refusal: &Refusal) -> String {
                 .to_owned()
         }
         Refusal::Unreadable { profile, .. } => format!(
-            "The provider hasn't changed the app. Upgrade the provider to the version that has written {profile}, or \
-             to a newer one. If no newer version is in use, that profile of the fleet project was damaged: restore it, \
-             or delete it, so that the previous revision takes effect again."
+            "The provider hasn't changed the app. Upgrade the provider to the version that has written the \
+             fleet project's profile {profile}, or to a newer version. If nobody uses a newer provider, the profile \
+             was damaged: restore it, or delete it to return to the app's previous revision."
         ),
         Refusal::OtherProject { published, ours } => format!(
             "The provider doesn't move apps or their data between projects. Nothing was changed. Set `project` of the provider \
@@ -71,9 +71,9 @@ pub(super) fn hint(doing: &str, name: &str, refusal: &Refusal) -> String {
     }
 }
 
-/// Returns advice for an app that has another owner ID. With `create_before_destroy`, that owner is the resource being
-/// replaced. The advice includes `tofu state rm`, because OpenTofu refuses to import to an address that is already in
-/// the state.
+/// Returns advice for an app that another resource owns. During a create, the owner may be the resource that
+/// `create_before_destroy` is replacing. For other operations, the advice starts with `tofu state rm`, because OpenTofu
+/// refuses to import a resource that is already in the state.
 fn other_configuration(doing: &str, name: &str) -> String {
     let (replacing, forget) = match doing {
         "Creating" => (
@@ -116,8 +116,8 @@ pub(crate) fn missing_entry(
     ))
     .detail(format!(
         "There is no profile `app.{name}.r…` in that project, but these workloads are marked as the app's: \
-         {}.\n\nCheck the provider's `fleet_project` (or HOMELAB_FLEET_PROJECT) first: it is {fleet_project:?}, and \
-         has to be the one that the app was created with. If the profiles were lost, restore that project. If they \
+         {}.\n\nCheck the provider's `fleet_project` (or HOMELAB_FLEET_PROJECT) first. It is {fleet_project:?}, and \
+         must have the same value as when the app was created. If the profiles were lost, restore them. If they \
          cannot be restored, import the running workloads: remove their keys `user.homelab-ops.*`, then (with the \
          address of this resource in place of ADDRESS)\n\n  tofu state rm ADDRESS\n  tofu import ADDRESS \
          {name}=INSTANCE,INSTANCE,…",
@@ -129,7 +129,7 @@ pub(crate) fn missing_entry(
 pub(crate) fn other_owner(name: &str) -> Diagnostic {
     Diagnostic::warning(format!("App {name} belongs to another configuration")).detail(format!(
         "Another configuration has created or imported this app since the last apply. This configuration can neither \
-         change nor destroy it: remove it from this state (`tofu state rm`), or import it again with the ID {name}."
+         change nor destroy the app. Remove the app from this state (`tofu state rm`), or import it again with the ID {name}."
     ))
 }
 
@@ -141,7 +141,7 @@ pub(crate) fn volumes_left(name: &str, left: &[ObservedVolume]) -> Diagnostic {
     };
     let places: Vec<String> = left.iter().map(place).collect();
     Diagnostic::warning(format!(
-        "The provider kept volumes with the same names as those of app {name}"
+        "The provider kept volumes that have the same names as the volumes of app {name}"
     ))
     .detail(format!(
         "These volumes were not deleted, because they may be copies, or may hold the app's data in an undeclared pool: \

@@ -11,7 +11,7 @@ pub(crate) fn error(doing: &str, name: &str, error: &StackError) -> Diagnostics 
         StackError::Refused(issues) => super::issues(issues),
         StackError::Cluster(error) => failed(doing, name, error).into(),
         StackError::Ended => Diagnostic::error(format!("{doing} stack {name} was stopped or took too long"))
-            .detail("Apply again to continue from there. To allow more time, raise the limit in `timeouts`.")
+            .detail("Apply again to continue where this apply stopped. To allow more time, raise the limit in `timeouts`.")
             .into(),
     }
 }
@@ -21,7 +21,7 @@ pub(crate) fn failed(doing: &str, name: &str, error: &Error) -> Diagnostic {
     let detail = match error {
         Error::Store(StoreError::Overtaken { .. }) => format!(
             "{}\n\nTwo applies changed this stack at the same time, and the other apply's change takes effect. If the \
-             applies use two states, keep the stack in only one of them.",
+             applies use different OpenTofu states, keep the stack in only one state.",
             super::error_detail(error)
         ),
         _ => super::cluster(error).detail,
@@ -32,7 +32,7 @@ pub(crate) fn failed(doing: &str, name: &str, error: &Error) -> Diagnostic {
 /// Reports a missing stack that may still exist, because the provider's endpoints may lead to different clusters.
 pub(crate) fn not_found(name: &str) -> Diagnostic {
     Diagnostic::error(format!("Stack {name} was not found, and may be on another cluster")).detail(
-        "The first endpoint that answered doesn't have the stack, and the state doesn't say which cluster it is on. Set \
+        "The first endpoint that answered doesn't have the stack, and the state doesn't say which cluster has the stack. Set \
          `server_fingerprints` in the provider block. If the stack is really gone, remove it from the state: `tofu state rm`.",
     )
 }
@@ -41,7 +41,7 @@ pub(crate) fn not_found(name: &str) -> Diagnostic {
 pub(crate) fn other_owner(name: &str) -> Diagnostic {
     Diagnostic::warning(format!("Stack {name} belongs to another configuration")).detail(format!(
         "Another configuration has created this stack since the last apply. This configuration can neither change nor \
-         destroy it: remove it from this state (`tofu state rm`), or import it again with the ID {name}."
+         destroy the stack. Remove the stack from this state (`tofu state rm`), or import it again with the ID {name}."
     ))
 }
 
@@ -67,7 +67,7 @@ pub(crate) fn volumes_kept(name: &str, project: &str, volumes: &[ObservedVolume]
         )
     };
     Diagnostic::warning(format!("The destroy kept volumes of stack {name}")).detail(format!(
-        "A new stack with the same name uses them again. To delete the data, run:\n{}",
+        "A new stack with the same name will reuse these volumes. To delete the data, run:\n{}",
         volumes.iter().map(command).collect::<String>()
     ))
 }

@@ -110,7 +110,7 @@ impl Resource for Stack {
                 }
                 read.diagnostics.extend(self.session.notices(&cluster));
             }
-            // Skip the refresh without a warning, because the refresh of the stack's apps already gives one.
+            // The provider block has unknown values, so skip the refresh. The stack's apps already warn about that.
             Err(NoCluster::NotKnownYet) => {}
             Err(none) => read.diagnostics.push(none.diagnostic()),
         }
@@ -118,7 +118,7 @@ impl Resource for Stack {
     }
 
     async fn update(&self, request: UpdateRequest, call: &Call) -> Applied {
-        // A known `revision` means that the plan changes only the state, so the cluster needs no request.
+        // If the planned `revision` is known, only the OpenTofu state changes, so send no request to Incus.
         if !request.planned.attr("revision").is_unknown() {
             return Applied::new(request.planned).private(request.private);
         }

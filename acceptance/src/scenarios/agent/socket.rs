@@ -1,5 +1,5 @@
-//! Tests the agent's connection to its member's socket across container restarts, and while another client blocks the
-//! socket.
+//! Tests that the agent reconnects to the Incus socket after its container restarts, and after another client has
+//! blocked the socket.
 
 use std::os::unix::net::UnixStream;
 use std::thread::sleep;

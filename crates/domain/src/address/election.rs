@@ -25,14 +25,14 @@ const TAKEOVER_TICKS: usize = 12;
 /// The holder repeats its announcement every minute.
 const ANNOUNCE_TICKS: usize = 240;
 
-/// For 15 s after a failed cluster read, an agent yields to any machine that claims its address: it may be partitioned.
+/// For 15 s after it fails to read the cluster, an agent assumes a network partition and yields to any rival's claim.
 const UNCERTAIN_TICKS: usize = 60;
 
 /// A conflict is over after 1 s without a claim from the other machine.
 const CONFLICT_END_TICKS: usize = 4;
 
-/// If two members claim one address, the member with the higher MAC address gives the address up after 1.5 s. The
-/// member with the lower MAC address gives up after 4 s: a rival that persists so long is not an agent.
+/// If two members claim one address, the member with the higher MAC address yields after 1.5 s. The member with the
+/// lower MAC address yields after 4 s, because a rival agent would have yielded by then.
 const YIELD_TICKS: [usize; 2] = [6, 16];
 
 #[derive(Debug)]
@@ -67,7 +67,7 @@ impl State {
 }
 
 impl Holder {
-    /// Returns the MAC address to announce: normally the member's, but the agent's own while it relays a handover.
+    /// Returns the MAC address to announce: the member's, or the agent's own while it relays packets to the new holder.
     fn mac(&self, own: AgentMacs) -> Mac {
         let taker = self.handover.as_ref().and_then(|one| one.taker);
         taker.map_or(own.member, |_| own.nic)
@@ -98,7 +98,7 @@ impl Election {
     /// Sets the addresses that this member can serve, after a complete read of the cluster. Hands over any other
     /// address that the agent holds.
     pub fn set_candidacies(&mut self, duties: BTreeMap<Ipv4Addr, Candidacy>) {
-        // Skip the handover after a recent failed read: another agent may already have taken these addresses.
+        // If a cluster read failed recently, hand nothing over: another agent may already hold the addresses.
         if self.now >= self.uncertain_until {
             self.hand_over(|address, _| !duties.contains_key(&address), DRAIN);
         }
@@ -175,7 +175,7 @@ impl Election {
             }
             let (announced, asks) = match state {
                 State::Standby { asks_from } => (None, now >= *asks_from),
-                // Stay silent after a drained handover, because the receiving agent is about to announce the address.
+                // Draining has ended, and the new holder is about to announce the address, so send nothing.
                 State::Holder(Holder {
                     handover: Some(one),
                     ..

@@ -106,8 +106,8 @@ fn ended(doing: &str, operation: Operation) -> Result<Operation, Error> {
     }
 }
 
-/// Converts `told`, an error from `/wait`, to [`Error::OperationFailed`], for an operation that Incus has since
-/// deleted. Returns `Err(told)` if `told` only says that the wait timed out or that the operation was not found.
+/// Builds [`Error::OperationFailed`] from `told`, the error that `/wait` returned before Incus deleted the operation.
+/// Returns `Err(told)` if `told` only says that the wait timed out or that the operation was not found.
 fn failure_from_wait(doing: &str, operation: &Operation, told: Error) -> Result<Error, Error> {
     match told {
         Error::Refused { code, message, .. }

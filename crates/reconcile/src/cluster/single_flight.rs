@@ -9,7 +9,7 @@ use tokio::sync::Mutex;
 pub(crate) struct SingleFlight<T> {
     /// The number of requests sent so far.
     sent: AtomicU64,
-    /// The number of the last finished request, and its response unless it failed.
+    /// The sequence number of the last finished request, and that request's response (`None` if it failed).
     last: Mutex<(u64, Option<Arc<T>>)>,
 }
 
@@ -67,7 +67,7 @@ mod tests {
 
     use super::*;
 
-    /// A server whose answers are numbered, and take a while.
+    /// A slow fake server that numbers its responses.
     #[derive(Default)]
     struct Server {
         asked: AtomicU64,

@@ -1,4 +1,4 @@
-//! Uses the logins for registries, and checks a new one before a revision stores it for the agent.
+//! Supplies registry credentials, and tests a new login before the provider stores it for the agent.
 
 use std::sync::Arc;
 
@@ -13,11 +13,11 @@ use crate::cluster::Cluster;
 use crate::error::{Error, ImageError};
 use crate::store::AppRecord;
 
-/// The first Incus version that can log in to a registry. Older ones would pass the password to `skopeo` as an
-/// argument.
+/// The first Incus version with safe registry logins. Older versions would expose the password on the command line of
+/// `skopeo`.
 const FIRST_VERSION: (u32, u32) = (6, 15);
 
-/// The credentials for a server of images, if the cluster has a login for it.
+/// Returns the credentials that are configured for the image server, if any.
 pub(super) fn credentials(cluster: &Cluster, server: &ImageServer) -> Option<Credentials> {
     let login = cluster.logins.get(server)?;
     Some(Credentials::new(
@@ -26,7 +26,7 @@ pub(super) fn credentials(cluster: &Cluster, server: &ImageServer) -> Option<Cre
     ))
 }
 
-/// A repository of a registry, with the login for it.
+/// Returns a client for the repository `name`, with the registry's credentials if any are configured.
 pub(super) fn repository(cluster: &Cluster, server: &ImageServer, name: &str) -> Repository {
     Repository::new(&server.url, name).with_credentials(credentials(cluster, server))
 }
@@ -37,8 +37,8 @@ pub fn changed_login(cluster: &Cluster, spec: &AppSpec, record: &AppRecord) -> O
     cluster.logins.changed_for(spec, stored)
 }
 
-/// Tests a new or changed login against the registry. If the image's digest is already known, the apply may never log
-/// in otherwise, and a wrong password would go unnoticed until the agent pulls the image.
+/// Tests a new or changed login against the registry. An apply that already knows the image's digest may not contact
+/// the registry. Without this test, a wrong password would go unnoticed until the agent pulls the image.
 pub(crate) async fn check_login(
     cluster: &Cluster,
     spec: &AppSpec,
@@ -78,7 +78,7 @@ fn too_old(version: &str) -> Option<Issue> {
             attribute("image"),
             format!("Incus {version} can't log in to a registry"),
             format!(
-                "The provider block has a login for the registry of this image, which needs Incus {major}.{minor} or newer. \
+                "The provider block has a login for this image's registry. Registry logins need Incus {major}.{minor} or newer. \
                  Upgrade Incus, or remove the login from `registries` if the image is public."
             ),
         )

@@ -6,7 +6,6 @@ use super::state::Config;
 /// The tar block size. A header is one block, and contents are padded to whole blocks.
 const BLOCK: usize = 512;
 
-/// The contents of `metadata.yaml`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Metadata {
     pub(super) architecture: String,

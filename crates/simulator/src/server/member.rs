@@ -175,7 +175,7 @@ pub(super) async fn reach(incus: &Incus, location: &str) -> Result<(), ApiError>
     }
 }
 
-/// Hangs like an instance list does while a member is unreachable but not yet Offline.
+/// Delays the caller if a member is unreachable but not yet Offline. Incus delays instance listings in the same way.
 pub(super) async fn wait_for_silent_members(incus: &Incus) {
     let is_waited_for = |one: &Member| one.silent_since.is_some() && !one.is_offline();
     let waits = incus.state().members.iter().any(is_waited_for);

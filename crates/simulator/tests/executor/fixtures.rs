@@ -11,7 +11,7 @@ use incus::{Client, image};
 
 use crate::archive::archive;
 
-/// Uploads an image and returns its fingerprint. The names `ends` and `fails` give broken images.
+/// Uploads an image and returns its fingerprint. If `name` is `ends` or `fails`, the image's instances don't run.
 pub(crate) async fn upload(
     incus: &Client,
     name: &str,

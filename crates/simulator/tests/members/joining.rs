@@ -12,7 +12,7 @@ use crate::fleet::Fleet;
 /// The write requests of a join, in order.
 const JOIN: [&str; 2] = ["a: POST /1.0/cluster/members", "b: PUT /1.0/cluster"];
 
-/// A machine that already trusts the client may not be ready yet.
+/// The join waits until IncusOS has applied the whole seed, even if the machine already trusts the provider.
 #[tokio::test(start_paused = true)]
 async fn a_machine_that_is_still_applying_its_seed_is_waited_for() {
     for application in ["incus", "incus-lts-7.0"] {
@@ -94,7 +94,7 @@ async fn a_plain_linux_machine_joins_without_incusos_defaults() {
     }
 }
 
-/// Each retry must find the machine as clean as the first attempt did, including the pool's dataset.
+/// Before each retry, the provider deletes what the failed join left on the machine, including the pool's ZFS dataset.
 #[tokio::test(start_paused = true)]
 async fn leftovers_of_a_failed_join_are_deleted_before_the_retry() {
     let fleet = Fleet::with_cluster(&["a", "b"]).await;

@@ -1,4 +1,4 @@
-//! Tests of removing a member that still has instances or volumes, with processes that get killed.
+//! Tests of removing a member that still has instances or volumes, including when the provider is killed midway.
 
 use std::time::Duration;
 
@@ -83,7 +83,7 @@ async fn remove(case: u8) {
     }
 }
 
-/// Tests each single condition with each `on_destroy` setting. `make sim` tests all combinations.
+/// Tests each obstacle to a removal alone, with each `on_destroy` setting. `make sim` also combines the obstacles.
 #[tokio::test(start_paused = true)]
 async fn a_removal_ends_and_loses_nothing_without_force() {
     for case in (0..=u8::MAX).filter(|case| is_thorough() || (case >> 2).count_ones() == 1) {

@@ -15,7 +15,7 @@ use crate::count::Count;
 use crate::keys::Keys;
 use crate::label::Label;
 
-/// A shared handle to the provider's settings. They have no path before `configure`, or while `folder` is unknown.
+/// A shared handle to the provider's settings. Their `path` is `None` until `configure` receives a known `folder`.
 #[derive(Clone, Default)]
 pub(crate) struct Folder(Arc<Mutex<Settings>>);
 

@@ -111,7 +111,7 @@ impl Conformance {
         self
     }
 
-    /// Restricts the run to one type or function. The provider block is called `provider`.
+    /// Restricts the run to the type or function `name`. Pass `"provider"` to test only the provider block.
     pub fn only(mut self, name: impl Into<String>) -> Conformance {
         self.settings.only = Some(name.into());
         self

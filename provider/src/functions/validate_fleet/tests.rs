@@ -104,7 +104,7 @@ fn issues_start_with_their_path() {
     assert_eq!(issues.as_list().map(<[Value]>::len), Some(1));
 }
 
-/// The function reports known issues at once. It returns an empty list only when unknown values can't add any.
+/// Issues in known values are returned at once. Otherwise the result is unknown while unknown values may hide issues.
 #[test]
 fn unknown_values_give_unknown_unless_an_issue_is_certain() {
     let open = machine("c", "525400000003");
@@ -127,8 +127,8 @@ fn unknown_values_give_unknown_unless_an_issue_is_certain() {
     ];
     let found = call(fleet(twice.clone())).expect("a fleet");
     assert_eq!(found.as_list().map(<[Value]>::len), Some(1));
-    // If a whole resource is unknown, as during validation, the result is unknown despite the known conflict. Otherwise
-    // validation would report some of the issues, and the plan would report the rest.
+    // If a whole resource is unknown, as in `tofu validate`, the result is unknown despite the duplicate MAC address.
+    // Otherwise `tofu validate` would report some of the issues, and `tofu plan` would report the rest.
     let unknown_too = [twice, vec![Value::Unknown]].concat();
     assert_eq!(call(fleet(unknown_too)), Ok(Value::Unknown));
 }

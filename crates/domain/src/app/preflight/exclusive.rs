@@ -1,6 +1,5 @@
-//! Checks that no other instance uses the host ports and fixed addresses of an app.
-//! Measured: Incus refuses to start an instance whose address another instance has, even a stopped one. A port is free
-//! once its instance has stopped.
+//! Checks that no other instance uses the host ports and fixed addresses of an app. A stopped instance frees its ports
+//! but keeps its addresses: Incus refuses to start another instance with one of those addresses.
 
 use std::collections::BTreeSet;
 
@@ -76,7 +75,7 @@ pub(super) fn check(
                 )
             }
             _ if free < needed => format!(
-                "The app needs {needed} members, and the port is free on {free} of {}.",
+                "The app needs {needed} members, but the port is free on only {free} of {} eligible members.",
                 members.len()
             ),
             _ => continue,
@@ -85,8 +84,8 @@ pub(super) fn check(
     }
 }
 
-/// Whether the instance gets exclusive use of this host device: passthrough to a virtual machine, or a physical NIC.
-/// Containers can share a GPU, and so can virtual machines with some GPU types.
+/// Whether `device` gives one instance exclusive use of host hardware, as a physical NIC or passthrough to a virtual
+/// machine does. A GPU is not exclusive for containers, nor with some GPU types for virtual machines.
 pub(crate) fn is_passthrough(device: &Device, kind: Kind) -> bool {
     let text = |key: &str| device.get(key).map(String::as_str);
     match (text("type"), kind) {
@@ -188,15 +187,15 @@ fn check_profile_devices(spec: &AppSpec, devices: &Devices, issues: &mut Vec<Iss
         let is_lone = matches!(spec.replicas, Replicas::Count(1));
         let advice = match spec.r#type.strategy() {
             Strategy::BlueGreen => {
-                "The old and the new generation can't share it during an upgrade. Set `type = \"generic-exclusive\"`, \
+                "The old and the new generation can't share the device during an upgrade. Set `type = \"generic-exclusive\"`, \
                  which stops the old generation first, or use other profiles."
             }
             Strategy::StopReplace if fixed_address(device).is_some() && !is_lone => {
                 "Two workloads cannot have one address. Set `replicas = 1`, or use other profiles."
             }
             Strategy::StopReplace if fixed_address(device).is_some() => {
-                "The provider can't move the address of a profile to the next generation. Move the device to \
-                 `workload.devices`, or use other profiles."
+                "The provider can't pass a fixed address to the next generation if a profile sets the address. Move \
+                 the device to `workload.devices`, or use other profiles."
             }
             Strategy::StopReplace => continue,
         };

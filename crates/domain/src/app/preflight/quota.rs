@@ -1,5 +1,5 @@
-//! Checks an app against the project's limits, which count both running and stopped instances.
-//! Disk usage is not checked, because only Incus knows what it counts.
+//! Checks an app against the project's limits, which count both running and stopped instances. Disk limits are not
+//! checked, because only Incus knows which volumes and images count towards them.
 
 use std::collections::BTreeMap;
 
@@ -101,7 +101,7 @@ fn check_required_limits(
             path,
             format!("The project {:?} demands {what}", facts.project),
             format!(
-                "The project has a `{limit}`, so Incus requires {what}. Set it here or in a profile. Nothing was changed."
+                "The project has a `{limit}`, so Incus requires {what}. Set that value in the app or in a profile. Nothing was changed."
             ),
         ));
     };
@@ -149,7 +149,7 @@ fn format_amount(limit: &str, amount: u64) -> String {
     }
 }
 
-/// Returns two counts of extra instances: missing workloads, and candidates that exist next to old workloads at once.
+/// Returns how many workloads are missing, and how many candidates the rollout adds before it deletes an old workload.
 fn needed(spec: &AppSpec, observation: &Observation) -> (u64, u64) {
     let live = || {
         observation
@@ -169,7 +169,7 @@ fn needed(spec: &AppSpec, observation: &Observation) -> (u64, u64) {
         .filter(|one| !can_keep_workload(spec, &declared, observation, one))
         .count();
     let beside = match spec.rolls_in_parallel() {
-        // A candidate that already exists needs no extra room.
+        // A place with two workloads already has its candidate, which counts towards the project's current usage.
         _ if places.iter().any(|place| there.get(place) > Some(&1)) => 0,
         true => outdated,
         false => outdated.min(1),

@@ -7,7 +7,7 @@ use crate::app::render::is_root;
 use crate::app::spec::{AppSpec, Replicas, Volume, VolumeClass};
 use crate::value::issue::{Issue, Step};
 
-/// The storage drivers whose volumes are the same on every member.
+/// The storage drivers whose volumes every member can access.
 pub const SHARED_DRIVERS: [&str; 4] = ["ceph", "lvmcluster", "linstor", "truenas"];
 
 pub(super) fn check(spec: &AppSpec, facts: &Facts, issues: &mut Vec<Issue>) {
@@ -26,7 +26,7 @@ fn profiles(spec: &AppSpec, facts: &Facts, issues: &mut Vec<Issue>) {
         let mut path = workload_path("profiles");
         match spec.workload.profiles {
             Some(_) => path.push(Step::Index(index)),
-            // The user didn't declare the default profile, so there is no attribute to point at.
+            // `workload.profiles` is unset, so the diagnostic has no attribute to point at.
             None => path.clear(),
         }
         let there = facts.profiles.keys().map(String::as_str);
@@ -35,7 +35,7 @@ fn profiles(spec: &AppSpec, facts: &Facts, issues: &mut Vec<Issue>) {
             path,
             format!("The profile {profile:?} does not exist"),
             format!(
-                "The project {:?} has {}. Use one of these, or create the profile.",
+                "The project {:?} has these profiles: {}. Use one of them, or create the profile.",
                 facts.project,
                 list(&there)
             ),
@@ -126,8 +126,8 @@ fn pool<'a>(
             issues.push(Issue::new(
                 path,
                 format!("The storage pool {name:?} is not ready"),
-                format!("The app needs it for {what}. `incus storage show {name}` shows its status. In a cluster, create the pool \
-                    on every member first."),
+                format!("The app needs the pool for {what}. `incus storage show {name}` shows the pool's status. In a \
+                    cluster, create the pool on every member first."),
             ));
             None
         }
@@ -137,7 +137,7 @@ fn pool<'a>(
                 path,
                 format!("The storage pool {name:?} does not exist"),
                 format!(
-                    "The app needs it for {what}. The cluster has {}.",
+                    "The app needs it for {what}. The cluster has these storage pools: {}.",
                     list(&there)
                 ),
             ));
@@ -165,7 +165,7 @@ fn group(spec: &AppSpec, facts: &Facts, issues: &mut Vec<Issue>) {
     issues.push(Issue::new(
         vec![Step::Attribute("placement"), Step::Attribute("group")],
         format!("The cluster group {group:?} does not exist"),
-        format!("{seen}. Expected one of the cluster's groups: `incus cluster group list`."),
+        format!("{seen}. Expected one of the cluster's groups, which `incus cluster group list` shows."),
     ));
 }
 

@@ -34,13 +34,13 @@ pub struct Kill {
     pub grace_seconds: u64,
     /// When the kill was recorded.
     pub at: Moment,
-    /// The revision whose rollout killed it.
+    /// The revision whose rollout killed the workload.
     pub revision: u64,
 }
 
 impl Kill {
     /// Advice for the user after a kill.
-    pub const ADVICE: &str = "It may have lost data that it had not written yet. Raise `workload.stop_grace_period`, or set \
+    pub const ADVICE: &str = "The workload may have lost unwritten data. Raise `workload.stop_grace_period`, or set \
         `workload.stop_signal` to the signal that the program expects.";
 
     /// Describes the kill in one sentence, without a full stop.

@@ -34,7 +34,7 @@ mod tests;
 /// A map of strings in which each value can be null or unknown.
 pub type GivenMap = BTreeMap<String, Given<String>>;
 
-/// The limit for `replicas`. An Incus instance name must fit a 48-character app name, the ordinal and the generation.
+/// The limit for `replicas`. It keeps `APP-ORDINAL-gGENERATION` within the 63 characters of an instance name.
 pub const MAX_REPLICAS: u32 = 999;
 
 /// The attributes of `homelab_app` as the user wrote them, before validation.

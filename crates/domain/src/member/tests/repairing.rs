@@ -9,7 +9,7 @@ use crate::member::observation::*;
 use crate::member::spec::{MemberSpec, State};
 use crate::member::step::Step;
 
-/// Asserts that `missing` returns `lacks`, and that the next decision prints as `expected`.
+/// Asserts that `missing` reports the differences in `lacks`, and that the next decision prints as `expected`.
 #[track_caller]
 fn check(spec: &MemberSpec, observation: Observation, lacks: &[&str], expected: &str) {
     assert_eq!(missing(spec, &observation), lacks);
@@ -105,7 +105,7 @@ fn daemon_volumes_are_created_before_their_keys_are_set() {
     check(&spec, as_member(|member| member.server = None), &[], waits);
 }
 
-/// IncusOS first creates the cluster and then its storage pool. It skips the pool if the provider has created one.
+/// IncusOS creates the cluster before its storage pool. A pool from the provider would make IncusOS skip its own pool.
 #[test]
 fn nothing_is_created_while_the_first_member_applies_its_seed() {
     let first = || Observation {
@@ -149,7 +149,7 @@ fn a_pool_is_defined_on_each_member_and_then_created() {
     reports(&spec(), created_without_b, &["storage pool local"]);
 }
 
-/// A machine joins with one listen address. If another member listens on `:8443`, the provider then sets that too.
+/// If another member listens on all addresses (`:8443`), the provider makes a newly joined member do the same.
 #[test]
 fn a_joiner_listens_everywhere_where_others_do() {
     let core = "core.https_address";

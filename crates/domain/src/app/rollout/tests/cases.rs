@@ -25,7 +25,7 @@ fn decide_on_instances(declared: &AppSpec, seen: &[ListedInstance]) -> String {
     summarize(&decide(&Inputs::new(declared, &observation, &work, NOW)))
 }
 
-/// A health stamp must resend the instance's description, or Incus would empty it.
+/// A step that sets or clears the health stamp must resend the instance's description, or Incus would erase it.
 #[test]
 fn a_health_stamp_keeps_the_description() {
     let spec = spec("v1 x1");
@@ -133,8 +133,8 @@ fn volume_names_do_not_depend_on_the_generation() {
     assert_ne!(spec.workload_name(&place, 0), spec.workload_name(&place, 1));
 }
 
-/// An apply was killed after its create, possibly before it recorded anything. The next apply recognises the instance
-/// by its keys and doesn't create it twice.
+/// An apply was killed after it created an instance, possibly before it wrote a rollout record. The next apply
+/// recognises the instance by its config keys and doesn't create it twice.
 #[test]
 fn resumes_with_the_workloads_of_a_killed_apply() {
     check(
@@ -251,7 +251,7 @@ fn an_evacuated_member_that_stays_silent_is_offline_in_the_end() {
     for (status, kind, silent_again_at, expected) in [
         ("evacuated", "", None, made_anew),
         ("evacuated", " alone", None, "web-0-g0 is out of reach"),
-        // The member answered once in between, which restarts the timer.
+        // The member answers once after 30 s, which restarts the one-minute wait.
         ("evacuated", "", Some(30), "wait 1s"),
         ("other", "", None, "wait 1s"),
         ("online", "", None, "wait 1s"),
@@ -367,7 +367,7 @@ fn edge_cases_of_a_reconciler() {
     check(table);
 }
 
-/// An instance with invalid keys belongs to no app, and blocks only its own name.
+/// An instance with invalid `user.homelab-ops.*` keys belongs to no app. The rollout creates a workload beside it.
 #[test]
 fn an_instance_with_invalid_keys_is_foreign() {
     let spec = spec("v1 x1");

@@ -4,7 +4,8 @@ use super::*;
 
 const GIB: u64 = 1 << 30;
 
-/// Returns the steps when a spec changes from v1 and 1 GiB to `image` and `declared` GiB. The volume has `actual` GiB.
+/// Returns the steps after the spec changes from image v1 with a 1 GiB volume to `image` with `declared` GiB. `actual`
+/// is the volume's current size in GiB.
 fn steps(image: &str, declared: u64, actual: u64, has_unsized_hash: bool) -> String {
     let mut there = fixture_with(
         "alone data",
@@ -28,7 +29,7 @@ fn only_larger_volumes_keep_the_workload() {
         "web-0-g0: keep with the new volume sizes",
     );
     assert_eq!(steps("v1", 2, 1, true), format!("{resize}; {keep}; again"));
-    // An older release has created the workload.
+    // An older provider version created the workload, so the workload has no `unsized_spec` hash.
     assert_eq!(
         steps("v1", 2, 1, false),
         format!("{keep}; {resize}; {keep}; again")

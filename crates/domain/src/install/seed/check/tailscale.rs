@@ -1,4 +1,4 @@
-//! Validates a seed's Tailscale settings. Otherwise a mistake shows only in the log of a possibly unreachable machine.
+//! Validates a seed's Tailscale settings. IncusOS would only log a mistake, on a machine that may then be unreachable.
 
 use ipnet::IpNet;
 
@@ -29,8 +29,8 @@ pub(super) fn check(
         refuse(
             "auth_key",
             "The auth key of Tailscale is not valid",
-            "The text is empty, or has spaces or line ends in it (it is not repeated here). Expected only the key. If \
-             it comes from a file, use trimspace(file(…))."
+            "The value is empty, or contains spaces or line breaks. It is secret, so it is not repeated here. \
+             Expected only the key. If the key comes from a file, use trimspace(file(…))."
                 .to_owned(),
         );
     }
@@ -41,7 +41,7 @@ pub(super) fn check(
             "login_server",
             "The login server of Tailscale is not valid",
             format!(
-                "It is {}. Expected a URL such as \"https://login.example.net\".",
+                "login_server is {}. Expected a URL such as \"https://login.example.net\".",
                 quoted(server)
             ),
         );

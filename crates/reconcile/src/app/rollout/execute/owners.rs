@@ -1,6 +1,6 @@
-//! Gives the volumes of a workload their owner when it starts.
+//! Sets the owner (uid and gid) of each volume that a starting workload mounts.
 //!
-//! The user of an OCI image can be a name, so its id is known only after Incus has created the instance.
+//! An OCI image may give its user as a name, such as `postgres`. The uid is then known only once the instance exists.
 
 use std::collections::BTreeMap;
 
@@ -24,13 +24,13 @@ pub(super) struct Owners<'a> {
 }
 
 impl Owners<'_> {
-    /// Sets the owners, as far as Incus can do that while the workload is stopped.
+    /// Sets the volumes' owners before the workload starts, if the server has the API extensions for that.
     pub(super) async fn before_start(&self) -> Result<(), Error> {
         for (at, change) in self.changes() {
             let Some(owner) = self.owner(change).await? else {
                 continue;
             };
-            // When the workload starts, Incus copies the content and owner of the mount path into a new volume.
+            // Chown the mount path: at the first start, Incus copies that folder and its owner to the volume.
             if change.is_new && self.target.has(Extension::INITIAL_COPY) {
                 for folder in parents(&change.path).chain([change.path.as_str()]) {
                     create_folder(self.fence, self.workload, folder, Owner::ROOT).await?;

@@ -19,7 +19,7 @@ pub(super) struct Attempts {
 }
 
 impl Passes<'_, '_> {
-    /// Completes the rollout record in `decision`: adds killed and stopped workloads and uuids, and redacts secrets.
+    /// Adds workload kills, stops and `volatile.uuid` values to the rollout record in `decision`, and redacts secrets.
     pub(super) fn annotate(&self, decision: Decision, observation: &Observation) -> Decision {
         let rollout = &*self.rollout;
         let mut decision = decision.redact_secrets(&rollout.secrets, &rollout.work);
@@ -30,14 +30,14 @@ impl Passes<'_, '_> {
             // A repair keeps the failure of the last rollout in the record.
             work.failure.clone_from(&rollout.found.work.failure);
         }
-        // Add the uuids only if the record has to be written anyway.
+        // The workloads' UUIDs alone aren't worth a write, so add them only if the record will be written anyway.
         if *work != rollout.work || steps.iter().any(Step::needs_record) {
             work.record_uuids(observation);
         }
         decision
     }
 
-    /// Takes a concurrency permit if `decision` has steps. Returns false if it had to wait: `decision` is then stale.
+    /// Takes a concurrency permit if `decision` has steps. Returns false after a wait, which makes `decision` stale.
     pub(super) async fn acquire_permit(&mut self, decision: &Decision) -> bool {
         if decision.steps.is_empty() {
             self.permit.release();

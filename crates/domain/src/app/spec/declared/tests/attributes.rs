@@ -10,7 +10,7 @@ fn of_type(r#type: &str, replicas: &str) -> Declared {
     }
 }
 
-/// Returns a collector with one destination, named `cloud`.
+/// Returns an Alloy app with one destination, named `cloud`.
 fn collector(destination: DeclaredDestination) -> Declared {
     let destinations = Given::Known([("cloud".to_owned(), Given::Known(destination))].into());
     Declared {
@@ -112,7 +112,7 @@ fn secrets_need_a_version_and_valid_names() {
         ..valid_app()
     };
     assert_eq!(issue_paths(&of_machines), [".node_secrets_wo"]);
-    // The OpenTofu state holds the version without the secrets.
+    // A version without secrets is valid, because the OpenTofu state omits the write-only secrets.
     let stored = Declared {
         secrets_version: Given::Known(3),
         ..valid_app()
@@ -229,7 +229,7 @@ fn a_key_that_the_provider_sets_is_reserved() {
     assert!(issue_paths(&moving).concat().contains("cluster.evacuate"));
 }
 
-/// Incus refuses multi-line environment variables. A collector's certificate and key become files, so they are exempt.
+/// Incus refuses multi-line environment variables. Alloy's certificate and key become files, so they may span lines.
 #[test]
 fn a_secret_is_one_line() {
     let with = |r#type: &str, machine: Option<&str>, name: &str| {

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use domain::app::spec::place::Place;
 use domain::app::spec::{AppSpec, Strategy, key};
+use domain::store::entry::RevisionName;
 use serde_json::Value;
 use tokio::time::Instant;
 
@@ -45,6 +46,8 @@ pub(crate) struct Judge {
     serving: BTreeSet<Place>,
     /// The steps in the latest rollout record of each process.
     decided: BTreeMap<char, Vec<String>>,
+    /// The number of the latest rollout record of each process.
+    record_numbers: BTreeMap<char, u64>,
     /// The steps in the latest rollout record of any process.
     last_decided: Vec<String>,
     /// Steps that a new process copied from an earlier rollout record. They are added to `steps` once executed.
@@ -83,6 +86,7 @@ impl Judge {
             highest: BTreeMap::new(),
             serving: BTreeSet::new(),
             decided: BTreeMap::new(),
+            record_numbers: BTreeMap::new(),
             last_decided: Vec::new(),
             repeated: Vec::new(),
             steps: Vec::new(),
@@ -230,6 +234,13 @@ impl Judge {
     pub(crate) fn note_record(&mut self, who: char, line: &str, body: &Value, status: u16) {
         let name = body["name"].as_str().unwrap_or_default();
         if line.starts_with("POST /1.0/profiles") && name.starts_with("work.") && status == 201 {
+            let number = RevisionName::parse(name).map_or(0, |name| name.revision);
+            let latest = self.record_numbers.entry(who).or_default();
+            // A delayed request can create an old record again after its process has written newer ones.
+            if number < *latest {
+                return;
+            }
+            *latest = number;
             let work = body["config"]["user.homelab-ops.work"].as_str();
             let work: Value = serde_json::from_str(work.unwrap_or_default()).unwrap_or_default();
             let lines = work["decided"].as_array().into_iter().flatten();

@@ -109,7 +109,9 @@ pub(crate) enum ImageError {
         #[source]
         source: io::Error,
     },
-    #[error("{path} is not {name} any more: the path now leads to a different device. Nothing was written")]
+    #[error(
+        "{path} is not {name} any more: the path now leads to a different device. Nothing was written"
+    )]
     Changed { path: PathBuf, name: String },
     #[error("Creating a temporary file next to {path} failed")]
     Make {

@@ -27,7 +27,9 @@ pub enum RolloutError {
     )]
     NoAddress { workload: String },
     /// The host names of a stack can't be written to a workload's hosts file.
-    #[error("can't write the stack's host names to the hosts file of the workload {workload}: {reason}")]
+    #[error(
+        "can't write the stack's host names to the hosts file of the workload {workload}: {reason}"
+    )]
     HostsFile {
         workload: String,
         reason: &'static str,

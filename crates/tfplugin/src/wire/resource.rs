@@ -73,7 +73,8 @@ impl Kind<dyn Resource> {
         dynamic::from_wire(identity.identity_data.as_ref(), &schema.object_type()).map_err(
             |error| {
                 let name = &self.name;
-                let summary = format!("OpenTofu sent a {name} resource identity that cannot be read");
+                let summary =
+                    format!("OpenTofu sent a {name} resource identity that cannot be read");
                 Diagnostic::error(summary).detail(format!("{error}."))
             },
         )

@@ -57,9 +57,9 @@ fn inputs() -> [Attribute; 4] {
 }
 
 fn wireguard_attributes() -> [Attribute; 4] {
-    let network = [Attribute::string("cidr").required().describe(
-        "The WireGuard subnet, such as `10.100.0.0/24`. The hub has its first address.",
-    )];
+    let network = [Attribute::string("cidr")
+        .required()
+        .describe("The WireGuard subnet, such as `10.100.0.0/24`. The hub has its first address.")];
     let hub = [
         Attribute::string("endpoint").required().same_meaning(same_line).describe(
             "The hub's address as `host:port`. An installed machine keeps this value, so use a DNS name.",

@@ -102,7 +102,9 @@ impl Probe {
             Issue::new(
                 at("mounts", &self.mount, "source"),
                 format!("The folder {} does not exist on {machine}", self.source),
-                format!("Create the folder on {machine}, or correct `source`. Nothing was changed."),
+                format!(
+                    "Create the folder on {machine}, or correct `source`. Nothing was changed."
+                ),
             )
         })
     }

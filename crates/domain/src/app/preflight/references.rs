@@ -165,7 +165,9 @@ fn group(spec: &AppSpec, facts: &Facts, issues: &mut Vec<Issue>) {
     issues.push(Issue::new(
         vec![Step::Attribute("placement"), Step::Attribute("group")],
         format!("The cluster group {group:?} does not exist"),
-        format!("{seen}. Expected one of the cluster's groups, which `incus cluster group list` shows."),
+        format!(
+            "{seen}. Expected one of the cluster's groups, which `incus cluster group list` shows."
+        ),
     ));
 }
 

@@ -172,7 +172,8 @@ fn check_networks_match(
                     place.describe(),
                     source.describe()
                 );
-                let summary = format!("The network {name:?} has two values for its attribute {attribute}");
+                let summary =
+                    format!("The network {name:?} has two values for its attribute {attribute}");
                 issues.push(Issue::new(place.at("network"), summary, detail));
             }
         }

@@ -136,7 +136,8 @@ fn check_sizes(disk: &Declared, issues: &mut Vec<Issue>) {
     if largest.is_some_and(|largest| largest < MIN_SIZE) {
         issues.push(issue(
             "max_size",
-            "max_size is below the 50 GiB that IncusOS needs. Expected at least \"50GiB\".".to_owned(),
+            "max_size is below the 50 GiB that IncusOS needs. Expected at least \"50GiB\"."
+                .to_owned(),
         ));
     }
 }

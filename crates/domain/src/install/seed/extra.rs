@@ -91,7 +91,9 @@ fn check_name(name: &str, release: Option<Release>) -> Result<(), (String, Strin
     if let Some((_, attributes)) = GENERATED_FILES.iter().find(|(ours, _)| *ours == name) {
         return Err((
             format!("The seed file {name} is generated from attributes"),
-            format!("extra_files has the file {name:?}. Set {attributes} instead, and remove the file."),
+            format!(
+                "extra_files has the file {name:?}. Set {attributes} instead, and remove the file."
+            ),
         ));
     }
     if let Some(file) = fields::file(name) {

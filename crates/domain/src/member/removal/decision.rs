@@ -96,6 +96,8 @@ pub enum Refusal {
         "it does not answer: start it, or apply on_destroy = {{ force = true }} first. With force, everything on it is lost to the cluster, and you must reset it before you start it again"
     )]
     Dead,
-    #[error("without it the cluster would lose its quorum: first bring an offline member back online")]
+    #[error(
+        "without it the cluster would lose its quorum: first bring an offline member back online"
+    )]
     Quorum,
 }

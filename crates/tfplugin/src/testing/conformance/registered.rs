@@ -105,7 +105,8 @@ pub(super) async fn registered(client: &Client) -> Result<Registered, Finding> {
     let listed = listed.map_err(|error| Finding::new(Rule::CallBrokeOff, error.to_string()))?;
     let listed: BTreeSet<String> = listed.into_iter().collect();
     if listed != names || functions.functions != schemas.functions {
-        let seen = format!("The schema lists the names {names:?}, and the metadata lists {listed:?}.");
+        let seen =
+            format!("The schema lists the names {names:?}, and the metadata lists {listed:?}.");
         return Err(Finding::new(Rule::RegistryDisagrees, seen));
     }
     Ok(registered)

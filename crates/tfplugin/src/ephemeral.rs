@@ -82,6 +82,6 @@ pub struct Renewed {
 
 debug_without_private! {
     Renewed { renew_at, diagnostics }
-    // Omits `result` too, because it usually holds a secret.
+    // The `Debug` output omits `result`, which usually holds a secret.
     Opened { renew_at, diagnostics }
 }

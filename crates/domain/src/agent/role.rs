@@ -117,7 +117,7 @@ impl<'a> Agents<'a> {
                 ))
             } else if !self.seen.ready.contains(&agent.name) {
                 Some(Probe::Unhealthy(
-                    "the agent has not read the cluster yet; check `socket`".to_owned(),
+                    "the agent has not read the cluster yet; check `socket` in the agent's `homelab_app`".to_owned(),
                 ))
             } else if self.is_new(agent) && self.may_act(agent) && proven != Some(&agent.spec) {
                 Some(Probe::Unhealthy(

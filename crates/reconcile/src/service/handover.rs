@@ -22,7 +22,7 @@ const MARGIN: Duration = Duration::from_secs(30);
 pub(crate) async fn hand_over(cluster: &Cluster, member: Option<&str>, address: Option<Ipv4Addr>) {
     if let Err(error) = Box::pin(ask(cluster, member, address)).await {
         tracing::warn!(
-            "could not hand over the addresses of a member: {}",
+            "could not move the addresses of apps to another member: {}",
             error.describe()
         );
     }

@@ -67,7 +67,7 @@ fn update(plan: &mut Plan<'_>, spec: Option<&MemberSpec>) {
         plan.set_unknown("owner");
     }
     let missing = match (spec, plan.prior.attr("missing").is_null()) {
-        // Unknown configuration values decide whether the member changes (`missing` becomes `[]`) or not (stays null).
+        // Some configuration values are unknown, so the plan can't tell yet whether an update will run.
         (None, true) => Value::Unknown,
         // A successful update leaves nothing missing.
         _ => Value::List(Vec::new()),
@@ -109,7 +109,7 @@ fn role_change_warning(plan: &Plan<'_>) -> Option<Diagnostic> {
         after.as_str().unwrap_or("join")
     };
     (before != after).then(|| {
-        Diagnostic::warning(format!("The role of member {} has an effect only when it is created", name(plan.prior)))
+        Diagnostic::warning(format!("The role of member {} has no effect once the member exists", name(plan.prior)))
             .detail(format!(
                 "Changing `role` from {before:?} to {after:?} only updates the OpenTofu state: the machine is a member already. If \
                  you swapped the machine, replace the member: `tofu apply -replace=ADDRESS` (ADDRESS is this \

@@ -196,7 +196,7 @@ fn warning_summaries(config: Value, prior: Value) -> Vec<String> {
 fn plan_warns_about_role_and_address_changes() {
     let mut as_join = applied();
     as_join.set_attr("role", "join");
-    let role = "The role of member b has an effect only when it is created";
+    let role = "The role of member b has no effect once the member exists";
     let address = "The address of member b cannot change";
     for (name, value, prior, expected) in [
         ("role", "bootstrap".into(), &as_join, &[role][..]),

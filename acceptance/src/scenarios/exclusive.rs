@@ -193,7 +193,7 @@ fn destroy_with_volumes(
     workspace
         .destroy()?
         .succeeded()?
-        .says("not deleted: vault/data-data")?;
+        .says("undeclared pool: vault/data-data")?;
     let left = volumes(observer, "data")?;
     ensure!(left.len() == 1 && left[0]["name"] == "backup", "{left:#?}");
     let backups = [

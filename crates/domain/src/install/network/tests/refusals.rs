@@ -9,7 +9,7 @@ fn a_pin_on_a_held_address_names_the_holder() {
         "b=10.0.0.11",
         &[&[
             "claims[\"a\"]: ",
-            "held by machine \"b\"",
+            "pinned to the address of machine \"b\"",
             "pinned to 10.0.0.11",
             "to a free address",
             "pin \"b\" to another",
@@ -186,7 +186,7 @@ fn every_issue_is_reported_at_once() {
                 "claims[\"e\"]: ",
                 "10.0.0.10 is also the pin of machine \"d\"",
             ],
-            &["claims[\"h\"]: ", "held by machine \"g\""],
+            &["claims[\"h\"]: ", "pinned to the address of machine \"g\""],
         ],
     );
 }
@@ -277,7 +277,7 @@ fn unknown_values_hide_no_issues() {
         &[
             &["gateway: ", "is the broadcast address"],
             &["claims[\"a\"]: ", "outside of the network 10.0.0.0/24"],
-            &["claims[\"c\"]: ", "held by machine \"d\""],
+            &["claims[\"c\"]: ", "pinned to the address of machine \"d\""],
         ],
     );
 }

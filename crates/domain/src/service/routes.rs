@@ -48,7 +48,7 @@ impl Router<'_> {
     pub(crate) fn changes(&self, on_trial: &[&Workload], now: Moment) -> Vec<Route> {
         let mut wanted = Wanted::new();
         if let Some(service) = &self.inputs.spec.service {
-            let targets = self.targets(service).into_values();
+            let targets = self.targets(service, on_trial).into_values();
             wanted.extend(targets.filter_map(|target| self.rules(service, target)));
         }
         for workload in on_trial {
@@ -99,12 +99,16 @@ impl Router<'_> {
     /// Returns a workload that should get traffic but can't, because the workload or its member has no IP address.
     pub(crate) fn without_address(&self) -> Option<&Workload> {
         let service = self.inputs.spec.service.as_ref()?;
-        let mut targets = self.targets(service).into_values();
+        let mut targets = self.targets(service, &[]).into_values();
         targets.find(|one| one.status == Status::Running && self.rules(service, one).is_none())
     }
 
     /// Returns the workload that should get the traffic on each member.
-    fn targets(&self, service: &Service) -> BTreeMap<&Option<String>, &Workload> {
+    fn targets(
+        &self,
+        service: &Service,
+        on_trial: &[&Workload],
+    ) -> BTreeMap<&Option<String>, &Workload> {
         let workloads = &self.inputs.observation.workloads;
         let current = self.service_state.targets();
         let serving = self
@@ -126,8 +130,11 @@ impl Router<'_> {
             // Prefer the forward's current target. Another replica may be on this member only because of an evacuation,
             // and Incus stops such a replica when it moves the replica back.
             let is_current = in_place.contains(&(&one.member, &one.name));
+            // A serving workload that was started again gets the traffic only after its new trial, if another one has it.
+            let is_recovering =
+                self.inputs.work.serves(one) && on_trial.iter().any(|other| other.name == one.name);
             (
-                is_proven(one),
+                is_proven(one) && !is_recovering,
                 is_healthy,
                 runs(one),
                 is_current,

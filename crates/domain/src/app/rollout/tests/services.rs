@@ -171,6 +171,13 @@ fn traffic_goes_to_a_proven_workload_if_there_is_one() {
 }
 
 #[test]
+fn a_promoted_workload_that_was_started_again_gets_no_traffic_during_its_trial() {
+    let restarted = "0 g1 v2 running soaking well @m2, record 0 serving g1, doomed 0 g0";
+    let there = service_fixture("v2 x1", &format!("{SERVES}, {restarted}"), "web-0-g0");
+    assert_eq!(steps(&spec_with_service("v2 x1", "80"), &there), "");
+}
+
+#[test]
 fn an_old_workload_is_deleted_after_it_has_drained() {
     let spec = spec_with_service("v2 x1", "80");
     let mut there = service_fixture(

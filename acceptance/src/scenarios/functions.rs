@@ -247,7 +247,7 @@ fn keep_the_secret(context: &Context) -> Result<()> {
     let refused = refused
         .says("\"token\"")?
         .says("is incomplete")?
-        .says("Copy it again")?;
+        .says("Copy the line again")?;
     refused.says_not(&token[..40])?;
     for file in ["log", "terraform.tfstate"] {
         let text = fs::read_to_string(workspace.folder().join(file))?;

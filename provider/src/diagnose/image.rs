@@ -130,7 +130,7 @@ mod tests {
             ),
             ("ghcr.io/org/web:1", r#"reference = "ghcr.io/org/web:1""#),
             ("nginx:latest", r#"reference = "nginx:latest""#),
-            ("web/v1.2", "--alias web/v1.2`. To pull it"),
+            ("web/v1.2", "--alias web/v1.2`. To pull the image"),
         ] {
             let advice = missing_image_hint(written, None);
             assert!(advice.contains(expected), "{advice}");

@@ -88,7 +88,7 @@ mod tests {
             .call(vec![text.clone().into()])
             .expect_err("no JSON");
         assert_eq!(error.argument, Some(0));
-        for part in ["not JSON", "incus cluster add NAME", "Copy it again"] {
+        for part in ["not JSON", "incus cluster add NAME", "Copy the line again"] {
             assert!(error.message.contains(part), "{part}: {error}");
         }
         assert!(!error.message.contains(&text[..10]), "{error}");

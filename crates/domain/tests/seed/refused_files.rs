@@ -107,7 +107,7 @@ fn invalid_contents_are_reported_with_their_path() {
         (
             "security",
             r#"{"encryption_recovery_keys": []}"#,
-            "encryption_recovery_keys is refused",
+            "encryption_recovery_keys is not allowed",
         ),
         (
             "security",

@@ -68,7 +68,12 @@ fn the_database_leader_leaves_last() {
     };
     for (case, observation, others, expected) in [
         ("alone", leads(), None, "do: remove b"),
-        ("beside others", leads(), Some(0), "wait: it leads"),
+        (
+            "beside others",
+            leads(),
+            Some(0),
+            "wait: the member is the database leader",
+        ),
         (
             "beside others that do not go",
             leads(),

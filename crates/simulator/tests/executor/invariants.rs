@@ -44,6 +44,8 @@ pub(crate) struct Judge {
     highest: BTreeMap<Place, u64>,
     /// The places that have had a healthy workload, and must keep one.
     serving: BTreeSet<Place>,
+    /// The members that don't answer. The product replaces their workloads, although those may still run.
+    pub(crate) unreachable: BTreeSet<String>,
     /// The steps in the latest rollout record of each process.
     decided: BTreeMap<char, Vec<String>>,
     /// The number of the latest rollout record of each process.
@@ -85,6 +87,7 @@ impl Judge {
             running: BTreeMap::new(),
             highest: BTreeMap::new(),
             serving: BTreeSet::new(),
+            unreachable: BTreeSet::new(),
             decided: BTreeMap::new(),
             record_numbers: BTreeMap::new(),
             last_decided: Vec::new(),
@@ -370,7 +373,9 @@ impl Judge {
 
     /// A replica is not upgraded while another replica's new workload is still in its health window.
     fn replicas_are_upgraded_one_at_a_time(&self, act: &WorkloadChange) -> Judged {
-        let is_upgrade = act.verb == "create" && self.running().any(|one| one.place() == act.place);
+        let is_predecessor =
+            |one: &Instance| one.place() == act.place && !self.unreachable.contains(&one.location);
+        let is_upgrade = act.verb == "create" && self.running().any(is_predecessor);
         if !is_upgrade || !matches!(act.place, Place::Ordinal(_)) {
             return Ok(());
         }

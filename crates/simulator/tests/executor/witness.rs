@@ -107,6 +107,8 @@ impl Notes {
     }
 
     pub(crate) fn observe(&mut self, control: &Control) {
+        let members = control.members().into_iter();
+        self.judge.unreachable = members.filter(|one| !control.answers(one)).collect();
         let list = control.instances();
         if list != self.last {
             let seen = seen::read(&list);

@@ -46,6 +46,8 @@ pub(crate) struct Judge {
     serving: BTreeSet<Place>,
     /// The members that don't answer. The product replaces their workloads, although those may still run.
     pub(crate) unreachable: BTreeSet<String>,
+    /// Whether a person has deleted the rollout record, and no process has written a new one.
+    is_record_lost: bool,
     /// The steps in the latest rollout record of each process.
     decided: BTreeMap<char, Vec<String>>,
     /// The number of the latest rollout record of each process.
@@ -88,6 +90,7 @@ impl Judge {
             highest: BTreeMap::new(),
             serving: BTreeSet::new(),
             unreachable: BTreeSet::new(),
+            is_record_lost: false,
             decided: BTreeMap::new(),
             record_numbers: BTreeMap::new(),
             last_decided: Vec::new(),
@@ -133,8 +136,8 @@ impl Judge {
         }
         self.seen = seen;
         let ours = self.seen.values().filter(|one| one.is_ours());
-        if self.replicas == Some(0) && ours.clone().next().is_none() {
-            // After a complete destroy, generations start at 0 again.
+        if self.is_record_lost || self.replicas == Some(0) && ours.clone().next().is_none() {
+            // Without a record, or after a complete destroy, the product knows only the generations that exist.
             self.highest.clear();
         }
         for one in ours {
@@ -173,7 +176,7 @@ impl Judge {
 
     /// Forgets the generations of deleted workloads, as the product does when its rollout record is lost.
     pub(crate) fn forget_generations(&mut self) {
-        self.highest.clear();
+        self.is_record_lost = true;
         let seen = core::mem::take(&mut self.seen);
         self.update(seen);
     }
@@ -244,6 +247,7 @@ impl Judge {
                 return;
             }
             *latest = number;
+            self.is_record_lost = false;
             let work = body["config"]["user.homelab-ops.work"].as_str();
             let work: Value = serde_json::from_str(work.unwrap_or_default()).unwrap_or_default();
             let lines = work["decided"].as_array().into_iter().flatten();

@@ -108,7 +108,7 @@ fn invalid_tokens_report_the_reason() {
         ),
         (encoded(&json!(SECRET)), "is a string instead of an object"),
         (encoded(&json!([SECRET])), "is a list instead of an object"),
-        (encoded(&Value::Null), "of null instead of an object"),
+        (encoded(&Value::Null), "is null instead of an object"),
         (encoded(&trust), "adds a client to the trust store"),
         (without("server_name"), "has no field server_name"),
         (without("fingerprint"), "has no field fingerprint"),

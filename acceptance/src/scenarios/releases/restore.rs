@@ -1,6 +1,8 @@
 //! Restores the objects of a release fixture into a fresh cluster.
 
-use anyhow::{Result, ensure};
+use std::thread;
+
+use anyhow::{Result, anyhow, ensure};
 use serde_json::{Value, json};
 
 use super::super::service::site::forwards;
@@ -60,11 +62,19 @@ pub(super) fn restore(
         let path = format!("/1.0/instances?target={}", text(&instance["location"]));
         observer.post(&path, &new)?;
     }
-    // Start the agents last, or they would replace the workloads that are not running yet.
-    for instance in apps.iter().chain(&agents) {
-        let path = format!("/1.0/instances/{}/state", text(&instance["name"]));
-        observer.request_and_wait("PUT", &path, Some(&json!({ "action": "start" })))?;
-    }
+    let start =
+        |one: &Value| observer.change_state(&text(&one["name"]), &json!({ "action": "start" }));
+    apps.iter().try_for_each(|app| start(app))?;
+    // Start the agents last and together. An agent that runs earlier would repair the instances that are still stopped.
+    thread::scope(|scope| {
+        let starts: Vec<_> = agents
+            .iter()
+            .map(|agent| scope.spawn(|| start(agent)))
+            .collect();
+        starts
+            .into_iter()
+            .try_for_each(|start| start.join().map_err(|_| anyhow!("a start panicked"))?)
+    })?;
     Ok(apps.iter().map(|one| text(&one["name"])).collect())
 }
 

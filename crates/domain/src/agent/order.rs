@@ -18,7 +18,7 @@ use crate::store::run::HEARTBEAT_TIMEOUT;
 use crate::store::{AppRecord, Fleet, Progress};
 use crate::value::moment::Moment;
 
-/// The instructions for one background job of the agent. Each pass of the agent computes them anew.
+/// The instructions for one background job of the agent. Each pass of the agent computes them again.
 #[derive(Debug, Clone)]
 pub struct Order {
     pub version: Version,

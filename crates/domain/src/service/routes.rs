@@ -130,7 +130,7 @@ impl Router<'_> {
             // Prefer the forward's current target. Another replica may be on this member only because of an evacuation,
             // and Incus stops such a replica when it moves the replica back.
             let is_current = in_place.contains(&(&one.member, &one.name));
-            // A serving workload that was started again gets the traffic only after its new trial, if another one has it.
+            // A restarted workload takes the traffic from a healthy one only after it has passed its new trial.
             let is_recovering =
                 self.inputs.work.serves(one) && on_trial.iter().any(|other| other.name == one.name);
             (

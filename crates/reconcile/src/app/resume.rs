@@ -46,7 +46,7 @@ pub(crate) async fn resume_within(
     let Some((spec, mut work)) = scope.of(record) else {
         return Ok(());
     };
-    // Restart the health trials, because nobody has checked the workloads since the rollout was interrupted.
+    // Restart the health trials, because no process has checked the workloads since the rollout was interrupted.
     work.restart_trials();
     let secrets = stored_secrets(cluster, spec, record).await?;
     // Prefetch the cluster's `Facts` for the rollout. Ignore an error, because the rollout then reads them again.

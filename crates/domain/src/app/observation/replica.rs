@@ -43,21 +43,12 @@ mod tests {
     use crate::value::moment::Moment;
 
     fn workload(ordinal: u32, generation: u64, status: Status, is_healthy: bool) -> Workload {
+        let name = format!("web-{ordinal}-g{generation}");
         Workload {
-            name: format!("web-{ordinal}-g{generation}"),
-            place: Place::Ordinal(ordinal),
             generation,
-            member: None,
-            image: String::new(),
-            spec: String::new(),
             status,
             healthy_since: is_healthy.then_some(Moment(1)),
-            started_at: String::new(),
-            restarted: false,
-            ever_started: true,
-            released: false,
-            unsized_spec: String::new(),
-            description: String::new(),
+            ..Workload::running(&name, Place::Ordinal(ordinal), None)
         }
     }
 

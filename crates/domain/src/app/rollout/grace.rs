@@ -56,29 +56,13 @@ impl Kill {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::app::observation::Status;
     use crate::app::spec::place::Place;
     use crate::app::spec::{AppType, Replicas};
     use crate::image::{Image, ImageReference};
 
     #[test]
     fn the_spec_takes_precedence_over_the_instance_config() {
-        let workload = Workload {
-            name: "db-g0".to_owned(),
-            place: Place::FIRST,
-            generation: 0,
-            member: None,
-            image: String::new(),
-            spec: String::new(),
-            status: Status::Running,
-            healthy_since: None,
-            started_at: String::new(),
-            restarted: false,
-            ever_started: true,
-            released: false,
-            unsized_spec: String::new(),
-            description: String::new(),
-        };
+        let workload = Workload::running("db-g0", Place::FIRST, None);
         for (declared, key, observed, expected) in [
             (None, None, None, 30),
             (None, None, Some(90), 90),

@@ -208,20 +208,9 @@ mod tests {
 
     fn observation_with(status: Status) -> Observation {
         let workload = Workload {
-            name: "web-g0".to_owned(),
-            place: Place::FIRST,
-            generation: 0,
-            member: None,
             image: "v1".to_owned(),
-            spec: String::new(),
             status,
-            healthy_since: None,
-            started_at: String::new(),
-            restarted: false,
-            ever_started: true,
-            released: false,
-            unsized_spec: String::new(),
-            description: String::new(),
+            ..Workload::running("web-g0", Place::FIRST, None)
         };
         Observation {
             workloads: vec![workload],

@@ -185,7 +185,7 @@ fn a_candidate_has_until_its_deadline() {
 }
 
 /// If the rollout record has no trial for this revision, the first pass records the trial's start time. Otherwise the
-/// trial would begin anew in every pass.
+/// trial would restart in every pass.
 #[test]
 fn a_trial_without_a_record_is_recorded_at_the_first_look() {
     for state in [

@@ -99,6 +99,17 @@ fn install(context: &Context) -> Result<()> {
         .succeeded()?;
     expect_addresses(&workspace)?;
 
+    // The checksum also covers the images of the agent.
+    let installed = plugins.join(source_version()?).join(platform()?);
+    for image in fs::read_dir(installed.join("agent"))? {
+        fs::write(image?.path(), "another agent")?;
+    }
+    let told = run(packaging("install", context).env("HOME", &home))?;
+    ensure!(
+        told.contains(".terraform.lock.hcl"),
+        "another agent goes unnoticed: {told}"
+    );
+
     // Another build of the same version fails the lock file's checksum, so `make install` must mention the lock file.
     let other = workspace.folder().join("other-build");
     fs::copy(context.programs.provider(), &other)?;

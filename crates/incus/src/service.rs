@@ -3,7 +3,7 @@
 
 use std::io::ErrorKind;
 use std::net::SocketAddr;
-use std::path::Path;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -13,7 +13,7 @@ use http_body_util::{BodyExt, Empty};
 use hyper::body::Incoming;
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
-use tokio::io::AsyncReadExt as _;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
@@ -24,6 +24,9 @@ use crate::transport::{Duplex, to_socket};
 /// The number of bytes that are kept from the body of an error response.
 const BODY_SIZE: usize = 2 << 10;
 
+/// The size limit of a response's headers. It bounds the memory of a probe.
+const HEAD_SIZE: usize = 64 << 10;
+
 /// The response to an HTTP probe.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Answer {
@@ -32,26 +35,47 @@ pub struct Answer {
     pub body: String,
 }
 
-/// Checks that `address` accepts a TCP connection within `limit`. `proxy` is the socket of a proxy device that forwards
-/// to `address`.
+/// The way to a service.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Via {
+    /// A TCP connection that ends at the service.
+    Direct,
+    /// A TCP connection to a proxy device that leads to the service.
+    Proxy,
+    /// The Unix socket of a proxy device that leads to the service.
+    Socket(PathBuf),
+}
+
+/// Checks that `address` accepts a TCP connection within `limit`.
 pub async fn connect(
     address: SocketAddr,
-    proxy: Option<&Path>,
+    via: &Via,
     limit: Duration,
 ) -> Result<(), TransportError> {
     let until = Instant::now() + limit;
-    let mut stream = open(address, proxy, limit, until).await?;
-    // A proxy device accepts every connection, and then closes it if the target refuses.
-    if proxy.is_some() && matches!(timeout_at(until, stream.read_u8()).await, Ok(Err(_))) {
-        return Err(TransportError::Connect(ErrorKind::ConnectionRefused.into()));
+    let mut stream = open(address, via, limit, until).await?;
+    if *via == Via::Direct {
+        return Ok(());
     }
-    Ok(())
+    // A proxy device accepts every connection. It then closes the connection if the target refuses.
+    match timeout_at(until - limit / 4, stream.read_u8()).await {
+        Ok(Ok(_)) => return Ok(()),
+        Ok(Err(_)) => return Err(TransportError::Connect(ErrorKind::ConnectionRefused.into())),
+        Err(_) => {}
+    }
+    // Either the target waits for its client, or the device still waits for the target. Only a connected device reads
+    // our end of the stream, and then closes its own.
+    stream.shutdown().await.map_err(TransportError::Connect)?;
+    let closed = timeout_at(until, stream.read_u8()).await;
+    closed
+        .map(drop)
+        .map_err(|_| TransportError::ConnectTimeout(limit))
 }
 
 /// Sends a GET on a new connection, without following redirects. `limit` covers both connecting and the response.
 pub async fn get(
     address: SocketAddr,
-    proxy: Option<&Path>,
+    via: &Via,
     path: &str,
     limit: Duration,
 ) -> Result<Answer, TransportError> {
@@ -61,9 +85,11 @@ pub async fn get(
         .header(USER_AGENT, "homelab")
         .body(Empty::<Bytes>::new())
         .map_err(TransportError::Unwritable)?;
-    let stream = open(address, proxy, limit, until).await?;
+    let stream = open(address, via, limit, until).await?;
     let answering = async {
-        let (mut sender, driver) = http1::handshake(TokioIo::new(stream))
+        let (mut sender, driver) = http1::Builder::new()
+            .max_buf_size(HEAD_SIZE)
+            .handshake(TokioIo::new(stream))
             .await
             .map_err(TransportError::Broken)?;
         // `driver` runs the HTTP connection. Dropping the `JoinSet` aborts that task and so closes the connection.
@@ -93,13 +119,13 @@ pub async fn get(
 
 async fn open(
     address: SocketAddr,
-    proxy: Option<&Path>,
+    via: &Via,
     limit: Duration,
     until: Instant,
 ) -> Result<Box<dyn Duplex>, TransportError> {
     let connecting = async {
-        if let Some(proxy) = proxy {
-            return to_socket(proxy).await;
+        if let Via::Socket(path) = via {
+            return to_socket(path).await;
         }
         let connected = TcpStream::connect(address).await;
         Ok(Box::new(connected.map_err(TransportError::Connect)?) as _)
@@ -118,6 +144,33 @@ async fn collect(response: Response<Incoming>, body: &mut Vec<u8>) {
         }
         if body.len() == BODY_SIZE {
             return;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::net::UnixListener;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_proxy_device_that_still_waits_for_its_target_is_no_success() {
+        for is_connected in [true, false] {
+            let folder = tempfile::tempdir().expect("a folder");
+            let path = folder.path().join("proxy");
+            let proxy = UnixListener::bind(&path).expect("a socket");
+            let serving = tokio::spawn(async move {
+                let (mut client, _) = proxy.accept().await.expect("a client");
+                if !is_connected {
+                    core::future::pending::<()>().await;
+                }
+                client.read_u8().await.expect_err("the end of the stream");
+            });
+            let address = SocketAddr::from(([192, 0, 2, 7], 80));
+            let answer = connect(address, &Via::Socket(path), Duration::from_secs(4)).await;
+            serving.abort();
+            assert_eq!(answer.is_ok(), is_connected, "{answer:?}");
         }
     }
 }

@@ -4,10 +4,9 @@
 use core::time::Duration;
 use std::io::ErrorKind;
 use std::net::SocketAddr;
-use std::path::PathBuf;
 
 use incus::error::TransportError;
-use incus::service::{self, Answer};
+use incus::service::{self, Answer, Via};
 
 use crate::agent::Acting;
 use crate::cluster::Cluster;
@@ -27,7 +26,7 @@ impl Dialer<'_> {
         address: SocketAddr,
         limit: Duration,
     ) -> Result<(), TransportError> {
-        service::connect(address, self.tunnel(address).await?.as_deref(), limit).await
+        service::connect(address, &self.via(address).await?, limit).await
     }
 
     /// Sends a GET over plain HTTP.
@@ -37,17 +36,16 @@ impl Dialer<'_> {
         path: &str,
         limit: Duration,
     ) -> Result<Answer, TransportError> {
-        service::get(address, self.tunnel(address).await?.as_deref(), path, limit).await
+        service::get(address, &self.via(address).await?, path, limit).await
     }
 
-    /// For `Tunnel`, returns the path of a Unix socket that forwards to `address`. For `Direct`, returns `None`.
-    async fn tunnel(self, address: SocketAddr) -> Result<Option<PathBuf>, TransportError> {
+    async fn via(self, address: SocketAddr) -> Result<Via, TransportError> {
         let Self::Tunnel(cluster, agent) = self else {
-            return Ok(None);
+            return Ok(Via::Direct);
         };
         let socket = agent.tunnels.to(cluster, &agent.own, address).await;
         socket
-            .map(Some)
+            .map(Via::Socket)
             .map_err(|error| TransportError::Connect(std::io::Error::other(error)))
     }
 }

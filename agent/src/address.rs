@@ -17,6 +17,7 @@ use domain::agent::{FleetView, Pass, RETRY_INTERVAL};
 use domain::app::observation::{Status, Workload};
 use incus::instance;
 use reconcile::cluster::Cluster;
+use reconcile::service::has_open_connections;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -27,6 +28,9 @@ use lan::Responder;
 
 /// How often the agent checks which addresses it answers ARP for. It writes the list to Incus only after a change.
 const SYNC_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How often the agent looks for the open connections of an address that it hands over.
+const DRAIN_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The timeout for a change to the agent's own container.
 const UPDATE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -61,6 +65,7 @@ impl Addresses {
     pub(crate) fn start() -> Self {
         let (lan, (observed, updates)) = (Arc::<Lan>::default(), watch::channel(None));
         let mut tasks = JoinSet::new();
+        tasks.spawn(drain_loop(Arc::clone(&lan), updates.clone()));
         tasks.spawn(sync_loop(Arc::clone(&lan), updates));
         // Ignore a failure to bind the command socket. The `hand-over` program reports an error when it can't connect.
         let commands = command::serve(Arc::clone(&lan));
@@ -146,6 +151,27 @@ impl Addresses {
             });
             self.lan.handed_over(|_| true).await;
         }
+    }
+}
+
+/// Tells the election when the workloads behind a leaving address have no open connections.
+async fn drain_loop(lan: Arc<Lan>, mut updates: watch::Receiver<Option<Observed>>) -> Option<()> {
+    let is_used =
+        |observed: &Option<Observed>| observed.as_ref().is_some_and(|one| one.host.is_some());
+    loop {
+        let cluster = updates
+            .wait_for(is_used)
+            .await
+            .ok()?
+            .as_ref()?
+            .cluster
+            .clone();
+        for (address, workload) in lan.with(|state| state.election.draining()) {
+            if !has_open_connections(&cluster, &workload).await {
+                lan.with(|state| state.election.on_drained(address, &workload));
+            }
+        }
+        sleep(DRAIN_INTERVAL).await;
     }
 }
 

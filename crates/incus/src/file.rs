@@ -97,6 +97,13 @@ pub fn chown(project: &str, instance: &str, file: &str, owner: (u32, u32)) -> Re
     crate::sftp::setstat(url, doing, file, Some(owner), None).project(project)
 }
 
+/// Reads a text file whose size is unknown in advance, such as one in `/proc`. [`get`] returns such a file empty.
+pub fn read_to_end(project: &str, instance: &str, file: &str) -> Request<String> {
+    let doing = format!("reading file {file} of instance {instance}");
+    let url = path(&["instances", instance, "sftp"]);
+    crate::sftp::read_text(url, doing, file).project(project)
+}
+
 /// Deletes a file, or a folder that is empty.
 pub fn delete(project: &str, instance: &str, file: &str) -> Request<()> {
     let doing = format!("deleting file {file} of instance {instance}");

@@ -1,4 +1,5 @@
-//! Encodes STAT and SETSTAT of SFTP version 3. The REST API of Incus can't change the owner of an existing folder, but SFTP can.
+//! Encodes requests of SFTP version 3. The REST API of Incus can neither change the owner of an existing folder nor read
+//! a file in `/proc`, but SFTP can.
 
 use bytes::Bytes;
 use http::StatusCode;
@@ -7,10 +8,21 @@ use crate::envelope::{self, Reply, ResponseError};
 use crate::request::Request;
 
 const INIT: u8 = 1;
+const OPEN: u8 = 3;
+const READ: u8 = 5;
 const SETSTAT: u8 = 9;
 const STAT: u8 = 17;
 const STATUS: u8 = 101;
+pub(crate) const HANDLE: u8 = 102;
+pub(crate) const DATA: u8 = 103;
 const ATTRS: u8 = 105;
+
+/// The codes of a STATUS packet.
+const END_OF_FILE: u8 = 1;
+const NO_SUCH_FILE: u8 = 2;
+
+/// The length of a packet's type and request id.
+pub(crate) const HEADER: usize = 5;
 
 const VERSION: u32 = 3;
 const REQUEST_ID: u32 = 1;
@@ -38,6 +50,42 @@ pub(crate) fn setstat(
 /// Builds a request that reads the id of the user who owns a file.
 pub(crate) fn stat_uid(url: String, doing: String, path: &str) -> Request<u32> {
     upgrade(Request::get(url, doing, uid), packet(STAT, path))
+}
+
+/// Builds a request that reads a text file. The transport reads the content after the server has opened the file.
+pub(crate) fn read_text(url: String, doing: String, path: &str) -> Request<String> {
+    const FOR_READING: u32 = 1;
+    let mut open = packet(OPEN, path);
+    open.extend([FOR_READING, 0].into_iter().flat_map(u32::to_be_bytes));
+    upgrade(Request::get(url, doing, text), open)
+}
+
+/// Encodes a READ. `handle` is the body of the HANDLE packet.
+pub(crate) fn read_at(handle: &[u8], offset: u64) -> Vec<u8> {
+    const LENGTH: u32 = 32 << 10;
+    [
+        &[READ][..],
+        &REQUEST_ID.to_be_bytes(),
+        handle,
+        &offset.to_be_bytes(),
+        &LENGTH.to_be_bytes(),
+    ]
+    .concat()
+}
+
+pub(crate) fn is_end_of_file(packet: &[u8]) -> bool {
+    matches!(packet, [STATUS, _, _, _, _, 0, 0, 0, END_OF_FILE, ..])
+}
+
+/// Parses the content of a file, which the transport returns after the byte [`DATA`].
+fn text(reply: &Reply) -> Result<String, ResponseError> {
+    let (code, message) = match &reply.body[..] {
+        [DATA, content @ ..] => return Ok(String::from_utf8_lossy(content).into_owned()),
+        [STATUS, _, _, _, _, 0, 0, 0, NO_SUCH_FILE, ..] => (404, "the file does not exist"),
+        _ => status(reply).map(|()| (400, "the SFTP response has no content"))?,
+    };
+    let message = message.to_owned();
+    Err(ResponseError::Refused { code, message })
 }
 
 fn packet(kind: u8, path: &str) -> Vec<u8> {

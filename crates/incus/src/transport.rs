@@ -117,7 +117,7 @@ impl ConnectionPool {
             }
             match connection.sender.try_send_request(message).await {
                 Ok(answer) if answer.status() == http::StatusCode::SWITCHING_PROTOCOLS => {
-                    let exchange = sftp::exchange(answer, packets, connection.peer);
+                    let exchange = sftp::exchange(answer, packets, limit, connection.peer);
                     return exchange.await.map_err(Failure::CutOff);
                 }
                 Ok(answer) => {

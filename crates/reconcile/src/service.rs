@@ -1,6 +1,7 @@
 //! Manages services: the network forwards through which users reach an app. `domain::service` makes the decisions.
 
 mod check;
+mod connections;
 mod handover;
 mod marks;
 mod observe;
@@ -23,6 +24,7 @@ use crate::cluster::single_flight::SingleFlight;
 use crate::health::dialer::Dialer;
 
 pub use check::Survey;
+pub use connections::has_open_connections;
 pub(crate) use handover::hand_over;
 pub(crate) use observe::network;
 pub use observe::without_netfilter;

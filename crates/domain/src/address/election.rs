@@ -11,7 +11,6 @@ use std::net::Ipv4Addr;
 use super::Candidacy;
 use super::handover::Handover;
 use super::lan::{AgentMacs, Mac, Message};
-use crate::service::DRAIN;
 
 /// The time between two calls of [`Election::tick`]. The constants below count ticks.
 pub const TICK: Duration = Duration::from_millis(250);
@@ -100,7 +99,7 @@ impl Election {
     pub fn set_candidacies(&mut self, duties: BTreeMap<Ipv4Addr, Candidacy>) {
         // If a cluster read failed recently, hand nothing over: another agent may already hold the addresses.
         if self.now >= self.uncertain_until {
-            self.hand_over(|address, _| !duties.contains_key(&address), DRAIN);
+            self.hand_over(|address, _| !duties.contains_key(&address), Duration::MAX);
         }
         self.duties = duties;
     }

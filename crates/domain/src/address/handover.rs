@@ -19,7 +19,7 @@ use super::lan::{AgentMacs, Mac, Message, Segment};
 /// The agent that offers an address cancels the handover if no other agent answers for 5 s (20 election ticks).
 const TIMEOUT_TICKS: usize = 20;
 
-/// Connections from before the handover count as finished after 2 s (8 election ticks) without a packet.
+/// Connections from before the handover are quiet after 2 s (8 election ticks) without a packet.
 const IDLE_TICKS: usize = 8;
 
 /// A handover stops draining after this many new connections, because the agent keeps each of them in memory.
@@ -34,6 +34,8 @@ pub(super) struct Handover {
     pub(super) is_drained: bool,
     /// The tick at which draining ends at the latest.
     pub(super) deadline: usize,
+    /// The workloads on the old member that may still have open connections.
+    pub(super) workloads: BTreeSet<String>,
     answered_at: usize,
     busy_at: usize,
     /// The connections opened during the handover, by client and port. They go to the new member.
@@ -41,11 +43,12 @@ pub(super) struct Handover {
 }
 
 impl Handover {
-    pub(super) fn new(now: usize, deadline: usize) -> Self {
+    pub(super) fn new(now: usize, deadline: usize, workloads: BTreeSet<String>) -> Self {
         Self {
             taker: None,
             is_drained: false,
             deadline,
+            workloads,
             answered_at: now,
             busy_at: now,
             new_connections: BTreeSet::new(),
@@ -82,9 +85,14 @@ impl Handover {
         Some(taker.nic)
     }
 
+    /// Whether the connections from before the handover send nothing. A slow request may still be open.
+    pub(super) fn is_quiet(&self, now: usize) -> bool {
+        self.taker.is_some() && now - self.busy_at >= IDLE_TICKS
+    }
+
     /// Returns the message that the old agent sends in this tick; `None` if the handover has timed out.
     pub(super) fn tick(&mut self, now: usize) -> Option<Message> {
-        let is_over = now - self.busy_at >= IDLE_TICKS || now >= self.deadline;
+        let is_over = self.is_quiet(now) && self.workloads.is_empty() || now >= self.deadline;
         self.is_drained |= is_over && self.taker.is_some();
         let taker = self.taker.filter(|_| self.is_drained);
         (now - self.answered_at < TIMEOUT_TICKS)

@@ -4,39 +4,37 @@ use std::io;
 
 use bytes::Bytes;
 use hyper::body::Incoming;
+use hyper::upgrade::Upgraded;
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use crate::envelope::Reply;
 use crate::error::TransportError;
+use crate::sftp::{self, DATA, HANDLE, HEADER};
 use crate::trust::Peer;
 
-/// The size limit of a response packet. The expected version and status packets are far shorter.
+/// The size limit of a response packet. The longest expected packet has 32 KiB of a file.
 const LONGEST_PACKET: u32 = 64 << 10;
 
-/// Sends each packet and reads its response. Returns the last response as the body of the reply.
+/// Sends each packet and reads its response. Returns the last response as the body of the reply. If that response is
+/// an open file, returns [`DATA`] and the file's content instead, which must not be longer than `limit`.
 pub(super) async fn exchange(
     mut answer: http::Response<Incoming>,
     packets: &[Bytes],
+    limit: usize,
     peer: Option<Peer>,
 ) -> Result<Reply, TransportError> {
     let upgraded = hyper::upgrade::on(&mut answer).await;
-    let mut stream = TokioIo::new(upgraded.map_err(TransportError::Broken)?);
+    let mut session = Session(TokioIo::new(upgraded.map_err(TransportError::Broken)?));
     let talk = async {
         let mut last = Vec::new();
         for packet in packets {
-            let length = u32::try_from(packet.len()).map_err(io::Error::other)?;
-            let framed = [&length.to_be_bytes()[..], packet].concat();
-            stream.write_all(&framed).await?;
-            stream.flush().await?;
-            let length = stream.read_u32().await?;
-            if length > LONGEST_PACKET {
-                return Err(io::Error::other("the answer is too long"));
-            }
-            last.resize(length as usize, 0);
-            stream.read_exact(&mut last).await?;
+            last = session.ask(packet).await?;
         }
-        Ok(last)
+        match last.split_at_checked(HEADER) {
+            Some(([HANDLE, ..], handle)) => session.read_file(handle, limit).await,
+            _ => Ok(last),
+        }
     };
     let body = talk.await.map_err(TransportError::Sftp)?;
     let (head, _) = answer.into_parts();
@@ -47,4 +45,43 @@ pub(super) async fn exchange(
         truncated: false,
         peer,
     })
+}
+
+struct Session(TokioIo<Upgraded>);
+
+impl Session {
+    async fn ask(&mut self, packet: &[u8]) -> io::Result<Vec<u8>> {
+        let length = u32::try_from(packet.len()).map_err(io::Error::other)?;
+        self.0
+            .write_all(&[&length.to_be_bytes()[..], packet].concat())
+            .await?;
+        self.0.flush().await?;
+        let length = self.0.read_u32().await?;
+        if length > LONGEST_PACKET {
+            return Err(io::Error::other("the answer is too long"));
+        }
+        let mut response = vec![0; length as usize];
+        self.0.read_exact(&mut response).await?;
+        Ok(response)
+    }
+
+    /// Reads until the end of the file, because a file in `/proc` has the size 0. Returns an error packet unchanged.
+    async fn read_file(&mut self, handle: &[u8], limit: usize) -> io::Result<Vec<u8>> {
+        let mut body = vec![DATA];
+        while body.len() <= limit {
+            let response = self
+                .ask(&sftp::read_at(handle, body.len() as u64 - 1))
+                .await?;
+            // The content follows the header and its own length.
+            match response.split_at_checked(HEADER + 4) {
+                Some(([DATA, ..], content)) if !content.is_empty() => {
+                    body.extend_from_slice(content)
+                }
+                Some(([DATA, ..], _)) => return Ok(body),
+                _ if sftp::is_end_of_file(&response) => return Ok(body),
+                _ => return Ok(response),
+            }
+        }
+        Err(io::Error::other("the file is too long"))
+    }
 }

@@ -13,12 +13,12 @@ use domain::app::spec::{AppSpec, Strategy};
 use domain::service::check::ServiceContext;
 use domain::service::drain::Drain;
 use domain::service::routes::CHECK_PORTS;
-use domain::service::{Network, ServiceState};
+use domain::service::{Network, Service, ServiceState, Transport};
 use incus::instance::{self, InstanceState};
 use tokio::time::Instant;
 
 use super::check::port_conflicts;
-use super::{CONNECT_TIMEOUT, concerns, network, of_app};
+use super::{CONNECT_TIMEOUT, concerns, has_open_connections, network, of_app};
 use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::error::Error;
@@ -118,7 +118,7 @@ impl Tracker {
                 if !is_leaving {
                     self.run(workload).drain = None;
                 } else if self
-                    .is_drained(cluster, workload, observation, service.drain)
+                    .is_drained(cluster, workload, observation, service)
                     .await
                 {
                     service_state.drained.insert(workload.name.clone());
@@ -184,7 +184,7 @@ impl Tracker {
         cluster: &Cluster,
         workload: &Workload,
         observation: &Observation,
-        limit: Duration,
+        service: &Service,
     ) -> bool {
         let nics = observation.nics.get(&workload.name);
         let bytes = state(cluster, workload)
@@ -202,7 +202,13 @@ impl Tracker {
             .run(workload)
             .drain
             .get_or_insert_with(|| (Instant::now(), Drain::default()));
-        drain.is_over(since.elapsed(), bytes, limit)
+        let has_tcp = service
+            .ports
+            .iter()
+            .any(|port| port.protocol == Transport::Tcp);
+        since.elapsed() >= service.drain
+            || drain.is_quiet(since.elapsed(), bytes)
+                && !(has_tcp && has_open_connections(cluster, &workload.name).await)
     }
 
     /// Adds the workload's member to `unrouted` if this process can reach the member but not the workload, so that

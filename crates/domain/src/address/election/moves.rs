@@ -21,7 +21,7 @@ impl Election {
                 let deadline = self.now.saturating_add(ticks);
                 let handover = holder.handover.get_or_insert_with(|| {
                     self.outbox.push((Message::Offer, *address));
-                    Handover::new(self.now, deadline)
+                    Handover::new(self.now, deadline, duty.workloads.clone())
                 });
                 handover.deadline = handover.deadline.min(deadline);
             }
@@ -34,6 +34,38 @@ impl Election {
             .iter()
             .filter(|(_, state)| is_leaving(state))
             .map(|(address, _)| *address)
+    }
+
+    /// Returns the workloads that keep a quiet handover from ending, each with its address. The caller looks for their
+    /// open connections, and calls [`Election::on_drained`] if there are none.
+    pub fn draining(&self) -> Vec<(Ipv4Addr, String)> {
+        let handovers = self
+            .states
+            .iter()
+            .filter_map(|(address, state)| match state {
+                State::Holder(holder) => Some((address, holder.handover.as_ref()?)),
+                State::Standby { .. } => None,
+            });
+        handovers
+            .filter(|(_, handover)| handover.is_quiet(self.now) && !handover.is_drained)
+            .flat_map(|(address, handover)| {
+                handover
+                    .workloads
+                    .iter()
+                    .map(|name| (*address, name.clone()))
+            })
+            .collect()
+    }
+
+    /// Records that a workload behind `address` has no open connection.
+    pub fn on_drained(&mut self, address: Ipv4Addr, workload: &str) {
+        if let Some(State::Holder(Holder {
+            handover: Some(handover),
+            ..
+        })) = self.states.get_mut(&address)
+        {
+            handover.workloads.remove(workload);
+        }
     }
 
     /// Handles a handover message from another agent.

@@ -4,6 +4,7 @@ use std::net::SocketAddrV4;
 
 use super::*;
 use crate::address::lan::Segment;
+use crate::service::DRAIN;
 
 const ADDRESS: Ipv4Addr = Ipv4Addr::new(192, 0, 2, 220);
 
@@ -230,4 +231,25 @@ fn no_agent_takes_or_keeps_the_address_of_another_machine() {
     assert_eq!(lan.after(6), [0]);
     lan.has_stranger = true;
     assert!(lan.after(7).is_empty());
+}
+
+#[test]
+fn a_handover_waits_for_a_silent_connection_until_it_closes_or_drain_is_over() {
+    for (closes, waits) in [(true, 1), (false, 80)] {
+        let mut lan = Lan::new();
+        let duty = Candidacy {
+            rank: 0,
+            drain: Duration::from_secs(120),
+            workloads: ["web-g0".to_owned()].into(),
+        };
+        lan.agents[0].set_candidacies([(ADDRESS, duty)].into());
+        lan.after(10);
+        lan.agents[0].set_candidacies(BTreeMap::new());
+        assert_eq!(lan.after(45), [0]);
+        assert_eq!(lan.agents[0].draining(), [(ADDRESS, "web-g0".to_owned())]);
+        if closes {
+            lan.agents[0].on_drained(ADDRESS, "web-g0");
+        }
+        assert_eq!(lan.after(waits), [1]);
+    }
 }

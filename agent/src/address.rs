@@ -15,6 +15,7 @@ use std::time::Duration;
 use domain::address::{ANNOUNCED, candidacies};
 use domain::agent::{FleetView, Pass, RETRY_INTERVAL};
 use domain::app::observation::{Status, Workload};
+use domain::app::spec::agent::LAN_NIC;
 use incus::instance;
 use reconcile::cluster::Cluster;
 use reconcile::service::has_open_connections;
@@ -22,6 +23,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
+use crate::BoxError;
 pub use command::hand_over;
 pub(crate) use lan::Lan;
 use lan::Responder;
@@ -37,8 +39,6 @@ const UPDATE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// How long the agent waits for open connections when it shuts down. Incus kills the agent after 30 s.
 const SHUTDOWN_DRAIN: Duration = Duration::from_secs(20);
-
-type Error = Box<dyn std::error::Error + Send + Sync>;
 
 /// The state that the last complete pass has read.
 #[derive(Clone)]
@@ -127,7 +127,7 @@ impl Addresses {
             has_nic: agents
                 .nics
                 .get(&own.name)
-                .is_some_and(|nics| nics.has(nic::NAME, "")),
+                .is_some_and(|nics| nics.has(LAN_NIC, "")),
             announced: announced.map(|(_, address)| *address).collect(),
         }));
     }
@@ -206,7 +206,7 @@ async fn sync(
     observed: &mut Observed,
     lan: &Arc<Lan>,
     responder: &mut Option<Responder>,
-) -> Result<(), Error> {
+) -> Result<(), BoxError> {
     let Observed { cluster, own, .. } = &*observed;
     responder.take_if(|responder| observed.host.is_none() || responder.has_ended());
     match observed.host {

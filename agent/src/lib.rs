@@ -6,6 +6,7 @@
 mod address;
 mod events;
 mod jobs;
+mod netlink;
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -31,6 +32,11 @@ const APPS_AT_A_TIME: usize = 4;
 
 /// After an event, the agent waits this long, so that a burst of events triggers only one pass.
 const DEBOUNCE: Duration = Duration::from_millis(200);
+
+/// After a boot, Incus adds the sockets late and answers only when it has started. Until then, failed passes are normal.
+const STARTUP_TIME: Duration = Duration::from_secs(60);
+
+type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 /// The configuration of an agent.
 #[derive(Debug, Clone)]
@@ -102,19 +108,26 @@ async fn passes(config: Config, jobs: Jobs, addresses: &Addresses) {
         is_acting: false,
         config,
     };
-    let mut failures = 0_u32;
+    let (mut failures, mut has_connected) = (0_u32, false);
     loop {
         let wait = match this.pass().await {
             Ok(wait) => {
-                if core::mem::take(&mut failures) > 0 {
+                if core::mem::take(&mut failures) > 0 && has_connected {
                     tracing::info!("the cluster answers again");
                 }
+                has_connected = true;
                 wait
             }
             Err(error) => {
                 failures = failures.saturating_add(1);
-                if failures.is_power_of_two() {
-                    tracing::warn!("the pass has failed ({failures} in a row), retrying: {error}");
+                if has_connected || this.started_at.elapsed() > STARTUP_TIME {
+                    if failures.is_power_of_two() {
+                        tracing::warn!(
+                            "the pass has failed ({failures} in a row), retrying: {error}"
+                        );
+                    }
+                } else if failures == 1 {
+                    tracing::info!("waiting for Incus");
                 }
                 this.agent.reset_timers();
                 this.addresses.on_read_failure();

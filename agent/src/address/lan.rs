@@ -10,13 +10,14 @@ use std::time::{Duration, Instant};
 use domain::address::election::{Election, TICK};
 use domain::address::lan::AgentMacs;
 use domain::address::silence::SilenceDetector;
+use domain::app::spec::agent::LAN_NIC;
 use pnet_datalink::{Channel, Config, DataLinkSender, MacAddr};
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
 use super::frame::{self, Frame};
-use super::nic;
 use super::relay::relay;
+use crate::netlink;
 
 /// The largest IPv4 packet with its Ethernet header.
 const LARGEST_FRAME: usize = 65_535 + 14;
@@ -130,7 +131,7 @@ pub(super) struct Responder {
 
 impl Responder {
     pub(super) fn start(member: MacAddr, lan: Arc<Lan>) -> io::Result<Self> {
-        let nic = nic::up()?;
+        let nic = netlink::up(LAN_NIC)?;
         let config = Config {
             read_buffer_size: LARGEST_FRAME,
             read_timeout: Some(TICK / 2),

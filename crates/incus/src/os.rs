@@ -1,6 +1,8 @@
 //! The IncusOS API at `/os/1.0`. Incus proxies this API, but only for unrestricted clients. If the host doesn't run
 //! IncusOS, Incus 6.0 returns 404 and Incus 7 returns 400. This module's requests turn both into `None`.
 
+use std::collections::BTreeMap;
+
 use serde::Deserialize;
 
 use crate::envelope::{self, ResponseError};
@@ -26,6 +28,67 @@ pub struct Application {
     /// Whether the application's seed has been fully applied.
     pub initialized: bool,
     pub version: String,
+}
+
+/// A network interface that IncusOS manages.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[serde(default)]
+pub struct Interface {
+    #[serde(skip)]
+    pub name: String,
+    /// `interface`, `bond`, `vlan` or `wireguard`.
+    pub r#type: String,
+    /// The IP addresses, without prefix lengths.
+    #[serde(deserialize_with = "null_as_empty")]
+    pub addresses: Vec<String>,
+    /// `management`, `cluster`, `instances` or `storage`.
+    #[serde(deserialize_with = "null_as_empty")]
+    pub roles: Vec<String>,
+    /// Whether IncusOS drops outgoing frames that don't have the interface's own MAC address.
+    #[serde(skip)]
+    pub has_strict_hwaddr: bool,
+}
+
+impl Interface {
+    /// Returns the name of the kernel's device that has the addresses. IncusOS turns each NIC and bond into a bridge,
+    /// and puts the addresses on a veth device of that bridge.
+    pub fn device(&self) -> String {
+        match self.r#type.as_str() {
+            "vlan" | "wireguard" => self.name.clone(),
+            _ => format!("_v{}", self.name),
+        }
+    }
+}
+
+/// The response also has private keys and passwords, which this type doesn't read.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Network {
+    #[serde(deserialize_with = "null_as_empty")]
+    config: NetworkConfig,
+    #[serde(deserialize_with = "null_as_empty")]
+    state: NetworkState,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct NetworkConfig {
+    #[serde(deserialize_with = "null_as_empty")]
+    interfaces: Vec<InterfaceConfig>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct InterfaceConfig {
+    name: String,
+    strict_hwaddr: bool,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct NetworkState {
+    #[serde(deserialize_with = "null_as_empty")]
+    interfaces: BTreeMap<String, Interface>,
 }
 
 #[derive(Default, Deserialize)]
@@ -65,6 +128,26 @@ pub fn application(name: &str) -> Request<Option<Application>> {
     get(&path, &doing, |reply| {
         let read: Option<Stateful> = unless_another_system(envelope::metadata(reply))?;
         Ok(read.map(|read| read.state))
+    })
+}
+
+/// Lists the network interfaces; `None` if the system is not IncusOS. There, Incus itself lists only the interfaces
+/// with the role `instances`.
+pub fn interfaces() -> Request<Option<Vec<Interface>>> {
+    let doing = "reading the network of IncusOS";
+    get("/system/network", doing, |reply| {
+        let network: Option<Network> = unless_another_system(envelope::metadata(reply))?;
+        Ok(network.map(|Network { config, state }| {
+            let named = |(name, interface)| Interface {
+                has_strict_hwaddr: config
+                    .interfaces
+                    .iter()
+                    .any(|one| one.name == name && one.strict_hwaddr),
+                name,
+                ..interface
+            };
+            state.interfaces.into_iter().map(named).collect()
+        }))
     })
 }
 
@@ -123,6 +206,22 @@ mod tests {
             let read = (application("incus").read)(&answer(code, text));
             assert!(matches!(read, Err(ResponseError::Refused { .. })), "{text}");
         }
+    }
+
+    #[test]
+    fn the_addresses_of_a_nic_are_on_its_veth_and_those_of_a_vlan_are_not() {
+        let body = r#"{"type":"sync","metadata":{"config":{"interfaces":[{"name":"uplink","strict_hwaddr":true}]},
+            "state":{"interfaces":{"uplink":{"type":"interface","addresses":["192.0.2.7"],"roles":["management"]},
+            "iot":{"type":"vlan","addresses":null}}}}}"#;
+        let read = (interfaces().read)(&reply(200, body)).expect("a network");
+        let found = read.iter().flatten();
+        let found: Vec<_> = found
+            .map(|one| (one.device(), one.has_strict_hwaddr))
+            .collect();
+        assert_eq!(
+            found,
+            [("iot".to_owned(), false), ("_vuplink".to_owned(), true)]
+        );
     }
 
     #[test]

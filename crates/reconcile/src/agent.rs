@@ -1,5 +1,6 @@
 //! Executes the jobs that `domain::agent` has chosen, and writes the agent's own state to the cluster.
 
+pub mod devices;
 mod tunnels;
 
 use core::time::Duration;

@@ -3,6 +3,7 @@
 mod check;
 mod connections;
 mod handover;
+mod host;
 mod marks;
 mod observe;
 mod tracker;
@@ -26,6 +27,7 @@ use crate::health::dialer::Dialer;
 pub use check::Survey;
 pub use connections::has_open_connections;
 pub(crate) use handover::hand_over;
+pub use host::{LanInterface, lan_interface};
 pub(crate) use observe::network;
 pub use observe::without_netfilter;
 pub(crate) use tracker::Tracker;

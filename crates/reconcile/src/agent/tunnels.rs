@@ -5,14 +5,13 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use domain::app::observation::Workload;
-use incus::instance::{self, Instance};
+use domain::app::spec::agent::TUNNEL_PREFIX as PREFIX;
 use tokio::sync::{Mutex, Notify};
 
+use super::devices;
 use crate::cluster::Cluster;
 use crate::context::clock;
 use crate::error::Error;
-
-const PREFIX: &str = "homelab-tunnel-";
 
 /// The maximum number of proxy devices. Each device costs one process on the member that hosts the agent.
 /// At the limit, a new device replaces the oldest one.
@@ -60,21 +59,7 @@ impl Tunnels {
             ("listen", &listen),
             ("connect", &connect),
         ];
-        let device = device.map(|(key, value)| (key.to_owned(), value.to_owned()));
-        let devices = [(format!("{PREFIX}{number}"), device.into())].into();
-        let own = Instance {
-            name: own.name.clone(),
-            description: own.description.clone(),
-            ..Instance::default()
-        };
-        cluster
-            .client
-            .send(instance::patch_devices(
-                &cluster.project,
-                &own,
-                &devices,
-                &BTreeMap::new(),
-            ))
+        devices::add(cluster, own, &format!("{PREFIX}{number}"), &device)
             .await
             .inspect_err(|error| {
                 if error.lacks_device_folder() {
@@ -99,23 +84,7 @@ impl Tunnels {
             return Ok(());
         }
         *open = Open::default();
-        let whole = cluster
-            .client
-            .send(instance::get_with_etag(&cluster.project, &own.name))
-            .await?;
-        let names = whole
-            .instance
-            .devices
-            .iter()
-            .flatten()
-            .map(|(name, _)| name.as_str());
-        let tunnels: Vec<&str> = names.filter(|name| name.starts_with(PREFIX)).collect();
-        if !tunnels.is_empty() {
-            cluster
-                .client
-                .finish(instance::remove_devices(&cluster.project, &whole, &tunnels))
-                .await?;
-        }
+        devices::remove(cluster, own, |name| name.starts_with(PREFIX)).await?;
         open.has_none = true;
         Ok(())
     }

@@ -1,21 +1,16 @@
 //! Reads the network state for services: one list of networks, and one list of forwards for each managed bridge.
 
-use core::time::Duration;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::sync::Arc;
 
 use domain::app::observation::MemberStatus;
 use domain::service::{Bridge, ForwardKey, Network};
 use incus::network::{self, forward};
-use tokio::time::Instant;
 
-use super::{marks, on};
+use super::{host, marks};
 use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::observe::Listing;
-
-/// How long an address found on a machine's interfaces is cached.
-const HOST_CACHE_TTL: Duration = Duration::from_secs(300);
 
 /// Reads bridges, network forwards and the addresses of members. Concurrent callers share one read.
 pub(crate) async fn network(cluster: &Cluster, listing: &Listing) -> Result<Arc<Network>, Error> {
@@ -65,7 +60,7 @@ async fn read(cluster: &Cluster, listing: &Listing) -> Result<Network, Error> {
     let machines: Vec<_> = standalone.chain(members).collect();
     for (member, api, is_online) in machines {
         let host = match api.and_then(|api| listen_ip(api)) {
-            None if is_online => of_interfaces(cluster, &networks, &member).await?,
+            None if is_online => host::address(cluster, &networks, &member).await?,
             host => host,
         };
         found.hosts.extend(host.map(|host| (member, host)));
@@ -79,50 +74,6 @@ fn listen_ip(api: &str) -> Option<Ipv4Addr> {
     let with_port = api.parse::<SocketAddrV4>().map(|api| *api.ip());
     let address = with_port.or_else(|_| api.parse()).ok()?;
     (!address.is_unspecified() && !address.is_loopback()).then_some(address)
-}
-
-/// Returns an IPv4 address of `member`. Prefers a NIC, or a bridge that contains a NIC, to interfaces such as tunnels.
-async fn of_interfaces(
-    cluster: &Cluster,
-    networks: &[network::Network],
-    member: &Option<String>,
-) -> Result<Option<Ipv4Addr>, Error> {
-    let mut hosts = cluster.reads.services.hosts.lock().await;
-    if let Some((address, _)) = hosts
-        .get(member)
-        .filter(|(_, at)| at.elapsed() < HOST_CACHE_TTL)
-    {
-        return Ok(Some(*address));
-    }
-    let listed = |name: &String| networks.iter().find(|one| one.name == *name);
-    let type_of = |name: &String| listed(name).map_or("", |one| one.r#type.as_str());
-    let is_nic = |name: &String| matches!(type_of(name), "physical" | "bond" | "vlan");
-    let mut names = cluster
-        .client
-        .send(network::names(&cluster.project))
-        .await?;
-    names.retain(|name| listed(name).is_none_or(|one| !one.managed && one.r#type != "loopback"));
-    let mut found = Vec::new();
-    for name in &names {
-        let request = on(network::state(&cluster.project, name), member);
-        let state = match cluster.client.send(request).await {
-            Err(error) if error.is_not_found() => continue,
-            state => state?,
-        };
-        let is_lan = is_nic(name) || state.bridge.upper_devices.iter().any(is_nic);
-        let rank = (
-            state.state != "up",
-            !is_lan,
-            type_of(name) == "bridge",
-            name,
-        );
-        let mut global = state.addresses.iter().filter(|one| one.scope == "global");
-        let address = global.find_map(|one| one.address.parse::<Ipv4Addr>().ok());
-        found.extend(address.map(|address| (rank, address)));
-    }
-    let address = found.into_iter().min().map(|(.., address)| address);
-    hosts.extend(address.map(|address| (member.clone(), (address, Instant::now()))));
-    Ok(address)
 }
 
 /// Returns the members that lack the kernel module `br_netfilter`, as Incus reports them. Empty if the request fails.

@@ -13,7 +13,7 @@ use domain::app::render::{Files, RenderContext, render};
 use domain::app::rollout::step::{AttachedVolume, Step, StepOutput, without_volume};
 use domain::app::spec::place::Place;
 use domain::app::spec::secret::redact;
-use domain::app::spec::{AppSpec, Kind, Strategy, Volume, VolumeClass, key};
+use domain::app::spec::{AppSpec, AppType, Kind, Strategy, Volume, VolumeClass, key};
 use domain::service::Nic;
 use incus::Request;
 use incus::instance::{self, InstancePost, Source};
@@ -24,7 +24,7 @@ use crate::cluster::Cluster;
 use crate::context::clock;
 use crate::context::fence::Fence;
 use crate::error::Error;
-use crate::{service, stack};
+use crate::{agent, service, stack};
 
 use owners::Owners;
 pub(crate) use power::delete;
@@ -137,6 +137,9 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
         } => {
             if *with_released {
                 released::restore(fence, name).await?;
+            }
+            if template.spec.r#type == AppType::Agent {
+                agent::devices::remove_before_start(fence, name).await?;
             }
             if *with_files {
                 let (_, files) = template.post(place, *generation, name, &[], None);

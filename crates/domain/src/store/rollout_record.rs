@@ -2,6 +2,7 @@
 //! them.
 //! A lost record is rebuilt from the workloads.
 
+mod failed_creates;
 mod notes;
 
 use std::collections::BTreeMap;
@@ -14,6 +15,7 @@ use crate::app::spec::place::Place;
 use crate::service::pins::FixedAddress;
 use crate::value::moment::Moment;
 
+pub use failed_creates::FailedCreates;
 pub use notes::{FailedAttempt, Stop, StopCause};
 
 /// The size limit of a stored error, in bytes. The limit leaves room for the last lines of a workload's output.
@@ -69,6 +71,9 @@ pub struct Slot {
     /// when they write the record. The next rollout then reads the address from the workload.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub address: Option<FixedAddress>,
+    /// The members on which the next workload has failed. A successful rollout clears them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failed_creates: Option<FailedCreates>,
 }
 
 /// The record of one created workload.
@@ -239,7 +244,7 @@ impl RolloutRecord {
     pub(crate) fn clear_failures(&mut self) {
         self.failure = None;
         for slot in self.slots.values_mut() {
-            slot.failed = None;
+            (slot.failed, slot.failed_creates) = (None, None);
         }
     }
 

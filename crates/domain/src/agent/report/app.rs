@@ -8,8 +8,9 @@ use crate::app::observation::{Observation, Status, Workload};
 use crate::app::rollout::Inputs;
 use crate::app::rollout::grace::Kill;
 use crate::app::rollout::phase::{self, Phase};
+use crate::app::rollout::placement;
 use crate::app::rollout::slot::{self, Slot};
-use crate::app::spec::AppSpec;
+use crate::app::spec::{AppSpec, Strategy};
 use crate::store::hold::Hold;
 use crate::store::rollout_record::StopCause;
 use crate::store::{AppRecord, Progress};
@@ -74,6 +75,9 @@ pub(super) fn report(
     if problems.is_empty() {
         problems.extend(app.phase_problem());
     }
+    if problems.is_empty() {
+        report.notes.extend(app.crowding_note());
+    }
     if let (Some(first), Some(status)) = (problems.first_mut(), &record.status)
         && first.reason.is_none()
         && status.revision == record.revision()
@@ -99,6 +103,38 @@ impl App<'_> {
             )
             .since(hold.since)
         }
+    }
+
+    /// Reports stateless replicas that share a member, although another member could take one of them.
+    fn crowding_note(&self) -> Option<Finding> {
+        let spec = Some(self.spec)
+            .filter(|spec| spec.r#type.strategy() == Strategy::BlueGreen && spec.stack.is_none())?;
+        let members = self.seen.members.iter();
+        let (count, member) = members
+            .map(|one| (placement::count_on(self.seen, &one.name), &one.name))
+            .max()?;
+        let workload = self
+            .seen
+            .workloads
+            .iter()
+            .rfind(|one| one.member.as_ref() == Some(member))?;
+        let inputs = Inputs::new(spec, self.seen, &self.record.work, self.view.now);
+        let other = placement::emptier_member(&inputs, workload)?;
+        let name = &workload.name;
+        let help = if spec.service.is_some() && spec.address().is_none() {
+            format!(
+                "To spread them, run `incus stop {name}`, `incus move {name} --target {other}` and `incus start {name}`."
+            )
+        } else {
+            format!("The next rollout moves one of them to {other}.")
+        };
+        Some(Finding::new(
+            format!(
+                "App {} has {count} replicas on the same member, {member}",
+                self.name
+            ),
+            help,
+        ))
     }
 
     /// Returns the advice for a finding: the text `by_agent` if the agent repairs this app, or else "Run `tofu apply`."

@@ -2,12 +2,12 @@
 //! and to put parallel creates on the same member.
 
 use super::Inputs;
-use crate::app::observation::{MemberStatus, Observation};
+use crate::app::observation::{MemberStatus, Observation, Workload};
 use crate::app::spec::Placement;
 use crate::app::spec::place::Place;
 
-/// Returns the member for the next workload, or `None` if Incus is not clustered. Prefers the member with the fewest
-/// workloads of this app, then with the fewest instances.
+/// Returns the member for the next workload, or `None` if Incus is not clustered. Prefers the member on which this
+/// workload has failed least often, then the one with the fewest workloads of this app, then with the fewest instances.
 ///
 /// A per-node workload runs on its machine, even if Incus's scheduler excludes that member.
 pub fn choose(inputs: &Inputs<'_>, place: &Place) -> Result<Option<String>, NoMember> {
@@ -28,12 +28,6 @@ pub fn choose(inputs: &Inputs<'_>, place: &Place) -> Result<Option<String>, NoMe
         return is_free.then(|| Some(member.clone())).ok_or_else(closed);
     }
     let group = placement.and_then(|placement| placement.group.as_ref());
-    let of_app = |name: &str| {
-        let here = |workload: &&crate::app::observation::Workload| {
-            workload.member.as_deref() == Some(name) && workload.status.is_reachable()
-        };
-        observation.workloads.iter().filter(here).count()
-    };
     observation
         .members
         .iter()
@@ -52,7 +46,15 @@ pub fn choose(inputs: &Inputs<'_>, place: &Place) -> Result<Option<String>, NoMe
         .min_by_key(|member| {
             let loads = [&observation.load, &inputs.memory.reserved.load];
             let load: usize = loads.iter().filter_map(|load| load.get(&member.name)).sum();
-            (of_app(&member.name), load, member.name.clone())
+            let failures = inputs
+                .work
+                .failed_creates(place, &inputs.spec_hash, &member.name);
+            (
+                failures,
+                count_on(observation, &member.name),
+                load,
+                member.name.clone(),
+            )
         })
         .map(|member| Some(member.name.clone()))
         .ok_or_else(|| NoMember::Unsuitable {
@@ -64,6 +66,22 @@ pub fn choose(inputs: &Inputs<'_>, place: &Place) -> Result<Option<String>, NoMe
                 .collect(),
             occupied: observation.occupied.iter().cloned().collect(),
         })
+}
+
+/// Returns a member to which `workload` could move to spread its app: one with at least two fewer of the app's workloads.
+pub fn emptier_member(inputs: &Inputs<'_>, workload: &Workload) -> Option<String> {
+    let count = |member: &str| count_on(inputs.observation, member);
+    let here = count(workload.member.as_ref()?);
+    choose(inputs, &workload.place)
+        .ok()?
+        .filter(|other| count(other) + 2 <= here)
+}
+
+/// Counts the app's reachable workloads on a member.
+pub fn count_on(observation: &Observation, member: &str) -> usize {
+    let is_here =
+        |one: &&Workload| one.member.as_deref() == Some(member) && one.status.is_reachable();
+    observation.workloads.iter().filter(is_here).count()
 }
 
 /// Whether a machine can run an image: the image has the machine's architecture, or an older one that the CPU also

@@ -108,7 +108,8 @@ impl Pass<'_> {
     /// Chooses the member for the next workload, in this order:
     /// 1. The member that has the place's local volumes.
     /// 2. The predecessor's member, if the app has a service or is exclusive. A stopped predecessor holds its volumes
-    ///    and host ports until it is deleted.
+    ///    and host ports until it is deleted. A stateless app with a `service.address` leaves a member on which it is
+    ///    crowded or has failed, because its endpoint stays the same.
     /// 3. The member that placement chooses.
     fn member_for(
         &self,
@@ -139,9 +140,15 @@ impl Pass<'_> {
             slot.and_then(|slot| slot.workloads.iter().rfind(|stored| !stored.pending_delete));
         let member = before.and_then(|workload| workload.member.clone());
         let member = member.or_else(|| recorded?.member.clone());
+        let is_bound = before.is_some() && (self.is_exclusive() || self.spec.address().is_none());
+        let should_leave = |member: &String| {
+            self.work.failed_creates(place, &self.spec_hash, member) > 0
+                || before.is_some_and(|before| placement::emptier_member(self, before).is_some())
+        };
         let may_stay = |member: &String| {
             let placement = self.spec.placement.as_ref();
             stays
+                && (is_bound || !should_leave(member))
                 && self.is_open(member)
                 && placement::is_eligible(self.observation, member, placement)
         };

@@ -35,6 +35,14 @@ impl<'a> Pass<'a> {
         let (kept, deleted): (Vec<&Workload>, Vec<&Workload>) =
             candidates.into_iter().partition(|one| self.has_served(one));
         let mut decision = self.delete(&deleted, DeleteReason::Failed);
+        let refused = deleted
+            .iter()
+            .filter(|one| self.memory.steps.start_error(&one.name).is_some());
+        for workload in refused {
+            decision
+                .work
+                .record_failed_create(&workload.name, &self.spec_hash);
+        }
         for workload in kept {
             decision.work.record_workload(workload);
         }
@@ -69,6 +77,9 @@ impl<'a> Pass<'a> {
         let (stored, error) =
             stored.find_map(|stored| Some((stored, errors.get(&stored.name)?)))?;
         let mut decision = self.with_steps(Vec::new());
+        decision
+            .work
+            .record_failed_create(&stored.name, &self.spec_hash);
         let message = format!("it could not be created: {error}");
         decision.work.record_failure(self.failure_record(
             place,

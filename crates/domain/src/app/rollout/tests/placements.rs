@@ -193,3 +193,14 @@ fn older_images_run_on_processors_that_have_their_architecture() {
         assert_eq!(found.is_ok(), expected, "{image} on {machine}");
     }
 }
+
+#[test]
+fn the_next_attempt_avoids_the_member_on_which_a_start_has_failed() {
+    let mut there = fixture("0 g0 v1 never refused kept @m1");
+    add_members(&mut there, "m1 online 1, m2 online 9");
+    there.work = decide_on("v1 x1", &there).work;
+    there.observation.workloads.clear();
+    let chosen = |declared: &str| placement::choose(&there.inputs(&spec(declared)), &Place::FIRST);
+    assert_eq!(chosen("v1 x1"), Ok(Some("m2".to_owned())));
+    assert_eq!(chosen("v2 x1"), Ok(Some("m1".to_owned())), "another spec");
+}

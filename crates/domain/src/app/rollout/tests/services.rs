@@ -409,3 +409,21 @@ fn an_offline_member_fails_at_once_only_if_an_address_has_no_replica_left() {
         );
     }
 }
+
+#[test]
+fn a_rollout_spreads_replicas_only_if_the_app_takes_its_address_along() {
+    for (address, expected) in [
+        (Some(Ipv4Addr::new(192, 0, 2, 220)), "create on m1"),
+        (None, "create on m2"),
+    ] {
+        let there = service_fixture(
+            "v2 x2",
+            &format!("{SERVES}, 1 g0 v1 running healthy @m2"),
+            "web-0-g0",
+        );
+        let mut spec = spec_with_service("v2 x2", "80");
+        spec.service.as_mut().expect("a service").address = address;
+        let steps = steps(&spec, &there);
+        assert!(steps.starts_with(expected), "{steps}");
+    }
+}

@@ -23,7 +23,7 @@ impl<'a> Passes<'_, 'a> {
         let (decision, reservation) = if let Goal::Removed(removal) = &mut self.goal {
             (removal.decide(self.rollout, observation).await?, None)
         } else {
-            self.update_memory(observation)?;
+            self.update_memory(observation).await?;
             self.check_health(observation).await;
             let reservations = &self.rollout.cluster().reservations;
             let (decision, reservation) = reservations.decide(observation, |reserved| {
@@ -38,18 +38,24 @@ impl<'a> Passes<'_, 'a> {
         Ok((self.annotate(decision, observation), reservation))
     }
 
-    fn update_memory(&mut self, observation: &Observation) -> Result<(), Error> {
+    async fn update_memory(&mut self, observation: &Observation) -> Result<(), Error> {
         self.memory.silent_members.observe(observation, self.now);
         let started = observation.workloads.iter().filter(|one| one.ever_started);
         self.created = started.map(|one| one.name.clone()).collect();
         let strategy = self.rollout.spec.r#type.strategy();
-        self.memory
-            .steps
-            .observe(observation, strategy)
-            .map_err(|failed| match self.create_errors.remove(&failed.name) {
-                Some(error) => error.into(),
-                None => Error::Rollout(RolloutError::Unmade(failed)),
-            })
+        let Err(failed) = self.memory.steps.observe(observation, strategy) else {
+            return Ok(());
+        };
+        let mut work = self.rollout.work.clone();
+        work.record_failed_create(&failed.name, &self.rollout.spec.hash());
+        if work != self.rollout.work {
+            // Ignore a failed write, so that the caller reports why the create has failed.
+            let _ = self.rollout.record(work).await;
+        }
+        Err(match self.create_errors.remove(&failed.name) {
+            Some(error) => error.into(),
+            None => Error::Rollout(RolloutError::Unmade(failed)),
+        })
     }
 
     /// Checks each candidate. A check that Incus doesn't answer has no result.

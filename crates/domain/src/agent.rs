@@ -3,6 +3,7 @@
 //! The crate `agent` reads the cluster, calls [`Agent::pass`], and carries out the answer with `reconcile`.
 
 pub mod compatibility;
+mod members;
 pub mod order;
 pub mod report;
 pub mod role;
@@ -18,7 +19,6 @@ use crate::store::Fleet;
 use crate::store::{hold, run};
 use crate::value::moment::Moment;
 
-use crate::app::rollout::policy::Limits;
 use order::Order;
 use role::{Agents, Role};
 use schedule::{JobKey, Schedule};
@@ -34,9 +34,6 @@ pub const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 /// The agent discards a cluster read that takes this long, because the database leader may have changed meanwhile.
 pub const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A member counts as failed once the agent has seen it Offline for this long, without a failed read in between.
-const OFFLINE_TIME: Duration = Duration::from_secs(30);
-
 /// A snapshot of all apps and members, from one read of the cluster.
 #[derive(Debug)]
 pub struct FleetView<'a> {
@@ -48,9 +45,23 @@ pub struct FleetView<'a> {
     pub strays: Vec<&'a str>,
     /// The members; none where Incus is not clustered.
     pub members: &'a [Member],
+    /// The members that run an older Incus than another member.
+    pub blocked: &'a BTreeSet<String>,
     /// The project of the workloads.
     pub project: &'a str,
     pub now: Moment,
+}
+
+impl FleetView<'_> {
+    /// Whether an evacuated member doesn't answer. Incus lists it as Evacuated even if it is switched off, for example
+    /// after `cluster.healing_threshold` has evacuated a dead member.
+    fn is_evacuated_and_silent(&self, member: &Member) -> bool {
+        let mut workloads = self.apps.values().flat_map(|app| &app.workloads);
+        member.status == MemberStatus::Evacuated
+            && workloads.any(|one| {
+                one.status == Status::Unknown && one.member.as_ref() == Some(&member.name)
+            })
+    }
 }
 
 /// The state that an agent keeps between passes. Losing it only delays the agent's actions.
@@ -61,6 +72,8 @@ pub struct Agent {
     timers: Timers,
     /// The members that were not Online in the last complete read.
     away: BTreeSet<String>,
+    /// The offline members that have announced a shutdown, and may still be rebooting.
+    rebooting: BTreeSet<String>,
     /// Tracks which instances have stopped, according to Incus's lifecycle events.
     pub stops: Stops,
     pub schedule: Schedule,
@@ -149,7 +162,7 @@ impl Agent {
         let record = view.fleet.apps.get(app).ok_or(UnreliableRead::NotListed)?;
         validate_read(took, view.members, own.member.as_deref())?;
         self.timers.begin_pass(uptime);
-        let limits = self.member_limits(view);
+        let limits = self.member_limits(view, seen);
         // Poll again soon if a member stops answering, because Incus sends no event when it marks a member Offline.
         if seen
             .workloads
@@ -175,38 +188,6 @@ impl Agent {
             expired,
             wait: self.timers.next().min(RESYNC_INTERVAL),
         })
-    }
-
-    /// Returns the members that have failed, and the members on which the agent must change nothing.
-    fn member_limits(&mut self, view: &FleetView<'_>) -> Limits {
-        let mut limits = Limits::default();
-        let away = core::mem::take(&mut self.away);
-        for Member { name, status, .. } in view.members {
-            let entry = view.fleet.members.get(name);
-            let leaves = entry.is_some_and(|entry| entry.deleted.is_some());
-            let has_returned = *status == MemberStatus::Online && away.contains(name);
-            if has_returned {
-                self.timers.wake_in(RETRY_INTERVAL);
-            }
-            if *status != MemberStatus::Online {
-                self.away.insert(name.clone());
-            }
-            if *status == MemberStatus::Offline {
-                if self
-                    .timers
-                    .has_lasted(format!("{name} is offline"), OFFLINE_TIME)
-                {
-                    limits.failed.insert(name.clone());
-                }
-            } else if has_returned || leaves || *status != MemberStatus::Online {
-                limits.closed.insert(name.clone());
-            }
-        }
-        // A member has gone offline or come back. Failed jobs may succeed now, so end their backoff.
-        if away != self.away {
-            self.schedule = Schedule::default();
-        }
-        limits
     }
 
     fn expired(&mut self, view: &FleetView<'_>) -> Vec<String> {

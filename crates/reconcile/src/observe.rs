@@ -32,6 +32,8 @@ use crate::error::Error;
 pub struct Listing {
     /// The members that accept only instances targeted at one of their cluster groups.
     pub group_only: BTreeSet<String>,
+    /// The members that Incus lists as Blocked, because another member runs a newer Incus.
+    pub blocked: BTreeSet<String>,
     /// Every instance of the project.
     pub instances: Vec<ListedInstance>,
     /// The NICs of each instance, by instance name.
@@ -57,6 +59,7 @@ pub async fn list(cluster: &Cluster) -> Result<Arc<Listing>, Error> {
             mut members,
             urls,
             group_only,
+            blocked,
             standalone,
         } = machines;
         if !members.is_empty() && moves::may_be_moving(&seen) {
@@ -66,6 +69,7 @@ pub async fn list(cluster: &Cluster) -> Result<Arc<Listing>, Error> {
             attached,
             index: OnceLock::new(),
             group_only,
+            blocked,
             instances: seen,
             nics,
             members,
@@ -280,6 +284,7 @@ struct Machines {
     urls: BTreeMap<String, String>,
     members: Vec<Member>,
     group_only: BTreeSet<String>,
+    blocked: BTreeSet<String>,
     standalone: Option<String>,
 }
 
@@ -294,7 +299,11 @@ async fn machines(cluster: &Cluster) -> Result<Machines, Error> {
     let members = cluster.client.send(cluster::members()).await?;
     let is_group_only = |one: &&cluster::Member| scheduler_mode(one) == "group";
     let group_only = members.iter().filter(is_group_only);
+    let blocked = members
+        .iter()
+        .filter(|one| Status::read(&one.status) == Status::Blocked);
     Ok(Machines {
+        blocked: blocked.map(|one| one.server_name.clone()).collect(),
         group_only: group_only.map(|one| one.server_name.clone()).collect(),
         urls: members
             .iter()

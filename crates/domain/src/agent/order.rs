@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use super::schedule::{JobKey, Version};
-use super::stops::{Restart, STOP_EVENT_DELAY, crash_after_boot, restart};
+use super::stops::{Restart, presumed_crash, restart};
 use super::{Agent, FleetView};
 use crate::app::observation::{Observation, Status};
 use crate::app::rollout::Inputs;
@@ -13,7 +13,7 @@ use crate::app::rollout::policy::{Limits, Policy, Scope, skipped_places};
 use crate::app::spec::{AppType, Strategy};
 use crate::service::routes;
 use crate::stack::hosts;
-use crate::store::rollout_record::RolloutRecord;
+use crate::store::rollout_record::{RolloutRecord, Stop, StopCause};
 use crate::store::run::HEARTBEAT_TIMEOUT;
 use crate::store::{AppRecord, Fleet, Progress};
 use crate::value::moment::Moment;
@@ -131,6 +131,11 @@ impl Agent {
         }
         if let Some(spec) = record.spec() {
             limits.fail_over_if_unserved(spec, seen);
+            if spec.address().is_none() {
+                limits
+                    .failed
+                    .retain(|member| !self.rebooting.contains(member));
+            }
         }
         let noted = self.check_stops(record, seen, &mut limits, view.now);
         let is_held = view.fleet.hold(app, view.now).is_some();
@@ -188,13 +193,15 @@ impl Agent {
             let (name, start) = (&workload.name, &workload.started_at);
             let recorded = record.work.stop_of(workload);
             let heard = self.stops.of(workload, revision).or_else(|| {
-                let stop = crash_after_boot(spec, workload, seen, revision, now)
-                    .filter(|_| recorded.is_none())?;
-                // Wait before assuming a crash: an event may still report that a person stopped the workload.
+                let delay =
+                    presumed_crash(spec, workload, seen, now).filter(|_| recorded.is_none())?;
                 let fact = format!("no event says who stopped {name} after {start}");
-                self.timers
-                    .has_lasted(fact, STOP_EVENT_DELAY)
-                    .then_some(stop)
+                self.timers.has_lasted(fact, delay).then(|| Stop {
+                    by: StopCause::Itself,
+                    at: now,
+                    start: start.clone(),
+                    revision,
+                })
             });
             let may_start = match restart(spec, recorded.or(heard.as_ref()), applying) {
                 Restart::After(time) => self

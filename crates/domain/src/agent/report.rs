@@ -169,7 +169,15 @@ fn report_cluster(view: &FleetView<'_>, report: &mut Report) {
     for member in view.members {
         let name = &member.name;
         match member.status {
+            MemberStatus::Online if view.blocked.contains(name) => report.notes.push(Finding::new(
+                format!("Member {name} runs an older Incus than another member"),
+                format!("Incus lists the member as Blocked, but its apps keep running. Upgrade Incus on {name}."),
+            )),
             MemberStatus::Online => {}
+            MemberStatus::Evacuated if view.is_evacuated_and_silent(member) => report.notes.push(Finding::new(
+                format!("Member {name} is evacuated, and doesn't answer"),
+                format!("Unless you have switched it off, check its power and network. Then run `incus cluster restore {name}`."),
+            )),
             MemberStatus::Evacuated => report.notes.push(Finding::new(
                 format!("Member {name} is evacuated"),
                 format!("When the member's maintenance is over, run `incus cluster restore {name}`."),

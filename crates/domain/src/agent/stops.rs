@@ -3,6 +3,7 @@
 //! | stopped by | stateless app | exclusive app |
 //! |---|---|---|
 //! | itself | at once | at once |
+//! | the shutdown or power cut of its member | at once | if Incus hasn't started it after 30 s |
 //! | a person | after ten minutes | never: the person may be restoring its data |
 //! | unknown | at once | never, unless it is in a stack and has just booted |
 
@@ -20,7 +21,7 @@ const MANUAL_STOP_DELAY: Duration = Duration::from_secs(600);
 
 /// How long the agent waits for the Incus event that says who stopped a workload. The instance list can show the stop
 /// before the event arrives. A restarting workload is also briefly listed as stopped.
-pub(super) const STOP_EVENT_DELAY: Duration = Duration::from_secs(10);
+const STOP_EVENT_DELAY: Duration = Duration::from_secs(10);
 
 /// For this long after a member boots, the agent treats an unexplained stop of a stack's workload as a crash.
 const BOOT_WINDOW: Duration = Duration::from_secs(600);
@@ -60,6 +61,11 @@ impl Stops {
         self.0.retain(|_, (by, _)| *by != StopCause::Itself);
     }
 
+    /// Whether an instance has stopped without a request to Incus.
+    pub(super) fn has_no_requestor(&self, instance: &str) -> bool {
+        matches!(self.0.get(instance), Some((StopCause::Itself, _)))
+    }
+
     pub(super) fn of(&self, workload: &Workload, revision: u64) -> Option<Stop> {
         let (by, at) = self.0.get(&workload.name)?.clone();
         let start = workload.started_at.clone();
@@ -72,22 +78,21 @@ impl Stops {
     }
 }
 
-/// Treats a stack workload as crashed if it stopped soon after a boot, before an agent listened for events. After a
-/// power cut the apps of a stack start in any order, and one may exit because its database isn't up yet.
-pub(super) fn crash_after_boot(
+/// Decides whether a stop without an event counts as a crash. Returns how long the workload must first stay stopped,
+/// because Incus may yet start it, or an event may yet name a person.
+pub(super) fn presumed_crash(
     spec: &AppSpec,
     workload: &Workload,
     seen: &Observation,
-    revision: u64,
     now: Moment,
-) -> Option<Stop> {
+) -> Option<Duration> {
+    // Incus gives up after three attempts, for example if a folder is on a NAS that boots slowly.
+    if seen.missed_autostart.contains(&workload.name) {
+        return Some(AUTORESTART_TIMEOUT);
+    }
+    // After a power cut the apps of a stack start in any order, and one may exit because its database isn't up yet.
     let is_recent = now.since(*seen.last_starts.get(&workload.name)?) < BOOT_WINDOW;
-    (spec.stack.is_some() && workload.restarted && is_recent).then(|| Stop {
-        by: StopCause::Itself,
-        at: now,
-        start: workload.started_at.clone(),
-        revision,
-    })
+    (spec.stack.is_some() && workload.restarted && is_recent).then_some(STOP_EVENT_DELAY)
 }
 
 /// When the agent starts a stopped workload.

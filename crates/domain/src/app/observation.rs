@@ -31,10 +31,13 @@ const UUID: &str = "volatile.uuid";
 /// The fingerprint of the image from which an instance was created.
 pub const BASE_IMAGE: &str = "volatile.base_image";
 
+/// Incus starts an instance at boot if this key is `RUNNING`. A person's stop sets it to `STOPPED`.
+const LAST_POWER: &str = "volatile.last_state.power";
+
 /// Whether to keep a key in [`ListedInstance::config`]. Most keys that Incus sets itself are dropped.
 pub fn is_relevant_key(key: &str) -> bool {
     let is_of_incus = key.starts_with("volatile.") || key.starts_with("image.");
-    !is_of_incus || [UUID, BASE_IMAGE, moves::ORIGIN].contains(&key)
+    !is_of_incus || [UUID, BASE_IMAGE, LAST_POWER, moves::ORIGIN].contains(&key)
 }
 
 /// A member of the cluster.
@@ -59,7 +62,7 @@ pub enum MemberStatus {
     /// The member is evacuated, or is being evacuated or restored, and gets no new workloads. Incus reports this status
     /// even if the member is switched off.
     Evacuated,
-    /// Blocked, or a status that we don't know. The member is alive, but gets no new workloads.
+    /// A status that we don't know. The member is alive, but gets no new workloads.
     Other,
 }
 
@@ -281,6 +284,9 @@ pub struct Observation {
     /// Which agent answers for which `service.address`, as pairs of agent and address.
     #[serde(skip)]
     pub announced: BTreeSet<(String, std::net::Ipv4Addr)>,
+    /// The stopped workloads that were running when their member went down, and that Incus should have started again.
+    #[serde(skip)]
+    pub missed_autostart: BTreeSet<String>,
     /// When each stopped workload was last started, by the clock of its member.
     #[serde(skip)]
     pub last_starts: BTreeMap<String, Moment>,
@@ -333,7 +339,7 @@ impl Observation {
         members.chain(self.standalone.as_deref())
     }
 
-    /// Whether a machine is online, and not evacuated or blocked. A standalone server always is.
+    /// Whether a machine is online, and not evacuated. A standalone server always is.
     pub fn is_online(&self, machine: &str) -> bool {
         let is_online = |member: &Member| member.status == MemberStatus::Online;
         let found = self.members.iter().find(|member| member.name == machine);

@@ -143,6 +143,7 @@ impl Snapshot {
             strays: strays.map(|one| one.name.as_str()).collect(),
             apps,
             members: &self.listing.members,
+            blocked: &self.listing.blocked,
             project,
             now: self.at,
         }

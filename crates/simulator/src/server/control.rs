@@ -25,6 +25,19 @@ impl Control {
         member::cut_off(&self.0, member, false);
     }
 
+    /// Shuts a member down in order: its instances stop, each with an event, and then the member is off.
+    pub fn shut_down(&self, member: &str) {
+        member::shut_down(&self.0, member);
+    }
+
+    /// Stops an instance of the default project as a power cut does, if Incus then fails to start it at boot.
+    pub fn miss_autostart(&self, name: &str) {
+        let of = ("default".to_owned(), name.to_owned());
+        self.0.state().change(&of, |instance| {
+            (instance.power, instance.pid) = (instance::Power::Stopped, 0)
+        });
+    }
+
     /// Reconnects a member. After a power cut, the member restarts the instances that were running.
     pub fn bring_back(&self, member: &str) {
         member::come_back(&self.0, member);

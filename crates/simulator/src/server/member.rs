@@ -226,6 +226,19 @@ pub(super) fn cut_off(incus: &Incus, name: &str, power: bool) {
     incus.cuts.send_replace(());
 }
 
+/// Stops a member's instances as its shutdown does, and powers the member off.
+pub(super) fn shut_down(incus: &Incus, name: &str) {
+    let mut running = incus.state().located(name);
+    running.retain(|of| incus.state().instances[of].power != Power::Stopped);
+    for of in running {
+        power::crash(incus, &of, "");
+        incus
+            .state()
+            .change(&of, |instance| instance.set(POWER, "RUNNING"));
+    }
+    cut_off(incus, name, false);
+}
+
 /// Powers a member off and skips the delays: the member is Offline at once, and the election is over.
 pub(super) fn go_offline(incus: &Incus, name: &str) {
     cut_off(incus, name, false);

@@ -134,3 +134,82 @@ async fn the_agent_changes_nothing_during_an_evacuation_and_its_restore() {
     assert_eq!(site.changes(), []);
     site.settles_within(1).await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_member_that_has_shut_down_gets_ten_minutes_to_reboot() {
+    let site = with_three_replicas().await;
+    let acting = site.acting().await;
+    let agents = site.instances_of("agent");
+    let agent = agents
+        .iter()
+        .find(|one| one.name != acting.name)
+        .expect("a follower");
+    site.control.shut_down(&agent.member);
+    site.expect_quiet(540).await;
+    sleep(seconds(150)).await;
+    let mut elsewhere = site.instances_of("web");
+    elsewhere.retain(|one| one.runs && one.member != agent.member);
+    assert_eq!(elsewhere.len(), 3);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_replica_of_a_dead_member_that_is_listed_as_evacuated_is_replaced() {
+    let site = Site::with(&[]).await;
+    let mut web = spec("web", "v1");
+    web.replicas = Replicas::Count(3);
+    web.workload
+        .config
+        .insert("cluster.evacuate".to_owned(), "stop".to_owned());
+    site.apply(&web).await.expect("an app");
+    let member = site.control.members().remove(2);
+    let evacuate = format!("POST /1.0/cluster/members/{member}/state");
+    site.ask(&evacuate, json!({ "action": "evacuate" })).await;
+    site.control.power_off(&member);
+    sleep(seconds(150)).await;
+    assert_eq!(
+        site.instances_of("web")
+            .iter()
+            .filter(|one| one.runs)
+            .count(),
+        3
+    );
+    site.expect_reported("is evacuated, and doesn't answer")
+        .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_database_that_missed_its_autostart_is_started() {
+    let site = Site::with(&["db"]).await;
+    site.control.miss_autostart("db-g0");
+    site.expect_reported("has not started again since its member went down")
+        .await;
+    sleep(seconds(70)).await;
+    assert_eq!(site.describe("db"), ["db-g0 v1"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replica_is_created_elsewhere_if_its_member_refuses_it() {
+    let site = Site::with(&["web"]).await;
+    let target = format!("target={}", site.instances_of("web")[0].member);
+    site.disturb(move |_, line| {
+        if line.starts_with("POST /1.0/instances?") && line.contains(&target) {
+            Fate::Refused("no space left on device")
+        } else {
+            Fate::Answered
+        }
+    });
+    site.delete("web-g0").await;
+    site.settles_within(80).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn status_notes_replicas_that_share_a_member_after_a_failure() {
+    let site = with_three_replicas().await;
+    let member = site.control.members().remove(2);
+    site.control.power_off(&member);
+    sleep(seconds(120)).await;
+    site.control.bring_back(&member);
+    site.settles_within(80).await;
+    site.expect_reported("has 2 replicas on the same member")
+        .await;
+}

@@ -241,10 +241,14 @@ impl App<'_> {
     fn stopped_problem(&self, workload: &Workload) -> Option<Finding> {
         let (name, work) = (&workload.name, &self.record.work);
         let stop = work.stop_of(workload);
+        let has_missed_autostart = self.seen.missed_autostart.contains(name);
         let what = match stop.map(|stop| &stop.by) {
             _ if work.is_pending_delete(workload) => return None,
             Some(StopCause::Rollout) => return None,
             Some(StopCause::Person(person)) => format!("Workload {name} was stopped by {person}"),
+            _ if has_missed_autostart => {
+                format!("Workload {name} has not started again since its member went down")
+            }
             Some(StopCause::Itself) => format!("Workload {name} has ended by itself"),
             None => format!("Workload {name} is stopped, and no agent has recorded why"),
         };
@@ -257,7 +261,9 @@ impl App<'_> {
                     self.name
                 ),
             ),
-            Restart::After(_) if self.is_repaired_by_agent => {
+            when if self.is_repaired_by_agent
+                && (when != Restart::Never || has_missed_autostart && stop.is_none()) =>
+            {
                 (None, "The agent restarts the workload.".to_owned())
             }
             _ => (

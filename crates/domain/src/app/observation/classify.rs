@@ -4,7 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
-    Dispute, ListedInstance, Member, MemberStatus, Observation, Power, Status, UUID, Workload,
+    Dispute, LAST_POWER, ListedInstance, Member, MemberStatus, Observation, Power, Status, UUID,
+    Workload,
 };
 use crate::address::ANNOUNCED;
 use crate::app::preflight::is_true;
@@ -74,6 +75,13 @@ pub(super) fn of_app(
                 observation
                     .working_dirs
                     .extend(folder.map(|folder| (workload.name.clone(), folder)));
+                if workload.status == Status::Stopped
+                    && value(LAST_POWER).is_some_and(|power| power == "RUNNING")
+                    && value("boot.autostart")
+                        .is_none_or(|text| is_true(text) || text == "last-state")
+                {
+                    observation.missed_autostart.insert(workload.name.clone());
+                }
                 if is_protected(instance) {
                     observation.protected.insert(workload.name.clone());
                 }

@@ -14,10 +14,12 @@ const SOCKETS: [(&str, &str, &str); 2] = [
     ("homelab-run", OWN_SOCKETS[1], "/run/incus/unix.socket"),
 ];
 
-/// The default config keys. The agent starts with its member and restarts after a crash.
-const SETTINGS: [(&str, &str); 4] = [
+/// The default config keys. The agent starts with its member and restarts after a crash. In a shutdown it stops before
+/// the workloads, so that it can hand their addresses over while they still answer.
+const SETTINGS: [(&str, &str); 5] = [
     ("boot.autostart", "true"),
     ("boot.autorestart", "true"),
+    ("boot.stop.priority", "1000"),
     ("limits.memory", "128MiB"),
     ("limits.processes", "64"),
 ];

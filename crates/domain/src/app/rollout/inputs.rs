@@ -76,8 +76,13 @@ impl<'a> Inputs<'a> {
 
     /// Whether a workload's member has been unreachable for long enough to replace the workload.
     pub(super) fn is_lost(&self, workload: &Workload) -> bool {
-        let is_silent =
-            workload.status == Status::Unknown && self.memory.silent_members.has_lost(workload);
+        let is_on_closed = workload
+            .member
+            .as_ref()
+            .is_some_and(|name| self.policy.is_closed(name));
+        // The agent measures the silence of an evacuated member in its passes, and an apply in its memory.
+        let is_silent = workload.status == Status::Unknown
+            && (is_on_closed || self.memory.silent_members.has_lost(workload));
         (workload.status == Status::Lost || is_silent) && self.policy.may_replace(workload)
     }
 

@@ -22,10 +22,11 @@ impl Status {
 impl From<Status> for MemberStatus {
     fn from(status: Status) -> Self {
         match status {
-            Status::Online => MemberStatus::Online,
+            // A blocked member runs an older Incus than another member, and works as usual.
+            Status::Online | Status::Blocked => MemberStatus::Online,
             Status::Offline => MemberStatus::Offline,
             Status::Evacuated | Status::Evacuating | Status::Restoring => MemberStatus::Evacuated,
-            Status::Blocked | Status::Other => MemberStatus::Other,
+            Status::Other => MemberStatus::Other,
         }
     }
 }
@@ -63,7 +64,7 @@ mod tests {
             ("Online", Status::Online, MemberStatus::Online),
             ("OFFLINE", Status::Offline, MemberStatus::Offline),
             ("Evacuating", Status::Evacuating, MemberStatus::Evacuated),
-            ("Blocked", Status::Blocked, MemberStatus::Other),
+            ("Blocked", Status::Blocked, MemberStatus::Online),
             ("Hibernating", Status::Other, MemberStatus::Other),
         ] {
             assert_eq!(Status::read(word), status, "{word}");

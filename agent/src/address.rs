@@ -16,7 +16,8 @@ use domain::address::{ANNOUNCED, candidacies};
 use domain::agent::{FleetView, Pass, RETRY_INTERVAL};
 use domain::app::observation::{Status, Workload};
 use domain::app::spec::agent::LAN_NIC;
-use incus::instance;
+use domain::health::HealthReport;
+use reconcile::agent::set_keys;
 use reconcile::cluster::Cluster;
 use reconcile::service::has_open_connections;
 use tokio::sync::watch;
@@ -62,11 +63,12 @@ pub(crate) struct Addresses {
 }
 
 impl Addresses {
-    pub(crate) fn start() -> Self {
+    /// The agent lists the errors of its NIC in `report`.
+    pub(crate) fn start(report: watch::Sender<HealthReport>) -> Self {
         let (lan, (observed, updates)) = (Arc::<Lan>::default(), watch::channel(None));
         let mut tasks = JoinSet::new();
         tasks.spawn(drain_loop(Arc::clone(&lan), updates.clone()));
-        tasks.spawn(sync_loop(Arc::clone(&lan), updates));
+        tasks.spawn(sync_loop(Arc::clone(&lan), updates, report));
         // Ignore a failure to bind the command socket. The `hand-over` program reports an error when it can't connect.
         let commands = command::serve(Arc::clone(&lan));
         tasks.spawn(async { commands.await.ok() });
@@ -95,7 +97,7 @@ impl Addresses {
         let apps: Vec<_> = apps.collect();
         let duties = apps
             .iter()
-            .flat_map(|(app, service)| candidacies(app, &own.member, service.drain))
+            .flat_map(|(app, service)| candidacies(app, agents, &own.member, service.drain))
             .collect();
         self.lan.with(|state| {
             state.member.clone_from(&own.member);
@@ -177,14 +179,31 @@ async fn drain_loop(lan: Arc<Lan>, mut updates: watch::Receiver<Option<Observed>
 
 /// Updates the agent's NIC, and the list of announced addresses in the agent's instance config. Runs in its own task,
 /// so a slow Incus request delays neither a pass nor an ARP reply.
-async fn sync_loop(lan: Arc<Lan>, mut updates: watch::Receiver<Option<Observed>>) -> Option<()> {
+async fn sync_loop(
+    lan: Arc<Lan>,
+    mut updates: watch::Receiver<Option<Observed>>,
+    report: watch::Sender<HealthReport>,
+) -> Option<()> {
     let (mut responder, mut failures) = (None, 0_u32);
     loop {
         updates.changed().await.ok()?;
         let mut observed = updates.borrow_and_update().clone()?;
         while !updates.has_changed().ok()? {
             let synced = timeout(UPDATE_TIMEOUT, sync(&mut observed, &lan, &mut responder)).await;
-            match synced.unwrap_or_else(|elapsed| Err(elapsed.into())) {
+            let synced = synced.unwrap_or_else(|elapsed| Err(elapsed.into()));
+            // Report only a lasting lack of the NIC. The first error stays, so that retries cause no writes.
+            let error = synced
+                .as_ref()
+                .err()
+                .filter(|_| responder.is_none() && failures > 0);
+            report.send_if_modified(|report| {
+                let is_changed = report.lan_error.is_some() != error.is_some();
+                if is_changed {
+                    report.lan_error = error.map(ToString::to_string);
+                }
+                is_changed
+            });
+            match synced {
                 Ok(()) if observed.host.is_none() => break,
                 Ok(()) => {
                     failures = 0;
@@ -209,14 +228,17 @@ async fn sync(
 ) -> Result<(), BoxError> {
     let Observed { cluster, own, .. } = &*observed;
     responder.take_if(|responder| observed.host.is_none() || responder.has_ended());
-    match observed.host {
+    let attached = match observed.host {
         Some(host) if responder.is_none() => {
-            let member = nic::attach(cluster, own, host).await?;
-            *responder = Some(Responder::start(member, Arc::clone(lan))?);
+            nic::attach(cluster, own, host).await.and_then(|member| {
+                *responder = Some(Responder::start(member, Arc::clone(lan))?);
+                Ok(())
+            })
         }
-        None if observed.has_nic => nic::detach(cluster, own).await?,
-        _ => {}
-    }
+        None if observed.has_nic => nic::detach(cluster, own).await,
+        _ => Ok(()),
+    };
+    // Update the list even without a NIC, or the status would show addresses that the agent no longer answers for.
     let mut held = lan.with(|state| state.election.held());
     held.retain(|_| responder.is_some());
     if held != observed.announced {
@@ -225,18 +247,9 @@ async fn sync(
             .map(ToString::to_string)
             .collect::<Vec<_>>()
             .join(" ");
-        let key = [(ANNOUNCED.to_owned(), list)].into();
-        cluster
-            .client
-            .send(instance::patch_config(
-                &cluster.project,
-                &own.name,
-                &key,
-                &own.description,
-            ))
-            .await?;
+        set_keys(cluster, own, &[(ANNOUNCED, &list)]).await?;
         tracing::info!("this member answers ARP requests for the app addresses {held:?}");
         observed.announced = held;
     }
-    Ok(())
+    attached
 }

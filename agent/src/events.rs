@@ -31,15 +31,23 @@ pub(crate) enum AgentEvent {
         instance: String,
         by: Option<String>,
     },
-    Started(String),
+    /// An instance has started on `member`.
+    Started {
+        instance: String,
+        member: String,
+    },
     Deleted(String),
-    Updated(String),
+    /// An instance on `member` was changed, frozen or unfrozen.
+    Updated {
+        instance: String,
+        member: String,
+    },
     /// A declaration or a hold has changed, or an instance was renamed or restored.
     Changed,
     /// A cluster member has changed, or the lead record, which names the acting agent, has changed.
     Role,
-    /// A network forward has changed.
-    Forward,
+    /// A network forward has changed, or a network was created.
+    Network,
     /// Events may have been lost, or the server has become a cluster.
     Gap,
 }
@@ -106,16 +114,22 @@ fn classify(event: &Event, settings: &Settings) -> Option<AgentEvent> {
     let EventPayload::Lifecycle(lifecycle) = &event.payload else {
         return None;
     };
-    let name = lifecycle.object().to_owned();
+    let (name, member) = (lifecycle.object().to_owned(), event.location.clone());
     Some(match lifecycle.action.split_once('-')? {
         ("instance", action) if event.project == settings.project => match action {
             "stopped" | "shutdown" => AgentEvent::Stopped {
                 instance: name,
                 by: lifecycle.requestor.as_ref().map(ToString::to_string),
             },
-            "started" | "restarted" => AgentEvent::Started(name),
+            "started" | "restarted" => AgentEvent::Started {
+                instance: name,
+                member,
+            },
             "deleted" => AgentEvent::Deleted(name),
-            "updated" => AgentEvent::Updated(name),
+            "updated" | "paused" | "resumed" => AgentEvent::Updated {
+                instance: name,
+                member,
+            },
             "renamed" | "restored" => AgentEvent::Changed,
             _ => return None,
         },
@@ -126,7 +140,9 @@ fn classify(event: &Event, settings: &Settings) -> Option<AgentEvent> {
                 _ => hold::id(&name).map(|_| AgentEvent::Changed)?,
             }
         }
-        ("network", action) if action.starts_with("forward-") => AgentEvent::Forward,
+        ("network", action) if action.starts_with("forward-") || action == "created" => {
+            AgentEvent::Network
+        }
         ("cluster", "enabled") => AgentEvent::Gap,
         ("cluster", action) if action.starts_with("member-") => AgentEvent::Role,
         _ => return None,

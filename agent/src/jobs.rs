@@ -8,7 +8,7 @@ use domain::agent::order::{Order, Task};
 use domain::agent::schedule::{Action, JobKey, Version};
 use domain::app::observation::Workload;
 use domain::app::rollout::policy::{Limits, Scope};
-use reconcile::agent::{self, Acting, Tunnels};
+use reconcile::agent::{self, Acting, Nic, Tunnels};
 use reconcile::cluster::Cluster;
 use tokio::sync::watch;
 use tokio::task::{Id, JoinSet};
@@ -21,6 +21,7 @@ const MAX_JOBS: usize = 64;
 pub(crate) struct Jobs {
     running: BTreeMap<JobKey, Job>,
     tasks: JoinSet<Action>,
+    pub(crate) nic: Arc<Nic>,
     pub(crate) tunnels: Arc<Tunnels>,
 }
 
@@ -62,13 +63,14 @@ impl Jobs {
         for (key, task, order) in new.take(MAX_JOBS - self.running.len()) {
             let scope = match task {
                 Task::Resume { scope, .. } => Some(scope),
-                Task::Note { .. } | Task::SyncHosts { .. } => None,
+                Task::Note { .. } | Task::Restart { .. } | Task::SyncHosts { .. } => None,
             };
             let (limits, stop) = (watch::Sender::new(order.limits), CancellationToken::new());
             let acting = Acting {
                 lead,
                 own: own.clone(),
                 limits: limits.subscribe(),
+                nic: Arc::clone(&self.nic),
                 tunnels: Arc::clone(&self.tunnels),
             };
             let run = agent::run_job(cluster.clone(), acting, task, order.backoff, stop.clone());

@@ -1,15 +1,23 @@
 //! Configures the agent's network interfaces through rtnetlink(7), because the container has no `ip` program.
 
+use std::net::Ipv4Addr;
 use std::{fs, io};
 
+use domain::service::bridge::AgentAddress;
 use pnet_datalink::NetworkInterface;
 use rustix::io::Errno;
 use rustix::net::{AddressFamily, RecvFlags, SendFlags, SocketType};
 
 const RTM_SETLINK: u16 = 19;
+const RTM_NEWADDR: u16 = 20;
+const RTM_NEWROUTE: u16 = 24;
 
 const NLM_F_REQUEST: u16 = 0x1;
 const NLM_F_ACK: u16 = 0x4;
+/// `NLM_F_CREATE` and `NLM_F_REPLACE`.
+const CREATE_OR_REPLACE: u16 = 0x500;
+
+const AF_INET: u8 = 2;
 
 /// The length of `struct nlmsghdr`.
 const HEADER: usize = 16;
@@ -32,6 +40,48 @@ pub(crate) fn up(name: &str) -> io::Result<NetworkInterface> {
     let link = [0, nic.index, IFF_UP, IFF_UP].map(u32::to_ne_bytes);
     send(RTM_SETLINK, 0, &link.concat())?;
     Ok(nic)
+}
+
+/// Gives an interface its address, and the container its default route.
+pub(crate) fn configure(nic: &NetworkInterface, own: AgentAddress) -> io::Result<()> {
+    const IFA_LOCAL: u16 = 2;
+    const RTA_GATEWAY: u16 = 5;
+    const RT_TABLE_MAIN: u8 = 254;
+    const RTPROT_STATIC: u8 = 4;
+    const RTN_UNICAST: u8 = 1;
+    // `struct ifaddrmsg`: family, prefix length, flags, scope and index.
+    let address: [&[u8]; 3] = [
+        &[AF_INET, own.prefix_length, 0, 0],
+        &nic.index.to_ne_bytes(),
+        &attribute(IFA_LOCAL, own.address),
+    ];
+    send(RTM_NEWADDR, CREATE_OR_REPLACE, &address.concat())?;
+    // `struct rtmsg`: family, two prefix lengths, type of service, table, origin, scope, type and flags.
+    let route: [&[u8]; 3] = [
+        &[
+            AF_INET,
+            0,
+            0,
+            0,
+            RT_TABLE_MAIN,
+            RTPROT_STATIC,
+            0,
+            RTN_UNICAST,
+        ],
+        &[0; 4],
+        &attribute(RTA_GATEWAY, own.gateway),
+    ];
+    send(RTM_NEWROUTE, CREATE_OR_REPLACE, &route.concat())
+}
+
+/// Encodes a `struct rtattr` with an address.
+fn attribute(kind: u16, address: Ipv4Addr) -> Vec<u8> {
+    [
+        &8_u16.to_ne_bytes()[..],
+        &kind.to_ne_bytes(),
+        &address.octets(),
+    ]
+    .concat()
 }
 
 /// Sends one request to the kernel, and returns the kernel's error.

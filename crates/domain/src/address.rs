@@ -34,9 +34,10 @@ pub struct Candidacy {
     pub workloads: BTreeSet<String>,
 }
 
-/// Returns the addresses of an app that `member` can serve.
+/// Returns the addresses of an app that `member` can serve. `agents` is the observation of the agent app.
 pub fn candidacies(
     app: &Observation,
+    agents: &Observation,
     member: &Option<String>,
     drain: Duration,
 ) -> Vec<(Ipv4Addr, Candidacy)> {
@@ -53,13 +54,30 @@ pub fn candidacies(
             .iter()
             .position(|one| one.member == listen.member && one.status == Status::Running)
     };
-    // Prefer members with a running replica. If none runs, prefer online members, where the next replica can start.
+    // A member counts as healthy only if it has an agent that could take the address.
+    let is_healthy = |listen: &ForwardKey| {
+        let mut targets = service_state.rules().filter(|(other, _)| *other == listen);
+        agents
+            .workloads
+            .iter()
+            .any(|one| one.member == listen.member && one.status == Status::Running)
+            && position(listen).is_some()
+            && targets.all(|(_, rule)| app.health.failure(&rule.workload).is_none())
+    };
+    // While all replicas are healthy, the agents need not know which other agents run.
+    let has_failure = app.health.has_failure();
+    // Prefer members with a running replica, and then those with a healthy one. If none runs, prefer online members,
+    // where the next replica can start.
     let fitness = |listen: &ForwardKey| {
         let is_open = listen
             .member
             .as_ref()
             .is_none_or(|name| app.is_online(name));
-        (position(listen).is_some(), is_open)
+        (
+            position(listen).is_some(),
+            has_failure && is_healthy(listen),
+            is_open,
+        )
     };
     let best = listens.iter().copied().map(fitness).max();
     let mut fit: Vec<&ForwardKey> = listens
@@ -91,6 +109,20 @@ pub fn candidacies(
         )
     })
     .collect()
+}
+
+/// Returns the members whose agents answer ARP for `address`. More than one means that they don't hear each other.
+pub fn holders(address: Ipv4Addr, agents: &Observation) -> BTreeSet<&str> {
+    let holds = |agent: &&Workload| {
+        agents.ready.contains(&agent.name)
+            && agents.announced.contains(&(agent.name.clone(), address))
+    };
+    agents
+        .workloads
+        .iter()
+        .filter(holds)
+        .filter_map(|agent| agent.member.as_deref())
+        .collect()
 }
 
 /// Returns the workload that currently receives the traffic for `address`.

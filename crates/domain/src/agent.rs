@@ -6,6 +6,7 @@ pub mod compatibility;
 mod members;
 pub mod order;
 pub mod report;
+mod restarts;
 pub mod role;
 pub mod schedule;
 pub mod stops;
@@ -15,6 +16,7 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::app::observation::{Member, MemberStatus, Observation, Status, Workload};
+use crate::health::HealthReport;
 use crate::store::Fleet;
 use crate::store::{hold, run};
 use crate::value::moment::Moment;
@@ -47,6 +49,8 @@ pub struct FleetView<'a> {
     pub members: &'a [Member],
     /// The members that run an older Incus than another member.
     pub blocked: &'a BTreeSet<String>,
+    /// The reports of the running agents that have findings.
+    pub reports: &'a [HealthReport],
     /// The project of the workloads.
     pub project: &'a str,
     pub now: Moment,

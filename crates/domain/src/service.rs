@@ -1,5 +1,6 @@
 //! The `service` of an app: ports that stay the same through rollouts, implemented with Incus network forwards.
 
+pub mod bridge;
 pub mod check;
 pub mod drain;
 mod network;

@@ -118,6 +118,23 @@ pub fn without_netfilter() -> Request<Vec<String>> {
     Request::get(path(&["warnings"]), "listing the warnings", read).recursive()
 }
 
+/// Creates a bridge. In a cluster, first send this request with an empty `config` and `Request::target` for each member.
+pub fn create_bridge(
+    project: &str,
+    name: &str,
+    description: &str,
+    config: &BTreeMap<String, String>,
+) -> Request<()> {
+    let body = serde_json::json!({ "name": name, "type": "bridge", "description": description, "config": config });
+    Request::post(
+        path(&["networks"]),
+        format!("creating network {name}"),
+        envelope::nothing,
+    )
+    .project(project)
+    .json(body)
+}
+
 /// Deletes a network, which must be unused.
 pub fn delete(project: &str, name: &str) -> Request<()> {
     let doing = format!("deleting network {name}");

@@ -1,10 +1,11 @@
 //! Executes the jobs that `domain::agent` has chosen, and writes the agent's own state to the cluster.
 
 pub mod devices;
+mod nic;
+mod restart;
 mod tunnels;
 
 use core::time::Duration;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use domain::agent::order::Task;
@@ -13,6 +14,7 @@ use domain::app::observation::Workload;
 use domain::app::rollout::policy::{Limits, Scope};
 use domain::app::spec::agent::{VERSION, VERSION_KEY};
 use domain::app::spec::key;
+use domain::health::restart::FLEET_PAUSE;
 use domain::stack::hosts::CHECK_INTERVAL;
 use domain::store::Progress;
 use domain::store::rollout_record::RolloutRecord;
@@ -29,6 +31,7 @@ use crate::error::{Error, StoreError};
 use crate::stack::hosts;
 use crate::store::{AppRecord, note};
 
+pub use nic::Nic;
 pub use tunnels::Tunnels;
 
 /// The timeout of one attempt at a job, to which the app's `healthy_deadline` is added. A timed-out job is retried.
@@ -43,7 +46,9 @@ pub struct Acting {
     pub own: Workload,
     /// The limits that the agent's latest pass has set for the app.
     pub limits: watch::Receiver<Limits>,
-    /// The proxy devices through which the agent's health checks reach workloads.
+    /// The NIC through which the agent's health checks reach workloads.
+    pub nic: Arc<Nic>,
+    /// The proxy devices that the health checks of a rollout use where the NIC doesn't work.
     pub tunnels: Arc<Tunnels>,
 }
 
@@ -69,6 +74,20 @@ pub async fn run_job(
             resume(&context(Some(&record)), &record, scope, backoff).await;
             // Wait for `backoff` even if `resume` succeeded, so that a crashing workload isn't restarted in a loop.
             Action::Requeue(backoff)
+        }
+        Task::Restart {
+            record,
+            work,
+            workload,
+            grace,
+        } => {
+            let context = context(Some(&record));
+            if let Err(error) =
+                Box::pin(restart::run(&context, &record, *work, &workload, grace)).await
+            {
+                tracing::warn!("could not restart {workload}: {}", error.describe());
+            }
+            Action::Requeue(FLEET_PAUSE)
         }
         Task::SyncHosts { stack } => {
             if let Err(error) = Box::pin(hosts::sync(&context(None), &stack)).await {
@@ -134,19 +153,30 @@ fn attempt_deadline(record: Option<&AppRecord>, stop: CancellationToken) -> Dead
 
 /// Records in the agent's instance config that the agent has read the cluster since startup. Also records its version.
 pub async fn mark_ready(cluster: &Cluster, own: &Workload) -> Result<(), Error> {
-    let ready = BTreeMap::from([
-        (key::READY.to_owned(), own.started_at.clone()),
-        (VERSION_KEY.to_owned(), VERSION.to_owned()),
-    ]);
-    Ok(cluster
-        .client
-        .send(instance::patch_config(
-            &cluster.project,
-            &own.name,
-            &ready,
-            &own.description,
-        ))
-        .await?)
+    set_keys(
+        cluster,
+        own,
+        &[(key::READY, &own.started_at), (VERSION_KEY, VERSION)],
+    )
+    .await
+}
+
+/// Sets config keys of the agent's own instance. An empty value removes a key.
+pub async fn set_keys(
+    cluster: &Cluster,
+    own: &Workload,
+    keys: &[(&str, &str)],
+) -> Result<(), Error> {
+    let keys = keys
+        .iter()
+        .map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
+    let request = instance::patch_config(
+        &cluster.project,
+        &own.name,
+        &keys.collect(),
+        &own.description,
+    );
+    Ok(cluster.client.send(request).await?)
 }
 
 /// Deletes the profiles of expired holds and runs.

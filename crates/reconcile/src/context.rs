@@ -53,6 +53,6 @@ impl Context {
 
     pub(crate) fn dialer(&self) -> Dialer<'_> {
         self.agent()
-            .map_or(Dialer::Direct, |agent| Dialer::Tunnel(&self.cluster, agent))
+            .map_or(Dialer::Direct, |agent| Dialer::Agent(&self.cluster, agent))
     }
 }

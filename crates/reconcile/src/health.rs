@@ -1,6 +1,7 @@
-//! Runs one health check against a workload, with a fixed number of requests. The rollout decides when to check and for
-//! how long.
+//! Runs one health check against a workload, with a fixed number of requests. The rollout or the agent decides when
+//! to check.
 
+pub mod continuous;
 pub(crate) mod dialer;
 mod exec;
 mod heartbeat;
@@ -114,7 +115,8 @@ pub(crate) async fn probe(
             Some(seen.map_or_else(Probe::Unhealthy, |_| Probe::Healthy))
         }
         Check::Exec { command, timeout } => {
-            Some(exec::command(cluster, target, command, *timeout, secrets).await)
+            let probe = exec::command(cluster, target, command, *timeout, secrets).await;
+            Some(probe.unwrap_or_else(|error| Probe::Unhealthy(error.to_string())))
         }
         Check::Http { port, path } => {
             network::http(cluster, dialer, target, *port, path, CHECK_TIMEOUT, secrets).await

@@ -8,7 +8,7 @@ pub mod app;
 pub mod cluster;
 pub mod context;
 pub mod error;
-mod health;
+pub mod health;
 pub mod image;
 pub mod member;
 pub mod observe;

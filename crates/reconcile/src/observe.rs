@@ -15,6 +15,7 @@ use domain::app::observation::{
 use domain::app::preflight::ForeignVolume;
 use domain::app::render::Api;
 use domain::app::spec::{is_volume_name, key};
+use domain::health::{Conditions, HealthReport};
 use domain::install::machine::disk;
 use domain::member::observation::Status;
 use domain::store::rollout_record::RolloutRecord;
@@ -34,6 +35,8 @@ pub struct Listing {
     pub group_only: BTreeSet<String>,
     /// The members that Incus lists as Blocked, because another member runs a newer Incus.
     pub blocked: BTreeSet<String>,
+    /// The health reports of the running agents.
+    pub reports: Vec<HealthReport>,
     /// Every instance of the project.
     pub instances: Vec<ListedInstance>,
     /// The NICs of each instance, by instance name.
@@ -66,6 +69,7 @@ pub async fn list(cluster: &Cluster) -> Result<Arc<Listing>, Error> {
             moves::mark(&mut seen, &mut members, &moving(cluster).await?);
         }
         Ok(Listing {
+            reports: seen.iter().filter_map(HealthReport::read).collect(),
             attached,
             index: OnceLock::new(),
             group_only,
@@ -110,6 +114,7 @@ impl Listing {
             ))
         });
         observation.last_starts = starts.collect();
+        observation.health = Conditions::of(&observation.workloads, &self.reports);
         observation.standalone.clone_from(&self.standalone);
         observation.group_only.clone_from(&self.group_only);
         let of_workload = |workload: &Workload| {

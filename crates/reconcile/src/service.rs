@@ -1,5 +1,6 @@
 //! Manages services: the network forwards through which users reach an app. `domain::service` makes the decisions.
 
+pub mod bridge;
 mod check;
 mod connections;
 mod handover;
@@ -34,10 +35,10 @@ pub(crate) use tracker::Tracker;
 pub(crate) use write::{forward, pin};
 
 /// The connect timeout, long enough for one lost packet.
-const CONNECT_TIMEOUT: Duration = Duration::from_millis(1500);
+pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_millis(1500);
 
 /// A port on which no host should listen. If it accepts a connection, a proxy or VPN is intercepting connections.
-const UNASSIGNED_PORT: u16 = 4;
+pub(crate) const UNASSIGNED_PORT: u16 = 4;
 
 /// The caches and locks that all services of one process share.
 #[derive(Default)]

@@ -1,5 +1,6 @@
-//! Warnings about services.
+//! Warnings about services and the health of apps.
 
+use domain::agent::report::Finding;
 use domain::app::spec::AppSpec;
 use domain::service::check::Outage;
 use domain::value::duration;
@@ -53,4 +54,22 @@ pub(crate) fn unannounced_address(
         "The address {address} of app {app} doesn't answer yet"
     ))
     .detail(help)
+}
+
+/// Warns that the agents have found workloads of an app unhealthy.
+pub(crate) fn unhealthy(app: &str, findings: &[Finding]) -> Option<Diagnostic> {
+    const SHOWN: usize = 3;
+    let lines: Vec<String> = findings.iter().take(SHOWN).map(describe_finding).collect();
+    (!lines.is_empty()).then(|| {
+        Diagnostic::warning(format!("App {app} is degraded")).detail(format!(
+            "{}\n\nAn apply doesn't restart an unhealthy workload. Run `homelabctl status {app}` for advice.",
+            lines.join("\n")
+        ))
+    })
+}
+
+/// Formats a finding with its reason in one line. The reason may quote a workload, so control characters are removed.
+pub(crate) fn describe_finding(finding: &Finding) -> String {
+    let reason = finding.reason.iter().map(|reason| format!(" ({reason})"));
+    format!("{}{}", finding.summary, reason.collect::<String>()).replace(char::is_control, " ")
 }

@@ -16,6 +16,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use domain::agent::report::health;
 use domain::app::observation::{self, MemberStatus, Observation, Workload};
 use domain::app::rollout::Inputs;
 use domain::app::rollout::has_every_workload;
@@ -270,8 +271,16 @@ impl App {
         read.state.set_attr("phase", phase.as_str());
         read.state.set_attr("revision", entry.revision);
         read.state.set_attr("executor", entry.executor.as_str());
+        let unhealthy = entry
+            .spec
+            .as_ref()
+            .map_or_else(Vec::new, |spec| health::problems(spec, &observation, false));
+        let reason = unhealthy.first().map(diagnose::describe_finding);
+        let last_error = Some(state::last_error(&record.work)).filter(|error| !error.is_null());
         read.state
-            .set_attr("last_error", state::last_error(&record.work));
+            .set_attr("last_error", last_error.unwrap_or_else(|| reason.into()));
+        read.diagnostics
+            .extend(diagnose::unhealthy(name, &unhealthy));
         // Warn if this provider can't parse the stored spec. The plan then uses the old state, and an apply fails.
         if let Err(refusal @ Refusal::Unreadable { .. }) =
             record.admission_state(name).check(&cluster.project)

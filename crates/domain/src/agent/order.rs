@@ -28,6 +28,8 @@ pub struct Order {
     pub backoff: Duration,
     pub limits: Limits,
     is_held: bool,
+    /// Whether the app needs no job now, and is not on hold.
+    pub(super) is_idle: bool,
 }
 
 impl Order {
@@ -56,6 +58,14 @@ pub enum Task {
         record: Box<AppRecord>,
         scope: Scope,
     },
+    /// Writes a rollout record that counts the restart, and then restarts an unhealthy workload.
+    Restart {
+        record: Box<AppRecord>,
+        work: Box<RolloutRecord>,
+        workload: String,
+        /// The time after which the workload is killed.
+        grace: Duration,
+    },
     /// Repairs the hosts files of a stack.
     SyncHosts { stack: String },
 }
@@ -69,6 +79,7 @@ impl Agent {
         self.schedule.retain(|key| match key {
             JobKey::App(app) => view.fleet.apps.contains_key(app),
             JobKey::Hosts(stack) => view.fleet.stacks.contains_key(stack),
+            JobKey::Restart => true,
         });
         let mut orders = BTreeMap::new();
         for (app, seen) in &view.apps {
@@ -79,6 +90,9 @@ impl Agent {
             let order = self.hosts_order(view, stack);
             orders.extend(order.map(|order| (JobKey::Hosts(stack.clone()), order)));
         }
+        let restart = self.restart(view, &orders);
+        let restart = self.order(&JobKey::Restart, Version(String::new()), restart);
+        orders.insert(JobKey::Restart, restart);
         orders
     }
 
@@ -95,6 +109,7 @@ impl Agent {
             version,
             limits: Limits::default(),
             is_held: false,
+            is_idle: false,
         }
     }
 
@@ -151,6 +166,7 @@ impl Agent {
         Some(Order {
             limits,
             is_held,
+            is_idle: !is_held && task.is_none(),
             ..self.order(&JobKey::App(app.to_owned()), version, task)
         })
     }
@@ -193,8 +209,8 @@ impl Agent {
             let (name, start) = (&workload.name, &workload.started_at);
             let recorded = record.work.stop_of(workload);
             let heard = self.stops.of(workload, revision).or_else(|| {
-                let delay =
-                    presumed_crash(spec, workload, seen, now).filter(|_| recorded.is_none())?;
+                let delay = presumed_crash(spec, workload, seen, &record.work, now)
+                    .filter(|_| recorded.is_none())?;
                 let fact = format!("no event says who stopped {name} after {start}");
                 self.timers.has_lasted(fact, delay).then(|| Stop {
                     by: StopCause::Itself,

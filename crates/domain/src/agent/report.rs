@@ -2,6 +2,7 @@
 //! come from Incus, so the report needs no running agent.
 
 mod app;
+pub mod health;
 
 use super::role::Agents;
 use super::{FleetView, RESYNC_INTERVAL};
@@ -158,11 +159,33 @@ fn report_address(
     report: &mut Report,
 ) {
     let agents = view.fleet.agent().and_then(|(name, _)| view.apps.get(name));
-    match agents.and_then(|agents| address::target(address, view.apps.get(app)?, agents)) {
-Some(target) => report.addresses.push(format!("The address {address} of app {app} leads to {}.", target.name_and_member())),
-None => report.problems.push(Finding::new(format!("No member answers for the address {address} of app {app}"),
-"Check that an agent runs on a member with a running replica, and that no other machine uses the address.")),
-}
+    let holders = Vec::from_iter(
+        agents
+            .into_iter()
+            .flat_map(|agents| address::holders(address, agents)),
+    );
+    let target = agents.and_then(|agents| address::target(address, view.apps.get(app)?, agents));
+    let subject = format!("the address {address} of app {app}");
+    if holders.len() > 1 {
+        report.problems.push(Finding::new(
+            format!("Several members answer for {subject}: {}", holders.join(", ")),
+            "Their agents don't hear each other, so clients may hear none of them. Check that the members are in one \
+             network, and that no switch or hypervisor filters ARP or MAC addresses.",
+        ));
+    } else if let Some(target) = target {
+        let target = target.name_and_member();
+        report.addresses.push(format!(
+            "The address {address} of app {app} leads to {target}."
+        ));
+    } else {
+        report.problems.push(Finding {
+            reason: view.reports.iter().find_map(|one| one.lan_error.clone()),
+            ..Finding::new(
+                format!("No member answers for {subject}"),
+                "Check that an agent runs on a member with a running replica, and that no other machine uses the address.",
+            )
+        });
+    }
 }
 
 fn report_cluster(view: &FleetView<'_>, report: &mut Report) {
@@ -187,6 +210,15 @@ fn report_cluster(view: &FleetView<'_>, report: &mut Report) {
                 "Check the member's power and network. `incus cluster list` shows why the member is not online.",
             )),
         }
+    }
+    for one in view.reports.iter().filter(|one| one.lan_error.is_some()) {
+        report.problems.push(Finding {
+            reason: one.lan_error.clone(),
+            ..Finding::new(
+                format!("Agent {} can't answer for the addresses of apps", one.agent),
+                "Correct the network of its member. The agent tries again every few seconds.",
+            )
+        });
     }
     if let Some(lead) = view
         .fleet

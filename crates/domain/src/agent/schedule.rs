@@ -15,6 +15,8 @@ pub enum JobKey {
     App(String),
     /// The hosts files of a stack.
     Hosts(String),
+    /// The restarts of unhealthy workloads. They share one key, so the whole fleet has one restart at a time.
+    Restart,
 }
 
 /// The result of a job.

@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use crate::app::observation::{Observation, Workload};
 use crate::app::preflight::is_true;
 use crate::app::spec::{AppSpec, AppType, Strategy};
-use crate::store::rollout_record::{Stop, StopCause};
+use crate::store::rollout_record::{RolloutRecord, Stop, StopCause};
 use crate::value::moment::Moment;
 
 /// How long a stateless workload stays off after a person has stopped it.
@@ -84,11 +84,16 @@ pub(super) fn presumed_crash(
     spec: &AppSpec,
     workload: &Workload,
     seen: &Observation,
+    work: &RolloutRecord,
     now: Moment,
 ) -> Option<Duration> {
     // Incus gives up after three attempts, for example if a folder is on a NAS that boots slowly.
     if seen.missed_autostart.contains(&workload.name) {
         return Some(AUTORESTART_TIMEOUT);
+    }
+    // The agent's restart has stopped the workload, but has failed to start it.
+    if work.is_restarting(workload) {
+        return Some(STOP_EVENT_DELAY);
     }
     // After a power cut the apps of a stack start in any order, and one may exit because its database isn't up yet.
     let is_recent = now.since(*seen.last_starts.get(&workload.name)?) < BOOT_WINDOW;

@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::app::spec::Replicas;
 use crate::app::spec::place::Place;
+use crate::health::Conditions;
 use crate::service::ServiceState;
 use crate::value::moment::Moment;
 
@@ -284,6 +285,9 @@ pub struct Observation {
     /// Which agent answers for which `service.address`, as pairs of agent and address.
     #[serde(skip)]
     pub announced: BTreeSet<(String, std::net::Ipv4Addr)>,
+    /// The health checks and endpoints that don't pass, according to the agents.
+    #[serde(skip)]
+    pub health: Conditions,
     /// The stopped workloads that were running when their member went down, and that Incus should have started again.
     #[serde(skip)]
     pub missed_autostart: BTreeSet<String>,

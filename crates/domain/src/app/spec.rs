@@ -32,8 +32,8 @@ use crate::image::Image;
 use crate::service::{Port, Service};
 
 pub use file::{File, FileSource};
-pub(crate) use health::milliseconds;
-pub use health::{CHECK_TIMEOUT, Check, HEALTHY_DEADLINE, Health, MIN_HEALTHY_TIME};
+pub use health::{CHECK_TIMEOUT, Check, HEALTHY_DEADLINE, Health, MIN_HEALTHY_TIME, OnFailure};
+pub(crate) use health::{MIN_INTERVAL, milliseconds};
 pub(crate) use kind::PER_NODE;
 pub use kind::{AppType, ParseReplicasError, Replicas, Strategy};
 pub use mount::{Mount, SHM, StackMount, Tmpfs};
@@ -263,11 +263,7 @@ impl AppSpec {
             replicas,
             image,
             workload: Template::default(),
-            health: Health {
-                check: Check::Running {},
-                min_healthy_time: MIN_HEALTHY_TIME,
-                healthy_deadline: HEALTHY_DEADLINE,
-            },
+            health: Health::default(),
             volumes: BTreeMap::new(),
             placement: None,
             live_migration: false,

@@ -1,14 +1,15 @@
 //! Decides which workload each member's network forward should target, and which forwards must change.
 //! Each member forwards to one of its own healthy replicas, because a forward can't leave its bridge.
 
-use core::cmp::Reverse;
+mod targets;
+
 use core::ops::RangeInclusive;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{ForwardKey, Port, Rule, Service, ServiceState, Transport, stable_hash};
 use crate::app::observation::{Observation, Status, Workload};
 use crate::app::rollout::Inputs;
-use crate::app::spec::Strategy;
+use crate::health::Verdict;
 use crate::store::rollout_record::RolloutRecord;
 use crate::value::moment::Moment;
 
@@ -66,7 +67,7 @@ impl Router<'_> {
         wanted.retain(|listen, rules| {
             let share = shares.get(listen);
             let is_right = share.is_some_and(|share| !share.is_pending && share.rules == *rules);
-            !is_right
+            (!is_right || rules.iter().any(|rule| self.unrepaired(rule).is_some()))
                 && is_reachable(self.inputs.observation, listen)
                 && listen
                     .member
@@ -96,83 +97,25 @@ impl Router<'_> {
         wanted.into_iter().map(route).collect()
     }
 
+    /// Returns the failure of a rule's endpoint, unless the forward was written again after it.
+    pub(crate) fn unrepaired(&self, rule: &Rule) -> Option<(Verdict, Moment)> {
+        let condition = self
+            .inputs
+            .observation
+            .health
+            .endpoints
+            .get(&rule.workload)?;
+        let failure = (condition.verdict, condition.since);
+        let is_lost = matches!(condition.verdict, Verdict::Misrouted | Verdict::Blocked);
+        (is_lost && self.inputs.work.rewrites.get(&rule.workload) != Some(&failure))
+            .then_some(failure)
+    }
+
     /// Returns a workload that should get traffic but can't, because the workload or its member has no IP address.
     pub(crate) fn without_address(&self) -> Option<&Workload> {
         let service = self.inputs.spec.service.as_ref()?;
         let mut targets = self.targets(service, &[]).into_values();
         targets.find(|one| one.status == Status::Running && self.rules(service, one).is_none())
-    }
-
-    /// Returns the workload that should get the traffic on each member.
-    fn targets(
-        &self,
-        service: &Service,
-        on_trial: &[&Workload],
-    ) -> BTreeMap<&Option<String>, &Workload> {
-        let workloads = &self.inputs.observation.workloads;
-        let current = self.service_state.targets();
-        let serving = self
-            .service_state
-            .rules()
-            .filter(|(_, rule)| !rule.is_check);
-        let in_place: BTreeSet<_> = serving
-            .map(|(listen, rule)| (&listen.member, &rule.workload))
-            .collect();
-        let runs = |one: &Workload| one.status == Status::Running;
-        let is_proven = |one: &Workload| {
-            let has_passed = one.healthy_since.is_some() && !self.work.is_on_trial(one);
-            runs(one) && !self.work.is_pending_delete(one) && (self.work.serves(one) || has_passed)
-        };
-        let nothing_else_serves = self.inputs.spec.r#type.strategy() == Strategy::StopReplace
-            || !workloads.iter().any(is_proven);
-        let rank = |one: &Workload| {
-            let is_healthy = runs(one) && one.healthy_since.is_some();
-            // Prefer the forward's current target. Another replica may be on this member only because of an evacuation,
-            // and Incus stops such a replica when it moves the replica back.
-            let is_current = in_place.contains(&(&one.member, &one.name));
-            // A restarted workload takes the traffic from a healthy one only after it has passed its new trial.
-            let is_recovering =
-                self.inputs.work.serves(one) && on_trial.iter().any(|other| other.name == one.name);
-            (
-                is_proven(one) && !is_recovering,
-                is_healthy,
-                runs(one),
-                is_current,
-                Reverse(one.place.clone()),
-            )
-        };
-        let mut targets = BTreeMap::new();
-        for one in workloads {
-            let name = one.name.as_str();
-            // A stopped workload keeps its address, so the forward can keep pointing to it.
-            let may_serve =
-                is_proven(one) || current.contains(name) || (runs(one) && nothing_else_serves);
-            if may_serve && !self.leaving.contains(name) {
-                let best = targets.entry(&one.member).or_insert(one);
-                if rank(one) > rank(best) {
-                    *best = one;
-                }
-            }
-        }
-        for one in workloads.iter().filter(|one| self.has_proxy(service, one)) {
-            targets.remove(&one.member);
-        }
-        targets
-    }
-
-    /// Whether a workload that predates the service still has a `proxy` device that conflicts with the forward.
-    fn has_proxy(&self, service: &Service, workload: &Workload) -> bool {
-        let host = self.service_state.network.hosts.get(&workload.member);
-        let Some(address) = host.filter(|_| service.address.is_none()) else {
-            return false;
-        };
-        let nics = self.inputs.observation.nics.get(&workload.name);
-        let runs = workload.status == Status::Running;
-        let mut proxies = nics.into_iter().flat_map(|nics| &nics.proxies);
-        proxies.any(|proxy| {
-            let mut ports = service.ports.iter();
-            proxy.address() == Some(*address) || (runs && ports.any(|port| proxy.listens_on(*port)))
-        })
     }
 
     fn rules(&self, service: &Service, workload: &Workload) -> Option<(ForwardKey, Vec<Rule>)> {

@@ -12,6 +12,8 @@ use serde::{Deserialize, Serialize};
 use crate::app::observation::Workload;
 use crate::app::rollout::grace::Kill;
 use crate::app::spec::place::Place;
+use crate::health::Verdict;
+use crate::health::restart::Restarts;
 use crate::service::pins::FixedAddress;
 use crate::value::moment::Moment;
 
@@ -49,6 +51,12 @@ pub struct RolloutRecord {
     /// The workloads that the rollout of this revision had to kill.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub kills: Vec<Kill>,
+    /// The restarts after failed health checks, by instance name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub restarts: BTreeMap<String, Restarts>,
+    /// The failure of each workload's endpoint after which its forward was written again, by instance name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub rewrites: BTreeMap<String, (Verdict, Moment)>,
 }
 
 /// The rollout state of one place.

@@ -1,4 +1,4 @@
-//! Lets an agent without a NIC reach a TCP port, through a proxy device on its own container.
+//! Lets an agent reach a TCP port that its NIC doesn't reach, through a proxy device on its own container.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

@@ -315,7 +315,7 @@ async fn more_addresses(
 
 /// Returns the app's instances on which an Incus operation is running. Such an instance may still be unusable: during a
 /// create, Incus lists it only after the image download, and rejects requests for it until the image is unpacked.
-async fn busy_instances(
+pub(crate) async fn busy_instances(
     cluster: &Cluster,
     app: &str,
     work: &RolloutRecord,

@@ -15,8 +15,8 @@ use crate::cluster::Cluster;
 pub(crate) enum Dialer<'a> {
     /// Connects from this computer.
     Direct,
-    /// Connects through the cluster member that hosts the agent, because the agent has no route to the target.
-    Tunnel(&'a Cluster, &'a Acting),
+    /// Connects through the agent's NIC. If that doesn't reach the target, the agent's member connects instead.
+    Agent(&'a Cluster, &'a Acting),
 }
 
 impl Dialer<'_> {
@@ -26,7 +26,20 @@ impl Dialer<'_> {
         address: SocketAddr,
         limit: Duration,
     ) -> Result<(), TransportError> {
-        service::connect(address, &self.via(address).await?, limit).await
+        self.connect_via(address, Via::Direct, limit).await
+    }
+
+    /// Like [`Dialer::connect`], but `via` says whether a proxy device listens at `address`.
+    pub(crate) async fn connect_via(
+        self,
+        address: SocketAddr,
+        via: Via,
+        limit: Duration,
+    ) -> Result<(), TransportError> {
+        self.dial(address, via, |via| async move {
+            service::connect(address, &via, limit).await
+        })
+        .await
     }
 
     /// Sends a GET over plain HTTP.
@@ -36,17 +49,39 @@ impl Dialer<'_> {
         path: &str,
         limit: Duration,
     ) -> Result<Answer, TransportError> {
-        service::get(address, &self.via(address).await?, path, limit).await
+        self.dial(address, Via::Direct, |via| async move {
+            service::get(address, &via, path, limit).await
+        })
+        .await
     }
 
-    async fn via(self, address: SocketAddr) -> Result<Via, TransportError> {
-        let Self::Tunnel(cluster, agent) = self else {
-            return Ok(Via::Direct);
+    async fn dial<T, F>(
+        self,
+        address: SocketAddr,
+        via: Via,
+        attempt: impl Fn(Via) -> F,
+    ) -> Result<T, TransportError>
+    where
+        F: Future<Output = Result<T, TransportError>>,
+    {
+        let Self::Agent(cluster, agent) = self else {
+            return attempt(via).await;
         };
+        let (nic, machine) = (&agent.nic, address.ip());
+        if nic.may_reach(machine).await {
+            let error = match attempt(via).await {
+                Ok(answer) => return Ok(answer),
+                Err(error) => error,
+            };
+            if Box::pin(nic.is_conclusive(machine, &error)).await {
+                return Err(error);
+            }
+            nic.record_unreached(machine).await;
+        }
         let socket = agent.tunnels.to(cluster, &agent.own, address).await;
-        socket
-            .map(Via::Socket)
-            .map_err(|error| TransportError::Connect(std::io::Error::other(error)))
+        let socket =
+            socket.map_err(|error| TransportError::Connect(std::io::Error::other(error)))?;
+        attempt(Via::Socket(socket)).await
     }
 }
 

@@ -21,14 +21,14 @@ const NOT_FOUND: i64 = 127;
 /// running in the workload.
 const TIMEOUT_MARGIN: Duration = Duration::from_secs(15);
 
-/// Runs the health command and interprets its exit code.
+/// Runs the health command and interprets its exit code. Fails if Incus can't run the command.
 pub(super) async fn command(
     cluster: &Cluster,
     target: &ProbeTarget,
     command: &[String],
     timeout: Duration,
     secrets: &Secrets,
-) -> Probe {
+) -> Result<Probe, incus::Error> {
     let result = match run(cluster, target, bound(command, timeout), timeout).await {
         // The workload lacks either the command or `timeout`. Retry without `timeout`, although nothing can then stop a
         // command that hangs.
@@ -37,14 +37,13 @@ pub(super) async fn command(
         }
         result => result,
     };
-    match result {
-        Some(Ok(outcome)) => answer(&outcome, timeout, secrets),
-        Some(Err(error)) => Probe::Unhealthy(error.to_string()),
+    Ok(match result.transpose()? {
+        Some(outcome) => answer(&outcome, timeout, secrets),
         None => Probe::Unhealthy(format!(
             "the health command did not end within {}, and could not be stopped",
             domain::value::duration::format(timeout)
         )),
-    }
+    })
 }
 
 async fn run(

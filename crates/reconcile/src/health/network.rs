@@ -7,6 +7,7 @@ use std::net::SocketAddr;
 use domain::app::observation::Probe;
 use domain::app::spec::secret::{Secrets, redact};
 use incus::error::TransportError;
+use incus::service::Answer;
 
 use super::{Access, ProbeTarget, quoted, running};
 use crate::cluster::Cluster;
@@ -27,22 +28,25 @@ pub(super) async fn http(
         Err(why) => return Some(Probe::Unhealthy(why)),
     };
     let request = format!("GET http://{address}{path} of {}", target.name);
-    let answer = match dialer.get(address, path, limit).await {
-        Ok(answer) => answer,
-        Err(error) => return Some(Probe::Unhealthy(describe_error(&request, &error))),
-    };
+    Some(match dialer.get(address, path, limit).await {
+        Ok(answer) => judge(&request, &answer, secrets),
+        Err(error) => failure(dialer, &request, &error),
+    })
+}
+
+pub(super) fn judge(request: &str, answer: &Answer, secrets: &Secrets) -> Probe {
     if answer.status.is_success() || answer.status.is_redirection() {
-        return Some(Probe::Healthy);
+        return Probe::Healthy;
     }
     // Redact before truncating: `redact` would miss a secret that is cut in half.
     let body = redact(&answer.body, secrets);
     // Collapse a multi-line error page into one line.
     let words: Vec<&str> = body.split_whitespace().collect();
-    Some(Probe::Unhealthy(format!(
+    Probe::Unhealthy(format!(
         "{request} answered {}{}",
         answer.status,
         quoted(&words.join(" "))
-    )))
+    ))
 }
 
 /// Checks that the port accepts a TCP connection.
@@ -61,13 +65,13 @@ pub(super) async fn tcp(
         Ok(()) => Probe::Healthy,
         Err(error) => {
             let request = format!("connecting to {address} of {}", target.name);
-            Probe::Unhealthy(describe_error(&request, &error))
+            failure(dialer, &request, &error)
         }
     })
 }
 
 /// Returns the address to check, or the reason why the workload has none. Returns `None` if Incus did not answer.
-async fn address(
+pub(super) async fn address(
     cluster: &Cluster,
     target @ ProbeTarget {
         name, nics, access, ..
@@ -91,17 +95,20 @@ async fn address(
     )
 }
 
-fn describe_error(request: &str, error: &TransportError) -> String {
+fn failure(dialer: Dialer<'_>, request: &str, error: &TransportError) -> Probe {
+    let mut message = describe_error(request, error);
+    if matches!(dialer, Dialer::Direct) && is_unreachable(error) {
+        message.push_str("; the provider checks from this machine, which may have no route to the workload's network");
+    }
+    Probe::Unhealthy(message)
+}
+
+pub(super) fn describe_error(request: &str, error: &TransportError) -> String {
     let mut message = format!("{request}: {error}");
     let mut cause = error.source();
     while let Some(error) = cause {
         message = format!("{message}: {error}");
         cause = error.source();
-    }
-    if is_unreachable(error) {
-        message.push_str(
-            "; the provider checks from this machine, which may have no route to the workload's network",
-        );
     }
     message
 }

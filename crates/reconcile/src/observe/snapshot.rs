@@ -10,7 +10,7 @@ use domain::app::observation::{Observation, ObservedVolume, Workload};
 use domain::app::rollout::Inputs;
 use domain::app::rollout::phase;
 use domain::app::spec::key;
-use domain::service::{ServiceState, routes};
+use domain::service::{Network, ServiceState, routes};
 use domain::store::rollout_record::RolloutRecord;
 use domain::value::moment::Moment;
 use incus::KnownCluster;
@@ -85,35 +85,41 @@ pub async fn read_basic(cluster: &Cluster) -> Result<Snapshot, Error> {
     })
 }
 
-/// Reads the service state of each app that may have forwards. Sends no request if there is no such app.
-async fn service_states(
-    cluster: &Cluster,
-    fleet: &Fleet,
-    listing: &Listing,
-) -> Result<BTreeMap<String, ServiceState>, Error> {
-    let concerned = fleet.apps.iter().filter_map(|(name, record)| {
-        let spec = record.entry.as_ref()?.spec.as_ref()?;
-        service::concerns(spec, &record.work).then_some(name)
-    });
-    let concerned: Vec<&String> = concerned.collect();
-    if concerned.is_empty() {
-        return Ok(BTreeMap::new());
-    }
-    let network = service::network(cluster, listing).await?;
-    let of_app = |name: &String| {
-        (
-            name.clone(),
-            service::of_app(Arc::clone(&network), &cluster.project, name),
-        )
-    };
-    Ok(concerned.into_iter().map(of_app).collect())
-}
-
 impl Snapshot {
-    /// Adds the network forwards, if an app has a service.
-    pub async fn with_forwards(mut self, cluster: &Cluster) -> Result<Self, Error> {
-        self.service_states = service_states(cluster, &self.fleet, &self.listing).await?;
-        Ok(self)
+    /// Adds the network forwards. Sends no request if no app has a service.
+    pub async fn with_forwards(self, cluster: &Cluster) -> Result<Self, Error> {
+        if self.apps_with_forwards().next().is_none() {
+            return Ok(self);
+        }
+        let network = service::network(cluster, &self.listing).await?;
+        Ok(self.with_network(&network, &cluster.project))
+    }
+
+    /// Adds network forwards that were read earlier.
+    #[must_use]
+    pub fn with_network(mut self, network: &Arc<Network>, project: &str) -> Self {
+        let of_app = |name: &String| {
+            (
+                name.clone(),
+                service::of_app(Arc::clone(network), project, name),
+            )
+        };
+        self.service_states = self.apps_with_forwards().map(of_app).collect();
+        self
+    }
+
+    /// Returns the bridges and network forwards, if the snapshot has them.
+    pub fn network(&self) -> Option<Arc<Network>> {
+        self.service_states
+            .values()
+            .next()
+            .map(|state| Arc::clone(&state.network))
+    }
+
+    fn apps_with_forwards(&self) -> impl Iterator<Item = &String> {
+        self.fleet.apps.iter().filter_map(|(name, record)| {
+            service::concerns(record.spec()?, &record.work).then_some(name)
+        })
     }
 
     /// Adds the volumes of apps and stacks.
@@ -144,6 +150,7 @@ impl Snapshot {
             apps,
             members: &self.listing.members,
             blocked: &self.listing.blocked,
+            reports: &self.listing.reports,
             project,
             now: self.at,
         }

@@ -32,6 +32,8 @@ pub(super) fn declared(object: &Value) -> Declared {
             check: given(health.attr("check"), check),
             min_healthy_time: text(health.attr("min_healthy_time")),
             healthy_deadline: text(health.attr("healthy_deadline")),
+            interval: text(health.attr("interval")),
+            on_failure: text(health.attr("on_failure")),
         }),
         service: given(object.attr("service"), |service| DeclaredService {
             ports: given(service.attr("ports"), list),

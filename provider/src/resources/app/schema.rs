@@ -172,9 +172,19 @@ fn health() -> Attribute {
             "How long the provider waits for a new generation to pass its health check before it deletes that \
              generation; `10m` if unset.",
         ),
+        duration("interval").describe(
+            "How often the agent runs the check after the rollout, and connects to the app's endpoints. Three failures \
+             in a row make a workload unhealthy, and two successes healthy. If unset, it is `30s` for `exec` and \
+             `heartbeat_file`, and `10s` for other checks. A change starts no rollout.",
+        ),
+        Attribute::string("on_failure").optional().describe(
+            "What the agent does with an unhealthy workload. With `report`, the default, it moves the traffic to a \
+             healthy replica, and `homelabctl status` names the workload. With `restart`, it also restarts the \
+             workload, with growing pauses. A change starts no rollout.",
+        ),
     ])
     .optional()
-    .describe("How the provider decides that a new generation is healthy.")
+    .describe("How the provider and the agent decide that a workload is healthy.")
 }
 
 fn checks() -> [Attribute; 5] {

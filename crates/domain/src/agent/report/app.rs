@@ -1,6 +1,6 @@
 //! Collects the problems and notes of one app for the status report.
 
-use super::{Finding, Report};
+use super::{Finding, Report, health};
 use crate::agent::FleetView;
 use crate::agent::order::{is_newer_than_agent, is_unfinished, retry_at};
 use crate::agent::stops::{Restart, restart};
@@ -71,6 +71,10 @@ pub(super) fn report(
     let mut problems = Vec::from_iter(app.unfinished_change());
     if !record.is_destroyed() {
         problems.extend(app.workload_problems());
+        problems.extend(health::problems(spec, seen, is_kept));
+        report
+            .notes
+            .extend(health::notes(seen, &record.work, view.now));
     }
     if problems.is_empty() {
         problems.extend(app.phase_problem());

@@ -23,7 +23,7 @@ pub enum Phase {
     Reverting,
     /// The last rollout failed, and the previous generation still serves.
     Reverted,
-    /// A workload is missing or does not run.
+    /// A workload is missing, does not run or is unhealthy.
     Degraded,
     /// A member doesn't answer, so the state of some workloads is unknown.
     Unknown,
@@ -50,10 +50,14 @@ impl Phase {
 }
 
 /// Returns the app's phase, which is the phase of the first replica that differs from the spec. If all replicas match
-/// but the network forwards don't, the phase is `Degraded`.
+/// but the network forwards don't, or if one is unhealthy, the phase is `Degraded`.
 pub fn of(inputs: &Inputs<'_>) -> Phase {
     match of_workloads(inputs) {
-        Phase::Serving if inputs.observation.is_misrouted => Phase::Degraded,
+        Phase::Serving
+            if inputs.observation.is_misrouted || inputs.observation.health.has_failure() =>
+        {
+            Phase::Degraded
+        }
         phase => phase,
     }
 }
@@ -63,7 +67,7 @@ pub fn has_work(inputs: &Inputs<'_>) -> bool {
     inputs.observation.is_misrouted || workloads_need_steps(inputs)
 }
 
-/// Like [`of`], but ignores network forwards.
+/// Like [`of`], but ignores network forwards and the health after the rollout.
 pub(crate) fn of_workloads(inputs: &Inputs<'_>) -> Phase {
     let Inputs {
         spec,

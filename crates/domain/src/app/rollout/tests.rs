@@ -4,6 +4,7 @@
 mod cases;
 mod exclusive;
 mod forecasts;
+mod health;
 mod late;
 mod machines;
 mod phases;

@@ -30,12 +30,15 @@ pub const INSTANCE_VARIABLE: &str = "AGENT_INSTANCE_NAME";
 /// The NIC through which an agent answers ARP on the LAN. The device and its interface have the same name.
 pub const LAN_NIC: &str = "homelab-lan";
 
+/// The NIC on the agents' own bridge, through which an agent checks workloads.
+pub const BRIDGE_NIC: &str = "homelab-nat";
+
 /// The name prefix of the proxy devices through which an agent's member connects for it.
 pub const TUNNEL_PREFIX: &str = "homelab-tunnel-";
 
 /// Whether an agent adds the device with this name to its own container while it runs.
 pub fn is_runtime_device(name: &str) -> bool {
-    name == LAN_NIC || name.starts_with(TUNNEL_PREFIX)
+    [LAN_NIC, BRIDGE_NIC].contains(&name) || name.starts_with(TUNNEL_PREFIX)
 }
 
 /// Returns the image of an agent app that declares none.

@@ -145,6 +145,8 @@ pub struct DeclaredHealth {
     pub check: Given<DeclaredCheck>,
     pub min_healthy_time: Given<String>,
     pub healthy_deadline: Given<String>,
+    pub interval: Given<String>,
+    pub on_failure: Given<String>,
 }
 
 /// The attribute `health.check`.
@@ -219,7 +221,7 @@ impl Declared {
             workload.map(|one| type_specific::default_agent_profiles(one, image.as_ref()));
         image::check_kind(image.as_ref(), workload.as_ref(), &mut issues);
         process::check_image(self, image.as_ref(), &mut issues);
-        let health = health::read(&self.health, &mut issues);
+        let health = health::read(&self.health, r#type, &mut issues);
         let service = service::read(&self.service, r#type, &mut issues);
         let volumes = volume::read(self, r#type, &mut issues);
         exclusive::check(self, r#type, replicas, &mut issues);

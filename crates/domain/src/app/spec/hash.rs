@@ -42,7 +42,7 @@ impl AppSpec {
             secrets_revision: _,
             adopts: _,
         } = self;
-        let required = (r#type, hashed_image(image), workload, health);
+        let required = (r#type, hashed_image(image), workload, hashed_health(health));
         let optional = Optional {
             volumes,
             placement: placement.as_ref().and_then(hashed_placement),
@@ -125,6 +125,23 @@ fn hashed_image(image: &Image) -> Image {
     }
 }
 
+fn hashed_health(health: &Health) -> Health {
+    // `interval` and `on_failure` are not hashed, because they apply only after the rollout.
+    let Health {
+        check,
+        min_healthy_time,
+        healthy_deadline,
+        interval: _,
+        on_failure: _,
+    } = health;
+    Health {
+        check: check.clone(),
+        min_healthy_time: *min_healthy_time,
+        healthy_deadline: *healthy_deadline,
+        ..Health::default()
+    }
+}
+
 fn hashed_placement(placement: &Placement) -> Option<Placement> {
     // `placement.member` is not hashed, because it affects only where new workloads are created.
     let Placement { group, member: _ } = placement;
@@ -164,11 +181,6 @@ fn hashed_whole(
         working_dir: _,
         stop_signal: _,
     }: Process,
-    Health {
-        check: _,
-        min_healthy_time: _,
-        healthy_deadline: _,
-    }: Health,
     Volume {
         class: _,
         pool: _,

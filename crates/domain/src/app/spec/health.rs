@@ -12,7 +12,10 @@ pub const HEALTHY_DEADLINE: Duration = Duration::from_secs(600);
 /// The default timeout of a health command, and the fixed timeout of HTTP and TCP checks.
 pub const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The conditions under which a new workload counts as healthy.
+/// The lowest `interval`.
+pub(crate) const MIN_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The conditions under which a workload counts as healthy.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Health {
@@ -26,6 +29,54 @@ pub struct Health {
     #[serde(with = "milliseconds")]
     #[schemars(with = "u64")]
     pub healthy_deadline: Duration,
+    /// The time between two checks after the rollout, in milliseconds. The default depends on the kind of check.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub interval: Option<u64>,
+    /// What the agent does with an unhealthy workload.
+    #[serde(default, skip_serializing_if = "OnFailure::is_default")]
+    pub on_failure: OnFailure,
+}
+
+impl Default for Health {
+    fn default() -> Self {
+        Self {
+            check: Check::Running {},
+            min_healthy_time: MIN_HEALTHY_TIME,
+            healthy_deadline: HEALTHY_DEADLINE,
+            interval: None,
+            on_failure: OnFailure::Report,
+        }
+    }
+}
+
+impl Health {
+    /// Returns the time between two checks after the rollout. Checks that go through Incus cost more, and run less often.
+    pub fn check_interval(&self) -> Duration {
+        let default = match self.check {
+            Check::Exec { .. } | Check::HeartbeatFile { .. } => Duration::from_secs(30),
+            Check::Running {} | Check::Http { .. } | Check::Tcp { .. } => Duration::from_secs(10),
+        };
+        self.interval
+            .map_or(default, Duration::from_millis)
+            .max(MIN_INTERVAL)
+    }
+}
+
+/// The agent's reaction to an unhealthy workload. Traffic leaves the workload in either case.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum OnFailure {
+    /// The status shows the workload.
+    #[default]
+    Report,
+    /// The agent also restarts the workload.
+    Restart,
+}
+
+impl OnFailure {
+    pub(crate) fn is_default(&self) -> bool {
+        *self == Self::default()
+    }
 }
 
 /// A kind of health check.

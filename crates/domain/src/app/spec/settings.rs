@@ -87,6 +87,11 @@ impl AppSpec {
             (self.member().is_some(), plain("placement.member")),
             (self.stack.is_some(), plain("stack")),
             (!self.aliases.is_empty(), plain("aliases")),
+            (self.health.interval.is_some(), plain("health.interval")),
+            (
+                !self.health.on_failure.is_default(),
+                plain("health.on_failure"),
+            ),
         ]
         .into_iter()
         .filter_map(|(is_set, setting)| is_set.then_some(setting))

@@ -60,6 +60,7 @@ impl Rollout<'_> {
         Passes::run(&mut self, Goal::Removed(&mut removal)).await?;
         if self.spec.r#type == AppType::Agent {
             retry_transient(|| store::lead::clear(self.cluster())).await?;
+            service::bridge::delete(self.cluster(), &self.spec.name).await;
         }
         retry_transient(|| store::clear(self.cluster(), Kind::App, &self.spec.name, self.revision))
             .await?;

@@ -22,6 +22,7 @@ pub(super) fn succeeded(cluster: &Cluster, planned: Value, app: &App) -> Applied
             &app.record.work,
             clock::now(),
         )),
+        _ if app.observation.health.has_failure() => Phase::Degraded,
         _ => Phase::Serving,
     };
     let state = completed(planned, app, phase);

@@ -29,6 +29,10 @@ impl Pass<'_> {
         };
         let routes = router.changes(&self.candidates(), self.now);
         let without_address = router.without_address().map(Workload::name_and_member);
+        let rules = routes.iter().flat_map(|route| &route.rules);
+        let rewrites: Vec<_> = rules
+            .filter_map(|rule| Some((rule.workload.clone(), router.unrepaired(rule)?)))
+            .collect();
         let deletes = !router.leaving.is_empty();
         let has_forwards = !routes.is_empty()
             || service_state
@@ -53,6 +57,12 @@ impl Pass<'_> {
             if deletes || decision.next != Next::Again {
                 decision = self.with_steps(Vec::new());
             }
+            let failing = &self.observation.health.endpoints;
+            decision
+                .work
+                .rewrites
+                .retain(|name, _| failing.contains_key(name));
+            decision.work.rewrites.extend(rewrites);
             let step = Step::Forward { routes };
             decision.work.decided.push(step.to_string());
             decision.steps.push(step);

@@ -9,11 +9,11 @@ use crate::service::{
     Bridge, DRAIN, Network, Nic, ParsePortError, Port, Rule, Service, ServiceState, check, routes,
 };
 
-fn port(text: &str) -> Port {
+pub(super) fn port(text: &str) -> Port {
     text.parse().expect("a port")
 }
 
-fn spec_with_service(declared: &str, ports: &str) -> AppSpec {
+pub(super) fn spec_with_service(declared: &str, ports: &str) -> AppSpec {
     let service = Service {
         ports: vec![port(ports)],
         drain: DRAIN,
@@ -27,7 +27,7 @@ fn spec_with_service(declared: &str, ports: &str) -> AppSpec {
 
 /// Builds a cluster of two members. The workloads have fixed addresses in 10.0.0.0/29, and port 80 is forwarded to
 /// those in `targets`.
-fn service_fixture(declared: &str, workloads: &str, targets: &str) -> Fixture {
+pub(super) fn service_fixture(declared: &str, workloads: &str, targets: &str) -> Fixture {
     let mut there = fixture_with(spec_options(declared), workloads);
     let observation = &mut there.observation;
     let mut network = Network::default();
@@ -96,7 +96,7 @@ fn service_fixture(declared: &str, workloads: &str, targets: &str) -> Fixture {
     there
 }
 
-fn service_state(there: &mut Fixture) -> &mut ServiceState {
+pub(super) fn service_state(there: &mut Fixture) -> &mut ServiceState {
     there
         .observation
         .service_state
@@ -104,7 +104,7 @@ fn service_state(there: &mut Fixture) -> &mut ServiceState {
         .expect("a service state")
 }
 
-fn steps(spec: &AppSpec, there: &Fixture) -> String {
+pub(super) fn steps(spec: &AppSpec, there: &Fixture) -> String {
     let route = |route: &routes::Route| {
         let rule = |rule: &Rule| format!(" {}:{}", rule.workload, rule.port.target);
         let rules: String = route.rules.iter().map(rule).collect();
@@ -334,6 +334,7 @@ fn an_address_goes_to_a_member_with_a_running_replica() {
             ["m1", "m2"].map(|member| {
                 let duties = crate::address::candidacies(
                     &there.observation,
+                    &Observation::default(),
                     &Some(member.to_owned()),
                     DRAIN,
                 );
@@ -376,9 +377,14 @@ fn a_member_takes_an_address_later_while_its_forward_is_being_written() {
         {
             share.is_pending = is_pending;
         }
-        crate::address::candidacies(&there.observation, &Some("m2".to_owned()), DRAIN)[0]
-            .1
-            .rank
+        crate::address::candidacies(
+            &there.observation,
+            &Observation::default(),
+            &Some("m2".to_owned()),
+            DRAIN,
+        )[0]
+        .1
+        .rank
     });
     assert!(whole < pending);
 }

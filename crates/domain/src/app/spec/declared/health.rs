@@ -3,12 +3,21 @@
 use core::time::Duration;
 
 use super::{DeclaredHealth, check};
-use crate::app::spec::{HEALTHY_DEADLINE, Health, MIN_HEALTHY_TIME};
+use crate::app::spec::{
+    AppType, HEALTHY_DEADLINE, Health, MIN_HEALTHY_TIME, MIN_INTERVAL, OnFailure,
+};
 use crate::value::duration;
 use crate::value::given::Given;
 use crate::value::issue::{Issue, Step};
 
-pub(super) fn read(given: &Given<DeclaredHealth>, issues: &mut Vec<Issue>) -> Option<Health> {
+/// The highest `interval`.
+const MAX_INTERVAL: Duration = Duration::from_secs(24 * 60 * 60);
+
+pub(super) fn read(
+    given: &Given<DeclaredHealth>,
+    r#type: Option<AppType>,
+    issues: &mut Vec<Issue>,
+) -> Option<Health> {
     let absent = DeclaredHealth::default();
     let health = match given {
         Given::Absent => &absent,
@@ -42,11 +51,65 @@ pub(super) fn read(given: &Given<DeclaredHealth>, issues: &mut Vec<Issue>) -> Op
             ),
         ));
     }
+    let interval = read_interval(&health.interval, issues);
+    let on_failure = read_on_failure(&health.on_failure, issues);
+    for (name, given) in [
+        ("interval", &health.interval),
+        ("on_failure", &health.on_failure),
+    ] {
+        if r#type == Some(AppType::Agent) && *given != Given::Absent {
+            issues.push(Issue::new(
+                attribute_path(&["health", name]),
+                format!("The agent app has no `health.{name}`"),
+                "The agents check other apps, and Incus restarts an agent that ends. Set the attribute on the app that it is for.",
+            ));
+        }
+    }
     Some(Health {
+        interval: interval?,
+        on_failure: on_failure?,
         check: check?,
         min_healthy_time: min_healthy_time?,
         healthy_deadline: healthy_deadline?,
     })
+}
+
+/// Returns the interval in milliseconds, or `Some(None)` if it is unset.
+fn read_interval(given: &Given<String>, issues: &mut Vec<Issue>) -> Option<Option<u64>> {
+    let path = ["health", "interval"];
+    let interval = read_duration(given, MIN_INTERVAL, &path, issues)?;
+    if !(MIN_INTERVAL..=MAX_INTERVAL).contains(&interval) {
+        issues.push(Issue::new(
+            attribute_path(&path),
+            "The health interval is out of range",
+            format!(
+                "`interval` is {}. Choose a time from `1s` to `24h`.",
+                duration::format(interval)
+            ),
+        ));
+    }
+    Some(
+        u64::try_from(interval.as_millis())
+            .ok()
+            .filter(|_| *given != Given::Absent),
+    )
+}
+
+fn read_on_failure(given: &Given<String>, issues: &mut Vec<Issue>) -> Option<OnFailure> {
+    match given {
+        Given::Absent => Some(OnFailure::Report),
+        Given::Unknown => None,
+        Given::Known(text) if text == "report" => Some(OnFailure::Report),
+        Given::Known(text) if text == "restart" => Some(OnFailure::Restart),
+        Given::Known(text) => {
+            issues.push(Issue::new(
+                attribute_path(&["health", "on_failure"]),
+                "The reaction to a failed health check is unknown",
+                format!("`on_failure` is {text:?}. Write \"report\" or \"restart\"."),
+            ));
+            None
+        }
+    }
 }
 
 /// Reads a duration and truncates it to milliseconds, as it is stored. Otherwise a third of a second would differ from

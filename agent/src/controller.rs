@@ -1,0 +1,180 @@
+//! The agent's control loop. A pass reads a snapshot of the fleet, lets `domain::agent` decide, and starts a job for
+//! each app that needs one. Incus events trigger the next pass.
+//!
+//! A pass never waits for a rollout, so one slow app delays neither the other apps nor the heartbeat.
+
+mod wait;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use domain::agent::role::Role;
+use domain::agent::{Agent, READ_TIMEOUT, RETRY_INTERVAL, UnreliableRead};
+use domain::service::Network;
+use reconcile::agent;
+use reconcile::cluster::Cluster;
+use reconcile::observe::snapshot::{self, Snapshot};
+use reconcile::store::lead;
+use tokio::time::{Instant, timeout};
+
+use crate::Config;
+use crate::address::Addresses;
+use crate::events::Events;
+use crate::health::Monitor;
+use crate::jobs::Jobs;
+
+/// After an event, the agent waits this long, so that a burst of events triggers only one pass.
+const DEBOUNCE: Duration = Duration::from_millis(200);
+
+/// After a boot, Incus adds the sockets late and answers only when it has started. Until then, failed passes are normal.
+const STARTUP_TIME: Duration = Duration::from_secs(60);
+
+/// Why a pass was not completed.
+#[derive(Debug, thiserror::Error)]
+enum Error {
+    #[error(transparent)]
+    UnreliableRead(#[from] UnreliableRead),
+    #[error("{}", .0.describe())]
+    Cluster(#[from] reconcile::error::Error),
+}
+
+struct Controller<'a> {
+    config: Config,
+    cluster: Cluster,
+    agent: Agent,
+    jobs: Jobs,
+    monitor: Monitor,
+    addresses: &'a Addresses,
+    started_at: Instant,
+    /// The name prefix of all agent instances.
+    prefix: String,
+    /// This agent's member; `None` on a standalone server.
+    member: Option<String>,
+    is_acting: bool,
+    /// The network forwards of the last pass. `None` if an event has reported a change since.
+    network: Option<Arc<Network>>,
+}
+
+/// Runs passes for ever.
+pub(crate) async fn run(config: Config, jobs: Jobs, monitor: Monitor, addresses: &Addresses) {
+    let mut events = Events::listen(config.clone(), Arc::clone(&addresses.lan));
+    let mut this = Controller {
+        cluster: config.cluster(),
+        agent: Agent::new(&config.instance),
+        jobs,
+        monitor,
+        addresses,
+        started_at: Instant::now(),
+        prefix: config.instance.clone(),
+        member: None,
+        is_acting: false,
+        network: None,
+        config,
+    };
+    let (mut failures, mut has_connected) = (0_u32, false);
+    loop {
+        let wait = match this.pass().await {
+            Ok(wait) => {
+                if core::mem::take(&mut failures) > 0 && has_connected {
+                    tracing::info!("the cluster answers again");
+                }
+                has_connected = true;
+                wait
+            }
+            Err(error) => {
+                failures = failures.saturating_add(1);
+                if has_connected || this.started_at.elapsed() > STARTUP_TIME {
+                    if failures.is_power_of_two() {
+                        tracing::warn!(
+                            "the pass has failed ({failures} in a row), retrying: {error}"
+                        );
+                    }
+                } else if failures == 1 {
+                    tracing::info!("waiting for Incus");
+                }
+                this.agent.reset_timers();
+                this.network = None;
+                this.addresses.on_read_failure();
+                // Build a new client, because the certificate or version of Incus may have changed.
+                this.cluster = this.config.cluster();
+                match error {
+                    // The read has timed out. Retry almost at once, because clients may be waiting for an app's address
+                    // to move to this member.
+                    Error::UnreliableRead(UnreliableRead::Slow) if addresses.are_used() => DEBOUNCE,
+                    _ => RETRY_INTERVAL.min(Duration::from_secs(failures.into())),
+                }
+            }
+        };
+        this.wait(&mut events, wait).await;
+    }
+}
+
+impl Controller<'_> {
+    /// Runs one pass. Returns the longest time to wait before the next one.
+    async fn pass(&mut self) -> Result<Duration, Error> {
+        let (cluster, read_start) = (&self.cluster, Instant::now());
+        let snapshot = timeout(READ_TIMEOUT, self.read_snapshot())
+            .await
+            .map_err(|_| UnreliableRead::Slow)??;
+        let took = read_start.elapsed();
+        let view = snapshot.view(&cluster.project);
+        let pass = self.agent.pass(&view, took, self.started_at.elapsed())?;
+        self.addresses.update(cluster, &view, &pass);
+        self.monitor.update(cluster, &view, &pass);
+        self.network = snapshot.network();
+        self.member.clone_from(&pass.own.member);
+        self.prefix = format!("{}-", pass.app);
+        let is_acting = matches!(pass.role, Role::Act(_));
+        if core::mem::replace(&mut self.is_acting, is_acting) != is_acting {
+            tracing::info!(
+                "this agent {}",
+                if is_acting {
+                    "is now the acting agent"
+                } else {
+                    "is no longer the acting agent"
+                }
+            );
+        }
+        self.jobs.update(
+            cluster,
+            snapshot.fleet.lead_revision,
+            &pass.own,
+            pass.orders,
+        );
+        if pass.is_first {
+            agent::mark_ready(cluster, &pass.own).await?;
+        }
+        agent::delete_expired(cluster, &pass.expired).await?;
+        let number = snapshot.fleet.lead_revision;
+        match &pass.role {
+            Role::Follow | Role::Act(None) => {}
+            Role::Act(Some(heartbeat)) => lead::count(cluster, number, heartbeat).await?,
+            Role::Claim(next) => {
+                match lead::claim(cluster, number + 1, next).await {
+                    Ok(()) => tracing::info!("{} has the role of the acting agent", next.instance),
+                    Err(error) if error.is_overtaken() => {}
+                    Err(error) => return Err(error.into()),
+                }
+                return Ok(DEBOUNCE);
+            }
+        }
+        self.jobs.clean_up(cluster, &pass.own).await;
+        Ok(pass.wait)
+    }
+
+    /// Reads the fleet. A standby agent needs the network forwards only for its checks, and so reads them only after a
+    /// change, unless an app has a `service.address`.
+    async fn read_snapshot(&self) -> Result<Snapshot, Error> {
+        let snapshot = snapshot::read_basic(&self.cluster).await?;
+        let fleet = &snapshot.fleet;
+        let is_lead = fleet
+            .lead
+            .as_ref()
+            .is_some_and(|lead| lead.instance == self.config.instance);
+        let needs_current = is_lead || fleet.with_addresses().next().is_some();
+        Ok(match self.network.as_ref().filter(|_| !needs_current) {
+            Some(network) => snapshot.with_network(network, &self.cluster.project),
+            None => snapshot.with_forwards(&self.cluster).await?,
+        })
+    }
+}

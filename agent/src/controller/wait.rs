@@ -1,0 +1,82 @@
+//! Waits between two passes, and decides which events start the next one.
+
+use std::time::Duration;
+
+use reconcile::context::clock;
+use tokio::time::{Instant, sleep_until};
+
+use super::{Controller, DEBOUNCE};
+use crate::events::{AgentEvent, Events};
+
+/// A pass follows this long after a workload on the agent's member has changed, so that its checks begin.
+const CHECK_DELAY: Duration = Duration::from_secs(3);
+
+impl Controller<'_> {
+    /// Waits for `time`, or until something happens that needs a pass.
+    pub(super) async fn wait(&mut self, events: &mut Events, time: Duration) {
+        let mut until = Instant::now() + time;
+        loop {
+            let delay = tokio::select! {
+                biased;
+                Some(event) = events.next() => {
+                    let is_here = self.is_here(&event);
+                    self.handle(event).then_some(DEBOUNCE).or(is_here.then_some(CHECK_DELAY))
+                }
+                Some((key, version, action)) = self.jobs.next() => {
+                    self.agent.schedule.finish(key, version, action, self.started_at.elapsed());
+                    Some(DEBOUNCE)
+                }
+                () = self.addresses.lan.silence.notified() => Some(DEBOUNCE),
+                () = sleep_until(until) => return,
+            };
+            if let Some(delay) = delay {
+                until = until.min(Instant::now() + delay);
+            }
+        }
+    }
+
+    /// Whether an event reports a start or a change of a workload on this agent's member.
+    fn is_here(&self, event: &AgentEvent) -> bool {
+        let (AgentEvent::Started { instance, member } | AgentEvent::Updated { instance, member }) =
+            event
+        else {
+            return false;
+        };
+        !instance.starts_with(&self.prefix) && self.member.as_ref().is_none_or(|own| own == member)
+    }
+
+    /// Handles an event. Returns whether it needs a pass at once. Standby agents ignore most events about apps, unless
+    /// an address may have to move.
+    fn handle(&mut self, event: AgentEvent) -> bool {
+        let has_addresses = self.addresses.are_used();
+        let is_concerned = self.is_acting || has_addresses;
+        match event {
+            AgentEvent::Stopped { instance, by } => {
+                self.agent.stops.record_stop(&instance, by, clock::now());
+                is_concerned || instance.starts_with(&self.prefix)
+            }
+            AgentEvent::Started { instance, .. } => {
+                self.agent.stops.forget(&instance);
+                has_addresses || instance.starts_with(&self.prefix)
+            }
+            AgentEvent::Deleted(instance) => {
+                self.agent.stops.forget(&instance);
+                is_concerned
+            }
+            // An agent may have marked itself as ready, or published the health of its workloads.
+            AgentEvent::Updated { instance, .. } => {
+                is_concerned && instance.starts_with(&self.prefix)
+            }
+            AgentEvent::Changed => is_concerned,
+            AgentEvent::Role | AgentEvent::Network => {
+                self.network = None;
+                true
+            }
+            AgentEvent::Gap => {
+                self.agent.stops.forget_crashes();
+                (self.cluster, self.network) = (self.config.cluster(), None);
+                true
+            }
+        }
+    }
+}

@@ -1,0 +1,46 @@
+//! Restarts an unhealthy workload.
+
+use core::time::Duration;
+
+use domain::store::rollout_record::RolloutRecord;
+use incus::instance::{self, Action};
+
+use crate::app::rollout::{Rollout, busy_instances};
+use crate::context::Context;
+use crate::error::Error;
+use crate::store::AppRecord;
+
+/// Stores `work`, and restarts the workload. Kills it if it doesn't stop within `grace`.
+///
+/// Incus does both halves of a restart in one operation, so the workload also starts if the agent dies meanwhile.
+pub(super) async fn run(
+    context: &Context,
+    record: &AppRecord,
+    work: RolloutRecord,
+    workload: &str,
+    grace: Duration,
+) -> Result<(), Error> {
+    let (cluster, Some(spec)) = (&context.cluster, record.spec()) else {
+        return Ok(());
+    };
+    // A person may be stopping or moving the workload, which then fails its checks.
+    if busy_instances(cluster, &spec.name, &work)
+        .await?
+        .contains(workload)
+    {
+        return Ok(());
+    }
+    let mut rollout = Rollout::new(context, spec, record);
+    rollout.record(work).await?;
+    tracing::warn!("restarting {workload}, because its health check fails");
+    let restart =
+        |force| instance::set_state(&cluster.project, workload, Action::Restart, grace, force);
+    let fence = rollout.fence();
+    match fence.finish(restart(false)).await {
+        Err(Error::Incus(error)) if !(error.is_interrupted() || error.is_busy()) => {
+            tracing::warn!("killing {workload}, because it has not stopped: {error}");
+            fence.finish(restart(true)).await.map(drop)
+        }
+        result => result.map(drop),
+    }
+}

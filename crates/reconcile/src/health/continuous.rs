@@ -1,0 +1,189 @@
+//! Runs the checks that an agent repeats after the rollout. A healthy `http` or `tcp` check sends no request to Incus.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use domain::app::observation::Probe;
+use domain::app::spec::{CHECK_TIMEOUT, Check};
+use domain::health::tally::Outcome;
+use domain::health::target::{ForwardedPort, Method, Target, WorkloadCheck};
+use incus::error::TransportError;
+use incus::service::{self, Via};
+use tokio::sync::Semaphore;
+
+use super::network::{self, describe_error};
+use super::{ProbeTarget, exec, heartbeat};
+use crate::agent::Nic;
+use crate::cluster::Cluster;
+use crate::context::clock;
+use crate::service::CONNECT_TIMEOUT;
+
+/// The limits for concurrent checks. They bound the agent's memory and the load on Incus if all checks hang.
+const MAX_CONNECTIONS: usize = 256;
+const MAX_COMMANDS: usize = 16;
+const MAX_STATE_READS: usize = 4;
+
+/// A failing check reads the workload's address again before its third failure, and then once in this many failures.
+const ADDRESS_REFRESH: u32 = 30;
+
+const NO_ANSWER: &str = "Incus did not answer";
+
+/// Runs the checks of one agent.
+pub struct Checker {
+    cluster: Cluster,
+    nic: Arc<Nic>,
+    connections: Semaphore,
+    commands: Semaphore,
+    state_reads: Semaphore,
+}
+
+/// The address of a workload, which one check keeps between its runs.
+#[derive(Debug, Default)]
+pub struct CachedAddress {
+    /// The address, or why the workload has none.
+    address: Option<Result<SocketAddr, String>>,
+    failures: u32,
+}
+
+impl Checker {
+    pub fn new(cluster: Cluster, nic: Arc<Nic>) -> Self {
+        Self {
+            cluster,
+            nic,
+            connections: Semaphore::new(MAX_CONNECTIONS),
+            commands: Semaphore::new(MAX_COMMANDS),
+            state_reads: Semaphore::new(MAX_STATE_READS),
+        }
+    }
+
+    pub async fn run(&self, target: &Target, cached: &mut CachedAddress) -> Outcome {
+        let declared = match &target.method {
+            Method::NotRunning => {
+                return Outcome::Failed("Incus lists it as frozen or hung".to_owned());
+            }
+            Method::Endpoint(ports) => return self.endpoint(ports).await,
+            Method::Check(declared) => declared,
+        };
+        let probed = ProbeTarget {
+            name: target.workload.clone(),
+            started_at: clock::parse(&target.started_at),
+            nics: declared.nics.clone(),
+            working_dir: declared.working_dir.clone(),
+            ..ProbeTarget::default()
+        };
+        match &declared.check {
+            Check::Running {} => Outcome::Passed,
+            Check::Exec { command, timeout } => {
+                let _permit = self.commands.acquire().await;
+                let probe =
+                    exec::command(&self.cluster, &probed, command, *timeout, &declared.secrets);
+                Box::pin(probe)
+                    .await
+                    .map_or_else(|error| Outcome::Unknown(error.to_string()), outcome)
+            }
+            Check::HeartbeatFile { path } => {
+                let _permit = self.state_reads.acquire().await;
+                let probe = Box::pin(heartbeat::file(&self.cluster, &probed, path)).await;
+                probe.map_or_else(|| Outcome::Unknown(NO_ANSWER.to_owned()), outcome)
+            }
+            Check::Http { port, .. } | Check::Tcp { port } => {
+                let outcome = self.over_network(declared, &probed, *port, cached).await;
+                cached.failures = if outcome == Outcome::Passed {
+                    0
+                } else {
+                    cached.failures.wrapping_add(1)
+                };
+                // The workload may have got another address from DHCP.
+                cached
+                    .address
+                    .take_if(|address| cached.failures % ADDRESS_REFRESH == 2 || address.is_err());
+                outcome
+            }
+        }
+    }
+
+    async fn over_network(
+        &self,
+        declared: &WorkloadCheck,
+        probed: &ProbeTarget,
+        port: u16,
+        cached: &mut CachedAddress,
+    ) -> Outcome {
+        if let Some(why) = self.nic.error() {
+            return Outcome::Unknown(why);
+        }
+        if cached.address.is_none() {
+            let _permit = self.state_reads.acquire().await;
+            cached.address = Box::pin(network::address(&self.cluster, probed, port)).await;
+        }
+        let address = match &cached.address {
+            Some(Ok(address)) => *address,
+            Some(Err(why)) => return Outcome::Failed(why.clone()),
+            None => return Outcome::Unknown(NO_ANSWER.to_owned()),
+        };
+        let _permit = self.connections.acquire().await;
+        let (request, result) = if let Check::Http { path, .. } = &declared.check {
+            let request = format!("GET http://{address}{path}");
+            let answer = service::get(address, &Via::Direct, path, CHECK_TIMEOUT).await;
+            let result =
+                answer.map(|answer| outcome(network::judge(&request, &answer, &declared.secrets)));
+            (request, result)
+        } else {
+            let result = service::connect(address, &Via::Direct, CHECK_TIMEOUT).await;
+            (
+                format!("connecting to {address}"),
+                result.map(|()| Outcome::Passed),
+            )
+        };
+        match result {
+            Ok(outcome) => outcome,
+            Err(error) if self.nic.is_conclusive(address.ip(), &error).await => {
+                Outcome::Failed(describe_error(&request, &error))
+            }
+            Err(error) => Outcome::Unknown(describe_error(&request, &error)),
+        }
+    }
+
+    /// Connects through each port. A program need not listen on all ports of its service, but on at least one.
+    async fn endpoint(&self, ports: &[ForwardedPort]) -> Outcome {
+        if let Some(why) = self.nic.error() {
+            return Outcome::Unknown(why);
+        }
+        let _permit = self.connections.acquire().await;
+        let (mut has_answered, mut failure) = (false, None);
+        for ForwardedPort { listen, target } in ports {
+            let Err(error) = connect((*listen).into()).await else {
+                has_answered = true;
+                continue;
+            };
+            let why = describe_error(&format!("connecting to {listen}"), &error);
+            match connect((*target).into()).await {
+                Ok(()) => {
+                    return Outcome::NotForwarded(format!(
+                        "{why}, although the workload answers at {target}"
+                    ));
+                }
+                Err(error) if self.nic.is_conclusive((*target.ip()).into(), &error).await => {
+                    failure.get_or_insert(why)
+                }
+                Err(_) if has_answered => continue,
+                // No packet comes back from the workload, so the other ports would only take time.
+                Err(_) => return Outcome::Failed(why),
+            };
+        }
+        failure
+            .filter(|_| !has_answered)
+            .map_or(Outcome::Passed, Outcome::Failed)
+    }
+}
+
+async fn connect(address: SocketAddr) -> Result<(), TransportError> {
+    service::connect(address, &Via::Direct, CONNECT_TIMEOUT).await
+}
+
+fn outcome(probe: Probe) -> Outcome {
+    match probe {
+        Probe::Healthy => Outcome::Passed,
+        Probe::Unhealthy(why) | Probe::Unfit(why) => Outcome::Failed(why),
+    }
+}

@@ -267,6 +267,8 @@ fn app(run: Conformance) -> Conformance {
         .hint(name, "health.check", checks)
         .hint(name, "health.min_healthy_time", ["10s", "0.5m", "30s"])
         .hint(name, "health.healthy_deadline", ["5m", "300s"])
+        .hint(name, "health.interval", ["5s", "1m", "60s"])
+        .hint(name, "health.on_failure", ["report", "restart"])
         .hint(name, "timeouts.create", durations)
         .hint(name, "timeouts.update", durations)
         .hint(name, "timeouts.delete", durations)

@@ -129,11 +129,11 @@ impl State {
         let is_confused = self
             .election_ends
             .is_some_and(|end| Instant::now() < end + ALL_OFFLINE_AFTER_ELECTION);
-        if is_confused || member.is_offline() {
-            return ("Offline", "No heartbeat for 20s");
-        }
+        // Incus lists an evacuated member as such even if it is switched off.
         if member.is_evacuated {
             ("Evacuated", "Unavailable due to maintenance")
+        } else if is_confused || member.is_offline() {
+            ("Offline", "No heartbeat for 20s")
         } else {
             ("Online", "Fully operational")
         }

@@ -35,8 +35,8 @@ async fn dispatch(incus: &Arc<Incus>, call: &Call) -> HandlerResult {
         ["1.0", family, below @ ..] => (*family, below),
         ["1.0"] => ("", [].as_slice()),
         [""] => return Ok(Answer::sync(&["/1.0"])),
-        // The simulated members don't run IncusOS.
-        ["os", ..] => return Err(no_route()),
+        // The simulated members don't run IncusOS, and the provider needs no list of warnings.
+        ["os", ..] | ["1.0", "warnings"] => return Err(no_route()),
         _ => return Err(unknown(call)),
     };
     // Only `/1.0` itself works without the database.

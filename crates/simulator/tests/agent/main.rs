@@ -9,6 +9,7 @@ mod machines;
 mod site;
 
 mod applies;
+mod health;
 mod images;
 mod members;
 mod people;

@@ -47,6 +47,7 @@ fn agents_get_an_identity_and_nothing_else_does() {
             &[
                 "boot.autorestart=true",
                 "boot.autostart=true",
+                "boot.stop.priority=1000",
                 "cluster.evacuate=stop",
                 "environment.AGENT_INSTANCE_NAME=app-a-g3",
                 "environment.AGENT_NODE_NAME=a",

@@ -31,7 +31,7 @@ resource "homelab_app" "this" {
     local.root_certificate == null ? {} : { (local.root_path) = { content = local.root_certificate } },
   )
 
-  # The check runs inside, because the provider may have no way to reach a second bridge.
+  # The check runs inside, because the provider may have no way to reach the bridge in `network`.
   health = {
     check            = { exec = { command = ["wget", "-q", "-Y", "off", "-O", "/dev/null", "http://127.0.0.1:2020"] } }
     min_healthy_time = "3s"

@@ -34,7 +34,10 @@ pub(crate) use member::{
     per_node_apps_unreadable, removal_warning, still_missing, two_members, unresponsive_member,
 };
 pub(crate) use refusal::{missing_entry, other_owner, refresh_refusal, volumes_left};
-pub(crate) use service::{describe_finding, no_netfilter, outage, unannounced_address, unhealthy};
+pub(crate) use service::{
+    describe_finding, moves_to_own_bridge, no_netfilter, outage, silent_endpoints,
+    unannounced_address, unhealthy,
+};
 
 /// Converts validation issues to errors, each attached to its attribute.
 pub(crate) fn issues(issues: &[Issue]) -> Diagnostics {

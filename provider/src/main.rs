@@ -3,6 +3,7 @@
 //! `tfplugin` decodes each request and calls a resource. The resource validates and plans with `domain`, changes the
 //! cluster with `reconcile`, and reports errors through [`diagnose`].
 
+mod activity;
 mod connection;
 mod provider;
 mod session;

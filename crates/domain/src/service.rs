@@ -2,6 +2,7 @@
 
 pub mod bridge;
 pub mod check;
+pub mod check_proxy;
 pub mod drain;
 mod network;
 pub mod pins;

@@ -48,12 +48,14 @@ enum Access {
     Direct,
     /// Through a temporary network forward on the workload's member. `None` until the forward exists.
     Forwarded(Option<SocketAddr>),
+    /// Through a temporary proxy device that listens on the workload's member.
+    Proxied(SocketAddr),
     /// Not reachable yet: the workload has no DHCP lease, and a network forward to it needs the leased address.
     NoLease,
 }
 
 impl Access {
-    fn to(workload: &Workload, service_state: &ServiceState) -> Self {
+    fn to(workload: &Workload, nics: Option<&Nics>, service_state: &ServiceState) -> Self {
         let is_unrouted = service_state.unrouted.contains(&workload.member);
         if (is_unrouted || service_state.nic.is_some())
             && !service_state.leases.contains_key(&workload.name)
@@ -62,6 +64,10 @@ impl Access {
         }
         if !is_unrouted {
             return Access::Direct;
+        }
+        let host = service_state.network.hosts.get(&workload.member);
+        if let Some((host, port)) = host.zip(nics.and_then(|nics| nics.check_port)) {
+            return Access::Proxied((*host, port).into());
         }
         let found = service_state
             .rules()
@@ -87,7 +93,7 @@ impl ProbeTarget {
                 .service_state
                 .as_ref()
                 .map_or(Access::Direct, |service_state| {
-                    Access::to(workload, service_state)
+                    Access::to(workload, nics, service_state)
                 }),
         }
     }

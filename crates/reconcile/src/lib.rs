@@ -7,6 +7,7 @@ pub mod agent;
 pub mod app;
 pub mod cluster;
 pub mod context;
+mod devices;
 pub mod error;
 pub mod health;
 pub mod image;

@@ -3,6 +3,7 @@
 pub mod bridge;
 mod check;
 mod connections;
+mod endpoints;
 mod handover;
 mod host;
 mod marks;
@@ -27,10 +28,10 @@ use crate::health::dialer::Dialer;
 
 pub use check::Survey;
 pub use connections::has_open_connections;
+pub use endpoints::{SilentEndpoint, silent_endpoints};
 pub(crate) use handover::hand_over;
 pub use host::{LanInterface, lan_interface};
 pub(crate) use observe::network;
-pub use observe::without_netfilter;
 pub(crate) use tracker::Tracker;
 pub(crate) use write::{forward, pin};
 

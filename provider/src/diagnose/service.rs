@@ -2,8 +2,11 @@
 
 use domain::agent::report::Finding;
 use domain::app::spec::AppSpec;
+use domain::service::bridge::FIREWALL_ADVICE;
 use domain::service::check::Outage;
 use domain::value::duration;
+use reconcile::service::SilentEndpoint;
+use reconcile::service::bridge::NoNetfilter;
 use tfplugin::Diagnostic;
 
 /// Warns about the downtime while a service replaces a `proxy` device.
@@ -25,35 +28,79 @@ pub(crate) fn outage(spec: &AppSpec, outage: Outage) -> Diagnostic {
     ))
 }
 
-/// Warns that Incus reports `br_netfilter` as missing on these members.
-pub(crate) fn no_netfilter(members: &[String]) -> Diagnostic {
-    let names = members.join(", ");
-    let machines = if matches!(names.as_str(), "" | "none") {
-        "the server"
-    } else {
-        &names
+/// Warns that `client` can't reach the service of `server` on the same member.
+pub(crate) fn no_netfilter(cause: &NoNetfilter, client: &str, server: &str) -> Diagnostic {
+    let own_bridge = "give one of the two apps a `service.address`, with which it gets a bridge of its own. An app that \
+        already has an address gets that bridge only if you replace it while all members are online";
+    let (cause, fix) = match cause {
+        NoNetfilter::IncusOs => (
+            "IncusOS doesn't have the kernel module br_netfilter".to_owned(),
+            own_bridge.to_owned(),
+        ),
+        NoNetfilter::Members(members) => {
+            let names = members.join(", ");
+            let machines = if matches!(names.as_str(), "" | "none") {
+                "the server"
+            } else {
+                &names
+            };
+            (
+                format!(
+                    "Incus reports that the kernel module br_netfilter is missing on {machines}"
+                ),
+                format!(
+                    "run `modprobe br_netfilter` there and add the module to /etc/modules. Or {own_bridge}"
+                ),
+            )
+        }
     };
-    Diagnostic::warning("Workloads can't reach services that run on the same member").detail(format!(
-        "Incus reports that the kernel module br_netfilter is missing on {machines}. Users on the LAN aren't affected. Run \
-         `modprobe br_netfilter` on each affected machine, and add the module to /etc/modules."
+    Diagnostic::warning(format!("App {client} can't reach the service of app {server} on the same member")).detail(format!(
+        "{cause}, so a workload reaches no service on its own member and bridge. This also holds for other apps without an \
+         address. Users on the LAN aren't affected.\n\nIf the apps need such a connection, {fix}."
     ))
 }
 
-/// Warns that no agent answers for the app's service address.
+/// Warns that a new `service.address` starts a rollout.
+pub(crate) fn moves_to_own_bridge(app: &str) -> Diagnostic {
+    Diagnostic::warning(format!("The address moves app {app} to a bridge of its own"))
+        .detail(
+            "The members lack the kernel module br_netfilter, so only separate bridges let apps on one member reach each \
+             other's services. The move starts a new generation, which `rollout_steps` doesn't list. Virtual machines, \
+             and workloads with a fixed address or a network ACL, stay on their bridge.",
+        )
+        .at("service")
+}
+
+/// Warns that no agent answers for the app's service address. `reason` is the error of an agent's NIC.
 pub(crate) fn unannounced_address(
     app: &str,
     address: std::net::Ipv4Addr,
     has_agent: bool,
+    reason: Option<&str>,
 ) -> Diagnostic {
-    let help = if has_agent {
-        "No agent answers for the address. Check that no other machine uses the address, and run `homelabctl status`."
-    } else {
-        "`service.address` needs the agent. Add a `homelab_app` with `type = \"agent\"` and `replicas = \"per-node\"`."
+    let help = match reason {
+        _ if !has_agent => "`service.address` needs the agent, and the fleet has none. If this apply could not create the agent, \
+            correct that error. Otherwise add a `homelab_app` with `type = \"agent\"` and `replicas = \"per-node\"`.".to_owned(),
+        Some(reason) => format!("An agent can't use the LAN: {reason}. Correct that, and run `homelabctl status`."),
+        None => "No agent answers for the address. Check that no other machine uses the address, and run `homelabctl status`.".to_owned(),
     };
     Diagnostic::warning(format!(
         "The address {address} of app {app} doesn't answer yet"
     ))
     .detail(help)
+}
+
+/// Warns that this computer reaches the members, but not these endpoints.
+pub(crate) fn silent_endpoints(app: &str, silent: &[SilentEndpoint]) -> Option<Diagnostic> {
+    let cause = if silent.first()?.is_refused {
+        "The connection was refused. Check that the program listens on the ports of `service`, and not only on 127.0.0.1. \
+         A firewall on the member can also reject forwarded packets."
+    } else {
+        "The member answers, but the connection gets no answer. A firewall on the member probably drops forwarded packets."
+    };
+    let endpoints: Vec<String> = silent.iter().map(|one| one.endpoint.to_string()).collect();
+    let summary = format!("App {app} doesn't answer at {}", endpoints.join(", "));
+    Some(Diagnostic::warning(summary).detail(format!("{cause} {FIREWALL_ADVICE}")))
 }
 
 /// Warns that the agents have found workloads of an app unhealthy.

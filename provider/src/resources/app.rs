@@ -7,10 +7,13 @@ mod import;
 mod model;
 mod plan;
 mod plan_checks;
+mod planned;
 mod private;
+mod reachability;
 mod schema;
 mod service;
 mod state;
+mod takeover;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -42,6 +45,9 @@ use private::Private;
 pub(crate) struct App {
     session: Arc<Session>,
     services: service::ServiceCheck,
+    planned: planned::PlannedApps,
+    changes: takeover::Changes,
+    reachability: reachability::Reachability,
 }
 
 impl App {
@@ -49,6 +55,9 @@ impl App {
         Self {
             session,
             services: service::ServiceCheck::default(),
+            planned: planned::PlannedApps::default(),
+            changes: takeover::Changes::default(),
+            reachability: reachability::Reachability::default(),
         }
     }
 }
@@ -65,6 +74,8 @@ impl Resource for App {
     }
 
     fn plan(&self, plan: &mut Plan<'_>) {
+        let moved = self.planned.record(plan);
+        plan.diagnostics.extend(moved);
         plan::plan(plan);
         plan.diagnostics
             .extend(self.session.stacks.add_app(plan.config));
@@ -79,11 +90,18 @@ impl Resource for App {
                 Diagnostics::new()
             }
         };
-        let of_service = self.services.run(&self.session, config, prior);
+        let of_service = self
+            .services
+            .run(&self.session, &self.planned, config, prior);
+        let of_bridge = self
+            .reachability
+            .check_plan(&self.session, &self.planned, config, prior);
         let of_change = plan_checks::check(&self.session, spec.as_ref(), prior);
         let of_stack = self.session.stacks.check_in_cluster(&self.session, config);
         let all = async {
-            <[Diagnostics; 4]>::from(tokio::join!(of_new_app, of_service, of_change, of_stack))
+            <[Diagnostics; 5]>::from(tokio::join!(
+                of_new_app, of_service, of_bridge, of_change, of_stack
+            ))
         };
         tokio::select! {
             all = all => all.into_iter().flatten().collect(),
@@ -95,9 +113,16 @@ impl Resource for App {
         match self.session.cluster() {
             Ok(cluster) => {
                 self.session.about_to_write().await;
-                let mut applied = change::create(&cluster, request, call).await;
-                let warning = service::warning(&self.session, &cluster, &applied, call).await;
-                applied.diagnostics.extend(warning);
+                let mut applied = change::create(&self.changes, &cluster, request, call).await;
+                let warnings = self.reachability.check_applied(
+                    &self.session,
+                    &cluster,
+                    &Value::Null,
+                    &applied,
+                    call,
+                );
+                let warnings = warnings.await;
+                applied.diagnostics.extend(warnings);
                 // A refresh usually reports the certificate warnings. No refresh precedes a create, so add them here.
                 applied.diagnostics.extend(self.session.notices(&cluster));
                 applied
@@ -107,6 +132,7 @@ impl Resource for App {
     }
 
     async fn read(&self, request: ReadRequest, _call: &Call) -> ReadState {
+        let _running = self.planned.activity.begin();
         let mut read = ReadState {
             state: request.current,
             private: request.private,
@@ -165,9 +191,17 @@ impl Resource for App {
         {
             Ok(cluster) => {
                 self.session.about_to_write().await;
-                let mut applied = change::update(&cluster, request, call).await;
-                let warning = service::warning(&self.session, &cluster, &applied, call).await;
-                applied.diagnostics.extend(warning);
+                let prior = request.prior.clone();
+                let mut applied = change::update(&self.changes, &cluster, request, call).await;
+                let warnings = self.reachability.check_applied(
+                    &self.session,
+                    &cluster,
+                    &prior,
+                    &applied,
+                    call,
+                );
+                let warnings = warnings.await;
+                applied.diagnostics.extend(warnings);
                 applied
             }
             Err(none) => Applied::failed(request.prior, none.diagnostic()).private(request.private),
@@ -181,7 +215,7 @@ impl Resource for App {
         {
             Ok(cluster) => {
                 self.session.about_to_write().await;
-                change::delete(&cluster, request, call).await
+                change::delete(&self.changes, &cluster, request, call).await
             }
             Err(none) => Applied::failed(request.prior, none.diagnostic()).private(request.private),
         }

@@ -152,6 +152,10 @@ pub struct AppSpec {
     /// The stack's volumes that are mounted into the workload, by device name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub stack_volumes: BTreeMap<String, StackMount>,
+    /// Whether the workloads are on a bridge of their own. The provider decides this when the app gets its
+    /// `service.address`.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub has_own_bridge: bool,
 }
 
 /// The restrictions on the members that run an app.
@@ -280,6 +284,7 @@ impl AppSpec {
             stack: None,
             aliases: BTreeSet::new(),
             stack_volumes: BTreeMap::new(),
+            has_own_bridge: false,
         }
     }
 
@@ -334,6 +339,7 @@ impl AppSpec {
         (spec.image.digest, spec.secrets_revision) = (None, None);
         spec.image.config = None;
         spec.adopts.clear();
+        spec.has_own_bridge = false;
         spec
     }
 

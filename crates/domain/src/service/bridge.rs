@@ -1,11 +1,15 @@
 //! The small NAT bridges that homelab creates. Each belongs to one app, and is deleted with it.
 //!
-//! The agents have one, through which they check workloads and endpoints.
+//! The agents have one, through which they check workloads and endpoints. An app with a `service.address` gets one
+//! where the kernel module `br_netfilter` is missing, as on IncusOS. Without that module, a forward doesn't work between
+//! two workloads on the same bridge of a member: the answer goes straight to the client, and isn't translated back.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
-use super::stable_hash;
+use super::{Nic, stable_hash};
+use crate::app::preflight::{Facts, is_true};
+use crate::app::spec::{AppSpec, Kind};
 use crate::install::network::subnet::Subnet;
 
 /// The start of the name of each of our bridges.
@@ -18,6 +22,118 @@ pub const FIREWALL_ADVICE: &str = "Docker, ufw and firewalld drop them unless yo
 /// Returns the name of the bridge of the app `owner`, which is `<project>/<app>`. Linux allows 15 characters.
 pub fn name(owner: &str) -> String {
     format!("{PREFIX}{:07x}", stable_hash(owner) >> 4)
+}
+
+pub(super) fn is_ours(name: &str) -> bool {
+    name.starts_with(PREFIX)
+}
+
+impl AppSpec {
+    /// Keeps the bridge of `published` for as long as the app has an address. Incus forwards an address to one bridge
+    /// only, so a later move to another bridge would lose connections.
+    #[must_use]
+    pub fn with_bridge_of(mut self, published: &AppSpec) -> Self {
+        self.has_own_bridge = published.has_own_bridge && self.address().is_some();
+        self
+    }
+
+    /// Whether this spec gives the app its first `service.address`, and so may move it to a bridge of its own.
+    pub fn gains_address(&self, published: Option<&AppSpec>) -> bool {
+        // A rollout checks a workload on such a bridge through a kind of proxy device that only containers have.
+        self.address().is_some()
+            && published.and_then(AppSpec::address).is_none()
+            && self.workload.kind == Kind::Container
+    }
+}
+
+/// Returns the config of an app's own bridge, which replaces the bridge of `nic`. `shared` is the config of that bridge.
+/// Returns `None` if the move would drop an address or a rule that the user has set.
+pub fn own_config(
+    nic: &Nic,
+    shared: &BTreeMap<String, String>,
+    facts: &Facts,
+) -> Option<BTreeMap<String, String>> {
+    let is_set = |config: &BTreeMap<String, String>, key: &str| {
+        config
+            .get(key)
+            .is_some_and(|value| !["", "none"].contains(&value.as_str()))
+    };
+    let project = facts.project_config.as_ref()?;
+    let has_own_networks = facts.project != "default"
+        && project
+            .get("features.networks")
+            .is_some_and(|text| is_true(text));
+    let is_restricted = project.get("restricted").is_some_and(|text| is_true(text));
+    let is_bound = [
+        "ipv4.address",
+        "ipv6.address",
+        "ipv4.routes",
+        "ipv6.routes",
+        "vlan",
+    ]
+    .iter()
+    .any(|key| is_set(&nic.settings, key));
+    if has_own_networks || is_restricted || is_bound || is_set(shared, "security.acls") {
+        return None;
+    }
+    let mut own = if is_set(shared, "ipv6.address") {
+        config(&[("ipv6.address", "auto"), ("ipv6.nat", "true")])
+    } else {
+        config(&[("ipv6.address", "none")])
+    };
+    let inherited = [
+        "bridge.mtu",
+        "dns.domain",
+        "dns.mode",
+        "dns.nameservers",
+        "dns.search",
+    ];
+    own.extend(
+        inherited
+            .iter()
+            .filter_map(|key| Some(((*key).to_owned(), shared.get(*key)?.clone()))),
+    );
+    Some(own)
+}
+
+/// What decides whether an app reaches the services of other apps without `br_netfilter`.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Neighbour {
+    pub name: String,
+    pub has_service: bool,
+    pub has_own_bridge: bool,
+    pub stack: Option<String>,
+}
+
+impl Neighbour {
+    /// Returns a client and a server, one of which is `self`, that can't connect if they run on the same member. The
+    /// apps of a stack use its names instead.
+    pub fn blocked_pair<'a>(
+        &'a self,
+        others: impl IntoIterator<Item = &'a Self>,
+    ) -> Option<(&'a Self, &'a Self)> {
+        let shares_bridge = |other: &&Self| {
+            other.name != self.name
+                && !self.has_own_bridge
+                && !other.has_own_bridge
+                && (self.stack.is_none() || self.stack != other.stack)
+        };
+        others.into_iter().filter(shares_bridge).find_map(|other| {
+            let as_client = other.has_service.then_some((self, other));
+            as_client.or(self.has_service.then_some((other, self)))
+        })
+    }
+}
+
+impl From<&AppSpec> for Neighbour {
+    fn from(spec: &AppSpec) -> Self {
+        Self {
+            name: spec.name.clone(),
+            has_service: spec.service.is_some(),
+            has_own_bridge: spec.has_own_bridge,
+            stack: spec.stack.clone(),
+        }
+    }
 }
 
 /// Returns the config of the agents' bridge. Incus chooses a free subnet. Without DHCP and DNS it runs no process.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
 use super::network::all_devices;
-use super::{Forward, ForwardKey, Network, Port, Transport};
+use super::{Forward, ForwardKey, Network, Port, Transport, bridge};
 use crate::app::observation::Observation;
 use crate::app::preflight::{ClusterInstance, Facts, host_ports};
 use crate::app::spec::AppSpec;
@@ -118,7 +118,7 @@ pub fn check_other_apps(
             .iter()
             .filter(declares)
             .min_by_key(|app| rank(app))?;
-        let why = "A port belongs to one app in the whole cluster, because apps can move between members. To move the port to this app, first remove it from the other app and apply.";
+        let why = "A port belongs to one app in the whole cluster, because apps can move between members. To move the port to this app, remove it from the other app. Two apps need two applies to swap their ports.";
         let holder = format!("app {}", first.name);
         (first.name != spec.name).then(|| match spec.address() {
             Some(address) => address_in_use(address, &holder),
@@ -128,6 +128,18 @@ pub fn check_other_apps(
     let mut issues: Vec<Issue> = spec.ports().iter().filter_map(refusal).collect();
     issues.dedup();
     issues
+}
+
+/// Whether `spec` declares an address, or a port of the members, that `other` has as a service or as a `proxy` device.
+pub fn contends(spec: &AppSpec, other: &AppSpec) -> bool {
+    if spec.address().is_some() {
+        return spec.address() == other.address();
+    }
+    spec.ports().iter().any(|port| {
+        let mut proxies = other.workload.devices.values().filter_map(host_ports);
+        other.address().is_none() && other.ports().iter().any(|its| its.collides(*port))
+            || proxies.any(|proxy| proxy.listens_on(*port))
+    })
 }
 
 /// Reports why the app `owner` can't add `ports` to the existing network forward at `listen`.
@@ -176,8 +188,23 @@ impl ServiceContext<'_> {
     /// # Errors
     /// If the workloads are on no managed bridge, or a member has no address.
     pub fn listens(&self, spec: &AppSpec) -> Result<Vec<ForwardKey>, Issue> {
-        let nic = self.network.nic(spec, &self.facts.profiles);
+        let nic = self.network.nic(spec, self.owner, &self.facts.profiles);
         let nic = nic.ok_or_else(|| self.no_bridge())?;
+        if spec.has_own_bridge
+            && nic
+                .settings
+                .get("ipv4.address")
+                .is_some_and(|text| !text.is_empty())
+        {
+            return Err(Issue::new(
+                attribute("workload"),
+                format!(
+                    "App {} has a bridge of its own, on which you can't choose an address",
+                    spec.name
+                ),
+                "Remove `ipv4.address` from the NIC. To use the declared bridge instead, run `tofu apply -replace=…` for this app.",
+            ));
+        }
         let members = self.observation.members.iter().map(|member| &member.name);
         let open = members.filter(|name| {
             crate::app::rollout::placement::is_eligible(
@@ -242,7 +269,7 @@ impl ServiceContext<'_> {
             .network
             .bridges
             .keys()
-            .next()
+            .find(|name| !bridge::is_ours(name))
             .map_or("incusbr0", String::as_str);
         Issue::new(
             attribute("service"),

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
-use super::Port;
+use super::{Port, bridge};
 use crate::app::observation::{Link, Observation, Workload};
 use crate::app::preflight::{Devices, devices_of_profiles, is_true};
 use crate::app::spec::AppSpec;
@@ -154,7 +154,11 @@ pub(super) fn all_devices(spec: &AppSpec, profiles: &BTreeMap<String, Devices>) 
 
 impl Network {
     /// Returns the first NIC of the app or its profiles that is on a managed bridge with DHCP.
-    pub fn nic(&self, spec: &AppSpec, profiles: &BTreeMap<String, Devices>) -> Option<Nic> {
+    pub fn declared_nic(
+        &self,
+        spec: &AppSpec,
+        profiles: &BTreeMap<String, Devices>,
+    ) -> Option<Nic> {
         all_devices(spec, profiles)
             .into_iter()
             .find_map(|(name, settings)| {
@@ -165,6 +169,29 @@ impl Network {
                     settings,
                 })
             })
+    }
+
+    /// Returns the NIC for new workloads of the app `owner`: the declared one, on the app's own bridge if it has one.
+    pub fn nic(
+        &self,
+        spec: &AppSpec,
+        owner: &str,
+        profiles: &BTreeMap<String, Devices>,
+    ) -> Option<Nic> {
+        let mut nic = self.declared_nic(spec, profiles)?;
+        if self.uses_own_bridge(spec, owner) {
+            nic.network = bridge::name(owner);
+            nic.settings
+                .retain(|key, _| key != "nictype" && key != "parent");
+            nic.settings
+                .insert("network".to_owned(), nic.network.clone());
+        }
+        Some(nic)
+    }
+
+    /// Whether new workloads go to the app's own bridge. If a user has deleted it, they use the declared bridge.
+    pub(super) fn uses_own_bridge(&self, spec: &AppSpec, owner: &str) -> bool {
+        spec.has_own_bridge && self.bridges.contains_key(&bridge::name(owner))
     }
 
     /// Whether `address` is the IP address of a cluster member or of the standalone server.
@@ -217,6 +244,12 @@ impl ServiceState {
     pub fn link<'a>(&self, observation: &'a Observation, workload: &str) -> Option<&'a Link> {
         let mut links = observation.nics.get(workload)?.links.iter();
         links.find(|link| self.network.bridges.contains_key(&link.network))
+    }
+
+    /// Whether a workload is on its app's own bridge.
+    pub fn is_on_own_bridge(&self, observation: &Observation, workload: &str) -> bool {
+        self.link(observation, workload)
+            .is_some_and(|link| link.network == bridge::name(&self.owner))
     }
 
     /// Identifies the forward that listens on the address of the workload's member.

@@ -119,6 +119,23 @@ impl Router<'_> {
     }
 
     fn rules(&self, service: &Service, workload: &Workload) -> Option<(ForwardKey, Vec<Rule>)> {
+        let ServiceState { network, owner, .. } = self.service_state;
+        // Incus forwards an address to one bridge only. So a workload on the app's former bridge keeps its former
+        // endpoint, and the next generation gets the new one.
+        if self
+            .service_state
+            .is_on_own_bridge(self.inputs.observation, &workload.name)
+            != network.uses_own_bridge(self.inputs.spec, owner)
+        {
+            return network.shares(owner).find_map(|(listen, share)| {
+                let its = share
+                    .rules
+                    .iter()
+                    .filter(|rule| rule.workload == workload.name && !rule.is_check);
+                let its: Vec<Rule> = its.cloned().collect();
+                (listen.member == workload.member && !its.is_empty()).then(|| (listen.clone(), its))
+            });
+        }
         let mut listen = self
             .service_state
             .on_member(self.inputs.observation, workload)?;
@@ -150,7 +167,10 @@ impl Router<'_> {
     /// If this process has no route to `workload`, forwards a temporary port of the member to the health check's port.
     fn add_check(&self, wanted: &mut Wanted, workload: &Workload, now: Moment) -> Option<()> {
         self.service_state.unrouted.get(&workload.member)?;
-        let checked = self.inputs.spec.health.check.port()?;
+        let is_shared = !self
+            .service_state
+            .is_on_own_bridge(self.inputs.observation, &workload.name);
+        let checked = self.inputs.spec.health.check.port().filter(|_| is_shared)?;
         let target = *self.service_state.leases.get(&workload.name)?;
         let listen = self
             .service_state
@@ -228,7 +248,14 @@ pub fn need_repair(inputs: &Inputs<'_>) -> bool {
                 work: inputs.work,
                 leaving,
             };
-            !router.changes(&[], Moment(0)).is_empty() || router.without_address().is_some()
+            let has_check_proxy = inputs
+                .observation
+                .nics
+                .values()
+                .any(|nics| nics.check_port.is_some());
+            has_check_proxy
+                || !router.changes(&[], Moment(0)).is_empty()
+                || router.without_address().is_some()
         })
 }
 

@@ -1,15 +1,11 @@
 //! Adds and removes the devices that an agent gives its own container.
 
-use std::collections::BTreeMap;
-
 use domain::app::observation::Workload;
 use domain::app::spec::agent::is_runtime_device;
-use incus::Request;
-use incus::instance::{self, Instance};
-use incus::operation::Operation;
 
 use crate::cluster::Cluster;
 use crate::context::fence::Fence;
+use crate::devices::{addition, removal};
 use crate::error::Error;
 
 /// Adds a device to the agent's container. Incus does nothing if the container has the same device already.
@@ -19,16 +15,7 @@ pub async fn add(
     name: &str,
     settings: &[(&str, &str)],
 ) -> Result<(), incus::Error> {
-    let settings = settings
-        .iter()
-        .map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
-    let devices = [(name.to_owned(), settings.collect())].into();
-    let own = Instance {
-        name: own.name.clone(),
-        description: own.description.clone(),
-        ..Instance::default()
-    };
-    let request = instance::patch_devices(&cluster.project, &own, &devices, &BTreeMap::new());
+    let request = addition(cluster, (&own.name, &own.description), name, settings);
     cluster.client.send(request).await
 }
 
@@ -51,24 +38,4 @@ pub(crate) async fn remove_before_start(fence: &Fence<'_>, agent: &str) -> Resul
         fence.finish(request).await?;
     }
     Ok(())
-}
-
-/// Returns the request that removes the chosen devices, or `None` if the instance has none of them.
-async fn removal(
-    cluster: &Cluster,
-    name: &str,
-    is_chosen: impl Fn(&str) -> bool,
-) -> Result<Option<Request<Operation>>, Error> {
-    let whole = cluster
-        .client
-        .send(instance::get_with_etag(&cluster.project, name))
-        .await?;
-    let names = whole
-        .instance
-        .devices
-        .iter()
-        .flatten()
-        .map(|(name, _)| name.as_str());
-    let chosen: Vec<&str> = names.filter(|name| is_chosen(name)).collect();
-    Ok((!chosen.is_empty()).then(|| instance::remove_devices(&cluster.project, &whole, &chosen)))
 }

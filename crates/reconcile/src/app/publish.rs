@@ -1,11 +1,14 @@
 //! Checks and publishes the next revision of an app.
 //!
-//! All reads and checks come first, so a failed check changes nothing. Then there are two writes: the secrets, and the
-//! revision that refers to them.
+//! All reads and checks come first, so a failed check changes nothing. Then come the writes: the app's
+//! bridge and its secrets, and last the revision that refers to them.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use domain::app::adoption;
+use domain::app::observation::Member;
+use domain::app::preflight::Facts;
 use domain::app::spec::secret::{self, PreviousRevision, ResolvedSecrets, Secrets};
 use domain::app::spec::{AppSpec, AppType, agent, file};
 use domain::image::ImageConfig;
@@ -21,11 +24,14 @@ use crate::context::retry::retry_transient;
 use crate::error::Error;
 use crate::image;
 use crate::observe::snapshot::{Snapshot, read_basic};
+use crate::service::bridge;
 use crate::store::admission;
 use crate::store::{self, AppRecord, Fleet};
 
 /// Completes error messages such as "the apply was stopped while app web was …".
 const PHASE: &str = "being prepared";
+
+type BridgeConfig = BTreeMap<String, String>;
 
 /// A revision that has passed all checks.
 struct Prepared {
@@ -36,6 +42,8 @@ struct Prepared {
     revision: u64,
     /// Whether the agent runs the rollout.
     is_for_agent: bool,
+    /// The config and the members of the bridge that the app gets with this revision.
+    bridge: Option<(BridgeConfig, Vec<Member>)>,
 }
 
 /// Publishes the next revision.
@@ -57,13 +65,7 @@ pub(super) async fn publish(
 /// Reads everything that decides whether the revision can be published and applied.
 async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, Error> {
     cluster.server().await?;
-    let (snapshot, facts) = loop {
-        let read =
-            retry_transient(|| try_join(read_basic(cluster), preflight::facts(cluster))).await?;
-        if !agents::wait_for_upgrade(cluster, &wanted.spec, &read.0).await? {
-            break read;
-        }
-    };
+    let (snapshot, facts, bridge) = read(cluster, wanted).await?;
     let Snapshot { fleet, listing, .. } = &snapshot;
     let mut spec = wanted.spec.clone();
     let before = fleet.app(&spec.name);
@@ -80,6 +82,9 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
         spec = spec
             .with_spelling_of(published.spec)
             .with_newer_agent(published.spec);
+    }
+    if let Some(published) = live_spec(fleet, &spec.name) {
+        spec = spec.with_bridge_of(published);
     }
     let mut issues = secret::check_new_names(&spec, &wanted.secrets, predecessor);
     issues.extend(agent::check_only_agent(&spec, published(fleet)));
@@ -103,12 +108,50 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
     let is_for_agent = !wanted.waits && can_leave_to_agent(cluster, &snapshot, &spec);
     Ok(Prepared {
         is_for_agent,
+        bridge: bridge.map(|config| (config, snapshot.listing.members.clone())),
         fleet: snapshot.fleet,
         before,
         spec,
         resolved,
         revision,
     })
+}
+
+/// Reads the cluster once its agents can read the new revision. Also returns the config of a new bridge for the app.
+async fn read(
+    cluster: &Cluster,
+    wanted: &ApplyRequest,
+) -> Result<(Snapshot, Arc<Facts>, Option<BridgeConfig>), Error> {
+    // Imported instances stay on their bridge.
+    let mut may_get_bridge = wanted.imported.is_empty();
+    loop {
+        let (snapshot, facts) =
+            retry_transient(|| try_join(read_basic(cluster), preflight::facts(cluster))).await?;
+        let mut spec = wanted.spec.clone();
+        let mut config = None;
+        if may_get_bridge && spec.gains_address(live_spec(&snapshot.fleet, &spec.name)) {
+            config =
+                retry_transient(|| bridge::own_config(cluster, &spec, &facts, &snapshot.listing))
+                    .await?;
+            spec.has_own_bridge = config.is_some();
+        }
+        match agents::wait_for_upgrade(cluster, &spec, &snapshot).await {
+            Ok(false) => return Ok((snapshot, facts, config)),
+            Ok(true) => {}
+            // The user hasn't asked for the bridge, so old agents must not block the app for it.
+            Err(Error::Preflight { .. }) if config.is_some() => may_get_bridge = false,
+            Err(error) => return Err(error),
+        }
+    }
+}
+
+/// Returns the published spec of an app that is not destroyed.
+fn live_spec<'a>(fleet: &'a Fleet, app: &str) -> Option<&'a AppSpec> {
+    fleet
+        .apps
+        .get(app)
+        .filter(|record| !record.is_destroyed())?
+        .spec()
 }
 
 /// Returns the configuration of an OCI image. Reads the registry only if no earlier revision has stored it.
@@ -193,7 +236,18 @@ async fn write(
         resolved,
         is_for_agent,
         revision,
+        bridge,
     } = prepared;
+    if let Some((config, members)) = bridge {
+        let created = bridge::create(cluster, &spec.name, &config, &members).await;
+        spec.has_own_bridge = created
+            .inspect_err(|error| {
+                tracing::warn!("the app gets no bridge of its own: {}", error.describe())
+            })
+            .is_ok();
+        // The rollout renders the NIC from the cached `Facts`, which lack the bridge. A failed read empties the cache.
+        let _ = preflight::facts(cluster).await;
+    }
     let (number, secrets) = store_secrets(cluster, &before, revision, resolved, &spec).await?;
     spec.secrets_revision = number;
     let own = before.entry.as_ref();

@@ -35,8 +35,8 @@ use crate::context::retry::{RetryBudget, retry_transient};
 use crate::error::Error;
 use crate::health;
 use crate::image::{self, InUse, PullContext};
-use crate::observe;
 use crate::store::{self, AppRecord};
+use crate::{observe, service};
 
 pub(crate) use end::write_status;
 use pass::{Goal, Passes};
@@ -170,6 +170,9 @@ impl<'a> Rollout<'a> {
                 .await;
         }
         let outcome = result?;
+        if self.scope == Scope::Declared && self.may_have_left_bridge() {
+            service::bridge::delete(self.cluster(), &self.spec.name).await;
+        }
         // Delete unused images. A failure is ignored, because the next rollout tries again.
         let (_, addresses) = tokio::join!(
             self.deadline()
@@ -183,6 +186,15 @@ impl<'a> Rollout<'a> {
             work: self.work.clone(),
             work_revision: self.work_revision,
         })
+    }
+
+    /// Whether the app had a bridge of its own before this revision, and no longer needs it.
+    fn may_have_left_bridge(&self) -> bool {
+        let before = self
+            .found
+            .resume_info()
+            .and_then(|info| info.last_good.as_ref());
+        before.is_some_and(|before| before.has_own_bridge) && !self.spec.has_own_bridge
     }
 
     async fn render_context(&self, facts: &Facts) -> Result<RenderContext, Error> {

@@ -17,7 +17,7 @@ const STEP_GRACE: Duration = Duration::from_secs(40);
 /// A timeout combined with a cancellation token.
 #[derive(Debug, Clone)]
 pub struct Deadline {
-    pub(crate) stop: CancellationToken,
+    pub stop: CancellationToken,
     pub(crate) expires_at: Instant,
     pub(crate) limit: Duration,
 }

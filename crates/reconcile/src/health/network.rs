@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 use domain::app::observation::Probe;
 use domain::app::spec::secret::{Secrets, redact};
 use incus::error::TransportError;
-use incus::service::Answer;
+use incus::service::{Answer, Via};
 
 use super::{Access, ProbeTarget, quoted, running};
 use crate::cluster::Cluster;
@@ -61,7 +61,12 @@ pub(super) async fn tcp(
         Ok(address) => address,
         Err(why) => return Some(Probe::Unhealthy(why)),
     };
-    Some(match dialer.connect(address, limit).await {
+    let via = if matches!(target.access, Access::Proxied(_)) {
+        Via::Proxy
+    } else {
+        Via::Direct
+    };
+    Some(match dialer.connect_via(address, via, limit).await {
         Ok(()) => Probe::Healthy,
         Err(error) => {
             let request = format!("connecting to {address} of {}", target.name);
@@ -82,8 +87,10 @@ pub(super) async fn address(
         Ok(state) => state,
         Err(why) => return Some(Err(why)),
     };
-    if let Access::Forwarded(address) = access {
-        return address.map(Ok);
+    match access {
+        Access::Forwarded(address) => return address.map(Ok),
+        Access::Proxied(address) => return Some(Ok(*address)),
+        Access::Direct | Access::NoLease => {}
     }
     let address = state
         .service_address(|name, hwaddr| nics.has(name, hwaddr))

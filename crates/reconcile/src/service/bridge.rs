@@ -2,16 +2,106 @@
 
 use std::collections::BTreeMap;
 
-use domain::app::observation::Member;
+use domain::app::observation::{Member, MemberStatus};
+use domain::app::preflight::Facts;
+use domain::app::spec::AppSpec;
 use domain::service::bridge;
+use domain::service::check_proxy::{self, CheckProxy};
 use incus::network::{self, Network};
+use incus::os;
 
 use super::owner;
 use crate::cluster::Cluster;
+use crate::context::fence::Fence;
+use crate::devices;
 use crate::error::Error;
+use crate::observe::Listing;
 
 /// Only this project can have bridges.
 const PROJECT: &str = "default";
+
+/// The reason why workloads can't reach services on their own bridge and member.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum NoNetfilter {
+    /// IncusOS never loads `br_netfilter`, and Incus doesn't warn there.
+    IncusOs,
+    /// Incus warns that these members lack `br_netfilter`. It warns only on a member that has a network forward.
+    Members(Vec<String>),
+}
+
+/// Returns `None` if the members have `br_netfilter`, or if Incus doesn't say.
+pub async fn without_netfilter(cluster: &Cluster) -> Option<NoNetfilter> {
+    let client = &cluster.client;
+    match tokio::join!(
+        client.send(os::environment()),
+        client.send(network::without_netfilter())
+    ) {
+        (Ok(Some(_)), _) => Some(NoNetfilter::IncusOs),
+        (_, Ok(members)) if !members.is_empty() => Some(NoNetfilter::Members(members)),
+        _ => None,
+    }
+}
+
+/// Returns the config of a bridge for an app that gets an address. `None` if the app needs no bridge, or can't get one.
+pub(crate) async fn own_config(
+    cluster: &Cluster,
+    spec: &AppSpec,
+    facts: &Facts,
+    listing: &Listing,
+) -> Result<Option<BTreeMap<String, String>>, Error> {
+    if listing
+        .members
+        .iter()
+        .any(|member| member.status == MemberStatus::Offline)
+        || without_netfilter(cluster).await.is_none()
+    {
+        return Ok(None);
+    }
+    let Some(nic) = super::network(cluster, listing)
+        .await?
+        .declared_nic(spec, &facts.profiles)
+    else {
+        return Ok(None);
+    };
+    let shared = cluster
+        .client
+        .send(network::get(&cluster.project, &nic.network))
+        .await?;
+    Ok(bridge::own_config(&nic, &shared.config, facts))
+}
+
+/// Adds or removes the proxy device through which a rollout checks a workload on its app's own bridge.
+pub(crate) async fn set_check_proxy(
+    fence: &Fence<'_>,
+    name: &str,
+    proxy: Option<CheckProxy>,
+    description: &str,
+) -> Result<(), Error> {
+    let cluster = fence.cluster();
+    if let Some(CheckProxy { listen, target }) = proxy {
+        // Incus refuses the member's own address here if a network forward has it.
+        let (listen, connect) = (format!("tcp:0.0.0.0:{listen}"), format!("tcp:{target}"));
+        let device = [
+            ("type", "proxy"),
+            ("listen", &listen),
+            ("connect", &connect),
+        ];
+        return fence
+            .send(devices::addition(
+                cluster,
+                (name, description),
+                check_proxy::DEVICE,
+                &device,
+            ))
+            .await;
+    }
+    if let Some(request) =
+        devices::removal(cluster, name, |device| device == check_proxy::DEVICE).await?
+    {
+        fence.finish(request).await?;
+    }
+    Ok(())
+}
 
 fn name(cluster: &Cluster, app: &str) -> String {
     bridge::name(&owner(&cluster.project, app))

@@ -20,7 +20,7 @@ use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::health::dialer::Dialer;
 use crate::observe::{self, Listing};
-use crate::store::{self, Fleet};
+use crate::store::{self, AppRecord, Fleet};
 
 /// A snapshot of the cluster, against which any number of services can be checked.
 pub struct Survey {
@@ -57,6 +57,21 @@ impl Survey {
     /// Whether the network of `spec` doesn't exist yet. The same apply may create it.
     pub fn lacks_network(&self, spec: &AppSpec) -> bool {
         check::lacks_network(spec, &self.facts, &self.network)
+    }
+
+    /// Returns the published apps that have an address or a port that `spec` declares.
+    pub fn rivals(&self, spec: &AppSpec) -> Vec<&AppSpec> {
+        let present = self
+            .fleet
+            .apps
+            .values()
+            .filter(|record| !record.is_destroyed());
+        let others = present
+            .filter_map(AppRecord::spec)
+            .filter(|other| other.name != spec.name);
+        others
+            .filter(|other| check::contends(spec, other))
+            .collect()
     }
 
     /// Returns all issues that prevent the service of `spec`.

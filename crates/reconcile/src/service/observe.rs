@@ -5,12 +5,15 @@ use std::sync::Arc;
 
 use domain::app::observation::MemberStatus;
 use domain::service::{Bridge, ForwardKey, Network};
+use futures_util::stream::{self, StreamExt as _};
 use incus::network::{self, forward};
 
 use super::{host, marks};
 use crate::cluster::Cluster;
 use crate::error::Error;
 use crate::observe::Listing;
+
+const CONCURRENT_LISTS: usize = 8;
 
 /// Reads bridges, network forwards and the addresses of members. Concurrent callers share one read.
 pub(crate) async fn network(cluster: &Cluster, listing: &Listing) -> Result<Arc<Network>, Error> {
@@ -28,18 +31,31 @@ async fn read(cluster: &Cluster, listing: &Listing) -> Result<Network, Error> {
     } = cluster;
     let networks = client.send(network::list(project)).await?;
     let mut found = Network::default();
-    for one in networks.iter().filter(|one| one.is_managed_bridge()) {
-        let Some(bridge) = Bridge::read(&one.config) else {
-            continue;
-        };
-        found.bridges.insert(one.name.clone(), bridge);
-        for forward in client.send(forward::list(project, &one.name)).await? {
+    let managed = networks.iter().filter(|one| one.is_managed_bridge());
+    found.bridges = managed
+        .filter_map(|one| Some((one.name.clone(), Bridge::read(&one.config)?)))
+        .collect();
+    let lists = found
+        .bridges
+        .keys()
+        .map(|name| client.send(forward::list(project, name)));
+    let lists = stream::iter(lists.collect::<Vec<_>>()).buffered(CONCURRENT_LISTS);
+    for (name, forwards) in found.bridges.keys().zip(lists.collect::<Vec<_>>().await) {
+        // The bridge of a destroyed app may have been deleted since the list.
+        let forwards = forwards.or_else(|error| {
+            if error.is_not_found() {
+                Ok(Vec::new())
+            } else {
+                Err(error)
+            }
+        });
+        for forward in forwards? {
             let Ok(address) = forward.listen_address.parse() else {
                 continue;
             };
             let listen = ForwardKey {
                 member: listing.standalone.is_none().then_some(forward.location),
-                network: one.name.clone(),
+                network: name.clone(),
                 address,
             };
             found.forwards.insert(listen, marks::read(&forward.put));
@@ -74,10 +90,4 @@ fn listen_ip(api: &str) -> Option<Ipv4Addr> {
     let with_port = api.parse::<SocketAddrV4>().map(|api| *api.ip());
     let address = with_port.or_else(|_| api.parse()).ok()?;
     (!address.is_unspecified() && !address.is_loopback()).then_some(address)
-}
-
-/// Returns the members that lack the kernel module `br_netfilter`, as Incus reports them. Empty if the request fails.
-pub async fn without_netfilter(cluster: &Cluster) -> Vec<String> {
-    let members = cluster.client.send(network::without_netfilter()).await;
-    members.unwrap_or_default()
 }

@@ -96,7 +96,10 @@ impl Tracker {
                 .filter(|one| one.status == Status::Running)
         };
         if spec.service.is_some() || keeps_address {
-            service_state.nic = service_state.network.nic(spec, &facts.profiles);
+            service_state.nic =
+                service_state
+                    .network
+                    .nic(spec, &service_state.owner, &facts.profiles);
             service_state.neighbours = neighbours(facts, listing, observation);
             service_state.taken = service_state
                 .neighbours
@@ -246,7 +249,9 @@ impl Tracker {
                 observation,
                 owner: &service_state.owner,
             };
-            if site.conflicts(spec, &listen).is_empty() {
+            if service_state.is_on_own_bridge(observation, &workload.name)
+                || site.conflicts(spec, &listen).is_empty()
+            {
                 self.unrouted.insert(listen.member);
             }
         }
@@ -255,7 +260,7 @@ impl Tracker {
     }
 }
 
-async fn has_route(dialer: Dialer<'_>, address: Ipv4Addr, port: u16) -> bool {
+pub(super) async fn has_route(dialer: Dialer<'_>, address: Ipv4Addr, port: u16) -> bool {
     let answer = dialer
         .connect((address, port).into(), CONNECT_TIMEOUT)
         .await;

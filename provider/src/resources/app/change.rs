@@ -17,12 +17,18 @@ use tfplugin::{
 };
 
 use super::private::Private;
+use super::takeover::Changes;
 use crate::{diagnose, owner};
 
 /// The timeout for a create, update or destroy if `timeouts` doesn't set one.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 
-pub(super) async fn create(cluster: &Cluster, request: CreateRequest, call: &Call) -> Applied {
+pub(super) async fn create(
+    changes: &Changes,
+    cluster: &Cluster,
+    request: CreateRequest,
+    call: &Call,
+) -> Applied {
     let name = name_of(&request.planned);
     let ends = ends(
         call,
@@ -43,7 +49,7 @@ pub(super) async fn create(cluster: &Cluster, request: CreateRequest, call: &Cal
     };
     let mut state = request.planned;
     state.set_attr("owner", owner);
-    match app::apply(&Context::new(cluster, &ends), wanted).await {
+    match changes.apply(&Context::new(cluster, &ends), wanted).await {
         Ok(app) => outcome::succeeded(cluster, state, &app),
         // A concurrent apply has created the app with its own owner ID. That apply owns the app, so return no state.
         Err(failed) if matches!(failed.error, Error::Store(StoreError::Overtaken { .. })) => {
@@ -66,14 +72,19 @@ pub(super) async fn create(cluster: &Cluster, request: CreateRequest, call: &Cal
     }
 }
 
-pub(super) async fn update(cluster: &Cluster, request: UpdateRequest, call: &Call) -> Applied {
+pub(super) async fn update(
+    changes: &Changes,
+    cluster: &Cluster,
+    request: UpdateRequest,
+    call: &Call,
+) -> Applied {
     let name = name_of(&request.prior);
     let ends = ends(
         call,
         Timeouts::from(request.planned.attr("timeouts")).update,
     );
     let applied = match wanted::for_update(&request) {
-        Ok(wanted) => app::apply(&Context::new(cluster, &ends), wanted).await,
+        Ok(wanted) => changes.apply(&Context::new(cluster, &ends), wanted).await,
         Err(diagnostics) => return unchanged(request.prior, request.private, diagnostics),
     };
     match applied {
@@ -86,14 +97,29 @@ pub(super) async fn update(cluster: &Cluster, request: UpdateRequest, call: &Cal
     }
 }
 
-pub(super) async fn delete(cluster: &Cluster, request: DeleteRequest, call: &Call) -> Applied {
+pub(super) async fn delete(
+    changes: &Changes,
+    cluster: &Cluster,
+    request: DeleteRequest,
+    call: &Call,
+) -> Applied {
     let name = name_of(&request.prior);
     let ends = ends(call, Timeouts::from(request.prior.attr("timeouts")).delete);
     let noted = Private::read(&request.private);
     let destroy = wanted::for_destroy(&name, &request.prior, noted.as_ref());
     let kept = noted.filter(|noted| !noted.replaced && destroy.volumes.is_none());
     let kept = kept.map_or_else(Vec::new, |noted| noted.observation.volumes);
-    let diagnostics = match app::destroy(&Context::new(cluster, &ends), destroy).await {
+    let Some(destroyed) = changes
+        .destroy(&Context::new(cluster, &ends), destroy)
+        .await
+    else {
+        return unchanged(
+            request.prior,
+            request.private,
+            successor_refused(&name).into(),
+        );
+    };
+    let diagnostics = match destroyed {
         Ok(Destroyed::Gone(removed)) => {
             let mut warnings = diagnose::kills(&removed.kills);
             if !removed.left.is_empty() {
@@ -147,6 +173,13 @@ fn foreign_not_destroyed(name: &str) -> Diagnostic {
     Diagnostic::warning(format!("App {name} was not destroyed, because it belongs to another configuration"))
         .detail("Another configuration has created or imported this app since the last apply. The app keeps running, \
             but is no longer in this configuration's OpenTofu state.")
+}
+
+fn successor_refused(name: &str) -> Diagnostic {
+    Diagnostic::error(format!("App {name} was not destroyed, because this apply could not create it again")).detail(
+        "OpenTofu tried to create an app with this name before it destroyed this one. The app keeps running.\n\nIf you have \
+         renamed the resource, add a `moved` block. Otherwise destroy the old resource first: `tofu apply -target=…`.",
+    )
 }
 
 fn name_of(object: &Value) -> String {

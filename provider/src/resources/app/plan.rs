@@ -129,7 +129,10 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>) {
     });
     plan.diagnostics.extend(newer.map(diagnose::newer_agent));
     let spec = spec.map(|spec| match published {
-        Some(published) => spec.with_spelling_of(published).with_newer_agent(published),
+        Some(published) => spec
+            .with_spelling_of(published)
+            .with_newer_agent(published)
+            .with_bridge_of(published),
         None => spec,
     });
     let Some(spec) = spec else {
@@ -183,10 +186,13 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>) {
     };
     mark_changed(plan, steps);
     if let Some(seen) = &private {
-        plan.set(
-            "workloads",
-            known::workloads(&spec, seen, plan.prior.attr("workloads")),
-        );
+        // The apply decides whether an app with a new address moves to a bridge of its own.
+        if !spec.gains_address(published) {
+            plan.set(
+                "workloads",
+                known::workloads(&spec, seen, plan.prior.attr("workloads")),
+            );
+        }
         if known::keeps_endpoints(&spec, seen, prior.as_ref()) {
             plan.set("endpoints", plan.prior.attr("endpoints").clone());
         }

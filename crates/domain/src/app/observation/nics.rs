@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
 use crate::app::preflight::{Listener, host_ports};
+use crate::service::check_proxy;
 use crate::value::mac::Mac;
 
 /// The names and MAC addresses that identify an instance's NICs from inside the guest.
@@ -22,6 +23,8 @@ pub struct Nics {
     pub links: Vec<Link>,
     /// The host ports on which the instance's `proxy` devices listen.
     pub(crate) proxies: Vec<Listener>,
+    /// The host port of the temporary proxy device for health checks.
+    pub check_port: Option<u16>,
 }
 
 /// A NIC that may be attached to a bridge.
@@ -68,7 +71,13 @@ impl Nics {
         devices: &BTreeMap<String, BTreeMap<String, String>>,
         is_vm: bool,
     ) -> Self {
-        let mut nics = Self::default();
+        let check_proxy = devices
+            .get(check_proxy::DEVICE)
+            .and_then(|device| device.get("listen"));
+        let mut nics = Self {
+            check_port: check_proxy.and_then(|listen| listen.rsplit(':').next()?.parse().ok()),
+            ..Self::default()
+        };
         for (device, settings) in devices {
             nics.proxies.extend(host_ports(settings));
             let r#type = settings.get("type").map(String::as_str);

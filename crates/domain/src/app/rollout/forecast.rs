@@ -156,6 +156,7 @@ impl Simulation<'_> {
             | Step::DetachVolumes { .. }
             | Step::Start { .. }
             | Step::PinAddress { .. }
+            | Step::SetCheckProxy { .. }
             | Step::Forward { .. }
             | Step::Delete { .. } => Some(step.to_string()),
             Step::SetSpecHash { .. }
@@ -227,7 +228,10 @@ impl Simulation<'_> {
             Step::ClearHealthy { name, .. } => {
                 self.change(name, |workload| workload.healthy_since = None)
             }
-            Step::PinAddress { .. } | Step::Forward { .. } | Step::ReadOutput { .. } => {}
+            Step::PinAddress { .. }
+            | Step::SetCheckProxy { .. }
+            | Step::Forward { .. }
+            | Step::ReadOutput { .. } => {}
             Step::SetSpecHash {
                 name,
                 spec,

@@ -10,6 +10,7 @@ use crate::app::observation::{ObservedVolume, Workload};
 use crate::app::spec::place::Place;
 use crate::app::spec::{AppSpec, Owner, Volume};
 use crate::service::Nic;
+use crate::service::check_proxy::CheckProxy;
 use crate::service::routes::Route;
 use crate::value::moment::Moment;
 
@@ -35,6 +36,13 @@ pub enum Step {
         address: Ipv4Addr,
         /// The MAC address to set as well. Setting it requires a stopped workload.
         hwaddr: Option<crate::value::mac::Mac>,
+    },
+    /// Add the proxy device through which a rollout checks a workload, or with `None` remove it.
+    SetCheckProxy {
+        name: String,
+        proxy: Option<CheckProxy>,
+        /// The instance's description. Incus clears the description if a PATCH request omits it.
+        description: String,
     },
     /// Change the app's ports in network forwards.
     Forward {
@@ -174,6 +182,7 @@ impl Step {
             | Step::DetachVolumes { .. }
             | Step::Start { .. }
             | Step::PinAddress { .. }
+            | Step::SetCheckProxy { .. }
             | Step::Forward { .. }
             | Step::Delete { .. } => true,
             Step::StampHealthy { .. } | Step::ClearHealthy { .. } | Step::ReadOutput { .. } => {
@@ -314,6 +323,10 @@ impl fmt::Display for Step {
                 write!(formatter, "{name}: keep with the new volume sizes")
             }
             Step::PinAddress { name, .. } => write!(formatter, "{name}: pin the address"),
+            Step::SetCheckProxy { name, proxy, .. } => {
+                let verb = proxy.map_or("close", |_| "open");
+                write!(formatter, "{name}: {verb} a port for the health check")
+            }
             Step::Forward { .. } => write!(formatter, "service: update the network forwards"),
             Step::StampHealthy { name, .. } => write!(formatter, "{name}: healthy"),
             Step::ClearHealthy { name, .. } => write!(formatter, "{name}: not healthy"),

@@ -1,6 +1,7 @@
 //! The helpers for the table tests of the rollout. A row has the form `spec | observed state | expected decision`. The
 //! simulator's tests cover whole rollouts.
 
+mod bridges;
 mod cases;
 mod exclusive;
 mod forecasts;

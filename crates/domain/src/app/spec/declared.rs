@@ -265,6 +265,7 @@ impl Declared {
                 stack: stack?,
                 aliases: aliases?,
                 stack_volumes: stack_volumes?,
+                has_own_bridge: false,
             })
         };
         (spec(), issues)

@@ -34,6 +34,7 @@ impl AppSpec {
             mounts,
             stack,
             stack_volumes,
+            has_own_bridge,
             // A change of these fields starts no new generation.
             name: _,
             replicas: _,
@@ -59,6 +60,7 @@ impl AppSpec {
                 .collect(),
             stack: stack.as_deref(),
             stack_volumes,
+            has_own_bridge: *has_own_bridge,
         };
         // Serialising maps with string keys can't fail, and a BTreeMap has the same order on every machine.
         let mut text = serde_json::to_string(&required).unwrap_or_default();
@@ -106,6 +108,8 @@ struct Optional<'a> {
     stack: Option<&'a str>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     stack_volumes: &'a BTreeMap<String, StackMount>,
+    #[serde(skip_serializing_if = "core::ops::Not::not")]
+    has_own_bridge: bool,
 }
 
 fn hashed_image(image: &Image) -> Image {

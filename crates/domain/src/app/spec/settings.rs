@@ -87,6 +87,7 @@ impl AppSpec {
             (self.member().is_some(), plain("placement.member")),
             (self.stack.is_some(), plain("stack")),
             (!self.aliases.is_empty(), plain("aliases")),
+            (self.has_own_bridge, plain("service.address")),
             (self.health.interval.is_some(), plain("health.interval")),
             (
                 !self.health.on_failure.is_default(),

@@ -117,6 +117,11 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
             address,
             hwaddr,
         } => service::pin(fence, name, device, *address, *hwaddr).await?,
+        Step::SetCheckProxy {
+            name,
+            proxy,
+            description,
+        } => service::bridge::set_check_proxy(fence, name, *proxy, description).await?,
         Step::Forward { routes } => {
             return service::forward(fence, &template.spec.name, routes)
                 .await

@@ -60,6 +60,8 @@ impl Rollout<'_> {
         Passes::run(&mut self, Goal::Removed(&mut removal)).await?;
         if self.spec.r#type == AppType::Agent {
             retry_transient(|| store::lead::clear(self.cluster())).await?;
+        }
+        if self.spec.r#type == AppType::Agent || self.spec.has_own_bridge {
             service::bridge::delete(self.cluster(), &self.spec.name).await;
         }
         retry_transient(|| store::clear(self.cluster(), Kind::App, &self.spec.name, self.revision))

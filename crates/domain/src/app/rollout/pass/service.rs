@@ -8,9 +8,9 @@ use crate::app::observation::Workload;
 use crate::app::rollout::slot::{self, Slot, Trial};
 use crate::app::rollout::step::{DeleteReason, Step};
 use crate::app::rollout::{Decision, Next};
-use crate::service::ServiceState;
 use crate::service::pins::AddressAllocator;
 use crate::service::routes::Router;
+use crate::service::{ServiceState, check_proxy};
 
 /// The interval for polling traffic counters and DHCP leases. Incus sends no events for them.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -27,7 +27,8 @@ impl Pass<'_> {
             work: &decision.work,
             leaving: decision.steps.iter().filter_map(deleted).collect(),
         };
-        let routes = router.changes(&self.candidates(), self.now);
+        let candidates = self.candidates();
+        let routes = router.changes(&candidates, self.now);
         let without_address = router.without_address().map(Workload::name_and_member);
         let rules = routes.iter().flat_map(|route| &route.rules);
         let rewrites: Vec<_> = rules
@@ -43,9 +44,12 @@ impl Pass<'_> {
         let mut pins = AddressAllocator::new(service_state, self);
         let workloads = self.observation.workloads.iter();
         let staying = workloads.filter(|one| !decision.work.is_pending_delete(one));
-        let corrections: Vec<Step> = staying
-            .filter_map(|one| pins.correction(one, self.spec.service.is_some()))
-            .collect();
+        let correction = |one: &Workload| {
+            let is_on_trial = candidates.iter().any(|other| other.name == one.name);
+            let pin = pins.correction(one, self.spec.service.is_some());
+            pin.or_else(|| check_proxy::correction(self, service_state, one, is_on_trial))
+        };
+        let corrections: Vec<Step> = staying.filter_map(correction).collect();
         if !corrections.is_empty() {
             return self.with_steps(corrections);
         }

@@ -179,6 +179,7 @@ fn lanes(steps: &[Step], observation: &Observation) -> Vec<Vec<Step>> {
         Step::StampHealthy { name, .. }
         | Step::SetSpecHash { name, .. }
         | Step::PinAddress { name, .. }
+        | Step::SetCheckProxy { name, .. }
         | Step::ClearHealthy { name, .. }
         | Step::ReadOutput { name, .. } => observation
             .workload(name)

@@ -1,0 +1,110 @@
+//! The apps that this process has planned so far. Some checks of an app depend on what happens to other apps.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use domain::app::spec::{AppSpec, AppType};
+use domain::service::bridge::Neighbour;
+use domain::service::check::contends;
+use tfplugin::{Diagnostic, Plan};
+
+use super::model::declared;
+use super::private::Private;
+use crate::activity::Activity;
+
+#[derive(Default)]
+pub(super) struct PlannedApps {
+    /// The refreshes and plans. While one runs, OpenTofu may yet plan another app.
+    pub(super) activity: Activity,
+    apps: Mutex<BTreeMap<String, PlannedApp>>,
+}
+
+/// The plan for one app name. Two resources can have the name if OpenTofu destroys one and creates the other.
+#[derive(Default)]
+struct PlannedApp {
+    is_created: bool,
+    is_destroyed: bool,
+    /// `None` if the app is destroyed, or if its declaration has unknown values.
+    spec: Option<AppSpec>,
+    /// `None` if the app is destroyed, or if it is the agent.
+    neighbour: Option<Neighbour>,
+}
+
+impl PlannedApps {
+    /// Records the plan of an app. Returns a warning if the plan destroys an app and creates one with the same name.
+    pub(super) fn record(&self, plan: &Plan<'_>) -> Option<Diagnostic> {
+        let object = if plan.is_destroy() {
+            plan.prior
+        } else {
+            plan.config
+        };
+        let name = object.attr("name").as_str()?;
+        let mut apps = self.apps();
+        let app = apps.entry(name.to_owned()).or_default();
+        let was_moved = app.is_created && app.is_destroyed;
+        app.is_created |= plan.is_create();
+        app.is_destroyed |= plan.is_destroy();
+        if !plan.is_destroy() {
+            app.spec = declared(plan.config).spec().ok();
+            app.neighbour = neighbour(name, plan);
+        }
+        self.activity.advance();
+        (app.is_created && app.is_destroyed && !was_moved).then(|| {
+            Diagnostic::warning(format!("This plan destroys app {name}, and creates it again")).detail(
+                "The app is down in between, and `on_destroy.delete_volumes` deletes its data. If you have only renamed or \
+                 moved the resource, add a block `moved { from = … to = … }`, which keeps the app running.",
+            )
+        })
+    }
+
+    /// Whether this plan takes from `rival` what `spec` needs. Waits until OpenTofu has planned `rival`. Returns `false`
+    /// if it doesn't, or if `rival` needs something of `before` in turn, because each app would wait for the other.
+    pub(super) async fn gives_way(
+        &self,
+        rival: &str,
+        spec: &AppSpec,
+        before: Option<&AppSpec>,
+    ) -> bool {
+        loop {
+            let seen = self.activity.progress();
+            if let Some(planned) = self.apps().get(rival) {
+                let keeps = |rival: &AppSpec| {
+                    contends(spec, rival) || before.is_some_and(|before| contends(rival, before))
+                };
+                return !planned.spec.as_ref().is_some_and(keeps);
+            }
+            if !self.activity.wait(seen).await {
+                return false;
+            }
+        }
+    }
+
+    /// Returns a client and a server, one of which is `app`, that can't connect without `br_netfilter`.
+    pub(super) fn blocked_pair(&self, app: &str) -> Option<(String, String)> {
+        let apps = self.apps();
+        let others = apps.values().filter_map(|other| other.neighbour.as_ref());
+        let (client, server) = apps.get(app)?.neighbour.as_ref()?.blocked_pair(others)?;
+        Some((client.name.clone(), server.name.clone()))
+    }
+
+    fn apps(&self) -> MutexGuard<'_, BTreeMap<String, PlannedApp>> {
+        self.apps.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Reads the configuration directly, because a client's declaration often has the unknown `endpoints` of its server.
+fn neighbour(name: &str, plan: &Plan<'_>) -> Option<Neighbour> {
+    let config = plan.config;
+    let has_address =
+        !config.attr("service").is_null() && !config.attr("service").attr("address").is_null();
+    let published = (has_address && !plan.is_create())
+        .then(|| Private::read(&plan.private)?.spec)
+        .flatten();
+    (config.attr("type").as_str() != Some(AppType::Agent.name())).then(|| Neighbour {
+        name: name.to_owned(),
+        has_service: !config.attr("service").is_null(),
+        has_own_bridge: has_address
+            && published.is_none_or(|spec| spec.has_own_bridge || spec.address().is_none()),
+        stack: config.attr("stack").as_str().map(str::to_owned),
+    })
+}

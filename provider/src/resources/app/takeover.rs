@@ -1,0 +1,92 @@
+//! Lets one app take over from another in one apply: its name, a port, an address, or anything else that only one app
+//! can have. OpenTofu starts both changes at once, so a refused app tries again when another change has ended.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use domain::store::entry::Refusal;
+use reconcile::app::{self, App, ApplyError, ApplyRequest, Destroy, Destroyed};
+use reconcile::context::Context;
+use reconcile::error::{Error, StoreError};
+use tokio::sync::{Mutex, OwnedMutexGuard};
+
+use crate::activity::Activity;
+
+/// The changes of apps in this process.
+#[derive(Default)]
+pub(super) struct Changes {
+    /// The updates and destroys, which may free something.
+    activity: Activity,
+    /// One lock for each app name. Without it, a create would overtake the destroy of the app with its name.
+    names: Mutex<BTreeMap<String, Arc<Mutex<()>>>>,
+    /// The apps that could not be created because an app has their name.
+    refused: Mutex<BTreeSet<String>>,
+}
+
+impl Changes {
+    pub(super) async fn apply(
+        &self,
+        context: &Context,
+        wanted: ApplyRequest,
+    ) -> Result<App, ApplyError> {
+        loop {
+            let seen = self.activity.progress();
+            let result = {
+                let _name = self.lock(&wanted.spec.name).await;
+                let _running = (!wanted.is_new).then(|| self.activity.begin());
+                let result = app::apply(context, wanted.clone()).await;
+                if !wanted.is_new && result.is_ok() {
+                    self.activity.advance();
+                }
+                result
+            };
+            let Err(ApplyError {
+                error,
+                published: None,
+            }) = &result
+            else {
+                return result;
+            };
+            let is_name_taken = wanted.is_new
+                && matches!(
+                    error,
+                    Error::Store(StoreError::Refused {
+                        refusal: Refusal::OtherOwner,
+                        ..
+                    })
+                );
+            if !is_name_taken && !matches!(error, Error::Preflight { .. }) {
+                return result;
+            }
+            let stop = &context.deadline.stop;
+            if stop.run_until_cancelled(self.activity.wait(seen)).await != Some(true) {
+                self.refused
+                    .lock()
+                    .await
+                    .extend(is_name_taken.then_some(wanted.spec.name));
+                return result;
+            }
+        }
+    }
+
+    /// Destroys an app. Returns `None` instead if this process has already failed to create its successor.
+    pub(super) async fn destroy(
+        &self,
+        context: &Context,
+        destroy: Destroy,
+    ) -> Option<Result<Destroyed, Error>> {
+        let _running = self.activity.begin();
+        let _name = self.lock(&destroy.app).await;
+        if self.refused.lock().await.contains(&destroy.app) {
+            return None;
+        }
+        let result = app::destroy(context, destroy).await;
+        self.activity.advance();
+        Some(result)
+    }
+
+    async fn lock(&self, name: &str) -> OwnedMutexGuard<()> {
+        let lock = Arc::clone(self.names.lock().await.entry(name.to_owned()).or_default());
+        lock.lock_owned().await
+    }
+}

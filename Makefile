@@ -78,9 +78,10 @@ bench: prerequisites ## Run the benchmarks of docs/performance.md [ARGS="plan cr
 	@$(ACCEPTANCE) bench $(ARGS)
 
 # With LAB_INCUS=7.0 the lab also has the images of acceptance/images/recipes, such as postgres:17.
+# With LAB_INCUS=incusos its members run Incus 7.0, and imitate the network and the API of IncusOS.
 MEMBERS ?= 1
-lab-up: lab-prerequisites ## Start a lab: a temporary Incus to try things on [MEMBERS=3] [LAB_INCUS=7.0]
-	@$(if $(filter 7.0,$(LAB_INCUS)),$(IMAGES))
+lab-up: lab-prerequisites ## Start a lab: a temporary Incus to try things on [MEMBERS=3] [LAB_INCUS=7.0|incusos]
+	@$(if $(filter 7.0 incusos,$(LAB_INCUS)),$(IMAGES))
 	@$(ACCEPTANCE) lab up --members $(MEMBERS)
 
 lab-down: ## Remove the lab that this checkout started, or another one [LAB=ID]

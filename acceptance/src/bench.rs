@@ -4,6 +4,7 @@
 
 mod agent;
 mod domain;
+mod health;
 mod join;
 mod many;
 mod media;
@@ -67,6 +68,7 @@ const BENCHMARKS: &[(&str, Benchmark)] = &[
     ("scale", scale::run),
     ("create", many::run),
     ("agent", agent::run),
+    ("health", health::run),
     ("agent-scale", agent::large),
 ];
 

@@ -9,6 +9,7 @@ mod exchange;
 mod files;
 pub mod guard;
 mod image;
+pub mod incusos;
 mod lan;
 mod member;
 mod mirror;

@@ -37,6 +37,9 @@ fn main() -> ExitCode {
     let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
     let result = match words.as_slice() {
         ["lab", "guard", directory] => lab::guard::run_guard(Path::new(directory)).map(|()| 0),
+        ["lab", "incusos", socket, address] => {
+            lab::incusos::serve(Path::new(socket), address).map(|()| 0)
+        }
         ["lab", "hold-tunnel", slug] => hold_tunnel(slug).map(|()| 0),
         ["lab", "hold-registry", slug] => hold_lab(slug, true).map(|()| 0),
         ["lab", "hold", slug] => hold_lab(slug, false).map(|()| 0),
@@ -81,7 +84,7 @@ fn lab_up(options: &[&str]) -> Result<()> {
     eprintln!("Bringing up Incus; this takes up to a minute.");
     let lab = Lab::up(slug, members)?;
     lab.connect_default_profile()?;
-    if lab.first().incus() == Incus::V7 {
+    if lab.first().incus() != Incus::V6 {
         // Don't drop the lab's image registry, because it must outlive this process. The lab's teardown stops it.
         std::mem::forget(lab.mirror()?);
     }

@@ -197,7 +197,7 @@ impl App {
 }
 
 /// Runs a shell command inside a workload. Fails unless it exits with 0.
-fn exec_in(observer: &Observer, workload: &str, command: &str) -> Result<()> {
+pub(crate) fn exec_in(observer: &Observer, workload: &str, command: &str) -> Result<()> {
     let body = json!({
         "command": ["sh", "-c", command],
         "wait-for-websocket": false,

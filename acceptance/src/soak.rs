@@ -97,7 +97,7 @@ pub fn run(names: &[&str]) -> Result<u8> {
     if sweeps.is_empty() && scenarios.is_empty() {
         bail!(
             "nothing to do: {} is none of create, roll, replace, scale, destroy, bootstrap, join, join-newer, remove, remove-newer, \
-             collect, adopt, agent, service, service-kills, service-shared, service-load, service-moves",
+             collect, adopt, agent, incusos, service, service-kills, service-shared, service-load, service-moves",
             names.join(" ")
         );
     }

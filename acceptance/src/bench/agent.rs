@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 
 use super::{median, ratio, scale};
-use crate::lab::{Lab, POOL, VERSION_1};
+use crate::lab::{Lab, Member, POOL, VERSION_1};
 use crate::process::{self, read_number, tool, wait_until};
 use crate::proxy::Proxy;
 use crate::scenario::Context;
@@ -14,23 +14,36 @@ use crate::scenarios::agent::site::{Site, agent};
 use crate::scenarios::{App, endpoint, provider};
 
 const MINUTE: Duration = Duration::from_secs(60);
+
+/// The attribute that connects the agents to the proxies of [`count_requests`].
+pub(super) const COUNTED: &str = "  socket = \"/var/lib/incus/count.socket\"\n";
+
 const ROUNDS: usize = 5;
 
 pub(super) fn run(context: &Context) -> Result<()> {
     let lab = Lab::up("bench-agent", 3)?;
-    let before = |member: &crate::lab::Member| {
-        Proxy::start(&member.directory().join("count.socket"), &member.socket())
-    };
-    let proxies: Vec<Proxy> = lab.members().iter().map(before).collect::<Result<_>>()?;
+    let proxies = count_requests(&lab)?;
     let web = App::new("web", 1, VERSION_1).hcl();
     let site = Site::new(context, lab, &web)?;
     let alone = written_in_a_minute(&site)?;
-    site.deploy(&(agent("  socket = \"/var/lib/incus/count.socket\"\n") + &web))?;
-    idle(&site, &proxies, alone)?;
+    site.deploy(&(agent(COUNTED) + &web))?;
+    let written = cost(&site, &proxies, "idle agent")?;
+    println!(
+        "idle cluster         each member writes {written} KiB a minute, {:.2} of {alone} KiB without agents",
+        written as f64 / alone as f64
+    );
     successor(&site)
 }
 
-fn idle(site: &Site, proxies: &[Proxy], alone: u64) -> Result<()> {
+/// Starts a proxy in front of each member's socket, for agents with [`COUNTED`].
+pub(super) fn count_requests(lab: &Lab) -> Result<Vec<Proxy>> {
+    let before =
+        |member: &Member| Proxy::start(&member.directory().join("count.socket"), &member.socket());
+    lab.members().iter().map(before).collect()
+}
+
+/// Prints what each agent uses in a minute. Returns the KiB that each member writes in that minute.
+pub(super) fn cost(site: &Site, proxies: &[Proxy], what: &str) -> Result<u64> {
     let agents = site.observer.workloads("agent")?;
     let pids: Vec<u32> = agents
         .iter()
@@ -46,17 +59,13 @@ fn idle(site: &Site, proxies: &[Proxy], alone: u64) -> Result<()> {
             ("other", 6)
         };
         println!(
-            "idle agent, {role:8} {} requests a minute (aim: {aim}), {:.3} % of a core (aim: 1), {:.1} MiB (aim: 20)",
+            "{what}, {role:8} {} requests a minute (aim: {aim}), {:.3} % of a core (aim: 1), {:.1} MiB (aim: 20)",
             proxies[index].seen().len(),
             ratio(cpu(pids[index])? - before[index], MINUTE) * 100.0,
             peak(pids[index])?
         );
     }
-    println!(
-        "idle cluster         each member writes {written} KiB a minute, {:.2} of {alone} KiB without agents",
-        written as f64 / alone as f64
-    );
-    Ok(())
+    Ok(written)
 }
 
 /// Returns the KiB that a daemon writes to disk in one minute, averaged over the members.

@@ -39,6 +39,12 @@ if [ -n "$2" ]; then
     # Resolve the names of public registries to the lab's mirror.
     cp "$3/public/hosts" "$1/root/etc/hosts"
     cp "$3/public/ca.crt" "$1/root/etc/ssl/certs/lab.crt"
+    # Incus takes a machine with the first folder for IncusOS, and looks for its API in the second.
+    if [ -n "${INCUS_DIR:-}" ] && [ -d "$INCUS_DIR.os" ]; then
+        mkdir -p "$1/root/var/lib/incus-os" "$1/root/run/incus-os"
+        mount --bind "$INCUS_DIR.os" "$1/root/run/incus-os"
+        printf 'NAME="IncusOS"\nID="IncusOS"\n' >"$1/root/usr/lib/os-release"
+    fi
     cd "$1/root"
     pivot_root . mnt/old
     cd /

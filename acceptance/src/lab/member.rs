@@ -105,6 +105,9 @@ impl Member {
     pub(super) fn launch(&self) -> Result<()> {
         let launching = || format!("launching the daemon of {}", self.name());
         std::fs::create_dir_all(&self.place.directory).with_context(launching)?;
+        if self.incus == Incus::Os {
+            super::incusos::start_api(&self.place).with_context(launching)?;
+        }
         let beside = |suffix: &str| self.place.directory.with_extension(suffix);
         let output = File::options()
             .create(true)

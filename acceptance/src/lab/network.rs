@@ -4,6 +4,7 @@
 use anyhow::Result;
 
 use super::record::{Host, Record};
+use super::{Incus, incusos};
 use crate::process::{run, run_with_input, tool};
 
 /// The nftables rules of a home router: it masquerades outgoing connections and drops incoming ones.
@@ -26,6 +27,9 @@ pub(super) fn create(record: &Record) -> Result<()> {
     ip(&["-n", hub, "link", "set", "hub", "up"])?;
     record.places().try_for_each(|place| {
         connect(hub, place, &place.name)?;
+        if place.incus == Some(Incus::Os) {
+            incusos::lay_out_network(place)?;
+        }
         ip(&["-n", hub, "link", "set", &place.name, "up"])?;
         plug(hub, place)
     })?;

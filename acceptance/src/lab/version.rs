@@ -1,4 +1,4 @@
-//! The two Incus releases that a lab can run, and their locations on this machine.
+//! The Incus releases that a lab can run, and their locations on this machine.
 
 use std::path::PathBuf;
 
@@ -22,6 +22,8 @@ pub enum Incus {
     V6,
     /// 7.0, in its own root file system, because it needs a newer libc than the host has.
     V7,
+    /// 7.0 on a member that imitates IncusOS.
+    Os,
 }
 
 impl Incus {
@@ -34,15 +36,17 @@ impl Incus {
         match name {
             "" | "6.0" => Ok(Incus::V6),
             "7.0" => Ok(Incus::V7),
-            other => bail!("{CHOICE} must be 6.0 or 7.0, not {other:?}"),
+            "incusos" => Ok(Incus::Os),
+            other => bail!("{CHOICE} must be incusos, 6.0 or 7.0, not {other:?}"),
         }
     }
 
-    /// Returns `6.0` or `7.0`, which are the values that `LAB_INCUS` accepts.
+    /// Returns the value of `LAB_INCUS` for this release.
     pub fn number(self) -> &'static str {
         match self {
             Incus::V6 => "6.0",
             Incus::V7 => "7.0",
+            Incus::Os => "incusos",
         }
     }
 
@@ -50,7 +54,7 @@ impl Incus {
     pub(super) fn rootfs(self) -> Option<PathBuf> {
         match self {
             Incus::V6 => None,
-            Incus::V7 => Some(repository().join("target/incus-7.0")),
+            Incus::V7 | Incus::Os => Some(repository().join("target/incus-7.0")),
         }
     }
 
@@ -70,7 +74,7 @@ impl Incus {
         }
         let from = match self {
             Incus::V6 => "acceptance/prerequisites installs incus-base",
-            Incus::V7 => "acceptance/rootfs-7.0 makes it",
+            Incus::V7 | Incus::Os => "acceptance/rootfs-7.0 makes it",
         };
         Err(Missing(format!("{} ({from})", daemon.display())).into())
     }

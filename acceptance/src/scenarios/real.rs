@@ -5,7 +5,7 @@ mod examples;
 mod feeds;
 pub(crate) mod miniflux;
 mod prometheus;
-mod proxy;
+pub(crate) mod proxy;
 pub(crate) mod site;
 
 use crate::scenario::{Need, Scenario};
@@ -22,7 +22,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "miniflux_keeps_its_data_in_a_private_database",
-        proves: "On three members without br_netfilter, Miniflux keeps a category through an upgrade of itself and of \
+        proves: "On three members like IncusOS, Miniflux keeps a category through an upgrade of itself and of \
                  PostgreSQL. The LAN doesn't reach the database, and a second stack has its own `db`.",
         group: "real",
         needs: &[Need::Images],
@@ -41,11 +41,11 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "the_proxy_gets_a_certificate_and_keeps_it",
         proves: "The module proxy gets a certificate by ACME and serves a verified request. An upgrade of the app leaves it \
-                 unchanged. It keeps the certificate through its own upgrade, and works on a second bridge without \
-                 br_netfilter. It signs the certificate of a private name itself.",
+                 unchanged. It keeps the certificate through its own upgrade, and reaches an app on its own server \
+                 like IncusOS if either has an address. It signs the certificate of a private name itself.",
         group: "real",
         needs: &[Need::Images],
         seconds: 70,
-        run: proxy::run,
+        run: |context| proxy::run(context, 1),
     },
 ];

@@ -3,7 +3,7 @@
 //! Each release has a fixture that never changes: its schema, and the objects that it left on a cluster of three.
 //! Comments in the fixture's configuration describe the history of each app.
 
-mod agents;
+pub(super) mod agents;
 mod fleet;
 mod interface;
 mod restore;

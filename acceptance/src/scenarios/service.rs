@@ -3,16 +3,20 @@
 
 pub(crate) mod address;
 pub(crate) mod client;
+mod health;
 mod interrupted;
 mod load;
 mod messages;
 mod planned;
 pub(crate) mod site;
+mod slow;
+mod takeover;
 mod traps;
 mod udp;
 
 use crate::lab::{Incus, Lab};
 use crate::scenario::{Need, Scenario};
+use crate::scenarios::real::proxy;
 
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
@@ -25,12 +29,12 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         run: |context| load::run(context, &*context.cluster()?, "load"),
     },
     Scenario {
-        name: "a_service_loses_no_connection_on_the_newer_incus",
-        proves: "On Incus 7.0, a rollout and scaling under load keep the address, the connections and a download.",
+        name: "a_service_loses_no_connection_on_incusos",
+        proves: "On a server like IncusOS, a rollout and scaling under load keep the address, the connections and a download.",
         group: "service",
         needs: &[Need::Incus7],
         seconds: 60,
-        run: |context| load::run(context, &Lab::up_with("load", 2, Incus::V7)?, "newload"),
+        run: |context| load::run(context, &Lab::up_with("load", 1, Incus::Os)?, "newload"),
     },
     Scenario {
         name: "a_service_survives_kills",
@@ -77,11 +81,38 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "an_address_follows_its_app",
-        proves: "In examples/failover, the address leads to its app after an evacuation, a restore and a loss of power.",
+        proves: "In examples/failover on three members like IncusOS, the address leads to its app after an evacuation, a \
+                 restore and a loss of power.",
+        group: "service",
+        needs: &[Need::Incus7],
+        seconds: 100,
+        run: |context| address::run(context, Incus::Os),
+    },
+    Scenario {
+        name: "traffic_leaves_an_unhealthy_replica",
+        proves: "On a server like IncusOS, the address answers again after its program was killed, frozen or answers 500, \
+                 and status says why. The agent restarts a replica, repairs a forward and its own NIC, and names a firewall.",
+        group: "service",
+        needs: &[Need::Incus7],
+        seconds: 100,
+        run: |context| health::run(context, 1, Incus::Os),
+    },
+    Scenario {
+        name: "a_rollout_waits_for_a_slow_request",
+        proves: "A request that is silent for ten seconds gets its answer from the old workload.",
         group: "service",
         needs: &[],
-        seconds: 100,
-        run: |context| address::run(context, Incus::V6),
+        seconds: 20,
+        run: slow::run,
+    },
+    Scenario {
+        name: "one_app_takes_over_from_another",
+        proves: "One apply hands a port or a name from one app to another. A resource that is renamed without `moved` gets a \
+                 warning, and its app runs afterwards.",
+        group: "service",
+        needs: &[],
+        seconds: 30,
+        run: takeover::run,
     },
     Scenario {
         name: "an_address_moves_without_losing_connections",
@@ -96,20 +127,54 @@ pub(super) const SCENARIOS: &[Scenario] = &[
 /// The slow scenarios. `make soak` runs them.
 pub(crate) const LONG: &[Scenario] = &[
     Scenario {
-        name: "an_address_follows_its_app_on_the_newer_incus",
-        proves: "The address also follows its app on Incus 7.0.",
+        name: "an_address_follows_its_app_on_plain_linux",
+        proves: "The address also follows its app on Incus 6.0.",
         group: "service",
-        needs: &[Need::Incus7],
+        needs: &[],
         seconds: 100,
-        run: |context| address::run(context, Incus::V7),
+        run: |context| address::run(context, Incus::V6),
     },
     Scenario {
-        name: "an_address_moves_without_losing_connections_on_the_newer_incus",
-        proves: "Rollouts, moves and evacuations also keep the connections on Incus 7.0.",
+        name: "a_service_loses_no_connection_on_three_incusos_members",
+        proves: "On three members like IncusOS, rollouts and scaling under load keep the connections and a download.",
+        group: "incusos",
+        needs: &[Need::Incus7],
+        seconds: 120,
+        run: |context| load::run(context, &Lab::up_with("loads", 3, Incus::Os)?, "osload"),
+    },
+    Scenario {
+        name: "an_address_leaves_an_unhealthy_member",
+        proves: "On three members like IncusOS, with the default interval, the address answers again within 40 s after its \
+                 program was killed, frozen or answers 500.",
+        group: "incusos",
+        needs: &[Need::Incus7],
+        seconds: 500,
+        run: |context| health::run(context, 3, Incus::Os),
+    },
+    Scenario {
+        name: "the_proxy_reaches_an_app_on_its_own_member",
+        proves: "On three members like IncusOS, the module proxy reaches an app on its own member if either has an address.",
+        group: "incusos",
+        needs: &[Need::Images],
+        seconds: 120,
+        run: |context| proxy::run(context, 3),
+    },
+    Scenario {
+        name: "agents_are_upgraded_while_a_member_is_offline",
+        proves: "One apply upgrades the agents of the last release under load while a member is off, without a lost \
+                 connection. When the member returns, it gets a new agent, and all agents check their workloads.",
         group: "service",
+        needs: &[Need::History],
+        seconds: 200,
+        run: crate::scenarios::releases::agents::upgraded_without_a_member,
+    },
+    Scenario {
+        name: "an_address_moves_without_losing_connections_on_incusos",
+        proves: "Rollouts, moves and evacuations also keep the connections on members like IncusOS.",
+        group: "incusos",
         needs: &[Need::Incus7],
         seconds: 180,
-        run: |context| planned::run(context, Incus::V7),
+        run: |context| planned::run(context, Incus::Os),
     },
     Scenario {
         name: "five_addresses_leave_a_member_that_is_cut_off",

@@ -99,7 +99,7 @@ impl Site {
     }
 
     /// Runs `homelabctl`. Returns whether it succeeded, and its output.
-    fn try_ctl(&self, line: &str) -> Result<(bool, String)> {
+    pub(crate) fn try_ctl(&self, line: &str) -> Result<(bool, String)> {
         let words: Vec<&str> = line.split(' ').collect();
         let output = tool(&self.homelabctl.to_string_lossy(), &words)
             .args(["--endpoint", &endpoint(self.observer.socket())])

@@ -8,6 +8,7 @@ use anyhow::{Context as _, Result, ensure};
 
 use super::miniflux::{self, add_category, expect_category};
 use super::site::Site;
+use crate::lab::Incus;
 use crate::process;
 use crate::scenario::Context;
 
@@ -63,8 +64,7 @@ resource "homelab_app" "{name}" {{
 }
 
 pub(super) fn run(context: &Context) -> Result<()> {
-    let mut site = Site::up(&context.programs, "feeds", 3)?;
-    site.turn_off_br_netfilter()?;
+    let mut site = Site::up_with(&context.programs, "feeds", 3, Incus::Os)?;
     site.workspace.set("TF_VAR_password", DATABASE_PASSWORD);
     site.workspace
         .set("TF_VAR_admin_password", miniflux::PASSWORD);

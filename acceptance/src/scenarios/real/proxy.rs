@@ -6,11 +6,12 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use serde_json::json;
 
 use super::site::Site;
+use crate::lab::Incus;
 use crate::process::{self, tool, wait_until};
 use crate::scenario::Context;
+use crate::scenarios::agent::site::quick_agent;
 use crate::tofu::repository;
 
 const HOST: &str = "web.example.org";
@@ -19,9 +20,24 @@ const PRIVATE_HOST: &str = "web.home.arpa";
 /// The proxy's own service address.
 const ADDRESS: &str = "10.99.0.220";
 
-pub(super) fn run(context: &Context) -> Result<()> {
+/// The attribute that gives the web app an address of its own.
+const WEB_ADDRESS: &str = r#", address = "10.99.0.221""#;
+
+/// Runs both apps on one member like IncusOS. First only the web app has an address, then neither, then only the proxy.
+pub(crate) fn run(context: &Context, members: usize) -> Result<()> {
     context.programs.agent()?;
-    let site = Site::up(&context.programs, "proxy", 1)?;
+    let site = Site::up_with(
+        &context.programs,
+        &format!("proxy{members}"),
+        members,
+        Incus::Os,
+    )?;
+    let (first, placement) = if members > 1 {
+        ("\"m1\"", "{ member = \"m1\" }")
+    } else {
+        ("null", "null")
+    };
+    site.workspace.write("agent.tf", &quick_agent())?;
     let (workspace, member) = (&site.workspace, site.lab.first().address());
     let acme = site.lab.acme(member)?;
     workspace.main(&format!(
@@ -31,8 +47,11 @@ resource "homelab_app" "web" {{
   type     = "generic-stateless"
   replicas = 1
   image    = {{ alias = "app/v1" }}
-  service  = {{ ports = ["8080:80"] }}
-  health   = {{ min_healthy_time = "1s" }}
+  service  = {{ ports = ["8080:80"]{WEB_ADDRESS} }}
+  health   = {{ check = {{ http = {{ port = 80 }} }}, min_healthy_time = "1s" }}
+
+  placement  = {placement}
+  depends_on = [homelab_app.agent]
 }}
 
 module "proxy" {{
@@ -41,6 +60,7 @@ module "proxy" {{
   email  = "admin@example.org"
   acme   = {{ directory = "{directory}", root_certificate = file("{root}") }}
   image  = "caddy:2.10"
+  member = {first}
 }}
 
 output "address" {{ value = module.proxy.address }}
@@ -50,7 +70,9 @@ output "address" {{ value = module.proxy.address }}
         root = acme.server_root.display(),
     ))?;
     workspace.run(&["get", "-no-color"])?.succeeded()?;
-    workspace.apply_succeeds_with(&format!("address = \"{member}\""))?;
+    workspace
+        .apply_succeeds_with(&format!("address = \"{member}\""))?
+        .says_not("can't reach")?;
     let root = acme.issuer_root.clone();
     let ask = |address| curl(&site, &root, HOST, address);
     let certificate = expect_https(ask(member), "v1")?;
@@ -60,16 +82,18 @@ output "address" {{ value = module.proxy.address }}
     workspace.apply_succeeds_with("0 added, 1 changed")?;
     expect_https(ask(member), "v2")?;
 
-    site.turn_off_br_netfilter()?;
+    site.edit(WEB_ADDRESS, "")?;
+    workspace
+        .plan()?
+        .says("App proxy can't reach the service of app web")?
+        .says("`service.address`")?;
+    workspace.apply()?.succeeded()?;
     let answer = format!("{:?}", process::run(&mut ask(member)));
-    ensure!(
-        answer.contains("error: 502"),
-        "without br_netfilter: {answer}"
-    );
+    ensure!(answer.contains("error: 502"), "on one bridge: {answer}");
 
     // Stop the ACME server, so that the upgraded Caddy must reuse the certificate in its volume.
     drop(acme);
-    move_to_a_second_bridge(&site)?;
+    site.edit("email", &format!("address = \"{ADDRESS}\"\n  email"))?;
     site.edit("caddy:2.10", "caddy:2.11")?;
     workspace.apply_succeeds_with(&format!("address = \"{ADDRESS}\""))?;
     site.expect_tag("proxy", "2.11")?;
@@ -78,19 +102,6 @@ output "address" {{ value = module.proxy.address }}
 
     use_a_private_name(&site)?;
     workspace.expect_empty_plan().map(drop)
-}
-
-/// Moves the proxy to its own bridge and address, as the guide advises for members without `br_netfilter`.
-fn move_to_a_second_bridge(site: &Site) -> Result<()> {
-    let config =
-        json!({ "ipv4.address": "10.78.0.1/24", "ipv4.nat": "true", "ipv6.address": "none" });
-    let bridge = json!({ "name": "proxybr0", "type": "bridge", "config": config });
-    let observer = site.lab.observer();
-    observer.post("/1.0/networks", &bridge)?;
-    let agent = "resource \"homelab_app\" \"agent\" {\n name = \"agent\"\n type = \"agent\"\n replicas = \"per-node\"\n}\n";
-    site.workspace.write("agent.tf", agent)?;
-    let inputs = format!("network = \"proxybr0\"\n  address = \"{ADDRESS}\"\n  email");
-    site.edit("email", &inputs)
 }
 
 /// Checks that without `acme`, Caddy issues the certificate of a private name from its own CA. The CA's root

@@ -6,7 +6,6 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
 
 use crate::lab::{Incus, Lab, Mirror, NETWORK};
-use crate::process;
 use crate::scenarios::service::client::Client;
 use crate::tofu::Programs;
 use crate::workspace::Workspace;
@@ -19,7 +18,16 @@ pub(crate) struct Site {
 
 impl Site {
     pub(crate) fn up(programs: &Programs, name: &str, members: usize) -> Result<Site> {
-        let lab = Lab::up_with(name, members, Incus::V7)?;
+        Site::up_with(programs, name, members, Incus::V7)
+    }
+
+    pub(crate) fn up_with(
+        programs: &Programs,
+        name: &str,
+        members: usize,
+        incus: Incus,
+    ) -> Result<Site> {
+        let lab = Lab::up_with(name, members, incus)?;
         lab.connect_default_profile()?;
         // Enable NAT, so that workloads reach the lab's LAN. They get no further: members have no default route.
         let nat = json!({ "config": { "ipv4.nat": "true" } });
@@ -32,21 +40,6 @@ impl Site {
             _mirror: lab.mirror()?,
             lab,
         })
-    }
-
-    /// Makes the bridges of all members work as they do without the kernel module `br_netfilter`.
-    pub(crate) fn turn_off_br_netfilter(&self) -> Result<()> {
-        for member in self.lab.members() {
-            process::in_network(&member.network(), || {
-                // Ignore a read error, because `/proc/sys/net/bridge` exists only if `br_netfilter` is loaded.
-                let settings = fs::read_dir("/proc/sys/net/bridge").into_iter().flatten();
-                for setting in settings {
-                    fs::write(setting?.path(), "0")?;
-                }
-                Ok(())
-            })?;
-        }
-        Ok(())
     }
 
     /// Returns a client for the first endpoint of `homelab_app.LABEL`.

@@ -56,6 +56,40 @@ pub(super) fn upgraded(context: &Context) -> Result<()> {
     Ok(())
 }
 
+pub(crate) fn upgraded_without_a_member(context: &Context) -> Result<()> {
+    let earlier = Context::new(earlier::programs(&context.programs)?);
+    let fleet = quick_agent() + &app("web", 2, VERSION_1, WEB);
+    let mut site = Site::new(&earlier, Lab::up("upgrade-off", 3)?, &fleet)?;
+    let web = client(&site, WEB)?;
+    site.lab.member("m3")?.power_off()?;
+    site.lab
+        .member("m3")?
+        .wait_listed(&site.observer, "Offline")?;
+    site.until("two replicas serve", || {
+        let replicas = site.observer.workloads("web")?;
+        Ok(replicas.iter().filter(|one| one.is_running()).count() == 2
+            && site.ctl("status web").is_ok()
+            && web.answers_at_once())
+    })?;
+    site.switch_to(context)?;
+    let attempts = web.load_during(|| {
+        site.deploy(&fleet)?;
+        site.reports("Member m3 is not online")?;
+        site.lab.member("m3")?.start()?;
+        site.wait_until_settled()?;
+        site.until("each agent has a NIC for its checks", || {
+            let agents = site.observer.instances("default")?;
+            Ok(agents
+                .iter()
+                .filter(|one| !one["devices"]["homelab-nat"].is_null())
+                .count()
+                == 3)
+        })
+    });
+    expect_no_loss("the upgrade", &attempts?).with_context(|| site.logs())?;
+    expect_agents(&site, env!("CARGO_PKG_VERSION"))
+}
+
 fn expect_agents(site: &Site, version: &str) -> Result<()> {
     let agents = site.observer.workloads("agent")?;
     ensure!(agents.len() == 3, "{agents:#?}");

@@ -51,6 +51,11 @@ impl Client {
         answer.with_context(|| format!("GET http://{}{path}", self.address))
     }
 
+    /// Like [`Client::get`], but gives up after `limit`.
+    pub(crate) fn get_within(&self, path: &str, limit: Duration) -> Result<String> {
+        process::in_network(&self.network, || ask(self.connect_here(limit)?, path))
+    }
+
     /// Whether the app answers. Unlike [`Client::get`], this gives up on an unreachable address after 500 ms.
     pub(crate) fn answers_at_once(&self) -> bool {
         let connect = || {
@@ -73,21 +78,19 @@ impl Client {
         Ok(())
     }
 
-    fn connect_here(&self) -> Result<TcpStream> {
-        let stream = TcpStream::connect_timeout(&self.address, TIMEOUT)?;
-        stream.set_read_timeout(Some(TIMEOUT))?;
+    fn connect_here(&self, limit: Duration) -> Result<TcpStream> {
+        let stream = TcpStream::connect_timeout(&self.address, limit)?;
+        stream.set_read_timeout(Some(limit))?;
         Ok(stream)
     }
 
     fn get_here(&self, path: &str) -> Result<String> {
-        let (head, body) = http::ask(self.connect_here()?, ("GET", path), &[], &[])?;
-        ensure!(head.status() == 200, "status {}", head.status());
-        Ok(String::from_utf8_lossy(&body).trim().to_owned())
+        ask(self.connect_here(TIMEOUT)?, path)
     }
 
     /// Starts a download and waits for its first byte.
     pub(crate) fn download(&self, path: &str) -> Result<TcpStream> {
-        let mut stream = process::in_network(&self.network, || self.connect_here())?;
+        let mut stream = process::in_network(&self.network, || self.connect_here(TIMEOUT))?;
         stream.write_all(format!("GET {path} HTTP/1.0\r\n\r\n").as_bytes())?;
         stream.read_exact(&mut [0])?;
         Ok(stream)
@@ -118,6 +121,12 @@ impl Client {
             happened.map(|()| attempts)
         })
     }
+}
+
+fn ask(stream: TcpStream, path: &str) -> Result<String> {
+    let (head, body) = http::ask(stream, ("GET", path), &[], &[])?;
+    ensure!(head.status() == 200, "status {}", head.status());
+    Ok(String::from_utf8_lossy(&body).trim().to_owned())
 }
 
 /// Checks that the load opened at least [`MIN_ATTEMPTS`] connections, and lost no more than [`allowed_losses`].

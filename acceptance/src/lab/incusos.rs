@@ -1,0 +1,201 @@
+//! Makes a member resemble IncusOS, as its source describes it: the layout of its network, no `br_netfilter`, and a
+//! stand-in for its API. The real Incus believes it. Nothing else of IncusOS is imitated.
+
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::os::unix::net::{UnixListener, UnixStream};
+use std::os::unix::process::CommandExt as _;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::time::Duration;
+use std::{fs, thread};
+
+use anyhow::{Context as _, Result};
+use serde_json::{Value, json};
+
+use super::Member;
+use super::network::ip;
+use super::record::Host;
+use crate::process::{self, run_with_input, tool, wait_until};
+
+/// The name of the interface in the seed. IncusOS gives this name to a bridge, and the address to the veth `_vuplink`.
+const BRIDGE: &str = "uplink";
+
+/// IncusOS routes nothing from one of its interfaces to another.
+const FIREWALL: &str = "table inet incus-osd {
+    chain forward { type filter hook forward priority 0; policy accept; iifname _vuplink oifname _vuplink drop; }
+}";
+
+/// Returns the MAC address of the machine's NIC, which IncusOS moves to the veth.
+fn hwaddr(address: &str) -> String {
+    format!(
+        "10:66:6a:00:00:{}",
+        address.rsplit('.').next().unwrap_or_default()
+    )
+}
+
+/// Returns the name of one of the devices that IncusOS names after the MAC address.
+fn device(prefix: &str, address: &str) -> String {
+    format!("{prefix}{}", hwaddr(address).replace(':', ""))
+}
+
+fn run_ip(place: &Host, lines: &[&str]) -> Result<()> {
+    lines.iter().try_for_each(|line| {
+        let words: Vec<&str> = ["-n", &place.namespace]
+            .into_iter()
+            .chain(line.split(' '))
+            .collect();
+        ip(&words)
+    })
+}
+
+/// Puts the member's NIC into a bridge, and moves its address to a veth of that bridge.
+pub(super) fn lay_out_network(place: &Host) -> Result<()> {
+    let nic = device("_p", &place.address);
+    run_ip(
+        place,
+        &[
+            "address flush dev eth0",
+            "link set eth0 down",
+            &format!("link set eth0 name {nic}"),
+            &format!("link add name {BRIDGE} type bridge"),
+            &format!("link set {nic} master {BRIDGE} up"),
+            &format!("link set {BRIDGE} up"),
+        ],
+    )?;
+    // Not every kernel can filter VLANs, and the lab has none.
+    let _ = run_ip(
+        place,
+        &[&format!("link set {BRIDGE} type bridge vlan_filtering 1")],
+    );
+    add_veth(place)?;
+    let network = namespace(place);
+    process::in_network(&network, || {
+        fs::write("/proc/sys/net/ipv4/conf/all/arp_ignore", "1")?;
+        // The folder exists only if the kernel has `br_netfilter`. With these settings, the module does nothing.
+        for setting in fs::read_dir("/proc/sys/net/bridge").into_iter().flatten() {
+            fs::write(setting?.path(), "0")?;
+        }
+        run_with_input(&mut tool("nft", &["-f", "-"]), FIREWALL).map(drop)
+    })
+}
+
+fn add_veth(place: &Host) -> Result<()> {
+    let address = &place.address;
+    let peer = device("_i", address);
+    run_ip(
+        place,
+        &[
+            &format!(
+                "link add _v{BRIDGE} address {} type veth peer name {peer}",
+                hwaddr(address)
+            ),
+            &format!("link set {peer} master {BRIDGE} up"),
+            &format!("address add {address}/24 dev _v{BRIDGE}"),
+            &format!("link set _v{BRIDGE} up"),
+        ],
+    )
+}
+
+impl Member {
+    /// Deletes the interface that has the address and creates it again, as IncusOS does after a change of its network.
+    pub fn recreate_interface(&self) -> Result<()> {
+        run_ip(self.place(), &[&format!("link delete _v{BRIDGE}")])?;
+        add_veth(self.place())
+    }
+}
+
+fn namespace(place: &Host) -> PathBuf {
+    Path::new("/run/netns").join(&place.namespace)
+}
+
+/// Starts the stand-in for the API, unless it runs. It is a process of the member, and so ends with it.
+pub(super) fn start_api(place: &Host) -> Result<()> {
+    let folder = place.directory.with_extension("os");
+    let socket = folder.join("unix.socket");
+    if UnixStream::connect(&socket).is_ok() {
+        return Ok(());
+    }
+    super::remove_folder(&folder)?;
+    fs::create_dir_all(&folder)?;
+    let mut server = process::in_network(&namespace(place), || {
+        let mut command = Command::new(process::THIS_PROGRAM);
+        command
+            .args(["lab", "incusos"])
+            .arg(&socket)
+            .arg(&place.address);
+        Ok(command
+            .stdin(Stdio::null())
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .process_group(0)
+            .spawn()?)
+    })?;
+    thread::spawn(move || server.wait());
+    wait_until(
+        "the API of IncusOS listens",
+        Duration::from_secs(60),
+        || Ok(socket.exists()),
+    )
+}
+
+/// Serves the API of a machine with this address until the process is killed.
+pub fn serve(socket: &Path, address: &str) -> Result<()> {
+    let listener =
+        UnixListener::bind(socket).with_context(|| format!("listening at {}", socket.display()))?;
+    for stream in listener.incoming() {
+        // A client that goes away doesn't stop the server.
+        let _ = answer(&stream?, address);
+    }
+    Ok(())
+}
+
+fn answer(mut stream: &UnixStream, address: &str) -> Result<()> {
+    let mut head = BufReader::new(stream)
+        .lines()
+        .map_while(Result::ok)
+        .take_while(|line| !line.is_empty());
+    let line = head.next().context("no request")?;
+    head.for_each(drop);
+    let path = line
+        .strip_prefix("GET ")
+        .and_then(|rest| rest.split([' ', '?']).next());
+    let (status, body) = match path.and_then(|path| metadata(path, address)) {
+        Some(metadata) => (
+            "200 OK",
+            json!({ "type": "sync", "status": "Success", "status_code": 200, "metadata": metadata }),
+        ),
+        None => (
+            "404 Not Found",
+            json!({ "type": "error", "error": "not found", "error_code": 404 }),
+        ),
+    };
+    let body = body.to_string();
+    let head = format!("HTTP/1.1 {status}\r\nContent-Type: application/json\r\nConnection: close");
+    Ok(write!(
+        stream,
+        "{head}\r\nContent-Length: {}\r\n\r\n{body}",
+        body.len()
+    )?)
+}
+
+fn metadata(path: &str, address: &str) -> Option<Value> {
+    let hwaddr = hwaddr(address);
+    Some(match path {
+        "/1.0" => {
+            json!({ "environment": { "hostname": "lab", "os_name": "IncusOS", "os_version": "202608220000", "system_is_ready": true } })
+        }
+        "/1.0/applications" => json!(["/os/1.0/applications/incus"]),
+        "/1.0/applications/incus" => {
+            json!({ "config": {}, "state": { "initialized": true, "version": "7.0" } })
+        }
+        // Our seeds name no roles, and IncusOS then adds these two. Incus lists no interface without `instances`.
+        "/1.0/system/network" => json!({
+            "config": { "interfaces": [{ "name": BRIDGE, "hwaddr": hwaddr, "addresses": [format!("{address}/24")] }] },
+            "state": { "configuration_in_process": false, "interfaces": { BRIDGE: {
+                "type": "interface", "state": "routable", "hwaddr": hwaddr, "mtu": 1500, "addresses": [address],
+                "roles": ["management", "cluster"],
+            } } },
+        }),
+        _ => return None,
+    })
+}

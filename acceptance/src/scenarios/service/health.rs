@@ -54,6 +54,14 @@ pub(super) fn run(context: &Context, members: usize, incus: Incus) -> Result<()>
     ] {
         let failed = stage.fail(what, &command)?;
         stage.expect_report(&failed, reason)?;
+        if members > 1 {
+            // A client on the member of the unhealthy replica must reach the healthy one too.
+            exec_in(
+                &stage.site.observer,
+                &failed,
+                &format!("timeout 5 wget -q -O /dev/null http://{WEB}{PATH}"),
+            )?;
+        }
         stage.site.incus(&format!("restart --force {failed}"))?;
         stage.site.wait_until_settled()?;
     }
@@ -138,6 +146,10 @@ resource "homelab_app" "web" {{
             !is_fine && words.iter().all(|word| status.contains(word)),
             "{status}"
         );
+        // The agent may still be writing the forward.
+        self.site.until("the plan is empty", || {
+            Ok(self.site.workspace.plan()?.code == Some(0))
+        })?;
         self.site
             .workspace
             .expect_empty_plan()?

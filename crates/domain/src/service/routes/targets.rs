@@ -32,6 +32,14 @@ impl Router<'_> {
         };
         let nothing_else_serves = self.inputs.spec.r#type.strategy() == Strategy::StopReplace
             || !workloads.iter().any(is_proven);
+        let is_failing = |one: &Workload| {
+            let check = self
+                .inputs
+                .observation
+                .health
+                .get(Subject::Check, &one.name);
+            check.is_some_and(Condition::is_failing)
+        };
         let rank = |one: &Workload| {
             let is_healthy = runs(one) && one.healthy_since.is_some();
             // Prefer the forward's current target. Another replica may be on this member only because of an evacuation,
@@ -40,14 +48,9 @@ impl Router<'_> {
             // A restarted workload takes the traffic from a healthy one only after it has passed its new trial.
             let is_recovering =
                 self.inputs.work.serves(one) && on_trial.iter().any(|other| other.name == one.name);
-            let check = self
-                .inputs
-                .observation
-                .health
-                .get(Subject::Check, &one.name);
             (
                 is_proven(one) && !is_recovering,
-                is_healthy && !check.is_some_and(Condition::is_failing),
+                is_healthy && !is_failing(one),
                 is_healthy,
                 runs(one),
                 is_current,
@@ -69,6 +72,14 @@ impl Router<'_> {
         }
         for one in workloads.iter().filter(|one| self.has_proxy(service, one)) {
             targets.remove(&one.member);
+        }
+        // A member's own forward takes the connections of its workloads, whichever member answers for the address.
+        if service.address.is_some()
+            && targets
+                .values()
+                .any(|one| is_proven(one) && !is_failing(one))
+        {
+            targets.retain(|_, one| !is_failing(one));
         }
         targets
     }

@@ -131,3 +131,18 @@ fn the_settings_for_the_time_after_a_rollout_start_no_rollout() {
         ["health.interval", "health.on_failure"]
     );
 }
+
+#[test]
+fn clients_next_to_an_unhealthy_replica_follow_the_address() {
+    for (failing, expected) in [
+        ("web-0-g0", "m1 to web-1-g0:80"),
+        ("web-0-g0 web-1-g0", "m1 to web-1-g0:80, m2 to web-0-g0:80"),
+    ] {
+        let both = "0 g0 v1 running healthy @m2, 1 g0 v1 running healthy @m1";
+        let mut there = service_fixture("v1 x2", both, "");
+        judge(&mut there, Subject::Check, failing, Verdict::Unhealthy);
+        let mut spec = spec_with_service("v1 x2", "80");
+        spec.service.as_mut().expect("a service").address = Some(Ipv4Addr::new(192, 0, 2, 220));
+        assert_eq!(steps(&spec, &there), expected);
+    }
+}

@@ -28,8 +28,10 @@ pub(crate) fn outage(spec: &AppSpec, outage: Outage) -> Diagnostic {
     ))
 }
 
-/// Warns that `client` can't reach the service of `server` on the same member.
-pub(crate) fn no_netfilter(cause: &NoNetfilter, client: &str, server: &str) -> Diagnostic {
+/// Warns that two apps can't reach each other's services on the same member.
+pub(crate) fn no_netfilter(cause: &NoNetfilter, mut apps: [&str; 2]) -> Diagnostic {
+    apps.sort_unstable();
+    let [one, other] = apps;
     let own_bridge = "give one of the two apps a `service.address`, with which it gets a bridge of its own. An app that \
         already has an address gets that bridge only if you replace it while all members are online";
     let (cause, fix) = match cause {
@@ -54,7 +56,7 @@ pub(crate) fn no_netfilter(cause: &NoNetfilter, client: &str, server: &str) -> D
             )
         }
     };
-    Diagnostic::warning(format!("App {client} can't reach the service of app {server} on the same member")).detail(format!(
+    Diagnostic::warning(format!("Apps {one} and {other} can't reach each other's services on the same member")).detail(format!(
         "{cause}, so a workload reaches no service on its own member and bridge. This also holds for other apps without an \
          address. Users on the LAN aren't affected.\n\nIf the apps need such a connection, {fix}."
     ))

@@ -85,7 +85,7 @@ output "address" {{ value = module.proxy.address }}
     site.edit(WEB_ADDRESS, "")?;
     workspace
         .plan()?
-        .says("App proxy can't reach the service of app web")?
+        .says("Apps proxy and web can't reach each other's services")?
         .says("`service.address`")?;
     workspace.apply()?.succeeded()?;
     let answer = format!("{:?}", process::run(&mut ask(member)));

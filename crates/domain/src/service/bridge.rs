@@ -106,21 +106,17 @@ pub struct Neighbour {
 }
 
 impl Neighbour {
-    /// Returns a client and a server, one of which is `self`, that can't connect if they run on the same member. The
-    /// apps of a stack use its names instead.
-    pub fn blocked_pair<'a>(
-        &'a self,
+    /// Returns an app with which this one can't connect through a service if both run on the same member. The apps of a
+    /// stack use its names instead.
+    pub fn first_blocked<'a>(
+        &self,
         others: impl IntoIterator<Item = &'a Self>,
-    ) -> Option<(&'a Self, &'a Self)> {
-        let shares_bridge = |other: &&Self| {
+    ) -> Option<&'a Self> {
+        others.into_iter().find(|other| {
             other.name != self.name
-                && !self.has_own_bridge
-                && !other.has_own_bridge
+                && (self.has_service || other.has_service)
+                && !(self.has_own_bridge || other.has_own_bridge)
                 && (self.stack.is_none() || self.stack != other.stack)
-        };
-        others.into_iter().filter(shares_bridge).find_map(|other| {
-            let as_client = other.has_service.then_some((self, other));
-            as_client.or(self.has_service.then_some((other, self)))
         })
     }
 }

@@ -32,11 +32,11 @@ pub(super) fn no_route() -> ApiError {
 async fn dispatch(incus: &Arc<Incus>, call: &Call) -> HandlerResult {
     let path: Vec<&str> = call.path.iter().map(String::as_str).collect();
     let (family, below) = match path.as_slice() {
+        // The simulated members don't run IncusOS, and the provider needs no list of warnings.
+        ["os", ..] | ["1.0", "warnings"] => return Err(no_route()),
         ["1.0", family, below @ ..] => (*family, below),
         ["1.0"] => ("", [].as_slice()),
         [""] => return Ok(Answer::sync(&["/1.0"])),
-        // The simulated members don't run IncusOS, and the provider needs no list of warnings.
-        ["os", ..] | ["1.0", "warnings"] => return Err(no_route()),
         _ => return Err(unknown(call)),
     };
     // Only `/1.0` itself works without the database.

@@ -79,12 +79,24 @@ impl PlannedApps {
         }
     }
 
-    /// Returns a client and a server, one of which is `app`, that can't connect without `br_netfilter`.
-    pub(super) fn blocked_pair(&self, app: &str) -> Option<(String, String)> {
+    /// Returns an app with which `app` can't connect without `br_netfilter`. The `published` apps stand in for those that
+    /// OpenTofu has not planned yet.
+    pub(super) fn first_blocked(&self, app: &str, published: &[Neighbour]) -> Option<String> {
         let apps = self.apps();
         let others = apps.values().filter_map(|other| other.neighbour.as_ref());
-        let (client, server) = apps.get(app)?.neighbour.as_ref()?.blocked_pair(others)?;
-        Some((client.name.clone(), server.name.clone()))
+        let others = others.chain(
+            published
+                .iter()
+                .filter(|other| !apps.contains_key(&other.name)),
+        );
+        Some(
+            apps.get(app)?
+                .neighbour
+                .as_ref()?
+                .first_blocked(others)?
+                .name
+                .clone(),
+        )
     }
 
     fn apps(&self) -> MutexGuard<'_, BTreeMap<String, PlannedApp>> {

@@ -51,11 +51,16 @@ impl Reachability {
         let has_address = |app: &Value| {
             !app.attr("service").is_null() && !app.attr("service").attr("address").is_null()
         };
-        let (moves, pair) = (
-            !prior.is_null() && has_address(config) && !has_address(prior),
-            apps.blocked_pair(name),
-        );
-        if !moves && pair.is_none() {
+        let moves = !prior.is_null() && has_address(config) && !has_address(prior);
+        // A client is planned after its server, so only a server needs the published apps.
+        let mut published = Vec::new();
+        if !config.attr("service").is_null()
+            && let Ok(Ok(snapshot)) = timeout(READ_TIMEOUT, Box::pin(session.look(&cluster))).await
+        {
+            published = neighbours(&snapshot);
+        }
+        let other = apps.first_blocked(name, &published);
+        if !moves && other.is_none() {
             return Diagnostics::new();
         }
         let read = || async {
@@ -66,8 +71,8 @@ impl Reachability {
         let Some(cause) = self.no_netfilter.get_or_init(read).await else {
             return Diagnostics::new();
         };
-        let pair = pair.filter(|_| session.first_time("br_netfilter"));
-        let blocked = pair.map(|(client, server)| diagnose::no_netfilter(cause, &client, &server));
+        let other = other.filter(|_| session.first_time("br_netfilter"));
+        let blocked = other.map(|other| diagnose::no_netfilter(cause, [name, &other]));
         blocked
             .into_iter()
             .chain(moves.then(|| diagnose::moves_to_own_bridge(name)))
@@ -94,7 +99,7 @@ impl Reachability {
             let mut warnings = Diagnostics::new();
             let mut snapshot = read(cluster).await?;
             if state.attr("service") != prior.attr("service") {
-                warnings.extend(blocked_pair(session, cluster, &snapshot, app).await);
+                warnings.extend(blocked_neighbour(session, cluster, &snapshot, app).await);
             }
             if state.attr("wait").as_bool() == Some(false) {
                 return Some(warnings);
@@ -127,13 +132,7 @@ async fn read(cluster: &Cluster) -> Option<Snapshot> {
     timeout(READ_TIMEOUT, Box::pin(read)).await.ok()?.ok()
 }
 
-/// The plan can't know all of this: Incus warns only after the first forward, and an app may have got no bridge.
-async fn blocked_pair(
-    session: &Session,
-    cluster: &Cluster,
-    snapshot: &Snapshot,
-    app: &str,
-) -> Option<Diagnostic> {
+fn neighbours(snapshot: &Snapshot) -> Vec<Neighbour> {
     let present = snapshot
         .fleet
         .apps
@@ -142,14 +141,27 @@ async fn blocked_pair(
     let specs = present
         .filter_map(AppRecord::spec)
         .filter(|spec| spec.r#type != AppType::Agent);
-    let all: Vec<Neighbour> = specs.map(Neighbour::from).collect();
-    let (client, server) = all.iter().find(|one| one.name == app)?.blocked_pair(&all)?;
+    specs.map(Neighbour::from).collect()
+}
+
+/// The plan can't know all of this: Incus warns only after the first forward, and an app may have got no bridge.
+async fn blocked_neighbour(
+    session: &Session,
+    cluster: &Cluster,
+    snapshot: &Snapshot,
+    app: &str,
+) -> Option<Diagnostic> {
+    let all = neighbours(snapshot);
+    let other = all
+        .iter()
+        .find(|one| one.name == app)?
+        .first_blocked(&all)?;
     let cause = timeout(READ_TIMEOUT, without_netfilter(cluster))
         .await
         .ok()??;
     session
         .first_time("br_netfilter")
-        .then(|| diagnose::no_netfilter(&cause, &client.name, &server.name))
+        .then(|| diagnose::no_netfilter(&cause, [app, &other.name]))
 }
 
 /// Waits until an agent announces the app's `service.address` on the LAN. Returns a warning if no agent does.

@@ -251,7 +251,8 @@ fn outputs() -> Vec<Attribute> {
              `reverted` (the last rollout failed), `degraded`, `unknown` or `deleting`.",
         ),
         computed(Attribute::string("last_error")).describe(
-            "Why the last rollout failed, with the last output of the failed workload. Null after a successful rollout.",
+            "Why the last rollout failed, with the last output of the failed workload. After a successful rollout, it \
+             says why a workload is unhealthy, or is null.",
         ),
         computed(Attribute::string("image_digest")).describe(
             "The exact image that the app uses: the full Incus fingerprint, or the manifest digest (`sha256:…`) of an \

@@ -188,7 +188,10 @@ fn update_attributes() -> [Attribute; 4] {
             .describe("The update channel, such as `stable`."),
         Attribute::bool("auto_reboot")
             .optional()
-            .describe("Whether the machine restarts by itself after an update."),
+            .describe(
+                "Whether the machine restarts by itself after an update. Leave it off in a cluster, because the machines \
+                 don't take turns.",
+            ),
         Attribute::string("check_frequency")
             .optional()
             .describe("How often IncusOS looks for updates, such as `6h` or `3h30m`, or `never`."),

@@ -61,7 +61,7 @@ fn only_apps_on_one_bridge_and_outside_a_stack_block_each_other() {
         (web.clone(), false),
     ] {
         assert_eq!(
-            web.blocked_pair([&other]).is_some(),
+            web.first_blocked([&other]).is_some(),
             is_blocked,
             "{other:?}"
         );

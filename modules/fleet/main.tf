@@ -74,3 +74,10 @@ resource "homelab_seed" "this" {
     ])
   }
 }
+
+check "auto_reboot" {
+  assert {
+    condition     = length(var.machines) < 2 || try(var.update.auto_reboot, null) != true
+    error_message = "With `update.auto_reboot`, all machines reboot at about the same time. A cluster then loses its quorum and all replicas. Remove `auto_reboot`, and reboot one member at a time."
+  }
+}

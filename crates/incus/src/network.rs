@@ -118,7 +118,8 @@ pub fn without_netfilter() -> Request<Vec<String>> {
     Request::get(path(&["warnings"]), "listing the warnings", read).recursive()
 }
 
-/// Creates a bridge. In a cluster, first send this request with an empty `config` and `Request::target` for each member.
+/// Creates a bridge. In a cluster, first send this request for each member, with `Request::target` and without a
+/// description or a config.
 pub fn create_bridge(
     project: &str,
     name: &str,

@@ -96,6 +96,25 @@ pub(super) fn run(context: &Context, incus: Incus) -> Result<()> {
     let [web, _] = &both;
     recover(&site, "the new addresses answer", &both)?;
     site.wait_until_settled()?;
+    // Without `br_netfilter`, this works only if the apps have bridges of their own.
+    for replica in site.observer.workloads("web")? {
+        let fetch = format!("timeout 20 wget -q -O /dev/null http://{DB}/version");
+        ensure!(
+            incus != Incus::Os || exec_in(&site.observer, &replica.name, &fetch).is_ok(),
+            "{} doesn't reach db",
+            replica.name
+        );
+    }
+    let bridges = site
+        .observer
+        .get("/1.0/networks")?
+        .to_string()
+        .matches("homelab-")
+        .count();
+    ensure!(
+        bridges == if incus == Incus::Os { 3 } else { 1 },
+        "the agents and the apps have {bridges} bridges"
+    );
 
     let (_, home) = target(&site, "db")?;
     for verb in ["evacuate", "restore"] {

@@ -135,12 +135,12 @@ pub async fn create(
         name(cluster, app),
         format!("homelab app {}", owner(&cluster.project, app)),
     );
-    let request = |config| network::create_bridge(PROJECT, &name, &description, config);
-    let nothing = BTreeMap::new();
-    let pending = members
-        .iter()
-        .map(|member| request(&nothing).target(&member.name));
-    let requests: Vec<_> = pending.chain([request(config)]).collect();
+    let on = |member: &Member| {
+        network::create_bridge(PROJECT, &name, "", &BTreeMap::new()).target(&member.name)
+    };
+    let pending = members.iter().map(on);
+    let whole = network::create_bridge(PROJECT, &name, &description, config);
+    let requests: Vec<_> = pending.chain([whole]).collect();
     for request in requests {
         if let Err(error) = cluster.client.send(request).await {
             delete(cluster, app).await;

@@ -8,7 +8,7 @@ use anyhow::{Result, ensure};
 
 use super::site::{Site, agent, quick_agent, web};
 use crate::lab::{Incus, Lab, VERSION_1};
-use crate::process::read_number;
+use crate::process::{read_number, run};
 use crate::scenario::Context;
 use crate::scenarios::expect_serving;
 
@@ -53,6 +53,9 @@ pub(super) fn limits(context: &Context) -> Result<()> {
 pub(super) fn lost_devices(context: &Context) -> Result<()> {
     let lab = Lab::up_with("devices", 1, Incus::V7)?;
     let site = Site::new(context, lab, &(quick_agent() + &web(1, VERSION_1, "")))?;
+    // A firewall makes the agent check through a proxy device, which needs such a folder.
+    let firewall = "add table ip other; add chain ip other forward { type filter hook forward priority 0; policy drop; }";
+    run(&mut site.lab.first().tool("nft", &[firewall])?)?;
     site.lab.first().kill_daemon()?;
     site.lab.first().start()?;
     site.incus("delete --force web-g0")?;

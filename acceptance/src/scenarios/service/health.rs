@@ -248,6 +248,13 @@ resource "homelab_app" "web" {{
             "{}",
             self.site.logs()
         );
+        // The agent's rollouts must still work, although its NIC doesn't reach the new workload.
+        let deleted = observer.workloads("web")?.remove(0).name;
+        self.site.incus(&format!("delete --force {deleted}"))?;
+        self.site.until("the successor has passed its check", || {
+            let successor = observer.instance(&deleted.replace("-g0", "-g1"))?;
+            Ok(!successor["config"]["user.homelab-ops.healthy-since"].is_null())
+        })?;
         members
             .iter()
             .try_for_each(|member| nft(member, "delete table ip other").map(drop))?;

@@ -60,6 +60,8 @@ impl ServiceCheck {
             .in_cluster(session, apps, &spec, before.as_ref())
             .await
             .unwrap_or_default();
+        // OpenTofu plans again during the apply. Another app may have begun to free the ports since the survey.
+        issues.retain(|_| !session.first_plan.has_ended());
         if issues.is_empty() {
             let mut planned = self.planned.lock().await;
             planned.remove(&spec.name);

@@ -146,3 +146,26 @@ fn clients_next_to_an_unhealthy_replica_follow_the_address() {
         assert_eq!(steps(&spec, &there), expected);
     }
 }
+
+#[test]
+fn agents_that_do_not_hear_each_other_all_hold_an_address() {
+    let address = Ipv4Addr::new(192, 0, 2, 220);
+    let mut agents = fixture(
+        "0 g0 v1 running @m1, 0 g1 v1 running @m1, 1 g0 v1 running @m2, 2 g0 v1 running @m3",
+    )
+    .observation;
+    agents.announced = agents
+        .workloads
+        .iter()
+        .map(|one| (one.name.clone(), address))
+        .collect();
+    // The agent of m3 has just started, and its list is from before a power cut.
+    agents.ready = agents.workloads[..3]
+        .iter()
+        .map(|one| one.name.clone())
+        .collect();
+    assert_eq!(
+        crate::address::holders(address, &agents),
+        ["m1", "m2"].into()
+    );
+}

@@ -322,3 +322,29 @@ fn refuses_exclusive_devices_if_two_workloads_would_share_them() {
     )]));
     assert_eq!(issue_paths(&twice), [".volumes[data].path"]);
 }
+
+#[test]
+fn the_settings_after_a_rollout_are_checked_together() {
+    let summaries = |r#type: &str, interval: &str, on_failure: &str| {
+        let mut app = health(|health| {
+            (health.interval, health.on_failure) = (known(interval), known(on_failure))
+        });
+        (app.r#type, app.replicas) = (known(r#type), known("per-node"));
+        Vec::from_iter(app.check().into_iter().map(|issue| issue.summary))
+    };
+    assert_eq!(summaries("generic-stateless", "1s", "restart"), [""; 0]);
+    assert_eq!(
+        summaries("generic-stateless", "500ms", "Restart"),
+        [
+            "The health interval is out of range",
+            "The reaction to a failed health check is unknown"
+        ]
+    );
+    assert_eq!(
+        summaries("agent", "1m", "report"),
+        [
+            "The agent app has no `health.interval`",
+            "The agent app has no `health.on_failure`"
+        ]
+    );
+}

@@ -1,15 +1,21 @@
 //! Tests of an app's refresh, import and validation. They pass in a snapshot, so they need no cluster.
 
+use std::collections::BTreeMap;
+
 use domain::app::observation::{ListedInstance, Power};
 use domain::app::spec::{AppSpec, key};
 use domain::store::entry::{Entry, Executor};
 use domain::value::moment::Moment;
 use incus::Client;
+use reconcile::cluster::Cluster;
 use reconcile::cluster::Settings;
 use reconcile::observe::Listing;
+use reconcile::observe::snapshot::Snapshot;
+use reconcile::store::AppRecord;
 use reconcile::store::Fleet;
 use tfplugin::Severity;
 
+use super::refresh::RefreshLookups;
 use super::*;
 
 mod releases;

@@ -90,7 +90,7 @@ pub(crate) async fn run(config: Config, jobs: Jobs, monitor: Monitor, addresses:
                         );
                     }
                 } else if failures == 1 {
-                    tracing::info!("waiting for Incus");
+                    tracing::info!("waiting for Incus: {error}");
                 }
                 this.agent.reset_timers();
                 this.network = None;

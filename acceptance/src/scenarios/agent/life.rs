@@ -29,7 +29,21 @@ pub(super) fn by_hand(context: &Context, lab: Lab) -> Result<()> {
     ensure!(agents.len() == site.lab.members().len(), "{agents:#?}");
     for agent in &agents {
         let config = site.incus(&format!("config show --expanded {}", agent.name))?;
-        ensure!(!config.contains("type: nic"), "{config}");
+        // Its only NIC is the one on its own bridge, and it listens on nothing there.
+        let nics = config.matches("type: nic").count();
+        ensure!(
+            nics == config.matches("parent: homelab-").count() && nics <= 1,
+            "{config}"
+        );
+        let pid = observer.pid(&agent.name)?;
+        for table in ["tcp", "tcp6", "udp", "udp6"] {
+            let sockets = std::fs::read_to_string(format!("/proc/{pid}/net/{table}"))?;
+            ensure!(
+                !sockets.contains(":0000 0"),
+                "{} listens: {sockets}",
+                agent.name
+            );
+        }
     }
 
     site.incus("delete --force web-g0")?;

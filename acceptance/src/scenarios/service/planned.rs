@@ -94,8 +94,15 @@ impl Stage {
     fn evacuate_by_apply(&self) -> Result<Vec<Attempt>> {
         let (_, home) = target(&self.site, "web")?;
         let (name, address) = (home.name(), home.address());
+        // On IncusOS the provider would otherwise expect a ZFS pool.
+        let storage = if home.incus() == Incus::Os {
+            r#"storage = { pool = "local", driver = "dir" }"#
+        } else {
+            ""
+        };
         let declare = |state: &str| {
-            let member = format!("name = {name:?}\naddress = {address:?}\nstate = {state:?}");
+            let member =
+                format!("name = {name:?}\naddress = {address:?}\nstate = {state:?}\n{storage}");
             self.apply(&format!(
                 "{}resource \"homelab_cluster_member\" \"home\" {{\n{member}\n}}\n",
                 fleet(2, VERSION_2, "default")

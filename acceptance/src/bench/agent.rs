@@ -59,7 +59,8 @@ pub(super) fn cost(site: &Site, proxies: &[Proxy], what: &str) -> Result<u64> {
             ("other", 6)
         };
         println!(
-            "{what}, {role:8} {} requests a minute (aim: {aim}), {:.3} % of a core (aim: 1), {:.1} MiB (aim: 20)",
+            "{what}, {role:8} on {}: {} requests a minute (aim: {aim}), {:.3} % of a core (aim: 1), {:.1} MiB (aim: 20)",
+            agent.location,
             proxies[index].seen().len(),
             ratio(cpu(pids[index])? - before[index], MINUTE) * 100.0,
             peak(pids[index])?

@@ -5,13 +5,14 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
+use serde_json::json;
 
 use super::agent::{COUNTED, cost, count_requests};
 use super::ratio;
 use crate::lab::{Lab, NETWORK, VERSION_1};
 use crate::process::wait_until;
 use crate::scenario::Context;
-use crate::scenarios::agent::site::{AGENT_TIMEOUT, Site, agent};
+use crate::scenarios::agent::site::{AGENT_TIMEOUT, Site, quick_agent};
 use crate::scenarios::{App, exec_in};
 
 const APPS: usize = 100;
@@ -19,27 +20,46 @@ const APPS: usize = 100;
 /// The programs that replace the checked page. One never answers, and the other sends an endless error page.
 const FAULTS: [&str; 2] = ["exec sleep 8", "echo Status: 500; echo; exec cat /dev/zero"];
 
-fn fleet(replicas: u32) -> String {
+/// The number of apps that one apply changes, so that each apply ends within the time limit of a command.
+const BATCH: usize = 25;
+
+/// Declares `count` apps, of which the first `tripled` have three replicas. All run on one member, so one agent has all
+/// checks.
+fn fleet(count: usize, tripled: usize) -> String {
     let app = |number| App {
         check: r#"http = { port = 80, path = "/" }"#,
         min_healthy_time: "0s",
         more: format!(
-            "  workload = {{ devices = {{ eth0 = {{ type = \"nic\", network = \"{NETWORK}\" }} }} }}\n"
+            "  workload = {{ devices = {{ eth0 = {{ type = \"nic\", network = \"{NETWORK}\" }} }} }}\n  placement = {{ member = \"m1\" }}\n"
         ),
-        ..App::new(&format!("app{number}"), replicas, VERSION_1)
+        ..App::new(
+            &format!("app{number}"),
+            if number < tripled { 3 } else { 1 },
+            VERSION_1,
+        )
     };
-    let apps = (0..APPS).map(|number| app(number).hcl().replace("\"30s\"", "\"10m\""));
-    agent(COUNTED) + &App::new("other", 1, VERSION_1).hcl() + &apps.collect::<String>()
+    let apps = (0..count).map(|number| app(number).hcl().replace("\"30s\"", "\"10m\""));
+    quick_agent().replace("  health", &format!("{COUNTED}  health"))
+        + &App::new("other", 1, VERSION_1).hcl()
+        + &apps.collect::<String>()
 }
 
 pub(super) fn run(context: &Context) -> Result<()> {
     let lab = Lab::up("bench-health", 3)?;
     let proxies = count_requests(&lab)?;
-    let site = Site::new(context, lab, &fleet(1))?;
+    let wider = json!({ "config": { "ipv4.address": "10.77.0.1/22" } });
+    lab.observer()
+        .request("PATCH", &format!("/1.0/networks/{NETWORK}"), Some(&wider))?;
+    let site = Site::new(context, lab, &fleet(0, 0))?;
+    for count in (BATCH..=APPS).step_by(BATCH) {
+        site.deploy(&fleet(count, 0))?;
+    }
     // Each check reads its workload's address once.
     sleep(Duration::from_secs(20));
     cost(&site, &proxies, "100 healthy apps")?;
-    site.deploy(&fleet(3))?;
+    for tripled in (BATCH..=APPS).step_by(BATCH) {
+        site.deploy(&fleet(APPS, tripled))?;
+    }
     site.wait_until_settled()?;
     let healthy = repair(&site, 0)?;
     for number in 0..APPS {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::Difference;
-use crate::member::observation::{Cluster, Member, MemberServer, Volume};
+use crate::member::observation::{Cluster, Member, MemberServer, Status, Volume};
 use crate::member::spec::{DAEMON_VOLUMES, MemberSpec, Storage, daemon_key};
 use crate::member::step::Step;
 
@@ -105,7 +105,14 @@ pub(super) fn volumes(
                 }),
             });
         }
-        if !is_set {
+        if !is_set && volume == "logs" && may_run_instances(member) {
+            gaps.push(Difference {
+                description: format!(
+                    "{key} = {path} (Incus sets it only while the member runs no instance: apply `state = \"evacuated\"` once)"
+                ),
+                repair: None,
+            });
+        } else if !is_set {
             pointers.insert(key, path);
         }
     }
@@ -117,6 +124,11 @@ pub(super) fn volumes(
         description: format!("{key} = {path}"),
         repair: repair.clone(),
     }));
+}
+
+fn may_run_instances(member: &Member) -> bool {
+    let is_empty = member.instances.is_empty() && member.workloads.is_empty();
+    member.status != Status::Evacuated && !is_empty
 }
 
 /// Whether the volume has the name and the project of a daemon volume.

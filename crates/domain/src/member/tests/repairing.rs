@@ -256,3 +256,25 @@ fn a_machine_outside_the_cluster_has_no_differences() {
     };
     assert_eq!(missing(&spec(), &nobody), [""; 0]);
 }
+
+#[test]
+fn the_logs_volume_of_a_member_with_instances_waits_for_an_evacuation() {
+    let with_status = |status| {
+        changed(without_key("storage.logs_volume"), |cluster| {
+            cluster.members[1].instances = set(&["web-g0"]);
+            cluster.members[1].status = status;
+        })
+    };
+    let spec = MemberSpec {
+        state: Some(State::Evacuated),
+        ..spec()
+    };
+    assert_eq!(
+        decision_text(&spec, &with_status(Status::Online)),
+        "fixing-up: evacuate b"
+    );
+    assert_eq!(
+        decision_text(&spec, &with_status(Status::Evacuated)),
+        "fixing-up: set storage.logs_volume of b"
+    );
+}

@@ -27,6 +27,9 @@ use connect::connect;
 pub(crate) use connect::{Duplex, to_socket};
 pub(crate) use websocket::{Messages, WebsocketOpenError, WebsocketReader, WebsocketWriter};
 
+/// A timer of a running process fires at most this late.
+const MAX_TIMER_DELAY: Duration = Duration::from_secs(2);
+
 /// How long a connection may be idle and still be reused. Incus closes idle connections after 30 seconds.
 /// If the client sent a request at that moment, it could not tell whether Incus has executed the request.
 const IDLE_LIMIT: Duration = Duration::from_secs(10);
@@ -81,11 +84,14 @@ impl ConnectionPool {
         let message = message(request, &self.endpoint)
             .map_err(|error| Failure::NotSent(TransportError::Unwritable(error)))?;
         let exchange = self.send(message, request.max_response_size, &request.sftp, holds);
-        match timeout(request.response_timeout, exchange).await {
+        let (began, limit) = (Instant::now(), request.response_timeout);
+        match timeout(limit, exchange).await {
             Ok(result) => result,
-            Err(_) => Err(Failure::TimedOut(TransportError::AnswerTimeout(
-                request.response_timeout,
-            ))),
+            // The timer has fired late, so this process was paused. That says nothing about the server.
+            Err(_) if began.elapsed() > limit.saturating_add(MAX_TIMER_DELAY) => {
+                Err(Failure::CutOff(TransportError::AnswerTimeout(limit)))
+            }
+            Err(_) => Err(Failure::TimedOut(TransportError::AnswerTimeout(limit))),
         }
     }
 

@@ -211,6 +211,28 @@ async fn a_slow_response_times_out() {
 }
 
 #[tokio::test]
+async fn a_read_that_timed_out_while_the_process_was_paused_is_sent_again() {
+    let reads = AtomicUsize::new(0);
+    let only = Server::start(C1, move |line| match line {
+        NAMES if reads.fetch_add(1, Ordering::Relaxed) == 0 => Some(Answer::Hang),
+        NAMES => sync(json!([])),
+        _ => None,
+    });
+    let pause = async {
+        while only.requests().is_empty() {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+        tokio::time::pause();
+        tokio::time::advance(Duration::from_secs(600)).await;
+        tokio::time::resume();
+    };
+    let client = client(&[&only.endpoint]);
+    let (names, ()) = tokio::join!(client.send(profile::names("p")), pause);
+    names.expect("the second answer");
+    assert_eq!(only.requests(), [NAMES, NAMES]);
+}
+
+#[tokio::test]
 async fn the_server_of_another_cluster_is_not_taken_for_this_one() {
     let ours = Server::start(C1, |line| match line {
         NAMES => Some(Answer::CutOff),

@@ -22,6 +22,7 @@ use crate::address::Addresses;
 use crate::events::Events;
 use crate::health::Monitor;
 use crate::jobs::Jobs;
+use crate::leases::Leases;
 
 /// After an event, the agent waits this long, so that a burst of events triggers only one pass.
 const DEBOUNCE: Duration = Duration::from_millis(200);
@@ -45,6 +46,7 @@ struct Controller<'a> {
     jobs: Jobs,
     monitor: Monitor,
     addresses: &'a Addresses,
+    leases: Leases,
     started_at: Instant,
     /// The name prefix of all agent instances.
     prefix: String,
@@ -64,6 +66,7 @@ pub(crate) async fn run(config: Config, jobs: Jobs, monitor: Monitor, addresses:
         jobs,
         monitor,
         addresses,
+        leases: Leases::start(),
         started_at: Instant::now(),
         prefix: config.instance.clone(),
         member: None,
@@ -121,6 +124,7 @@ impl Controller<'_> {
         let pass = self.agent.pass(&view, took, self.started_at.elapsed())?;
         self.addresses.update(cluster, &view, &pass);
         self.monitor.update(cluster, &view, &pass);
+        self.leases.update(cluster, &view, &pass);
         self.network = snapshot.network();
         self.member.clone_from(&pass.own.member);
         self.prefix = format!("{}-", pass.app);

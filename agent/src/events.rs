@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use domain::recovery::FenceRecord;
 use domain::store::entry::{Kind, RevisionName};
 use domain::store::hold;
 use incus::event::{Event, EventFilter, EventPayload};
@@ -136,7 +137,11 @@ fn classify(event: &Event, settings: &Settings) -> Option<AgentEvent> {
         ("profile", action) if event.project == settings.fleet_project => {
             match (action, RevisionName::parse(&name).map(|name| name.kind)) {
                 ("created", Some(Kind::Lead)) => AgentEvent::Role,
-                ("created", Some(Kind::App | Kind::Member)) => AgentEvent::Changed,
+                ("created", Some(Kind::App | Kind::Member | Kind::Reboot))
+                | ("deleted", Some(Kind::Move)) => AgentEvent::Changed,
+                ("created" | "updated", _) if FenceRecord::member_of(&name).is_some() => {
+                    AgentEvent::Changed
+                }
                 _ => hold::id(&name).map(|_| AgentEvent::Changed)?,
             }
         }

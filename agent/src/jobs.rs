@@ -23,6 +23,7 @@ pub(crate) struct Jobs {
     tasks: JoinSet<Action>,
     pub(crate) nic: Arc<Nic>,
     pub(crate) tunnels: Arc<Tunnels>,
+    member_changes: Arc<reconcile::member::Changes>,
 }
 
 struct Job {
@@ -63,7 +64,7 @@ impl Jobs {
         for (key, task, order) in new.take(MAX_JOBS - self.running.len()) {
             let scope = match task {
                 Task::Resume { scope, .. } => Some(scope),
-                Task::Note { .. } | Task::Restart { .. } | Task::SyncHosts { .. } => None,
+                _ => None,
             };
             let (limits, stop) = (watch::Sender::new(order.limits), CancellationToken::new());
             let acting = Acting {
@@ -72,6 +73,7 @@ impl Jobs {
                 limits: limits.subscribe(),
                 nic: Arc::clone(&self.nic),
                 tunnels: Arc::clone(&self.tunnels),
+                member_changes: Arc::clone(&self.member_changes),
             };
             let run = agent::run_job(cluster.clone(), acting, task, order.backoff, stop.clone());
             let id = self.tasks.spawn(run).id();
@@ -89,9 +91,12 @@ impl Jobs {
         }
     }
 
-    /// If no job is running, removes the proxy devices that health checks have added to the agent's container.
+    /// If no rollout is running, removes the proxy devices that health checks have added to the agent's container.
     pub(crate) async fn clean_up(&self, cluster: &Cluster, own: &Workload) {
-        if self.running.is_empty()
+        if self
+            .running
+            .keys()
+            .all(|key| !matches!(key, JobKey::App(_) | JobKey::Move(_)))
             && let Err(error) = self.tunnels.close(cluster, own).await
         {
             tracing::debug!("{}", error.describe());

@@ -6,6 +6,7 @@ mod controller;
 mod events;
 mod health;
 mod jobs;
+mod leases;
 mod netlink;
 
 use std::path::PathBuf;

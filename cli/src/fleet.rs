@@ -2,11 +2,16 @@
 
 mod connection;
 mod exec;
+mod failure;
+mod history;
 mod logs;
+mod moves;
+mod reboot;
 mod replica;
 mod stack;
 mod status;
 mod terminal;
+mod text;
 
 use std::error::Error;
 use std::io::{self, Write as _};
@@ -20,7 +25,9 @@ use domain::store::{Fleet, Progress};
 use domain::value::duration;
 use reconcile::agent;
 use reconcile::cluster::Cluster;
+use reconcile::context::Context;
 use reconcile::context::clock;
+use reconcile::context::deadline::Deadline;
 use reconcile::observe::snapshot;
 use reconcile::store::{self, hold};
 
@@ -74,6 +81,24 @@ pub(crate) enum Command {
         #[command(flatten)]
         connection: Connection,
     },
+    /// List the last 200 changes, with their time, reason and author
+    History(history::History),
+    /// Move an app or a stack to another member, with its volumes
+    ///
+    /// The command first prints what it will do, and every reason why the move can't work. It copies the data while
+    /// the app runs, and stops the app only for the last changes.
+    Move(moves::Move),
+    /// Show what happens to each app and to the quorum if a member fails now
+    WhatIf(failure::WhatIf),
+    /// Confirm that a failed member is switched off, so that its apps on shared storage can start elsewhere
+    ///
+    /// If the machine is in fact running, an app may run twice and damage its data.
+    FenceConfirm(failure::FenceConfirm),
+    /// Reboot members one at a time
+    ///
+    /// Before each reboot, all members must be online and all apps healthy. The command moves the addresses of apps off
+    /// the member first. The first failure stops it. On other systems than IncusOS it waits while you reboot the member.
+    Reboot(reboot::Reboot),
     /// Manage the agents
     #[command(subcommand)]
     Agent(Agent),
@@ -133,6 +158,11 @@ pub(crate) fn run(command: Command) -> Result<ExitCode> {
                 Some(stack) => stack::end_holds(&connection.cluster()?, stack).await?,
                 None => end_hold(&connection.cluster()?, target.app.as_deref()).await?,
             },
+            Command::History(args) => history::run(args).await?,
+            Command::Move(args) => Box::pin(moves::run(args)).await?,
+            Command::Reboot(args) => Box::pin(reboot::run(args)).await?,
+            Command::WhatIf(args) => failure::what_if(args).await?,
+            Command::FenceConfirm(args) => failure::confirm(args).await?,
             Command::Agent(Agent::Deploy(connection)) => deploy(&connection.cluster()?).await?,
         };
         writeln!(io::stdout(), "{text}")?;
@@ -242,4 +272,16 @@ fn check_known(cluster: &Cluster, fleet: &Fleet, app: Option<&str>) -> Result<()
         .into()),
         None => Ok(()),
     }
+}
+
+/// Returns the context of a long change, which Ctrl-C cancels.
+fn interruptible(cluster: &Cluster, limit: Duration) -> Context {
+    let deadline = Deadline::new(Default::default(), limit);
+    let stop = deadline.stop.clone();
+    tokio::spawn(async move {
+        if tokio::signal::ctrl_c().await.is_ok() {
+            stop.cancel();
+        }
+    });
+    Context::new(cluster, &deadline)
 }

@@ -12,6 +12,8 @@ resource "homelab_cluster_member" "this" {
   state               = try(var.members[each.key].state, null)
   storage             = var.storage
   metrics_certificate = lookup(var.metrics_certificates, each.key, null)
+  os                  = var.os
+  wait                = each.value.role == "bootstrap" ? null : var.wait
   on_destroy          = var.on_destroy
   timeouts            = var.timeouts
 }

@@ -5,7 +5,7 @@ output "members" {
 
 output "endpoints" {
   description = "The URLs of the members, for `endpoints` of a provider block. They are known after the members have joined."
-  value       = [for member in homelab_cluster_member.this : "https://${member.location}"]
+  value       = [for member in homelab_cluster_member.this : "https://${member.location}" if member.location != null]
 }
 
 output "missing" {

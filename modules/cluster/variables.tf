@@ -52,6 +52,18 @@ variable "metrics_certificates" {
   nullable    = false
 }
 
+variable "os" {
+  description = "The IncusOS settings of every member, as `os` of homelab_cluster_member."
+  type        = any
+  default     = null
+}
+
+variable "wait" {
+  description = "Whether the apply waits for the machines that join. With `false`, the agent joins them when they start."
+  type        = bool
+  default     = null
+}
+
 variable "on_destroy" {
   description = "Whether the removal of a member may evacuate it or delete its data. Apply this before the destroy."
   type = object({

@@ -339,3 +339,8 @@ fn capitalised(text: &str) -> String {
         None => String::new(),
     }
 }
+
+/// Converts an issue that doesn't stop the plan.
+pub(crate) fn warning(issue: Issue) -> Diagnostic {
+    Diagnostic::warning(issue.summary).detail(issue.detail)
+}

@@ -12,7 +12,7 @@ use tfplugin::{
 };
 
 use crate::connection::{Connection, registries};
-use crate::data_sources::{AgentsSource, ClusterSource};
+use crate::data_sources::{AgentsSource, ClusterSource, RecoverySource};
 use crate::ephemeral::{JoinToken, Keypair};
 use crate::functions;
 use crate::resources::{
@@ -153,6 +153,10 @@ impl Provider for Homelab {
             (
                 "homelab_agents",
                 Arc::new(AgentsSource::new(Arc::clone(&session))),
+            ),
+            (
+                "homelab_recovery",
+                Arc::new(RecoverySource::new(Arc::clone(&session))),
             ),
             ("homelab_cluster", Arc::new(ClusterSource::new(session))),
         ]

@@ -132,6 +132,16 @@ fn member(run: Conformance) -> Conformance {
     let certificate = include_str!("../src/resources/seed/tests/break-glass.crt");
     let durations = ["30s", "0.5m", "1m", "60s"];
     run.walk(name, Walk::ValidateAndPlan)
+        .hint(name, "os.syslog.address", ["10.0.0.9:514", ""])
+        .hint(name, "os.syslog.protocol", ["udp", "tcp"])
+        .hint(name, "os.syslog.log_format", ["rfc5424"])
+        .hint(name, "os.time.timezone", ["UTC", "Europe/Vienna"])
+        .hint(name, "os.time.ntp_servers.*", ["pool.ntp.org"])
+        .hint(name, "os.proxy", [Value::Null])
+        .hint(name, "wait", [Value::from(true)])
+        .hint(name, "os.update.channel", ["stable", "testing"])
+        .hint(name, "os.update.check_frequency", ["6h", "never"])
+        .hint(name, "os.update.maintenance_windows", [Value::Null])
         .hint(name, "name", ["node-a", "node-b"])
         .hint(
             name,
@@ -216,6 +226,11 @@ fn app(run: Conformance) -> Conformance {
         "socket",
         "joiner_key_wo",
         "joiner_key_wo_version",
+        "joiner_certificate",
+        "discover",
+        "rebalance",
+        "maintenance",
+        "reboot_members",
         "files.content_base64",
         "files.secret",
         // These need an OCI image.

@@ -9,7 +9,10 @@ pub mod report;
 mod restarts;
 pub mod role;
 pub mod schedule;
+pub mod settings;
+mod spread;
 pub mod stops;
+pub mod tasks;
 mod timers;
 
 use core::time::Duration;
@@ -17,7 +20,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::app::observation::{Member, MemberStatus, Observation, Status, Workload};
 use crate::health::HealthReport;
+use crate::recovery::FenceRecord;
+use crate::recovery::lease::LeaseRecord;
 use crate::store::Fleet;
+use crate::store::history::Author;
 use crate::store::{hold, run};
 use crate::value::moment::Moment;
 
@@ -49,14 +55,30 @@ pub struct FleetView<'a> {
     pub members: &'a [Member],
     /// The members that run an older Incus than another member.
     pub blocked: &'a BTreeSet<String>,
+    /// The members that vote in the cluster's database.
+    pub voters: &'a BTreeSet<String>,
+    /// The last heartbeat of each offline member.
+    pub outages: &'a BTreeMap<String, String>,
     /// The reports of the running agents that have findings.
     pub reports: &'a [HealthReport],
     /// The project of the workloads.
     pub project: &'a str,
     pub now: Moment,
+    /// `now` in the time zone of the agent's `maintenance`; `None` without a window.
+    pub local_time: Option<Moment>,
 }
 
 impl FleetView<'_> {
+    /// Returns the agents, if the fleet has an agent app.
+    pub fn agents(&self) -> Option<Agents<'_>> {
+        let (app, record) = self.fleet.agent()?;
+        Some(Agents {
+            record,
+            seen: self.apps.get(app)?,
+            lead: self.fleet.lead.as_ref(),
+        })
+    }
+
     /// Whether an evacuated member doesn't answer. Incus lists it as Evacuated even if it is switched off, for example
     /// after `cluster.healing_threshold` has evacuated a dead member.
     fn is_evacuated_and_silent(&self, member: &Member) -> bool {
@@ -76,6 +98,10 @@ pub struct Agent {
     timers: Timers,
     /// The members that were not Online in the last complete read.
     away: BTreeSet<String>,
+    /// The members that were Online in any complete read.
+    seen_online: BTreeSet<String>,
+    /// The offline members that may still be booting after a power cut of the site.
+    booting: BTreeSet<String>,
     /// The offline members that have announced a shutdown, and may still be rebooting.
     rebooting: BTreeSet<String>,
     /// Tracks which instances have stopped, according to Incus's lifecycle events.
@@ -109,7 +135,7 @@ pub struct Pass {
     pub role: Role,
     /// The jobs that may run. The agent cancels all other jobs.
     pub orders: BTreeMap<JobKey, Order>,
-    /// The names of the profiles that store an expired hold or the expired heartbeat of an apply.
+    /// The names of the profiles that store an expired hold, heartbeat of an apply, confirmation or join.
     pub expired: Vec<String>,
     /// The longest time until the next pass.
     pub wait: Duration,
@@ -177,7 +203,12 @@ impl Agent {
             self.timers.wake_in(RETRY_INTERVAL);
         }
         let lead = view.fleet.lead.as_ref();
-        let role = Agents { record, seen, lead }.role(own, &mut self.timers, view.now);
+        let role = Agents { record, seen, lead }.role(
+            own,
+            view.fleet.rebooting(),
+            &mut self.timers,
+            view.now,
+        );
         let (mut orders, mut expired) = Default::default();
         if matches!(role, Role::Act(_)) {
             orders = self.orders(view, &limits);
@@ -194,6 +225,13 @@ impl Agent {
         })
     }
 
+    fn author(&self, view: &FleetView<'_>) -> Author {
+        Author {
+            name: self.instance.clone(),
+            at: view.now,
+        }
+    }
+
     fn expired(&mut self, view: &FleetView<'_>) -> Vec<String> {
         let holds = view
             .fleet
@@ -201,6 +239,19 @@ impl Agent {
             .iter()
             .filter(|(_, hold)| hold.is_expired(view.now));
         let mut expired: Vec<String> = holds.map(|(id, _)| hold::profile_name(id)).collect();
+        expired.extend(view.fleet.expired_joins());
+        let removed = view
+            .fleet
+            .leases
+            .keys()
+            .filter(|name| view.members.iter().all(|member| member.name != **name));
+        expired.extend(removed.map(|member| LeaseRecord::profile_name(member)));
+        let fences = view.fleet.fences.keys();
+        expired.extend(
+            fences
+                .filter(|member| crate::recovery::fence(view, member).is_none())
+                .map(|member| FenceRecord::profile_name(member)),
+        );
         for (id, run) in &view.fleet.runs {
             let is_old = view.now.since(run.since) > run::RETENTION;
             if is_old

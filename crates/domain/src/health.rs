@@ -165,6 +165,15 @@ pub struct HealthReport {
 }
 
 impl HealthReport {
+    /// Whether a workload that has just started has not passed its check yet.
+    pub(crate) fn has_starting(&self) -> bool {
+        self.conditions
+            .checks
+            .values()
+            .chain(self.conditions.endpoints.values())
+            .any(|one| one.verdict == Verdict::Starting)
+    }
+
     /// Returns the report of an instance, if the instance is a running agent that has one.
     pub fn read(instance: &ListedInstance) -> Option<Self> {
         let report: Self = serde_json::from_str(instance.config.as_ref()?.get(REPORT_KEY)?).ok()?;

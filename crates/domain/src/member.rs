@@ -21,6 +21,8 @@ pub mod order;
 
 pub mod claim;
 pub mod document;
+pub mod os;
+pub mod pending;
 
 #[cfg(test)]
 mod fixtures;
@@ -44,6 +46,12 @@ pub fn fault_tolerance(members: &[Voter]) -> usize {
         .filter(|member| member.votes && member.online)
         .count();
     present.saturating_sub(votes / 2 + 1)
+}
+
+/// Whether more than half of the voters are online.
+pub(crate) fn has_quorum(members: &[Voter]) -> bool {
+    let votes = members.iter().filter(|member| member.votes);
+    2 * votes.clone().filter(|member| member.online).count() > votes.count()
 }
 
 /// A server setting that makes Incus move instances by itself, which conflicts with the declared state.

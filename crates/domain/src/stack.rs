@@ -31,6 +31,12 @@ pub struct StackSpec {
     /// The member that runs the stack's apps; `None` on a standalone server.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub member: Option<String>,
+    /// The declared member, if a move has changed `member` since.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub moved_from: Option<String>,
+    /// Whether a move may stop the stack's apps.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub allow_stop: bool,
     /// The volumes that the stack's apps can share, by name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub volumes: BTreeMap<String, SharedVolume>,

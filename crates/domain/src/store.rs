@@ -1,6 +1,7 @@
 //! A snapshot of the records in the fleet project.
 
 pub mod entry;
+pub mod history;
 pub mod hold;
 pub mod lead;
 pub mod rollout_record;
@@ -13,6 +14,11 @@ use std::collections::BTreeMap;
 use crate::app::spec::secret::Secrets;
 use crate::app::spec::{AppSpec, AppType};
 use crate::member::document::MemberEntry;
+use crate::member::pending::JoinRecord;
+use crate::moves::{MoveRecord, Unit};
+use crate::reboot::RebootRecord;
+use crate::recovery::FenceRecord;
+use crate::recovery::lease::LeaseRecord;
 use crate::service::Service;
 use crate::stack::StackSpec;
 use crate::store::entry::{AdmissionState, Entry, ResumeInfo};
@@ -37,6 +43,18 @@ pub struct Fleet {
     pub runs: BTreeMap<String, Run>,
     /// The holds, by id.
     pub holds: BTreeMap<String, Hold>,
+    /// The events that belong to no rollout record, by config key.
+    pub history: BTreeMap<String, history::Event>,
+    /// The unfinished moves of data, each with the number of its record.
+    pub moves: BTreeMap<Unit, (u64, MoveRecord)>,
+    /// The confirmations that a member is off, by member name.
+    pub fences: BTreeMap<String, FenceRecord>,
+    /// The sanlock leases of the members, by member name.
+    pub leases: BTreeMap<String, LeaseRecord>,
+    /// The progress of the joins that the agent makes, by member name.
+    pub joins: BTreeMap<String, JoinRecord>,
+    /// The rolling reboot, with the number of its record.
+    pub reboot: Option<(u64, RebootRecord)>,
 }
 
 impl Fleet {

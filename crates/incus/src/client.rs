@@ -7,6 +7,7 @@ mod follow;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::Identity;
 use crate::certificate::Fingerprint;
 use crate::endpoint::Endpoint;
 use crate::envelope::{Reply, ResponseError};
@@ -88,6 +89,31 @@ impl Client {
             only_clusters: true,
             ..self.clone()
         }
+    }
+
+    /// Returns a client for the same endpoints that presents another certificate.
+    pub fn with_identity(&self, identity: Identity) -> Self {
+        let endpoints = self
+            .links
+            .iter()
+            .map(|link| link.endpoint.clone())
+            .collect();
+        Self::with_trust(
+            endpoints,
+            self.limits,
+            Trust {
+                identity: Some(identity),
+                ..Trust::default()
+            },
+        )
+    }
+
+    /// Whether this client's certificate has the same key as `other`.
+    pub fn has_key_of(&self, other: &Identity) -> bool {
+        self.trusted
+            .identity
+            .as_ref()
+            .is_some_and(|own| own.has_key_of(other))
     }
 
     /// Returns a client for `endpoint` that reuses this client's certificate. The new client accepts only the server

@@ -38,6 +38,14 @@ pub struct Member {
     pub database: bool,
 }
 
+impl Member {
+    /// Returns the time of an offline member's last heartbeat, from a message such as `No heartbeat for 25s (TIME)`.
+    pub fn last_heartbeat(&self) -> Option<&str> {
+        let (_, time) = self.message.strip_prefix("No heartbeat")?.split_once('(')?;
+        time.strip_suffix(')')
+    }
+}
+
 /// Lists the members.
 pub fn members() -> Request<Vec<Member>> {
     let path = path(&["cluster", "members"]);

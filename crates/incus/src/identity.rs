@@ -73,6 +73,10 @@ impl Identity {
         }))
     }
 
+    pub(crate) fn has_key_of(&self, other: &Self) -> bool {
+        public_key(&self.certificate) == public_key(&other.certificate)
+    }
+
     pub fn fingerprint(&self) -> Fingerprint {
         Fingerprint::of_der(&self.certificate)
     }

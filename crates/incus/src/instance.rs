@@ -230,6 +230,14 @@ pub fn rename(project: &str, name: &str, new_name: &str) -> Request<Operation> {
         .json(json!({ "name": new_name }))
 }
 
+/// Moves an instance to the member that `Request::target` names.
+pub fn migrate(project: &str, name: &str, is_live: bool) -> Request<Operation> {
+    let doing = format!("migrating instance {name}");
+    Request::post(path(&["instances", name]), doing, envelope::operation)
+        .project(project)
+        .json(json!({ "name": name, "migration": true, "live": is_live }))
+}
+
 /// Reads the recent console output of a container, even a stopped one. The next start may overwrite it.
 pub fn console_log(project: &str, name: &str) -> Request<String> {
     let doing = format!("reading the console log of instance {name}");

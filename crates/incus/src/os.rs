@@ -19,6 +19,8 @@ pub struct Environment {
     pub os_version: String,
     /// Whether the system has finished starting.
     pub system_is_ready: bool,
+    /// The seconds since the machine has booted.
+    pub uptime: Option<u64>,
 }
 
 /// An application of the system, such as `incus`.
@@ -149,6 +151,38 @@ pub fn interfaces() -> Request<Option<Vec<Interface>>> {
             state.interfaces.into_iter().map(named).collect()
         }))
     })
+}
+
+/// Reads a section such as `update`, with its `config` and `state`; `None` if the system is not IncusOS. The section
+/// `network` has private keys and passwords.
+pub fn system(section: &str) -> Request<Option<serde_json::Value>> {
+    get(
+        &format!("/system/{}", escape(section)),
+        &format!("reading the {section} settings of IncusOS"),
+        |reply| unless_another_system(envelope::metadata(reply)),
+    )
+}
+
+/// Replaces the whole `config` of a section.
+pub fn replace_system(section: &str, config: &serde_json::Value) -> Request<()> {
+    let doing = format!("changing the {section} settings of IncusOS");
+    // IncusOS waits up to 30 seconds for its network.
+    Request::put(
+        format!("/os/1.0/system/{}", escape(section)),
+        doing,
+        envelope::nothing,
+    )
+    .json(serde_json::json!({ "config": config }))
+    .with_timeout(core::time::Duration::from_secs(90))
+}
+
+/// Reboots the machine. IncusOS answers at once.
+pub fn reboot() -> Request<()> {
+    Request::post(
+        "/os/1.0/system/:reboot".to_owned(),
+        "rebooting IncusOS",
+        envelope::nothing,
+    )
 }
 
 fn get<T>(path: &str, doing: &str, read: Read<T>) -> Request<T> {

@@ -46,6 +46,15 @@ pub enum Via {
     Socket(PathBuf),
 }
 
+/// Returns the socket addresses of `host:port`, or none if the name can't be resolved.
+pub async fn resolve(address: &str) -> Vec<SocketAddr> {
+    tokio::net::lookup_host(address)
+        .await
+        .into_iter()
+        .flatten()
+        .collect()
+}
+
 /// Checks that `address` accepts a TCP connection within `limit`.
 pub async fn connect(
     address: SocketAddr,

@@ -10,6 +10,7 @@ use crate::envelope;
 use crate::lenient::{null_as_empty, texts};
 use crate::request::{Request, path};
 
+pub mod copy;
 pub mod volume;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]

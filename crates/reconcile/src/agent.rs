@@ -28,6 +28,7 @@ use crate::cluster::Cluster;
 use crate::context::deadline::Deadline;
 use crate::context::{Actor, Context, clock};
 use crate::error::{Error, StoreError};
+use crate::member::Changes;
 use crate::stack::hosts;
 use crate::store::{AppRecord, note};
 
@@ -50,6 +51,8 @@ pub struct Acting {
     pub nic: Arc<Nic>,
     /// The proxy devices that the health checks of a rollout use where the NIC doesn't work.
     pub tunnels: Arc<Tunnels>,
+    /// Lets one machine join at a time.
+    pub member_changes: Arc<Changes>,
 }
 
 /// Runs one job of the agent. The result says when to run the job again. `backoff` is the delay after a failure.
@@ -60,6 +63,8 @@ pub async fn run_job(
     backoff: Duration,
     stop: CancellationToken,
 ) -> Action {
+    let token = stop.clone();
+    let changes = Arc::clone(&acting.member_changes);
     let context = |record: Option<&AppRecord>| Context {
         cluster,
         actor: Actor::Agent(Box::new(acting)),
@@ -88,6 +93,45 @@ pub async fn run_job(
                 tracing::warn!("could not restart {workload}: {}", error.describe());
             }
             Action::Requeue(FLEET_PAUSE)
+        }
+        Task::Move { unit } => {
+            let context = context(None).with_deadline(Deadline::new(token, crate::moves::TIMEOUT));
+            if let Err(error) = Box::pin(crate::moves::take_over(&context, &unit)).await {
+                tracing::warn!("moving {unit}: {}", error.describe());
+            }
+            Action::Requeue(backoff)
+        }
+        Task::Join(join) => {
+            let context = context(None).with_deadline(Deadline::new(token, Duration::MAX));
+            if let Err(error) =
+                Box::pin(crate::member::pending::run(&context, &changes, &join)).await
+            {
+                tracing::warn!("joining {}: {}", join.member, error.describe());
+            }
+            Action::Requeue(backoff)
+        }
+        Task::BeginReboot => {
+            if let Err(error) = Box::pin(crate::reboot::begin_where_needed(&context(None))).await {
+                tracing::warn!(
+                    "asking the members whether they need a reboot: {}",
+                    error.describe()
+                );
+            }
+            Action::Requeue(domain::reboot::CHECK_INTERVAL)
+        }
+        Task::ContinueReboot => {
+            let context = context(None).with_deadline(Deadline::new(token, Duration::MAX));
+            if let Err(error) = Box::pin(crate::reboot::take_over(&context)).await {
+                tracing::warn!("{error}");
+            }
+            Action::Requeue(domain::agent::RETRY_INTERVAL)
+        }
+        Task::Log { events } => {
+            let cluster = context(None).cluster;
+            for event in events {
+                crate::store::history::add(&cluster, event).await;
+            }
+            Action::Requeue(domain::agent::RETRY_INTERVAL)
         }
         Task::SyncHosts { stack } => {
             if let Err(error) = Box::pin(hosts::sync(&context(None), &stack)).await {

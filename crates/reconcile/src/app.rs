@@ -13,6 +13,7 @@ mod agents;
 pub mod arrival;
 mod destroy;
 mod follow;
+mod moves;
 pub mod preflight;
 mod publish;
 mod resume;
@@ -21,6 +22,7 @@ pub(crate) mod volume;
 
 use std::collections::BTreeMap;
 
+use domain::agent::settings::AgentSettings;
 use domain::app::observation::Observation;
 use domain::app::rollout::policy::Scope;
 use domain::app::spec::AppSpec;
@@ -62,6 +64,8 @@ pub struct ApplyRequest {
     pub declaration: Json,
     /// The resource's `wait` attribute. If `true`, the apply runs the rollout instead of leaving it to an agent.
     pub waits: bool,
+    /// The settings of an agent app.
+    pub agent_settings: AgentSettings,
 }
 
 /// An app's stored record and its observed state.

@@ -203,6 +203,16 @@ impl Cluster {
         self
     }
 
+    /// Returns a copy that presents another client certificate to machines that have not joined yet.
+    pub(crate) fn with_identity(&self, identity: incus::Identity) -> Self {
+        let client = self.client.with_identity(identity);
+        Self {
+            for_members: (client.only_clusters(), Arc::default()),
+            client,
+            ..self.clone()
+        }
+    }
+
     /// Returns a copy for joining, updating and removing members. The copy's client skips endpoints that are standalone
     /// servers, such as a machine that has yet to join.
     pub(crate) fn for_members(&self) -> Self {

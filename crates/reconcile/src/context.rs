@@ -10,6 +10,7 @@ use crate::agent::Acting;
 use crate::cluster::Cluster;
 use crate::health::dialer::Dialer;
 use deadline::Deadline;
+use domain::store::history::Author;
 
 #[derive(Clone)]
 pub struct Context {
@@ -48,6 +49,24 @@ impl Context {
         match &self.actor {
             Actor::User => None,
             Actor::Agent(agent) => Some(agent),
+        }
+    }
+
+    /// Returns the caller and the current time, for the history.
+    pub fn author(&self) -> Author {
+        let name = self
+            .agent()
+            .map_or_else(crate::store::hold::person, |agent| agent.own.name.clone());
+        Author {
+            name,
+            at: clock::now(),
+        }
+    }
+
+    pub(crate) fn with_deadline(&self, deadline: Deadline) -> Self {
+        Self {
+            deadline,
+            ..self.clone()
         }
     }
 

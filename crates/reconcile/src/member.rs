@@ -7,9 +7,13 @@ mod attempts;
 mod entry;
 mod execute;
 mod join;
+pub(crate) mod joiner;
 mod observe;
+mod os;
 pub mod pass;
+pub(crate) mod pending;
 mod queue;
+mod search;
 mod settle;
 mod wait;
 
@@ -18,13 +22,18 @@ use core::time::Duration;
 use domain::member::decision::Refusal;
 use domain::member::document::MemberEntry;
 use domain::member::observation::{Cluster as ObservedCluster, Observation};
+use domain::member::pending::JoinRecord;
 use domain::member::spec::{MemberSpec, OnDestroy, Role};
 use domain::member::{drift, removal};
+use domain::store::entry::ResumeInfo;
+use domain::store::history::EventKind;
+use domain::store::history::of_member;
 use serde_json::Value as Json;
 
 use crate::app::arrival::SkippedApp;
 use crate::context::Context;
 use crate::error::{Error, StepError, StoreError};
+use crate::store;
 
 pub use attempts::Attempts;
 pub use entry::{Publication, Tombstone};
@@ -62,13 +71,19 @@ pub struct ApplyRequest {
     pub creates: bool,
     /// Every attribute as the user wrote it. A successful apply stores this for a later import.
     pub declaration: Json,
+    /// If `false`, the apply leaves a machine that is not ready to the agent.
+    pub waits: bool,
+    /// The agent's record, if it has found the machine at another address than the declared one.
+    pub found: Option<JoinRecord>,
 }
 
-/// The result of an apply, once the cluster lists the member.
+/// The result of an apply. `view` lists the member, unless the apply has left the join to the agent.
 #[derive(Debug)]
 pub struct Settled {
     /// User-facing descriptions of the declared settings that the member still lacks.
     pub missing: Vec<String>,
+    /// The error that has ended a create after the machine had joined.
+    pub cause: Option<String>,
     /// The last snapshot of the cluster.
     pub view: ClusterSnapshot,
     /// The per-node apps that were not rolled out to a new member. `Err` if the apps could not be read.
@@ -124,8 +139,33 @@ pub async fn apply(call: &Call<'_>, wanted: ApplyRequest) -> Result<Settled, Mem
         is_new,
         creates,
         declaration,
+        waits,
+        found,
     } = wanted;
     let mut publication = Publication::new(&spec, owner, is_new);
+    let spec = spec.found_at(found.as_ref());
+    if !waits {
+        let info = ResumeInfo {
+            declaration: declaration.clone(),
+            server_fingerprint: spec.server_fingerprint.clone(),
+            ..ResumeInfo::default()
+        };
+        if let Some(view) = Box::pin(settle::hand_over_unless_ready(
+            call,
+            &spec,
+            &mut publication,
+            info,
+        ))
+        .await?
+        {
+            return Ok(Settled {
+                missing: Vec::new(),
+                view,
+                cause: None,
+                left: Ok(Vec::new()),
+            });
+        }
+    }
     if !creates {
         let settled = settle::settle(call, &spec, &mut publication).await?;
         if settled.missing.is_empty() {
@@ -144,6 +184,14 @@ pub async fn apply(call: &Call<'_>, wanted: ApplyRequest) -> Result<Settled, Mem
         call.changes.bootstrap_failed();
     }
     let mut settled = created?;
+    if publication.has_seen_unlisted() {
+        let event = call.context.author().event(
+            EventKind::Join,
+            of_member(&spec.name),
+            format!("has joined at {}", spec.address),
+        );
+        store::history::add(&call.context.cluster.for_members(), event).await;
+    }
     // Skip per-node apps while the member lacks declared settings, which the apps may need. Later plans of the apps
     // show the missing workloads.
     if settled.missing.is_empty() && publication.has_per_node_apps() {

@@ -3,7 +3,10 @@
 
 mod instances;
 pub mod inventory;
+mod members;
 pub mod snapshot;
+
+pub(crate) use members::{apis, members};
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
@@ -13,15 +16,13 @@ use domain::app::observation::{
     self, Dispute, Index, ListedInstance, Member, Nics, Observation, ObservedVolume, Workload,
 };
 use domain::app::preflight::ForeignVolume;
-use domain::app::render::Api;
 use domain::app::spec::{is_volume_name, key};
 use domain::health::{Conditions, HealthReport};
 use domain::install::machine::disk;
-use domain::member::observation::Status;
 use domain::store::rollout_record::RolloutRecord;
+use incus::instance;
 use incus::operation::{self, Operation, Progress};
 use incus::storage::{self, volume};
-use incus::{cluster, instance};
 
 use instances::{Attached, instances};
 
@@ -35,6 +36,12 @@ pub struct Listing {
     pub group_only: BTreeSet<String>,
     /// The members that Incus lists as Blocked, because another member runs a newer Incus.
     pub blocked: BTreeSet<String>,
+    /// The failure domain of each member that is not in the default one.
+    pub failure_domains: BTreeMap<String, String>,
+    /// The members that vote in the cluster's database.
+    pub voters: BTreeSet<String>,
+    /// The last heartbeat of each offline member, which identifies its outage.
+    pub outages: BTreeMap<String, String>,
     /// The health reports of the running agents.
     pub reports: Vec<HealthReport>,
     /// Every instance of the project.
@@ -56,29 +63,17 @@ pub struct Listing {
 /// Lists the instances and the members. Concurrent callers share one read.
 pub async fn list(cluster: &Cluster) -> Result<Arc<Listing>, Error> {
     let fetch = async {
-        let ((mut seen, nics, attached), machines) =
-            tokio::try_join!(instances(cluster), machines(cluster))?;
-        let Machines {
-            mut members,
-            urls,
-            group_only,
-            blocked,
-            standalone,
-        } = machines;
-        if !members.is_empty() && moves::may_be_moving(&seen) {
-            moves::mark(&mut seen, &mut members, &moving(cluster).await?);
+        let ((mut seen, nics, attached), mut machines) =
+            tokio::try_join!(instances(cluster), members::machines(cluster))?;
+        if !machines.members.is_empty() && moves::may_be_moving(&seen) {
+            moves::mark(&mut seen, &mut machines.members, &moving(cluster).await?);
         }
         Ok(Listing {
             reports: seen.iter().filter_map(HealthReport::read).collect(),
             attached,
-            index: OnceLock::new(),
-            group_only,
-            blocked,
             instances: seen,
             nics,
-            members,
-            urls,
-            standalone,
+            ..machines
         })
     };
     cluster.reads.listing.read(fetch).await
@@ -117,6 +112,9 @@ impl Listing {
         observation.health = Conditions::of(&observation.workloads, &self.reports);
         observation.standalone.clone_from(&self.standalone);
         observation.group_only.clone_from(&self.group_only);
+        observation
+            .failure_domains
+            .clone_from(&self.failure_domains);
         let of_workload = |workload: &Workload| {
             let nics = self.nics.get(&workload.name)?;
             Some((workload.name.clone(), nics.clone()))
@@ -276,80 +274,6 @@ pub(crate) fn app_volume(pool: &str, volume: volume::Volume) -> Option<(String, 
         name: volume.name,
     };
     Some((app, seen))
-}
-
-/// The members; none where Incus is not clustered.
-pub(crate) async fn members(cluster: &Cluster) -> Result<Vec<Member>, Error> {
-    Ok(machines(cluster).await?.members)
-}
-
-/// The members of the cluster, or the standalone server if Incus is not clustered.
-#[derive(Default)]
-struct Machines {
-    urls: BTreeMap<String, String>,
-    members: Vec<Member>,
-    group_only: BTreeSet<String>,
-    blocked: BTreeSet<String>,
-    standalone: Option<String>,
-}
-
-async fn machines(cluster: &Cluster) -> Result<Machines, Error> {
-    let server = cluster.server().await?;
-    if !server.environment.server_clustered {
-        return Ok(Machines {
-            standalone: Some(server.environment.server_name.clone()),
-            ..Machines::default()
-        });
-    }
-    let members = cluster.client.send(cluster::members()).await?;
-    let is_group_only = |one: &&cluster::Member| scheduler_mode(one) == "group";
-    let group_only = members.iter().filter(is_group_only);
-    let blocked = members
-        .iter()
-        .filter(|one| Status::read(&one.status) == Status::Blocked);
-    Ok(Machines {
-        blocked: blocked.map(|one| one.server_name.clone()).collect(),
-        group_only: group_only.map(|one| one.server_name.clone()).collect(),
-        urls: members
-            .iter()
-            .map(|one| (one.server_name.clone(), one.url.clone()))
-            .collect(),
-        members: members.into_iter().map(member).collect(),
-        standalone: None,
-    })
-}
-
-/// Returns the member's `scheduler.instance` setting: `all`, `group` or `manual`.
-fn scheduler_mode(member: &cluster::Member) -> &str {
-    let setting = member.config.get("scheduler.instance").map(String::as_str);
-    setting.filter(|word| !word.is_empty()).unwrap_or("all")
-}
-
-/// Returns the API address and certificate of each machine. Omits a server that listens only on its Unix socket.
-pub(crate) async fn apis(cluster: &Cluster) -> Result<BTreeMap<String, Api>, Error> {
-    let environment = cluster.server().await?.environment.clone();
-    let api = |address: &str| Api::new(address.to_owned(), environment.certificate.clone());
-    if !environment.server_clustered {
-        let address = environment.addresses.first();
-        let alone = address.map(|address| (environment.server_name.clone(), api(address)));
-        return Ok(alone.into_iter().collect());
-    }
-    let members = cluster.client.send(cluster::members()).await?;
-    let of_member = |member: &incus::cluster::Member| {
-        let address = member.url.strip_prefix("https://")?;
-        Some((member.server_name.clone(), api(address)))
-    };
-    Ok(members.iter().filter_map(of_member).collect())
-}
-
-fn member(member: incus::cluster::Member) -> Member {
-    Member {
-        schedulable: scheduler_mode(&member) == "all",
-        status: Status::read(&member.status).into(),
-        name: member.server_name,
-        groups: member.groups,
-        architecture: member.architecture,
-    }
 }
 
 #[cfg(test)]

@@ -30,6 +30,7 @@ pub use check::Survey;
 pub use connections::has_open_connections;
 pub use endpoints::{SilentEndpoint, silent_endpoints};
 pub(crate) use handover::hand_over;
+pub(crate) use host::own_subnet;
 pub use host::{LanInterface, lan_interface};
 pub(crate) use observe::network;
 pub(crate) use tracker::Tracker;

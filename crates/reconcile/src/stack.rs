@@ -11,6 +11,7 @@
 pub(crate) mod app;
 mod destroy;
 pub(crate) mod hosts;
+mod moves;
 pub(crate) mod observe;
 
 use std::collections::BTreeMap;
@@ -92,6 +93,9 @@ pub async fn apply(context: &Context, wanted: &Wanted) -> Result<Published, Box<
         cluster, deadline, ..
     } = context;
     let mut published = None;
+    if let Err(error) = Box::pin(moves::before_apply(context, wanted)).await {
+        return Err(Box::new(Failed { error, published }));
+    }
     let work = async {
         // Choose members for one stack at a time, so that each choice takes the earlier stacks into account.
         let prepared = async {
@@ -148,6 +152,9 @@ async fn prepare(
         .fleet
         .stack(name)
         .and_then(|entry| entry.spec.as_ref());
+    let declared = &published.map_or(declared.clone(), |published| {
+        declared.clone().with_member_of(published)
+    });
     let observed = snapshot.stack(name);
     let mut members = snapshot.listing.of_app(name, &RolloutRecord::default());
     facts.forbid_members(&mut members);

@@ -5,10 +5,12 @@
 
 pub(crate) mod admission;
 mod document;
+pub mod history;
 pub mod hold;
 pub mod lead;
 pub(crate) mod note;
 pub(crate) mod run;
+pub(crate) mod task;
 mod tombstone;
 
 use std::collections::BTreeMap;
@@ -228,7 +230,12 @@ pub async fn finish(
 /// # Errors
 /// `StoreError::Overtaken` if it is not.
 pub(crate) async fn still_highest(cluster: &Cluster, name: &RevisionName) -> Result<(), Error> {
-    match highest(&names(cluster).await?, name.kind, &name.name) {
+    check_highest(&names(cluster).await?, name)
+}
+
+/// Like [`still_highest`], for a list that the caller has read.
+pub(crate) fn check_highest(names: &[RevisionName], name: &RevisionName) -> Result<(), Error> {
+    match highest(names, name.kind, &name.name) {
         newest if newest == name.revision => Ok(()),
         newest => Err(overtaken(name, newest)),
     }

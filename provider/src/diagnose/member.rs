@@ -156,11 +156,18 @@ pub(crate) fn member_not_found(name: &str) -> Diagnostic {
 }
 
 /// Warns that a member joined but its setup didn't finish. Otherwise the user would only find out at the next plan.
-pub(crate) fn incomplete(name: &str, missing: &[String]) -> Option<Diagnostic> {
+pub(crate) fn incomplete(
+    name: &str,
+    missing: &[String],
+    cause: Option<&str>,
+) -> Option<Diagnostic> {
+    let cause = cause
+        .map(|cause| format!(" The reason: {cause}."))
+        .unwrap_or_default();
     (!missing.is_empty()).then(|| {
         Diagnostic::warning(format!("Member {name} has joined, but is not complete yet")).detail(
             format!(
-                "It still lacks: {}. Apply again to complete it.",
+                "It still lacks: {}.{cause} Apply again to complete it.",
                 missing.join(", ")
             ),
         )
@@ -169,10 +176,21 @@ pub(crate) fn incomplete(name: &str, missing: &[String]) -> Option<Diagnostic> {
 
 /// Reports that a member still differs from its configuration in ways that the provider can't fix.
 pub(crate) fn still_missing(name: &str, missing: &[String]) -> Diagnostic {
+    let advice = |(start, advice): (&str, &'static str)| {
+        missing
+            .iter()
+            .any(|one| one.contains(start))
+            .then_some(advice)
+    };
+    let advice = [
+    ("pool", " Incus creates a storage pool on all members at once or not at all, and never changes a pool's driver. \
+              Correct the pool with `incus storage`, or declare the existing pool in `storage`."),
+    ("storage.logs_volume", " Incus sets the volume for logs only while no instance runs on the member. Apply once with \
+                             `state = \"evacuated\"`."),
+    ("need IncusOS", " Remove `os` from this member."),
+].into_iter().filter_map(advice).collect::<String>();
     Diagnostic::error(format!("Member {name} is not as declared")).detail(format!(
-        "It still lacks: {}. The provider cannot fix this: Incus creates a storage pool on all members at once or not \
-         at all, and never changes a pool's driver. Correct the pool with `incus storage`, or declare the existing \
-         pool in `storage`, then apply again.",
+        "It still lacks: {}. The provider cannot fix this.{advice} Then apply again.",
         missing.join(", ")
     ))
 }

@@ -19,6 +19,7 @@ pub(super) fn summary(doing: &str, name: &str, refusal: &Refusal) -> String {
         Refusal::Protected { .. } => {
             format!("App {name} has instances that are protected against deletion")
         }
+        Refusal::Moving => format!("App {name} is being moved"),
         Refusal::ExecutedByAgent => format!("App {name} is managed by the agents of the fleet"),
         Refusal::Unreadable { .. } => {
             format!("This version of the provider cannot read app {name}")
@@ -52,7 +53,8 @@ pub(super) fn hint(doing: &str, name: &str, refusal: &Refusal) -> String {
                 commands.collect::<String>()
             )
         }
-        Refusal::ExecutedByAgent => {
+        Refusal::Moving => "Nothing was changed. `homelabctl status` shows the move. If it was interrupted, run `tofu apply` or `homelabctl move` to finish it.".to_owned(),
+Refusal::ExecutedByAgent => {
             "Nothing was changed: the app was handed over to the agents, and this version of the provider can't apply \
              such an app. Use the version that handed the app over, or a newer one."
                 .to_owned()

@@ -3,6 +3,8 @@
 
 mod change;
 mod model;
+mod os;
+mod pending;
 mod plan;
 mod plan_warnings;
 mod private;
@@ -177,6 +179,7 @@ impl ClusterMember {
         let Some(MembersSnapshot {
             read_cluster: view,
             entries,
+            joins,
         }) = seen
         else {
             read.diagnostics.push(diagnose::no_cluster(name));
@@ -184,6 +187,15 @@ impl ClusterMember {
         };
         self.outlook.record_members(view.members.keys());
         self.warn_two_members(view, &mut read.diagnostics);
+        let (entry, owner) = (entries.get(name), model::owner(&read.state));
+        let join = entry.and_then(|entry| entry.current(joins.get(name)));
+        if entry.is_some_and(|entry| entry.is_pending() && Some(&entry.owner) == owner.as_ref()) {
+            pending::set_waiting(&mut read.state, join);
+            read.diagnostics.extend(pending::warning(name, join));
+            read.private = private::encode(view, false, join);
+            return;
+        }
+        read.state.set_attr("join_state", Value::Null);
         let Some(member) = view.seen.member(name) else {
             if ambiguous {
                 read.diagnostics.push(diagnose::member_not_found(name))
@@ -202,7 +214,8 @@ impl ClusterMember {
             read.diagnostics.extend(warning);
         }
         state::refresh(&mut read.state, member, view);
-        let (entry, owner) = (entries.get(name), model::owner(&read.state));
+        read.diagnostics
+            .extend(os::auto_reboot_warning(member, view));
         if claim::is_foreign(entry, owner.as_deref()) {
             read.diagnostics.push(diagnose::foreign_member(name));
         }
@@ -210,7 +223,7 @@ impl ClusterMember {
         // the user must still be able to apply a new `on_destroy`.
         let is_gone = member.status == Status::Offline;
         let unsettled = !is_gone && claim::has_unfinished_change(entry, owner.as_deref());
-        read.private = private::encode(view, unsettled);
+        read.private = private::encode(view, unsettled, join);
     }
 
     async fn find(&self, name: &str) -> Result<Value, Diagnostic> {
@@ -221,6 +234,7 @@ impl ClusterMember {
         let Some(MembersSnapshot {
             read_cluster: view,
             entries,
+            ..
         }) = seen.as_ref()
         else {
             return Err(diagnose::no_cluster(name));

@@ -2,10 +2,10 @@
 //! are generated once and kept in the state.
 
 mod keys;
-mod model;
+pub(super) mod model;
 mod output;
 mod plan;
-mod schema;
+pub(super) mod schema;
 
 use std::sync::Arc;
 

@@ -185,8 +185,10 @@ fn observe(cluster: &Cluster, look: &Snapshot, read: &mut ReadState) {
     };
     // A standalone server has no members, so the state keeps the `member` that the user wrote.
     if spec.member.is_some() {
-        read.state
-            .set_attr("member", Value::from(spec.member.as_deref()));
+        read.state.set_attr(
+            "member",
+            Value::from(spec.moved_from.as_deref().or(spec.member.as_deref())),
+        );
     }
     read.state.set_attr("revision", entry.revision);
     read.state.set_attr("steps", Value::List(Vec::new()));

@@ -7,6 +7,9 @@ use super::{Agent, FleetView, RETRY_INTERVAL};
 use crate::app::observation::{Member, MemberStatus, Observation};
 use crate::app::rollout::policy::Limits;
 use crate::app::rollout::silence::SILENCE_TIMEOUT;
+use crate::recovery::FenceRecord;
+use crate::store::history;
+use crate::store::history::EventKind;
 
 /// A member counts as failed once the agent has seen it Offline for this long, without a failed read in between.
 const OFFLINE_TIME: Duration = Duration::from_secs(30);
@@ -16,14 +19,65 @@ const OFFLINE_TIME: Duration = Duration::from_secs(30);
 const REBOOT_TIME: Duration = Duration::from_secs(600);
 
 impl Agent {
+    /// Returns the failures and returns of members that the history doesn't have yet.
+    pub(super) fn member_events(
+        &self,
+        view: &FleetView<'_>,
+        limits: &Limits,
+    ) -> Vec<history::Event> {
+        let event = |member: &Member| {
+            let subject = history::of_member(&member.name);
+            let mut events = view
+                .fleet
+                .history
+                .values()
+                .filter(|event| event.subject == subject);
+            let last =
+                events.rfind(|event| matches!(event.kind, EventKind::Failure | EventKind::Return));
+            let has_failed = last.is_some_and(|event| event.kind == EventKind::Failure);
+            let author = self.author(view);
+            if has_failed {
+                (member.status == MemberStatus::Online)
+                    .then(|| author.event(EventKind::Return, subject, "is online again"))
+            } else {
+                let reason = if self.rebooting.contains(&member.name) {
+                    "it has shut down"
+                } else {
+                    "it doesn't answer"
+                };
+                (limits.failed.contains(&member.name)
+                    && view.fleet.rebooting() != Some(&member.name))
+                .then(|| {
+                    author
+                        .event(EventKind::Failure, subject, "is offline")
+                        .because(reason)
+                })
+            }
+        };
+        view.members.iter().filter_map(event).collect()
+    }
+
     /// Returns the limits that follow from the members' states. `agents` is the observation of the agent app.
     pub(super) fn member_limits(&mut self, view: &FleetView<'_>, agents: &Observation) -> Limits {
         let mut limits = Limits::default();
         let away = core::mem::take(&mut self.away);
         self.rebooting.clear();
+        self.booting.clear();
+        // After a power cut of the site, a member that this agent has never seen online may still be booting.
+        let has_just_booted = agents
+            .workload(&self.instance)
+            .is_some_and(|own| own.restarted);
+        let online = view
+            .members
+            .iter()
+            .filter(|member| member.status == MemberStatus::Online);
+        self.seen_online
+            .extend(online.map(|member| member.name.clone()));
         for member @ Member { name, status, .. } in view.members {
             let entry = view.fleet.members.get(name);
-            let leaves = entry.is_some_and(|entry| entry.deleted.is_some());
+            let is_rebooted = view.fleet.rebooting() == Some(name);
+            let is_changing = is_rebooted
+                || entry.is_some_and(|entry| entry.deleted.is_some() || entry.is_pending());
             let has_returned = *status == MemberStatus::Online && away.contains(name);
             if has_returned {
                 self.timers.wake_in(RETRY_INTERVAL);
@@ -32,7 +86,7 @@ impl Agent {
                 self.away.insert(name.clone());
             }
             if *status != MemberStatus::Offline
-                && (has_returned || leaves || *status != MemberStatus::Online)
+                && (has_returned || is_changing || *status != MemberStatus::Online)
             {
                 limits.closed.insert(name.clone());
             }
@@ -42,15 +96,22 @@ impl Agent {
                 _ => continue,
             };
             let mut is_off_for = |time| self.timers.has_lasted(format!("{name} is offline"), time);
-            if is_off_for(patience) {
+            let evidence = crate::recovery::fence(view, name).map(FenceRecord::evidence);
+            if is_off_for(patience) || evidence.is_some() {
                 limits.failed.insert(name.clone());
             }
+            limits
+                .fenced
+                .extend(evidence.map(|evidence| (name.clone(), evidence)));
             // Incus stops the agent first when its member shuts down. A power cut sends no event.
             let mut here = agents
                 .workloads
                 .iter()
                 .filter(|one| one.member.as_ref() == Some(name));
-            if here.any(|agent| self.stops.has_no_requestor(&agent.name))
+            if has_just_booted && !self.seen_online.contains(name) && !is_off_for(REBOOT_TIME) {
+                self.booting.insert(name.clone());
+            }
+            if (is_rebooted || here.any(|agent| self.stops.has_no_requestor(&agent.name)))
                 && !is_off_for(REBOOT_TIME)
             {
                 self.rebooting.insert(name.clone());

@@ -6,11 +6,13 @@ use std::collections::BTreeMap;
 use super::schedule::{JobKey, Version};
 use super::stops::{Restart, presumed_crash, restart};
 use super::{Agent, FleetView};
+use crate::agent::tasks::PendingJoin;
 use crate::app::observation::{Observation, Status};
 use crate::app::rollout::Inputs;
 use crate::app::rollout::phase::{self, Phase};
 use crate::app::rollout::policy::{Limits, Policy, Scope, skipped_places};
 use crate::app::spec::{AppType, Strategy};
+use crate::moves::Unit;
 use crate::service::routes;
 use crate::stack::hosts;
 use crate::store::rollout_record::{RolloutRecord, Stop, StopCause};
@@ -27,7 +29,7 @@ pub struct Order {
     /// How long the agent waits before it runs the job again after a failure.
     pub backoff: Duration,
     pub limits: Limits,
-    is_held: bool,
+    pub(super) is_held: bool,
     /// Whether the app needs no job now, and is not on hold.
     pub(super) is_idle: bool,
 }
@@ -48,7 +50,7 @@ impl Order {
 
 #[derive(Debug, Clone)]
 pub enum Task {
-    /// Writes a rollout record that says who has stopped a workload.
+    /// Writes a rollout record that says who has stopped a workload, or which workload must move.
     Note {
         record: Box<AppRecord>,
         work: Box<RolloutRecord>,
@@ -68,6 +70,18 @@ pub enum Task {
     },
     /// Repairs the hosts files of a stack.
     SyncHosts { stack: String },
+    /// Continues a move that its process has abandoned.
+    Move { unit: Unit },
+    /// Joins a machine once it is ready.
+    Join(Box<PendingJoin>),
+    /// Stores the record of a rolling reboot, if members need one.
+    BeginReboot,
+    /// Continues a rolling reboot that no other process works on.
+    ContinueReboot,
+    /// Adds events to the history.
+    Log {
+        events: Vec<crate::store::history::Event>,
+    },
 }
 
 impl Agent {
@@ -79,7 +93,9 @@ impl Agent {
         self.schedule.retain(|key| match key {
             JobKey::App(app) => view.fleet.apps.contains_key(app),
             JobKey::Hosts(stack) => view.fleet.stacks.contains_key(stack),
-            JobKey::Restart => true,
+            JobKey::Move(unit) => view.fleet.moves.contains_key(unit),
+            JobKey::Join(member) => view.fleet.members.contains_key(member),
+            JobKey::Restart | JobKey::History | JobKey::Reboot | JobKey::Updates => true,
         });
         let mut orders = BTreeMap::new();
         for (app, seen) in &view.apps {
@@ -90,6 +106,8 @@ impl Agent {
             let order = self.hosts_order(view, stack);
             orders.extend(order.map(|order| (JobKey::Hosts(stack.clone()), order)));
         }
+        orders.extend(self.task_orders(view, of_members));
+        self.spread(view, &mut orders);
         let restart = self.restart(view, &orders);
         let restart = self.order(&JobKey::Restart, Version(String::new()), restart);
         orders.insert(JobKey::Restart, restart);
@@ -97,7 +115,7 @@ impl Agent {
     }
 
     /// Builds the order for a job. The order omits `task` while the job's retry delay is still running.
-    fn order(&mut self, key: &JobKey, version: Version, task: Option<Task>) -> Order {
+    pub(super) fn order(&mut self, key: &JobKey, version: Version, task: Option<Task>) -> Order {
         // Never delay a `Task::Note`: it stores who stopped a workload, which no other process knows.
         let is_due = |task: &Task| {
             matches!(task, Task::Note { .. })
@@ -146,11 +164,13 @@ impl Agent {
         }
         if let Some(spec) = record.spec() {
             limits.fail_over_if_unserved(spec, seen);
-            if spec.address().is_none() {
-                limits
-                    .failed
-                    .retain(|member| !self.rebooting.contains(member));
-            }
+            let may_return = |member: &String| {
+                self.booting.contains(member)
+                    || spec.address().is_none() && self.rebooting.contains(member)
+            };
+            limits
+                .failed
+                .retain(|member| !may_return(member) || limits.fenced.contains_key(member));
         }
         let noted = self.check_stops(record, seen, &mut limits, view.now);
         let is_held = view.fleet.hold(app, view.now).is_some();
@@ -174,7 +194,10 @@ impl Agent {
     /// Whether the agent may change the app. The app's stored record must be valid, and no apply may be working on it.
     fn is_free(&mut self, view: &FleetView<'_>, app: &str, record: &AppRecord) -> bool {
         let is_older_destroy = record.is_destroyed() && !is_newer_than_agent(view.fleet, record);
-        if is_older_destroy || record.admission_state(app).check(view.project).is_err() {
+        if is_older_destroy
+            || view.fleet.switching_move(app).is_some()
+            || record.admission_state(app).check(view.project).is_err()
+        {
             return false;
         }
         match record.progress() {
@@ -230,8 +253,8 @@ impl Agent {
                 limits.may_start.insert(name.clone(), start.clone());
             }
             if let Some(stop) = heard.filter(|_| recorded.is_none()) {
-                let work = noted.get_or_insert_with(|| record.work.clone());
-                (work.revision, work.by_agent) = (revision, true);
+                let work = noted.get_or_insert_with(|| record.current_work());
+                work.by_agent = true;
                 work.record_stop(workload, stop);
             }
         }

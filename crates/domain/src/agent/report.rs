@@ -28,7 +28,7 @@ pub struct Finding {
 }
 
 impl Finding {
-    fn new(what: impl Into<String>, help: impl Into<String>) -> Self {
+    pub(crate) fn new(what: impl Into<String>, help: impl Into<String>) -> Self {
         Self {
             summary: what.into(),
             help: help.into(),
@@ -36,7 +36,7 @@ impl Finding {
         }
     }
 
-    fn since(mut self, since: Moment) -> Self {
+    pub(crate) fn since(mut self, since: Moment) -> Self {
         self.since = Some(since);
         self
     }
@@ -61,11 +61,7 @@ pub fn for_fleet(view: &FleetView<'_>, only: Option<&str>) -> Report {
 /// Returns the report for the fleet, or for some apps.
 pub fn for_apps(view: &FleetView<'_>, only: Option<&[&str]>) -> Report {
     let mut report = Report::default();
-    let agents = view.fleet.agent().and_then(|(app, record)| {
-        let (seen, lead) = (view.apps.get(app)?, view.fleet.lead.as_ref());
-        Some(Agents { record, seen, lead })
-    });
-    match agents.map(|agents| acting(&agents, view.now)) {
+    match view.agents().map(|agents| acting(&agents, view.now)) {
         Some(Ok(agent)) => report.acting = Some(agent.name_and_member()),
         Some(Err(finding)) if only.is_none() => report.problems.push(finding),
         Some(Err(finding)) => report.notes.push(finding),
@@ -205,12 +201,23 @@ fn report_cluster(view: &FleetView<'_>, report: &mut Report) {
                 format!("Member {name} is evacuated"),
                 format!("When the member's maintenance is over, run `incus cluster restore {name}`."),
             )),
-            MemberStatus::Offline | MemberStatus::Other => report.problems.push(Finding::new(
+            MemberStatus::Offline if view.fleet.rebooting() == Some(name) => report.problems.push(Finding::new(format!("Member {name} is rebooting"), "Wait until it is back.")),
+MemberStatus::Offline | MemberStatus::Other => report.problems.push(Finding::new(
                 format!("Member {name} is not online"),
-                "Check the member's power and network. `incus cluster list` shows why the member is not online.",
+                crate::recovery::next_step(view, name),
             )),
         }
     }
+    report.notes.extend(
+        view.fleet
+            .moves
+            .values()
+            .filter_map(|(_, record)| record.note()),
+    );
+    report.problems.extend(view.fleet.join_findings());
+    report
+        .notes
+        .extend(view.fleet.reboot.iter().map(|(_, record)| record.note()));
     for one in view.reports.iter().filter(|one| one.lan_error.is_some()) {
         report.problems.push(Finding {
             reason: one.lan_error.clone(),

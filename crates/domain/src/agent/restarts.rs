@@ -11,6 +11,7 @@ use crate::app::spec::{OnFailure, Strategy};
 use crate::health::Verdict;
 use crate::health::restart::backoff;
 use crate::store::AppRecord;
+use crate::store::history::EventKind;
 use crate::value::moment::Moment;
 
 /// The order of restarts, first to last. Exclusive apps come first, because other apps often depend on them.
@@ -52,8 +53,14 @@ impl Agent {
         }
         let (_, record, seen, workload) =
             due.into_iter().min_by(|one, other| one.0.cmp(&other.0))?;
-        let mut work = record.work.clone();
-        work.revision = record.revision();
+        let mut work = record.current_work();
+        let text = format!("restart {}", workload.name);
+        let event = self.author(view).event(
+            EventKind::Restart,
+            format!("app {}", record.spec()?.name),
+            text,
+        );
+        work.record_event(event.because("its health check failed"));
         work.record_restart(workload, seen, view.now);
         Some(Task::Restart {
             record: Box::new(record.clone()),

@@ -52,7 +52,14 @@ impl<'a> Agents<'a> {
         self.record.spec()?.primary.as_deref()
     }
 
-    pub(super) fn role(&self, own: &Workload, timers: &mut Timers, now: Moment) -> Role {
+    /// `rebooting` is the member that a rolling reboot is taking down.
+    pub(super) fn role(
+        &self,
+        own: &Workload,
+        rebooting: Option<&str>,
+        timers: &mut Timers,
+        now: Moment,
+    ) -> Role {
         if !own.ever_started || own.status != Status::Running {
             timers.wake_in(RETRY_INTERVAL);
             return Role::Follow;
@@ -74,7 +81,8 @@ impl<'a> Agents<'a> {
         };
         if let Some(holder) = self.holder() {
             if holder.name == own.name {
-                return match self.successor(own) {
+                let substitute = || self.substitute(rebooting?);
+                return match self.successor(own).or_else(substitute) {
                     Some(successor) => claim(successor, lead.rejected),
                     None => Role::Act(lead.incremented(now)),
                 };
@@ -170,6 +178,18 @@ impl<'a> Agents<'a> {
     fn is_rejected(&self, agent: &Workload) -> bool {
         self.lead.and_then(|lead| lead.rejected) == Some(self.record.revision())
             && self.is_new(agent)
+    }
+
+    /// If the acting agent is on `member`, returns an agent that can act while that member reboots.
+    pub fn substitute(&self, member: &str) -> Option<&'a Workload> {
+        let is_there = |agent: &Workload| agent.member.as_deref() == Some(member);
+        self.holder().filter(|holder| is_there(holder))?;
+        self.seen.workloads.iter().find(|agent| {
+            !is_there(agent)
+                && agent.status == Status::Running
+                && self.seen.ready.contains(&agent.name)
+                && self.may_act(agent)
+        })
     }
 
     /// Returns the upgraded agent that should replace `own` as the acting agent.

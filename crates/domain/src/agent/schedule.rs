@@ -4,6 +4,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use super::timers::Timers;
+use crate::moves::Unit;
 
 /// The retry delays in seconds for a job that didn't finish its work. All further retries use the last delay.
 const BACKOFF: [u64; 6] = [2, 10, 30, 60, 120, 300];
@@ -15,6 +16,16 @@ pub enum JobKey {
     App(String),
     /// The hosts files of a stack.
     Hosts(String),
+    /// The move of an app's or a stack's data.
+    Move(Unit),
+    /// The join of a member.
+    Join(String),
+    /// The rolling reboot.
+    Reboot,
+    /// The check whether members need a reboot.
+    Updates,
+    /// The history of members' failures and returns.
+    History,
     /// The restarts of unhealthy workloads. They share one key, so the whole fleet has one restart at a time.
     Restart,
 }

@@ -218,6 +218,9 @@ pub struct Observation {
     /// The workloads that have Incus's delete protection.
     #[serde(skip)]
     pub protected: BTreeSet<String>,
+    /// The member from which Incus has evacuated a workload, by workload.
+    #[serde(skip)]
+    pub evacuated: BTreeMap<String, String>,
     /// The `boot.host_shutdown_timeout` of the workloads that have one, by instance name.
     #[serde(skip)]
     pub shutdown_timeouts: BTreeMap<String, u64>,
@@ -257,6 +260,9 @@ pub struct Observation {
     /// Members that only accept workloads whose `placement` names one of their cluster groups.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub group_only: BTreeSet<String>,
+    /// The failure domain of each member that is not in the default one.
+    #[serde(skip)]
+    pub failure_domains: BTreeMap<String, String>,
     /// Members on which the app's Incus project may not create instances.
     #[serde(skip)]
     pub forbidden: BTreeSet<String>,
@@ -307,6 +313,18 @@ pub enum Probe {
 }
 
 impl Observation {
+    /// Returns the evacuated workloads whose old member is online, each with that member. Their evacuation has failed
+    /// half-way, or the restore has skipped them.
+    pub(crate) fn left_by_evacuation(&self) -> impl Iterator<Item = (&String, &String)> {
+        let is_elsewhere = |name: &str, origin: &String| {
+            self.workload(name)
+                .is_some_and(|one| one.member.as_ref() != Some(origin))
+        };
+        self.evacuated
+            .iter()
+            .filter(move |(name, origin)| self.is_online(origin) && is_elsewhere(name, origin))
+    }
+
     pub fn workload(&self, name: &str) -> Option<&Workload> {
         self.workloads.iter().find(|one| one.name == name)
     }

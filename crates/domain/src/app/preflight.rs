@@ -120,6 +120,7 @@ pub fn check(
     }
     issues.extend(unsupported(spec, &facts.server));
     features::check_low_level(spec, facts, &mut issues);
+    issues.extend(facts.forbidden_targeting());
     issues.extend(
         spec.workload
             .process
@@ -191,6 +192,18 @@ impl Facts {
         };
         let forbidden = observation.members.iter().filter(is_forbidden);
         observation.forbidden = forbidden.map(|member| member.name.clone()).collect();
+    }
+
+    /// Returns an issue if this client may not choose the member of a workload.
+    fn forbidden_targeting(&self) -> Option<Issue> {
+        let setting = |key: &str| self.project_config.as_ref()?.get(key).map(String::as_str);
+        let is_forbidden = setting("restricted").is_some_and(is_true)
+            && setting("restricted.cluster.target") != Some("allow");
+        (self.server.is_restricted && is_forbidden).then(|| Issue::new(
+        Vec::new(),
+        format!("This certificate may not choose members in the project {:?}", self.project),
+        format!("The provider places each workload itself. Ask an administrator to run `incus project set {} restricted.cluster.target=allow`. Nothing was changed.", self.project),
+    ))
     }
 
     /// Whether the project refuses low-level keys of containers, such as `raw.lxc`.

@@ -20,6 +20,7 @@ pub mod memory;
 pub mod phase;
 pub mod placement;
 pub mod policy;
+pub mod relocation;
 pub mod removal;
 pub mod resize;
 pub mod silence;

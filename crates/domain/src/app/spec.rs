@@ -159,29 +159,35 @@ pub struct AppSpec {
 }
 
 /// The restrictions on the members that run an app.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Placement {
     /// Restricts workloads to the members of this cluster group.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub group: Option<String>,
-    /// The member that new workloads go to. A change starts no new generation.
+    /// The member that runs the workloads.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub member: Option<String>,
+    /// The declared member, if a move has changed `member` since.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub moved_from: Option<String>,
+    /// Whether a move may stop the app.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub allow_stop: bool,
 }
 
 impl Placement {
     pub fn in_group(group: &str) -> Self {
         Self {
             group: Some(group.to_owned()),
-            member: None,
+            ..Self::default()
         }
     }
 
     pub fn on_member(member: &str) -> Self {
         Self {
-            group: None,
             member: Some(member.to_owned()),
+            ..Self::default()
         }
     }
 
@@ -249,6 +255,14 @@ pub enum Kind {
 }
 
 impl Kind {
+    /// Returns the `type` of an Incus instance.
+    pub fn instance_type(self) -> &'static str {
+        match self {
+            Kind::Container => "container",
+            Kind::Vm => "virtual-machine",
+        }
+    }
+
     /// Returns the name of the Incus log file that explains a failed start.
     pub fn start_log(self) -> &'static str {
         match self {

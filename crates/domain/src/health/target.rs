@@ -60,16 +60,17 @@ impl Target {
     }
 }
 
-/// Whether any app has a check or an endpoint that the agents reach over the network.
+/// Whether any app has a check or an endpoint that the agents reach over the network, or a machine waits to join.
 pub fn needs_network(fleet: &Fleet) -> bool {
     let records = fleet.apps.values().filter(|record| !record.is_destroyed());
-    records.filter_map(AppRecord::spec).any(|spec| {
-        let has_tcp = spec
-            .ports()
-            .iter()
-            .any(|port| port.protocol == Transport::Tcp);
-        has_tcp || spec.health.check.port().is_some()
-    })
+    fleet.pending_members().next().is_some()
+        || records.filter_map(AppRecord::spec).any(|spec| {
+            let has_tcp = spec
+                .ports()
+                .iter()
+                .any(|port| port.protocol == Transport::Tcp);
+            has_tcp || spec.health.check.port().is_some()
+        })
 }
 
 /// Returns the checks of all workloads on `member`. A workload is checked once its trial has seen it healthy.

@@ -17,12 +17,14 @@ mod release;
 pub(crate) mod secret;
 
 pub use advice::Advice;
+pub(crate) use check::{check_settings, zone_advice};
 pub use declared::{
     Declared, DeclaredProxy, DeclaredTailscale, DeclaredTime, DeclaredUpdate, DeclaredWindow,
     DeclaredWireguard, Keys,
 };
 pub use extra::file_names;
 pub use files::{SOCKET_PATH, SOCKET_PROFILE, tunnel_key};
+pub(crate) use files::{proxy_json, window_json};
 pub use release::{NEWEST_FIELDS, OLDEST_SUPPORTED};
 
 impl Declared {

@@ -2,6 +2,7 @@
 //! entry doesn't determine whether a member exists: only the cluster's member list does.
 
 use super::document::{MemberDocument, MemberEntry};
+use crate::store::entry::ResumeInfo;
 use crate::store::entry::{Entry, Executor};
 use crate::value::moment::Moment;
 
@@ -72,6 +73,29 @@ pub fn claim(
     }
 }
 
+/// Returns the revision that leaves the join of an unlisted member to the agent, or `None` if another configuration
+/// owns the entry. It counts as created at once, because the apply returns.
+pub fn claim_pending(
+    highest: Option<&MemberEntry>,
+    declared: &MemberDocument,
+    claimant: Claimant<'_>,
+    info: ResumeInfo,
+    now: Moment,
+) -> Option<MemberEntry> {
+    (claimant.is_new || !is_foreign(highest, Some(claimant.owner))).then(|| Entry {
+        revision: highest.map_or(0, |entry| entry.revision) + 1,
+        spec: Some(declared.clone()),
+        unread: None,
+        resume_info: Some(Box::new(info)),
+        owner: claimant.owner.to_owned(),
+        created: Some(now),
+        applied: None,
+        executor: Executor::Provider,
+        project: None,
+        deleted: None,
+    })
+}
+
 /// The action that a removal takes on a member's entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RemovalAction {
@@ -111,7 +135,7 @@ pub fn has_unfinished_change(highest: Option<&MemberEntry>, owner: Option<&str>)
 }
 
 /// Whether the entry's revision has not been applied yet.
-fn is_behind(entry: &MemberEntry) -> bool {
+pub(super) fn is_behind(entry: &MemberEntry) -> bool {
     let applied = entry.applied.as_ref();
     applied.is_none_or(|applied| applied.revision < entry.revision)
 }

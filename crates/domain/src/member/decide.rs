@@ -114,6 +114,15 @@ fn decide_listed(
     }
 }
 
+/// Whether the cluster lists the member, and nothing suggests that it is another machine than the declared one.
+pub fn is_listed_as_declared(spec: &MemberSpec, observation: &Observation) -> bool {
+    observation.cluster.as_ref().is_some_and(|cluster| {
+        cluster.member(&spec.name).is_some_and(|member| {
+            check_identity(spec, cluster, member, &observation.candidate).is_none()
+        })
+    })
+}
+
 /// Returns a refusal if the machine at the declared address is not the listed member. An unreachable machine is assumed
 /// to be the member, because the cluster may still reach it.
 fn check_identity(

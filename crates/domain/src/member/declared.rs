@@ -9,6 +9,8 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use super::spec::{MemberSpec, OnDestroy, Role, State, Storage};
+use crate::member::os::DeclaredOs;
+use crate::member::spec::Address;
 use crate::value::duration;
 use crate::value::given::Given;
 use crate::value::issue::{Issue, attribute};
@@ -37,6 +39,8 @@ pub struct Declared {
     pub state: Given<String>,
     pub storage: Given<DeclaredStorage>,
     pub metrics_certificate: Given<String>,
+    pub os: Given<DeclaredOs>,
+    pub wait: Given<bool>,
     pub on_destroy: Given<DeclaredOnDestroy>,
     pub timeouts: DeclaredTimeouts,
 }
@@ -133,6 +137,10 @@ impl Declared {
         let metrics_certificate =
             identity::read_certificate(&self.metrics_certificate, &mut issues);
         settings::check_timeouts(&self.timeouts, &mut issues);
+        let os = self.os.optional(|os| os.read(&mut issues));
+        if self.wait == Given::Known(false) {
+            check_later_join(role.flatten(), address.as_ref(), &mut issues);
+        }
         let spec = || {
             Some(MemberSpec {
                 name: name?,
@@ -145,9 +153,27 @@ impl Declared {
                 state: state?,
                 storage: storage?,
                 metrics_certificate: metrics_certificate?,
+                os: os?.unwrap_or_default(),
             })
         };
         (spec(), issues)
+    }
+}
+
+/// Checks that the agent can join a member with `wait = false`.
+fn check_later_join(role: Option<Role>, address: Option<&Address>, issues: &mut Vec<Issue>) {
+    let mut refuse = |summary, detail| issues.push(Issue::new(attribute("wait"), summary, detail));
+    if role == Some(Role::Bootstrap) {
+        refuse(
+            "The apply must wait for the first member",
+            "No agent runs before the cluster exists. Remove `wait = false` from the member whose role is \"bootstrap\".",
+        );
+    }
+    if address.is_some_and(|address| address.host.parse::<std::net::Ipv4Addr>().is_err()) {
+        refuse(
+            "The agent can only join a machine at an IPv4 address",
+            "The agent's network has neither DNS nor IPv6. Declare the machine's IPv4 address, or remove `wait = false`.",
+        );
     }
 }
 

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::certificate::Certificate;
 use super::declared::parse_address;
 use super::spec::{MemberSpec, Role, State, Storage};
+use crate::member::os::OsSettings;
 use crate::store::entry::{Document, Entry, Kind};
 
 /// The declared state of a cluster member.
@@ -38,6 +39,9 @@ pub struct MemberDocument {
     /// The public certificate of the metrics collector, in PEM form.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub metrics_certificate: Option<String>,
+    /// The declared settings of IncusOS, in the form of its API.
+    #[serde(default, skip_serializing_if = "OsSettings::is_empty")]
+    pub os: OsSettings,
 }
 
 /// One revision of a member's entry in the fleet project.
@@ -58,6 +62,7 @@ impl From<&MemberSpec> for MemberDocument {
             failure_domain: spec.failure_domain.clone(),
             state: spec.state,
             storage: spec.storage.clone(),
+            os: spec.os.clone(),
             metrics_certificate: certificate.map(|certificate| certificate.pem.clone()),
         }
     }
@@ -78,6 +83,7 @@ impl MemberDocument {
             failure_domain: self.failure_domain.clone(),
             state: self.state,
             storage: self.storage.clone(),
+            os: self.os.clone(),
             metrics_certificate: match certificate.map(Certificate::parse) {
                 Some(certificate) => Some(certificate.ok()?),
                 None => None,

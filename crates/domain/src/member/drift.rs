@@ -50,6 +50,7 @@ pub(super) fn differences(
     metrics(spec, cluster, &mut gaps);
     groups(spec, cluster, &mut gaps);
     settings(spec, member, &mut gaps);
+    spec.os.differences(member, &mut gaps);
     state(spec, member, &mut gaps);
     gaps
 }
@@ -169,7 +170,7 @@ fn settings(spec: &MemberSpec, member: &Member, gaps: &mut Vec<Difference>) {
 fn state(spec: &MemberSpec, member: &Member, gaps: &mut Vec<Difference>) {
     let name = member.name.clone();
     let (words, repair) = match (spec.state, member.status) {
-        (Some(State::Evacuated), Status::Online) => ("evacuated", Step::Evacuate { name }),
+        (Some(State::Evacuated), Status::Online) => ("evacuated", evacuation(member)),
         (Some(State::Online), Status::Evacuated) => ("online", Step::Restore { name }),
         _ => return,
     };
@@ -177,4 +178,16 @@ fn state(spec: &MemberSpec, member: &Member, gaps: &mut Vec<Difference>) {
         description: format!("state {words}"),
         repair: Some(repair),
     });
+}
+
+/// Returns the next step that empties a member. Incus's own evacuation comes last, because it can't move local volumes.
+pub(super) fn evacuation(member: &Member) -> Step {
+    let name = member.name.clone();
+    match member.movable.keys().next() {
+        Some(unit) => Step::Move {
+            name,
+            unit: unit.clone(),
+        },
+        None => Step::Evacuate { name },
+    }
 }

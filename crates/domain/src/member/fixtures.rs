@@ -9,6 +9,7 @@ use super::declared::parse_address;
 use super::history::History;
 use super::observation::*;
 use super::spec::{Address, MemberSpec, Role, Storage};
+use crate::member::os::OsSettings;
 
 /// The fingerprint of the cluster certificate, which all members present.
 pub(super) const CLUSTER: &str = "c1";
@@ -36,6 +37,7 @@ pub(super) fn spec() -> MemberSpec {
         state: None,
         storage: None,
         metrics_certificate: None,
+        os: OsSettings::default(),
     }
 }
 
@@ -65,6 +67,7 @@ pub(super) fn member(name: &str, host: &str) -> Member {
         votes: true,
         groups: ["default".to_owned()].into(),
         server: Some(MemberServer {
+            os: OsSettings::default(),
             version: version(),
             incusos: true,
             initializing: false,

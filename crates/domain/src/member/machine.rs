@@ -60,7 +60,10 @@ pub(super) fn clustered_but_unlisted(
                 seen: server.name.clone(),
             })
         }
-        Candidate::NoDatabase { .. } if history.unlisted_for < SETTLE_TIMEOUT => {
+        // A machine stops trusting the joiner certificate as soon as it uses the trust store of the cluster.
+        Candidate::NoDatabase { .. } | Candidate::Untrusting { .. }
+            if history.unlisted_for < SETTLE_TIMEOUT =>
+        {
             Decision::Wait(Waiting::Joining)
         }
         _ if history.asked_to_join => Decision::Refuse(Refusal::HalfJoined {

@@ -5,6 +5,8 @@ use core::fmt;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::spec::Address;
+use crate::member::os::OsSettings;
+use crate::moves::Unit;
 
 mod candidate;
 mod parse;
@@ -63,6 +65,9 @@ pub struct Member {
     pub instances: BTreeSet<String>,
     /// The member's workloads of per-node apps, which can't move to another member.
     pub workloads: BTreeSet<String>,
+    /// The apps and stacks on the member that need a move of their own to leave it, and allow its stop. Each has the
+    /// names of its volumes there.
+    pub movable: BTreeMap<Unit, BTreeSet<String>>,
     /// The fingerprints of images that only this member has. Incus reveals them only when it refuses a removal.
     pub sole_images: BTreeSet<String>,
     /// Names of daemon volumes that could not be deleted because the running daemon uses them.
@@ -95,6 +100,8 @@ pub struct MemberServer {
     pub initializing: bool,
     /// Whether this version supports `storage.logs_volume`. Incus 6.0 does not.
     pub supports_logs_volume: bool,
+    /// The settings of IncusOS, as far as they were read.
+    pub os: OsSettings,
     /// The server configuration, including the member-specific keys.
     pub config: BTreeMap<String, String>,
 }

@@ -54,6 +54,20 @@ pub fn removal(
     }
 }
 
+/// Like [`removal`], for a machine that the agent has not joined. A member that has taken its name stays.
+pub fn before_join(spec: &MemberSpec, observation: &Observation) -> Removal {
+    let token = observation
+        .cluster
+        .as_ref()
+        .and_then(|cluster| super::leftover::revoke_unused_token(spec, cluster));
+    token.map_or(
+        Removal::Gone {
+            warnings: Vec::new(),
+        },
+        Removal::Do,
+    )
+}
+
 /// Cleans up after a member that is no longer listed, and warns if the machine still acts as a member.
 fn decide_unlisted(
     spec: &MemberSpec,
@@ -140,7 +154,16 @@ fn decide_online(
         return Removal::Refuse(Refusal::Quorum);
     }
     let names = |set: &BTreeSet<String>| set.iter().cloned().collect::<Vec<_>>();
-    let (ours, foreign) = volumes(spec, cluster, member);
+    let (ours, mut foreign) = volumes(spec, cluster, member);
+    let moved = || {
+        member
+            .movable
+            .values()
+            .flatten()
+            .filter(|_| applied.evacuate)
+    };
+    // A path is `pool/volume` or `pool/volume/snapshot`.
+    foreign.retain(|path| !moved().any(|volume| path.split('/').nth(1) == Some(volume)));
     let foreign = (!foreign.is_empty()).then_some(Refusal::Volumes(foreign));
     let images =
         (!member.sole_images.is_empty()).then(|| Refusal::Images(names(&member.sole_images)));
@@ -148,6 +171,9 @@ fn decide_online(
     // If the removal would lose data, refuse it now, before an evacuation moves instances for nothing.
     if let Some(refusal) = lost.clone().filter(|_| !applied.force) {
         return Removal::Refuse(refusal);
+    }
+    if applied.evacuate && !member.movable.is_empty() {
+        return Removal::Do(drift::evacuation(member));
     }
     if !member.instances.is_empty() {
         let evacuated = member.status == Status::Evacuated;

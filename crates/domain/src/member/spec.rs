@@ -9,6 +9,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::certificate::Certificate;
+use crate::member::os::OsSettings;
 
 /// The desired state of a cluster member.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -33,6 +34,8 @@ pub struct MemberSpec {
     pub storage: Option<Storage>,
     /// The certificate of the metrics collector.
     pub metrics_certificate: Option<Certificate>,
+    /// The declared settings of IncusOS.
+    pub os: OsSettings,
 }
 
 /// The way in which a machine becomes a member.

@@ -6,6 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::certificate::Certificate;
 use super::spec::Address;
+use crate::member::os::OsSettings;
+use crate::member::os::Section;
+use crate::moves::Unit;
 
 /// One change to the cluster or to a machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -70,12 +73,20 @@ pub enum Step {
         name: String,
         config: BTreeMap<String, String>,
     },
+    /// Change one section of the IncusOS settings of the member `name`.
+    SetOs {
+        name: String,
+        section: Section,
+        settings: OsSettings,
+    },
     /// Add a metrics certificate to the trust store.
     TrustMetrics {
         /// The member that declares the certificate.
         name: String,
         certificate: Certificate,
     },
+    /// Move an app or a stack off the member `name`, with its volumes.
+    Move { name: String, unit: Unit },
     /// Move all instances off a member.
     Evacuate { name: String },
     /// Move the instances back to an evacuated member.
@@ -170,9 +181,15 @@ impl fmt::Display for Step {
                 let keys: Vec<&str> = config.keys().map(String::as_str).collect();
                 write!(formatter, "set {} of {name}", keys.join(", "))
             }
+            Step::SetOs { name, section, .. } => write!(
+                formatter,
+                "change the {} settings of IncusOS on {name}",
+                section.as_str()
+            ),
             Step::TrustMetrics { name, .. } => {
                 write!(formatter, "trust the metrics certificate of {name}")
             }
+            Step::Move { name, unit } => write!(formatter, "move {unit} off {name}"),
             Step::Evacuate { name } => write!(formatter, "evacuate {name}"),
             Step::Restore { name } => write!(formatter, "restore {name}"),
             Step::Remove { name, force: false } => write!(formatter, "remove {name}"),

@@ -33,8 +33,21 @@ pub fn next_revision(
     }
     if entry.deleted.is_none() {
         check_entry(name, entry, project)?;
+        check_unlocked(name, entry)?;
     }
     Ok(entry.revision + 1)
+}
+
+/// Fails while a move switches the stack's volumes.
+pub fn check_unlocked(name: &str, entry: &Entry<StackSpec>) -> Result<(), Issue> {
+    if entry.is_locked() {
+        return Err(Issue::new(
+            [],
+            format!("Stack {name} is being moved"),
+            "Nothing was changed. Wait until `homelabctl status` no longer shows the move.",
+        ));
+    }
+    Ok(())
 }
 
 /// Returns the spec in a stack's entry. Fails if the spec can't be parsed, or if the stack is not in `project`.
@@ -74,6 +87,7 @@ pub fn with_published_defaults(declared: &StackSpec, published: Option<&StackSpe
     let Some(published) = published else {
         return spec;
     };
+    spec = spec.with_member_of(published);
     spec.member = spec.member.or_else(|| published.member.clone());
     for (name, volume) in &mut spec.volumes {
         let before = published

@@ -148,7 +148,9 @@ pub fn find<'a>(fleet: &'a Fleet, name: &str, project: &str) -> Result<&'a Stack
             "Declare it as a `homelab_stack`, and write `stack = homelab_stack.NAME.name`, so that OpenTofu creates the stack first.",
         )
     });
-    let stack = entry.and_then(|entry| admit::check_entry(name, entry, project));
+    let stack = entry.and_then(|entry| {
+        admit::check_unlocked(name, entry).and(admit::check_entry(name, entry, project))
+    });
     stack.map_err(|issue| Issue {
         path: attribute("stack"),
         ..issue
@@ -222,7 +224,9 @@ pub fn preflight(
                 "The data of app {} is on member {home}, and stack {name} is on another member",
                 spec.name
             ),
-            &format!("The provider doesn't move data. Use a stack with `member = {home:?}`."),
+            &format!(
+                "Use a stack with `member = {home:?}`, or first move the app with `homelabctl move`."
+            ),
         );
     }
     if !spec.adopts.is_empty() {

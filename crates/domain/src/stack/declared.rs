@@ -20,6 +20,7 @@ const VOLUME_NAME_LENGTH: usize = 64;
 pub struct Declared {
     pub name: Given<String>,
     pub member: Given<String>,
+    pub allow_stop: Given<bool>,
     pub volumes: Given<BTreeMap<String, Given<DeclaredVolume>>>,
 }
 
@@ -48,11 +49,17 @@ impl Declared {
             return Err(SpecError::Refused(issues));
         }
         match (self.name.known(), volumes) {
-            (Some(name), Some(volumes)) if !self.member.is_unknown() => Ok(StackSpec {
-                name: name.clone(),
-                member: self.member.known().cloned(),
-                volumes,
-            }),
+            (Some(name), Some(volumes))
+                if !self.member.is_unknown() && !self.allow_stop.is_unknown() =>
+            {
+                Ok(StackSpec {
+                    name: name.clone(),
+                    member: self.member.known().cloned(),
+                    moved_from: None,
+                    allow_stop: self.allow_stop.known() == Some(&true),
+                    volumes,
+                })
+            }
             _ => Err(SpecError::Unknown),
         }
     }

@@ -33,6 +33,8 @@ fn stack(member: &str) -> StackSpec {
         mode: None,
     };
     StackSpec {
+        allow_stop: false,
+        moved_from: None,
         name: "media".to_owned(),
         member: Some(member.to_owned()),
         volumes: BTreeMap::from([("library".to_owned(), library)]),
@@ -100,6 +102,7 @@ fn every_wrong_attribute_is_refused_at_once() {
         (&long, DeclaredVolume::default()),
     ];
     let declared = Declared {
+        allow_stop: Given::Absent,
         name: known("Media-Library"),
         member: known("m 1"),
         volumes: Given::Known(

@@ -47,6 +47,10 @@ pub enum Kind {
     Work,
     /// The secrets of an app.
     Secret,
+    /// The record of a move of data.
+    Move,
+    /// The record of a rolling reboot.
+    Reboot,
     /// The record that names the acting agent. A fleet has only one such record, so its profile is just `lead.r<N>`.
     Lead,
 }
@@ -80,6 +84,8 @@ impl RevisionName {
             "stack" => Kind::Stack,
             "work" => Kind::Work,
             "secret" => Kind::Secret,
+            "move" => Kind::Move,
+            "reboot" => Kind::Reboot,
             "lead" => Kind::Lead,
             _ => return None,
         };
@@ -104,6 +110,8 @@ impl RevisionName {
             Kind::App | Kind::Work | Kind::Secret => format!("app {}", self.name),
             Kind::Member => format!("member {}", self.name),
             Kind::Stack => format!("stack {}", self.name),
+            Kind::Move => format!("the move of {}", self.name.replacen('-', " ", 1)),
+            Kind::Reboot => "the reboot of the members".to_owned(),
             Kind::Lead => "the role of the acting agent".to_owned(),
         }
     }
@@ -117,6 +125,8 @@ impl fmt::Display for RevisionName {
             Kind::Stack => "stack",
             Kind::Work => "work",
             Kind::Secret => "secret",
+            Kind::Move => "move",
+            Kind::Reboot => "reboot",
             Kind::Lead => return write!(formatter, "lead.r{}", self.revision),
         };
         write!(formatter, "{kind}.{}.r{}", self.name, self.revision)
@@ -143,7 +153,7 @@ pub struct Entry<D = AppSpec> {
     pub project: Option<String>,
     /// The time of the destroy. If set, the entry is a tombstone.
     pub deleted: Option<Moment>,
-    /// What the agent or a later apply needs to finish an interrupted rollout of this revision. Only for apps.
+    /// What the agent or a later apply needs to finish an interrupted rollout of this revision, or to join a member.
     pub resume_info: Option<Box<ResumeInfo>>,
 }
 
@@ -174,6 +184,8 @@ pub enum Executor {
     Provider,
     /// The fleet's agent.
     Agent,
+    /// A move, while it switches the volumes. Older releases read this as `Agent`, and so leave the entry alone.
+    Move,
 }
 
 impl Executor {
@@ -182,6 +194,7 @@ impl Executor {
         match self {
             Executor::Provider => "provider",
             Executor::Agent => "agent",
+            Executor::Move => "move",
         }
     }
 }

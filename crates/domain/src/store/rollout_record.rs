@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::app::observation::Workload;
 use crate::app::rollout::grace::Kill;
+use crate::app::rollout::relocation::Relocations;
 use crate::app::spec::place::Place;
 use crate::health::Verdict;
 use crate::health::restart::Restarts;
@@ -57,6 +58,15 @@ pub struct RolloutRecord {
     /// The failure of each workload's endpoint after which its forward was written again, by instance name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub rewrites: BTreeMap<String, (Verdict, Moment)>,
+    /// The app's latest events, oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub events: Vec<super::history::Event>,
+    /// The workloads that must leave their member, by instance name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub relocations: Relocations,
+    /// When the agent last moved each replica to spread the app.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub spread: BTreeMap<Place, Moment>,
 }
 
 /// The rollout state of one place.

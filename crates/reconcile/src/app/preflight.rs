@@ -2,7 +2,7 @@
 //! doesn't grow with the number of instances.
 
 mod dry_run;
-mod mounts;
+pub(crate) mod mounts;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -159,6 +159,8 @@ pub async fn server_info(cluster: &Cluster) -> Result<ServerInfo, Error> {
         version: server.environment.server_version.clone(),
         extensions: server.api_extensions.iter().cloned().collect(),
         is_clustered: server.environment.server_clustered,
+        // Every member has a `cluster.https_address`, but Incus shows its config only to administrators.
+        is_restricted: server.environment.server_clustered && server.config.is_empty(),
     })
 }
 

@@ -9,19 +9,21 @@ use std::sync::Arc;
 use domain::app::adoption;
 use domain::app::observation::Member;
 use domain::app::preflight::Facts;
+use domain::app::rollout::relocation::Relocations;
 use domain::app::spec::secret::{self, PreviousRevision, ResolvedSecrets, Secrets};
 use domain::app::spec::{AppSpec, AppType, agent, file};
 use domain::image::ImageConfig;
 use domain::store::entry::{self, Entry, Executor, Kind, ResumeInfo};
+use futures_util::future::BoxFuture;
 use futures_util::future::try_join;
 
-use super::{ApplyRequest, Published, agents};
+use super::{ApplyRequest, Published, agents, moves};
 use crate::app::preflight;
 use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::context::clock;
 use crate::context::retry::retry_transient;
-use crate::error::Error;
+use crate::error::{Error, StoreError};
 use crate::image;
 use crate::observe::snapshot::{Snapshot, read_basic};
 use crate::service::bridge;
@@ -40,6 +42,7 @@ struct Prepared {
     spec: AppSpec,
     resolved: ResolvedSecrets,
     revision: u64,
+    relocations: Relocations,
     /// Whether the agent runs the rollout.
     is_for_agent: bool,
     /// The config and the members of the bridge that the app gets with this revision.
@@ -54,12 +57,62 @@ pub(super) async fn publish(
     let Context {
         cluster, deadline, ..
     } = context;
-    let app = &wanted.spec.name;
-    let prepared = deadline
-        .wait_for(app, PHASE, prepare(cluster, wanted))
-        .await??;
-    let written = deadline.run_step(write(cluster, wanted, prepared)).await;
-    written.unwrap_or_else(|| Err(deadline.error(app, PHASE)))
+    let prepared = prepare_and_move(context, wanted).await?;
+    let written = deadline
+        .run_step(Box::pin(write(cluster, wanted, *prepared)))
+        .await;
+    written.unwrap_or_else(|| Err(deadline.error(&wanted.spec.name, PHASE)))
+}
+
+/// Checks the declaration, and moves the app's data first if its member has changed.
+///
+/// The futures and results are boxed, because a move runs a whole rollout below this call.
+fn prepare_and_move<'a>(
+    context: &'a Context,
+    wanted: &'a ApplyRequest,
+) -> BoxFuture<'a, Result<Box<Prepared>, Error>> {
+    Box::pin(async move {
+        let (cluster, app) = (&context.cluster, &wanted.spec.name);
+        let data = Box::pin(moves::of_data(cluster, wanted)).await?;
+        // Check the new declaration before the move stops anything.
+        let staying = data.as_ref().map(|(_, spec)| {
+            Box::new(ApplyRequest {
+                spec: spec.clone(),
+                ..wanted.clone()
+            })
+        });
+        let prepared = prepare_in_time(context, staying.as_deref().unwrap_or(wanted)).await;
+        if let Err(Error::Store(StoreError::Refused {
+            refusal: entry::Refusal::Moving,
+            ..
+        })) = prepared
+            && Box::pin(moves::settle(context, app)).await?
+        {
+            return prepare_and_move(context, wanted).await;
+        }
+        if let (Ok(_), Some((request, _))) = (&prepared, &data) {
+            Box::pin(crate::moves::run(context, request, &crate::moves::log)).await?;
+            return prepare_in_time(context, wanted).await;
+        }
+        prepared
+    })
+}
+
+fn prepare_in_time<'a>(
+    context: &'a Context,
+    wanted: &'a ApplyRequest,
+) -> BoxFuture<'a, Result<Box<Prepared>, Error>> {
+    Box::pin(async {
+        context
+            .deadline
+            .wait_for(
+                &wanted.spec.name,
+                PHASE,
+                Box::pin(prepare(&context.cluster, wanted)),
+            )
+            .await?
+            .map(Box::new)
+    })
 }
 
 /// Reads everything that decides whether the revision can be published and applied.
@@ -76,6 +129,13 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
         spec.adopts = adoption::pending(highest, Some(owner), wanted.imported.clone());
         admission::change(cluster, &before, listing, &spec, owner)?
     };
+    // The entry is unlocked while a move starts the app, but the move must still learn whether that works.
+    if fleet.switching_move(&spec.name).is_some() {
+        return Err(Error::Store(StoreError::Refused {
+            app: spec.name,
+            refusal: entry::Refusal::Moving,
+        }));
+    }
     // For a create, ignore stored revisions: another configuration's unfinished create may have left them behind.
     let predecessor = predecessor(&before).filter(|_| !wanted.is_new);
     if let Some(published) = predecessor {
@@ -83,11 +143,18 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
             .with_spelling_of(published.spec)
             .with_newer_agent(published.spec);
     }
+    if let Some(published) = before.last_good().filter(|_| !wanted.is_new) {
+        spec = spec.with_member_of(published);
+    }
     if let Some(published) = live_spec(fleet, &spec.name) {
         spec = spec.with_bridge_of(published);
     }
     let mut issues = secret::check_new_names(&spec, &wanted.secrets, predecessor);
     issues.extend(agent::check_only_agent(&spec, published(fleet)));
+    issues.extend(crate::member::joiner::check(
+        cluster,
+        &wanted.agent_settings,
+    ));
     refuse(&spec, issues)?;
     let resolved = secret::resolve(&spec, &wanted.secrets, predecessor);
     if let (None, Some(predecessor)) = (&spec.image.digest, predecessor)
@@ -104,10 +171,15 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
         &spec,
         resolved.secrets().unwrap_or(&Secrets::default()),
     ));
+    let mut relocations = Relocations::new();
+    if !wanted.is_new && issues.is_empty() {
+        (relocations, issues) = Box::pin(moves::relocations(cluster, &spec, fleet)).await?;
+    }
     refuse(&spec, issues)?;
     let is_for_agent = !wanted.waits && can_leave_to_agent(cluster, &snapshot, &spec);
     Ok(Prepared {
         is_for_agent,
+        relocations,
         bridge: bridge.map(|config| (config, snapshot.listing.members.clone())),
         fleet: snapshot.fleet,
         before,
@@ -237,6 +309,7 @@ async fn write(
         is_for_agent,
         revision,
         bridge,
+        relocations,
     } = prepared;
     if let Some((config, members)) = bridge {
         let created = bridge::create(cluster, &spec.name, &config, &members).await;
@@ -255,6 +328,8 @@ async fn write(
     let last_good = own.and(before.last_good());
     let mut resume_info = ResumeInfo {
         declaration: wanted.declaration.clone(),
+        relocations,
+        agent_settings: wanted.agent_settings.clone(),
         last_good: last_good.cloned(),
         logins: cluster
             .logins

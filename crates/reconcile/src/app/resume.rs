@@ -4,6 +4,9 @@ use domain::app::rollout::policy::Scope;
 use domain::app::spec::AppSpec;
 use domain::app::spec::secret::Secrets;
 use domain::store::Progress;
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use tracing::Instrument as _;
 
 use super::{Published, converge, destroy, finish};
 use crate::app::preflight;
@@ -17,12 +20,19 @@ use crate::{image, observe};
 
 /// Rolls out the highest revision of an app. If that is a tombstone, deletes the app.
 ///
+/// The future is boxed, because a move nests it so deeply that a debug build would fill its stack.
+///
 /// # Errors
 /// `StoreError::LostSecrets` and `StoreError::NoSecretsYet` if the fleet project has no secrets for a workload;
 /// otherwise as for [`apply`](super::apply).
-#[tracing::instrument(name = "app", level = "error", skip_all, fields(name = %app))]
-pub async fn resume(context: &Context, app: &str, record: &AppRecord) -> Result<(), Error> {
-    Box::pin(resume_within(context, app, record, Scope::Declared)).await
+pub fn resume<'a>(
+    context: &'a Context,
+    app: &'a str,
+    record: &'a AppRecord,
+) -> BoxFuture<'a, Result<(), Error>> {
+    resume_within(context, app, record, Scope::Declared)
+        .instrument(tracing::error_span!("app", name = %app))
+        .boxed()
 }
 
 /// Like [`resume`], but limited to `scope`.

@@ -110,10 +110,7 @@ impl<'a> Rollout<'a> {
             stack: None,
             revision,
             secrets: Secrets::default(),
-            work: RolloutRecord {
-                revision,
-                ..found.work.clone()
-            },
+            work: found.current_work(),
             work_revision: found.work_revision,
             found,
             scope: Scope::Declared,
@@ -271,9 +268,9 @@ impl<'a> Rollout<'a> {
 
     /// Reloads the rollout record after another process, still rolling out an older revision, has written a new record.
     pub(crate) async fn catch_up(&mut self) -> Result<(), Error> {
-        let newest = store::catch_up(self.cluster(), &self.spec.name, self.revision).await?;
-        (self.work_revision, self.work) = newest;
-        self.work.revision = self.revision;
+        let (number, work) =
+            store::catch_up(self.cluster(), &self.spec.name, self.revision).await?;
+        (self.work_revision, self.work) = (number, self.found.continued(work));
         Ok(())
     }
 

@@ -44,6 +44,14 @@ pub fn parse(text: &str) -> Option<Moment> {
         .map(|timestamp| Moment(timestamp.as_millisecond()))
 }
 
+/// Returns what a clock in `zone` shows at `time`. The zones are part of the program, because the agent's container
+/// has none.
+pub(crate) fn in_zone(time: Moment, zone: &str) -> Option<Moment> {
+    let zone = jiff::tz::TimeZoneDatabase::bundled().get(zone).ok()?;
+    let offset = zone.to_offset(jiff::Timestamp::from_millisecond(time.0).ok()?);
+    Some(Moment(time.0 + i64::from(offset.seconds()) * 1000))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -59,5 +67,18 @@ mod tests {
         );
         assert_eq!(parse("yesterday"), None);
         assert_eq!(parse(""), None);
+    }
+
+    #[test]
+    fn a_zone_has_its_summer_time() {
+        for (time, local) in [
+            ("2027-01-02T22:00:00Z", "2027-01-02T23:00:00Z"),
+            ("2027-07-03T22:00:00Z", "2027-07-04T00:00:00Z"),
+        ] {
+            assert_eq!(
+                in_zone(parse(time).expect("a time"), "Europe/Vienna"),
+                parse(local)
+            );
+        }
     }
 }

@@ -7,6 +7,7 @@
 
 use core::time::Duration;
 
+use domain::store::entry::RevisionName;
 use domain::value::moment::Moment;
 use incus::operation::Operation;
 use incus::{Client, Request};
@@ -26,6 +27,8 @@ pub(crate) struct Fence<'a> {
     pub(crate) context: &'a Context,
     client: &'a Client,
     lease: Option<AppLease<'a>>,
+    /// The latest record of the caller's task.
+    task: Option<&'a RevisionName>,
 }
 
 /// One process's right to change an app.
@@ -45,6 +48,7 @@ impl<'a> Fence<'a> {
             context,
             client: &context.cluster.client,
             lease: None,
+            task: None,
         }
     }
 
@@ -52,6 +56,14 @@ impl<'a> Fence<'a> {
     pub(crate) fn with_lease(self, lease: AppLease<'a>) -> Self {
         Self {
             lease: Some(lease),
+            ..self
+        }
+    }
+
+    /// Makes the fence also check that no other process has written a later record of a task.
+    pub(crate) fn with_task(self, task: &'a RevisionName) -> Self {
+        Self {
+            task: Some(task),
             ..self
         }
     }
@@ -122,10 +134,15 @@ impl<'a> Fence<'a> {
         Ok(())
     }
 
+    /// Runs the checks without sending a request.
+    pub(crate) async fn check_now(&self) -> Result<(), Error> {
+        self.check().await.map(drop)
+    }
+
     /// Checks the lease and the agent's role. Returns when the check began, or `None` if there is nothing to check.
     async fn check(&self) -> Result<Option<CheckTime>, Error> {
         let agent = self.context.agent();
-        if self.lease.is_none() && agent.is_none() {
+        if self.lease.is_none() && self.task.is_none() && agent.is_none() {
             return Ok(None);
         }
         loop {
@@ -144,6 +161,9 @@ impl<'a> Fence<'a> {
                 }
                 if let Some(lease) = self.lease {
                     store::still_newest(&names, lease.app, lease.revision, lease.record)?;
+                }
+                if let Some(task) = self.task {
+                    store::check_highest(&names, task)?;
                 }
                 return Ok(Some(checked_at));
             }

@@ -47,6 +47,19 @@ pub enum RolloutError {
     /// Workloads may be running on members that do not answer, and the app must never run twice.
     #[error("app {app} cannot be changed while these workloads may be running on members that do not answer: {}", workloads.join(", "))]
     Irreplaceable { app: String, workloads: Vec<String> },
+    #[error("app {app} has not become healthy on {member} yet")]
+    MoveWaits { app: String, member: String },
+    /// A check between two steps of a move has failed.
+    #[error("{0}")]
+    MoveRefused(String),
+    /// A move has failed, and was rolled back with all data.
+    #[error("{unit} could not move, and keeps its member and its data: {error}")]
+    MoveFailed { unit: String, error: String },
+    /// A move can't continue now, and its apps may be stopped.
+    #[error(
+        "the move of {unit} can't continue now: {obstacle}. The data is safe. The agent tries again, and so does the same command"
+    )]
+    MovePaused { unit: String, obstacle: String },
     /// Incus has failed to create a workload.
     #[error("a workload could not be created")]
     Unmade(#[source] CreateFailed),

@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use domain::member::decision::Decision;
 use domain::member::history::History;
 use domain::member::observation::{Candidate, Cluster as ObservedCluster, Observation};
 use domain::member::removal::{Waiting, both_vote};
@@ -16,6 +17,8 @@ use incus::cluster::member::parse_removal_blockers;
 use tokio::time::Instant;
 
 use crate::error::{Error, StepError};
+
+const MAX_BUSY_EVACUATIONS: u32 = 5;
 
 /// The history of one member operation.
 #[derive(Debug, Clone, Default)]
@@ -30,9 +33,29 @@ pub struct Attempts {
     /// The value of `asked_to_join` before the current step, restored if the step fails.
     asked_before: bool,
     steps: u32,
+    /// The evacuations that have failed because an instance was busy.
+    busy_evacuations: u32,
+    /// Whether a pass returns before it enters a new state, so that the caller can show that state.
+    announces: bool,
+    /// The keyword of the last state that a pass has returned for.
+    announced: &'static str,
 }
 
 impl Attempts {
+    pub(super) fn announcing() -> Self {
+        Self {
+            announces: true,
+            ..Self::default()
+        }
+    }
+
+    /// Whether the pass must return `decision` instead of executing it.
+    pub(super) fn must_announce(&mut self, decision: &Decision) -> bool {
+        let is_new =
+            core::mem::replace(&mut self.announced, decision.keyword()) != decision.keyword();
+        self.announces && is_new
+    }
+
     /// Returns the number of steps taken, as a measure of progress. Revoking a token doesn't count, because each failed
     /// join creates a new token.
     pub fn steps(&self) -> u32 {
@@ -48,8 +71,15 @@ impl Attempts {
     /// outside the cluster without a database, and how long both members of a two-member cluster have been voters.
     pub(super) fn update_timers(&mut self, spec: &MemberSpec, observation: &Observation) {
         let is_listed = |seen: &ObservedCluster| seen.member(&spec.name).is_some();
-        let is_outside = matches!(observation.candidate, Candidate::NoDatabase { .. })
-            && !observation.cluster.as_ref().is_some_and(is_listed);
+        let is_in_transit = match &observation.candidate {
+            Candidate::NoDatabase { .. } => true,
+            Candidate::Untrusting { fingerprint } => observation
+                .cluster
+                .as_ref()
+                .is_some_and(|seen| seen.fingerprint == *fingerprint),
+            Candidate::Unreachable(_) | Candidate::Trusting(_) => false,
+        };
+        let is_outside = is_in_transit && !observation.cluster.as_ref().is_some_and(is_listed);
         let both_vote = observation.cluster.as_ref().is_some_and(both_vote);
         let is_distrusted = matches!(observation.candidate, Candidate::Untrusting { .. });
         let distrusted = since(&mut self.distrusted_since, is_distrusted);
@@ -101,6 +131,12 @@ impl Attempts {
             }
             Step::DeleteVolume { volume, .. } if message.contains("in use") => {
                 self.busy_volumes.insert(volume.clone());
+            }
+            // Incus gives up if it can't stop an instance at once, and an agent changes its own instance after a hand-over.
+            Step::Evacuate { .. }
+                if message.contains("is busy") && self.busy_evacuations < MAX_BUSY_EVACUATIONS =>
+            {
+                self.busy_evacuations += 1
             }
             Step::Remove { .. } if self.record_sole_images(&message) => {}
             _ => {
@@ -218,5 +254,26 @@ mod tests {
         let operation = "token".to_owned();
         attempts.record_step(&Step::RevokeToken { operation });
         assert_eq!(attempts.steps(), 1);
+    }
+
+    #[test]
+    fn an_evacuation_that_meets_a_busy_instance_is_repeated_a_few_times() {
+        let (mut attempts, step) = (
+            Attempts::default(),
+            Step::Evacuate {
+                name: "m1".to_owned(),
+            },
+        );
+        let mut fail = |message: &str| {
+            attempts
+                .record_failure(
+                    &step,
+                    crate::error::RolloutError::MoveRefused(message.to_owned()).into(),
+                )
+                .is_ok()
+        };
+        assert!(!fail("no space left on device"));
+        let repeats = (0..9).take_while(|_| fail("Instance is busy running an update operation"));
+        assert_eq!(repeats.count(), 5);
     }
 }

@@ -1,11 +1,13 @@
 //! Writes a member's revisions and tombstone to the fleet project, as `domain::member::claim` decides. The first
-//! revision is published only once the cluster lists the member.
+//! revision is published once the cluster lists the member, or when the apply leaves the join to the agent.
 
 use std::sync::Arc;
 
+use domain::member::claim::claim_pending;
 use domain::member::claim::{Claimant, EntryAction, RemovalAction, claim, removal_action};
 use domain::member::document::{MemberDocument, MemberEntry};
 use domain::member::spec::MemberSpec;
+use domain::store::entry::ResumeInfo;
 use domain::store::entry::{Applied, Document as _, Kind, RevisionName};
 use serde_json::Value as Json;
 
@@ -53,6 +55,11 @@ impl Publication {
             continues: true,
             ..Self::new(spec, entry.owner.clone(), false)
         }
+    }
+
+    /// Whether the machine was not a member at first.
+    pub(super) fn has_seen_unlisted(&self) -> bool {
+        self.waits_for_list
     }
 
     /// Whether the fleet had per-node apps at the last read.
@@ -103,6 +110,34 @@ impl Publication {
                 }));
             }
         }
+        Ok(())
+    }
+
+    /// Publishes the declaration of a machine that is not ready, so that the agent joins it.
+    pub(super) async fn hand_over(
+        &mut self,
+        cluster: &Cluster,
+        info: ResumeInfo,
+    ) -> Result<(), Error> {
+        let cluster = &cluster.for_members();
+        let fleet = store::read_fleet(cluster).await?;
+        let claimant = Claimant {
+            owner: &self.owner,
+            is_new: self.is_new,
+        };
+        let Some(entry) = claim_pending(
+            fleet.members.get(&self.member),
+            &self.document,
+            claimant,
+            info,
+            clock::now(),
+        ) else {
+            return Err(Error::Member(StepError::OtherOwner {
+                member: self.member.clone(),
+            }));
+        };
+        publish(cluster, &self.member, &entry, &fleet).await?;
+        self.entry = Some(entry);
         Ok(())
     }
 
@@ -160,6 +195,20 @@ impl Tombstone {
     /// Whether another configuration owns the member. Reads the fleet project only once.
     pub(super) async fn is_foreign(&mut self, cluster: &Cluster) -> Result<bool, Error> {
         Ok(self.found(cluster).await?.action == RemovalAction::Foreign)
+    }
+
+    /// Whether the member was waiting for the agent when the removal began.
+    pub(super) async fn is_pending(&mut self, cluster: &Cluster) -> Result<bool, Error> {
+        let member = self.member.clone();
+        let entry = self
+            .found(cluster)
+            .await?
+            .fleet
+            .members
+            .get(&member)
+            .cloned();
+        // A tombstone keeps the fields of its entry, so a repeated removal gets the same answer.
+        Ok(entry.is_some_and(|entry| entry.resume_info.is_some() && entry.applied.is_none()))
     }
 
     /// Writes the tombstone, or checks that it is still the highest revision.

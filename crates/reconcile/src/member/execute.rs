@@ -98,7 +98,15 @@ pub(super) async fn execute(
                 .map(drop);
         }
         Step::SetServer { name, config } => incus.send(patch_config(config).target(name)).await,
+        Step::SetOs {
+            name,
+            section,
+            settings,
+        } => super::os::write(incus, name, *section, settings).await,
         Step::TrustMetrics { name, certificate } => trust(incus, name, &certificate.pem).await,
+        Step::Move { name, unit } => {
+            return Box::pin(crate::moves::away_from(context, unit, name)).await;
+        }
         Step::Evacuate { name } => {
             crate::service::hand_over(cluster, Some(name), None).await;
             incus.finish(member::evacuate(name)).await.map(drop)

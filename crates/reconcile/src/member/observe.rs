@@ -12,6 +12,9 @@ use domain::member::observation::{
     PendingToken, Pool, Roles, Server as Machine, Status, System, TrustKind, TrustedCertificate,
     Version, Volume,
 };
+use domain::member::os::OsSettings;
+use domain::member::os::Section;
+use domain::member::pending::JoinRecord;
 use domain::member::spec::{Address, MemberSpec};
 use futures_util::future::{join_all, try_join_all};
 use incus::certificate_store;
@@ -60,6 +63,8 @@ pub struct MembersSnapshot {
     pub read_cluster: ClusterSnapshot,
     /// The entries of the members, by name.
     pub entries: BTreeMap<String, MemberEntry>,
+    /// The progress of the joins that the agent makes or has made, by name.
+    pub joins: BTreeMap<String, JoinRecord>,
 }
 
 /// Observes one member's machine and the cluster.
@@ -67,6 +72,7 @@ pub(super) async fn all(
     cluster: &Cluster,
     spec: &MemberSpec,
     attempts: &Attempts,
+    may_evacuate: bool,
 ) -> Result<(Observation, Option<ClusterSnapshot>), Error> {
     let candidate = candidate(cluster, &spec.address).await?;
     let mut view = read_cluster(cluster).await?;
@@ -74,6 +80,17 @@ pub(super) async fn all(
         add_instances(cluster, &mut view.seen).await?;
         initializing(&cluster.client, &mut view.seen).await?;
         attempts.annotate(&mut view.seen, &spec.name);
+        if let Some(member) = view
+            .seen
+            .members
+            .iter_mut()
+            .find(|one| one.name == spec.name)
+        {
+            super::os::observe(cluster, member, spec.os.sections()).await?;
+            if may_evacuate {
+                member.movable = Box::pin(crate::moves::movable(cluster, &spec.name)).await?;
+            }
+        }
     }
     let observation = Observation {
         cluster: view.as_ref().map(|view| view.seen.clone()),
@@ -257,14 +274,32 @@ pub async fn read_cluster(cluster: &Cluster) -> Result<Option<ClusterSnapshot>, 
     }))
 }
 
-/// Like [`read_cluster`], and also reads the members' entries with one more request.
+/// Like [`read_cluster`], and also reads the members' entries and their settings of IncusOS.
 pub async fn read_members(cluster: &Cluster) -> Result<Option<MembersSnapshot>, Error> {
-    let Some(view) = read_cluster(cluster).await? else {
+    let Some(mut view) = read_cluster(cluster).await? else {
         return Ok(None);
     };
     let fleet = store::read_fleet(&cluster.for_members()).await?;
+    let declared = |name: &String| {
+        fleet
+            .members
+            .get(name)
+            .and_then(|entry| Some(entry.spec.as_ref()?.os.sections()))
+    };
+    // A section that can't be read shows no drift, like a member that doesn't answer.
+    join_all(view.seen.members.iter_mut().map(|member| {
+        // The update section says whether a member reboots by itself.
+        let sections = declared(&member.name)
+            .into_iter()
+            .flatten()
+            .chain([Section::Update])
+            .collect();
+        super::os::observe(cluster, member, sections)
+    }))
+    .await;
     Ok(Some(MembersSnapshot {
         read_cluster: view,
+        joins: fleet.joins.clone(),
         entries: fleet.members.clone(),
     }))
 }
@@ -277,7 +312,14 @@ async fn add_instances(cluster: &Cluster, seen: &mut ObservedCluster) -> Result<
         let here = instances.iter().filter(|one| one.location == member.name);
         let (workloads, others): (Vec<_>, Vec<_>) =
             here.partition(|one| belongs_to(one, &cluster.project, &member.name));
-        let names = |set: Vec<&Instance>| set.iter().map(|one| one.name.clone()).collect();
+        let name = |one: &&Instance| {
+            if one.project == cluster.project {
+                one.name.clone()
+            } else {
+                format!("{} (project {})", one.name, one.project)
+            }
+        };
+        let names = |set: Vec<&Instance>| set.iter().map(name).collect();
         (member.workloads, member.instances) = (names(workloads), names(others));
     }
     Ok(())
@@ -373,6 +415,7 @@ fn member(listed: &cluster::Member, server: Option<&Server>) -> Member {
             version: version(server),
             incusos: is_incusos(server),
             initializing: false,
+            os: OsSettings::default(),
             supports_logs_volume: server
                 .api_extensions
                 .iter()

@@ -4,6 +4,7 @@
 use core::time::Duration;
 
 use domain::member::decide::decide;
+use domain::member::decide::is_listed_as_declared;
 use domain::member::decision::{Decision, Refusal, Waiting};
 use domain::member::observation::{Candidate, Cluster as ObservedCluster, Observation};
 use domain::member::order::{Change, Kind};
@@ -35,6 +36,8 @@ pub enum PassOutcome {
         /// The last snapshot of the cluster.
         view: Box<ClusterSnapshot>,
     },
+    /// The next pass begins with this step. Only the agent asks for this outcome, to show the step.
+    Next(Step),
     /// No step is possible yet. The caller waits, and then starts the next pass.
     Waiting(Waiting),
     /// A person or another process has to act first.
@@ -76,10 +79,11 @@ pub async fn pass(
         cluster, deadline, ..
     } = context;
     attempts.begin();
-    let observed = observe::all(cluster, spec, attempts).await?;
+    let evacuates = spec.state == Some(domain::member::spec::State::Evacuated);
+    let observed = observe::all(cluster, spec, attempts, evacuates).await?;
     attempts.update_timers(spec, &observed.0);
     let decision = decide_and_publish(context, spec, publication, attempts, &observed).await?;
-    if !matches!(decision, Decision::Do(_)) {
+    if attempts.must_announce(&decision) || !matches!(decision, Decision::Do(_)) {
         return to_outcome(spec, decision, observed.1, changes);
     }
     let kind = match spec.role {
@@ -92,10 +96,12 @@ pub async fn pass(
     loop {
         let observed = match observed.take() {
             Some(observed) => observed,
-            None => observe::all(cluster, spec, attempts).await?,
+            None => observe::all(cluster, spec, attempts, evacuates).await?,
         };
-        match decide_and_publish(context, spec, publication, attempts, &observed).await? {
-            Decision::Do(step) => {
+        let decision = decide_and_publish(context, spec, publication, attempts, &observed).await?;
+        let must_announce = attempts.must_announce(&decision);
+        match decision {
+            Decision::Do(step) if !must_announce => {
                 perform(context, spec, &observed.0.candidate, &step, attempts).await?;
             }
             decision => return to_outcome(spec, decision, observed.1, changes),
@@ -148,8 +154,7 @@ fn to_outcome(
             missing,
             view: Box::new(seen.unwrap_or_default()),
         }),
-        // Not reached: the caller executes `Do` itself.
-        Decision::Do(_) => Ok(PassOutcome::Waiting(Waiting::Joining)),
+        Decision::Do(step) => Ok(PassOutcome::Next(step)),
     }
 }
 
@@ -175,7 +180,7 @@ pub async fn remove(
     } = context;
     let _permit = acquire_permit(changes, Kind::Remove, spec, deadline).await?;
     loop {
-        let (mut observation, _) = observe::all(cluster, spec, attempts).await?;
+        let (mut observation, _) = observe::all(cluster, spec, attempts, applied.evacuate).await?;
         if let Some(seen) = &mut observation.cluster {
             seen.primary = observe::primary(cluster).await?;
         }
@@ -185,7 +190,13 @@ pub async fn remove(
         if observation.cluster.is_some() && tombstone.is_foreign(cluster).await? {
             return Ok(RemovalOutcome::Foreign);
         }
-        match removal(spec, &observation, applied, &attempts.history) {
+        let is_pending = observation.cluster.is_some() && tombstone.is_pending(cluster).await?;
+        let decision = if is_pending && !is_listed_as_declared(spec, &observation) {
+            removal::before_join(spec, &observation)
+        } else {
+            removal(spec, &observation, applied, &attempts.history)
+        };
+        match decision {
             Removal::Do(step) => {
                 if deadline.is_expired() {
                     return Err(stopped(spec, &step));

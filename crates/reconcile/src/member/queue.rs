@@ -59,6 +59,12 @@ impl ChangePermit<'_> {
     }
 }
 
+impl core::fmt::Debug for Changes {
+    fn fmt(&self, formatter: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+        formatter.debug_struct("Changes").finish_non_exhaustive()
+    }
+}
+
 impl Changes {
     pub fn new() -> Self {
         Self::default()

@@ -1,12 +1,21 @@
 //! Repeats passes until a member matches its declaration or is removed.
 
+use domain::member::decide::decide;
+use domain::member::decision::{Decision, Waiting};
 use domain::member::removal;
 use domain::member::spec::{MemberSpec, OnDestroy};
+use domain::store::entry::ResumeInfo;
 use serde_json::Value as Json;
 
 use super::pass::{self, PAUSE, PassOutcome, RemovalOutcome};
 use super::wait::Wait;
 use super::{Attempts, Call, MemberError, Publication, Settled, Tombstone, missing, read_cluster};
+use crate::member::ClusterSnapshot;
+use crate::member::Error;
+use crate::member::StepError;
+
+/// What a member lacks if its create has failed, but no setting is known to be missing.
+const UNFINISHED: &str = "the last step of its creation";
 
 /// Runs passes until no step is left for the member.
 #[tracing::instrument(name = "member", level = "error", skip_all, fields(name = %spec.name))]
@@ -26,14 +35,52 @@ pub(super) async fn settle(
                 return Ok(Settled {
                     missing,
                     view: *view,
+                    cause: None,
                     left: Ok(Vec::new()),
                 });
             }
+            Ok(PassOutcome::Next(_)) => {}
             Ok(PassOutcome::Refused(refusal)) => return Err(MemberError::Refused(refusal)),
             Ok(PassOutcome::Waiting(waiting)) => {
                 let time = pass::poll_interval(&waiting);
                 wait.for_condition(&waiting, waiting.keyword(), time)
                     .await?;
+            }
+            Err(error) => wait.backoff(error).await?,
+        }
+    }
+}
+
+/// Waits for the cluster. Then leaves the join to the agent and returns the cluster, unless the machine is ready.
+pub(super) async fn hand_over_unless_ready(
+    call: &Call<'_>,
+    spec: &MemberSpec,
+    publication: &mut Publication,
+    info: ResumeInfo,
+) -> Result<Option<ClusterSnapshot>, MemberError> {
+    let (cluster, attempts) = (&call.context.cluster.for_members(), Attempts::default());
+    let mut wait = Wait::new(call, &spec.name);
+    loop {
+        match super::observe::all(cluster, spec, &attempts, false).await {
+            Ok((observation, Some(view))) if !view.seen.is_initializing() => {
+                let decision = decide(spec, &observation, &attempts.history);
+                if view.seen.member(&spec.name).is_some()
+                    || !matches!(decision, Decision::Wait(waiting) if waiting.is_for_machine())
+                {
+                    return Ok(None);
+                }
+                publication.hand_over(cluster, info).await?;
+                return Ok(Some(view));
+            }
+            Ok(_) if call.changes.has_failed() => {
+                return Err(Error::Member(StepError::BootstrapFailed {
+                    member: spec.name.clone(),
+                })
+                .into());
+            }
+            Ok(_) => {
+                wait.for_condition(&Waiting::Cluster, Waiting::Cluster.keyword(), PAUSE)
+                    .await?
             }
             Err(error) => wait.backoff(error).await?,
         }
@@ -58,7 +105,8 @@ pub(super) async fn create(
         if error.is_foreign() {
             return Err(error);
         }
-        settled.missing.push(unfinished(&error));
+        settled.missing.push(UNFINISHED.to_owned());
+        settled.cause = Some(describe(&error));
     }
     Ok(settled)
 }
@@ -92,17 +140,21 @@ async fn succeed_if_listed(
     }
     let mut missing = missing(spec, &view.seen);
     if missing.is_empty() {
-        missing.push(unfinished(&error));
+        missing.push(UNFINISHED.to_owned());
     }
     Ok(Settled {
         missing,
+        cause: Some(describe(&error)),
         view,
         left: Ok(Vec::new()),
     })
 }
 
-fn unfinished(error: &MemberError) -> String {
-    format!("the last step of its creation ({error})")
+fn describe(error: &MemberError) -> String {
+    match error {
+        MemberError::Failed(error) => error.describe(),
+        other => other.to_string(),
+    }
 }
 
 /// Runs removal passes until the member is gone, and returns the warnings for the user.

@@ -123,11 +123,18 @@ impl Snapshot {
     }
 
     /// Adds the volumes of apps and stacks.
-    pub(crate) async fn with_volumes(mut self, cluster: &Cluster) -> Result<Self, Error> {
-        let all = observe::custom_volumes(cluster).await?;
-        self.shared_volumes = SharedVolumes::of(&cluster.project, &all);
-        self.volumes = observe::group_volumes(&cluster.project, all).0;
-        Ok(self)
+    pub(crate) async fn with_volumes(self, cluster: &Cluster) -> Result<Self, Error> {
+        Ok(self.with_listed_volumes(&cluster.project, observe::custom_volumes(cluster).await?))
+    }
+
+    pub(crate) fn with_listed_volumes(
+        mut self,
+        project: &str,
+        all: Vec<(String, incus::storage::volume::Volume)>,
+    ) -> Self {
+        self.shared_volumes = SharedVolumes::of(project, &all);
+        self.volumes = observe::group_volumes(project, all).0;
+        self
     }
 
     /// The whole fleet, for the decisions of the agent and for reports.
@@ -150,9 +157,14 @@ impl Snapshot {
             apps,
             members: &self.listing.members,
             blocked: &self.listing.blocked,
+            voters: &self.listing.voters,
+            outages: &self.listing.outages,
             reports: &self.listing.reports,
             project,
             now: self.at,
+            local_time: self.fleet.agent_settings().and_then(|settings| {
+                clock::in_zone(self.at, &settings.reboot_window.as_ref()?.timezone)
+            }),
         }
     }
 
@@ -186,7 +198,12 @@ impl Snapshot {
         let entry = record.and_then(|record| record.entry.as_ref());
         let spec = entry.and_then(|entry| entry.spec.as_ref());
         record.zip(spec).is_some_and(|(record, spec)| {
-            phase::has_work(&Inputs::new(spec, &self.app(name), &record.work, self.at))
+            phase::has_work(&Inputs::new(
+                spec,
+                &self.app(name),
+                &record.current_work(),
+                self.at,
+            ))
         })
     }
 }

@@ -21,6 +21,8 @@ pub struct LanInterface {
     /// The name of the kernel's device.
     pub device: String,
     pub hwaddr: String,
+    /// The length of the subnet's prefix.
+    pub prefix_length: u8,
     /// Whether the machine drops outgoing frames with another MAC address than `hwaddr`.
     pub has_strict_hwaddr: bool,
 }
@@ -46,21 +48,38 @@ pub async fn lan_interface(
             .client
             .send(network::state("default", &device))
             .await;
-        let has_host = |state: &NetworkState| {
-            state
-                .addresses
-                .iter()
-                .any(|one| one.address.parse() == Ok(host))
+        let Ok(NetworkState {
+            hwaddr, addresses, ..
+        }) = state
+        else {
+            continue;
         };
-        if let Some(NetworkState { hwaddr, .. }) = state.ok().filter(has_host) {
+        if let Some(address) = addresses.iter().find(|one| one.address.parse() == Ok(host)) {
+            let prefix_length = address.netmask.parse().unwrap_or(32);
             return Ok(Some(LanInterface {
                 device,
                 hwaddr,
+                prefix_length,
                 has_strict_hwaddr,
             }));
         }
     }
     Ok(None)
+}
+
+/// Returns the cluster address and the subnet of the member to which the client is connected.
+pub(crate) async fn own_subnet(cluster: &Cluster) -> Result<Option<ipnet::Ipv4Net>, Error> {
+    let server = cluster.server().await?;
+    let address = server
+        .config
+        .get("cluster.https_address")
+        .and_then(|text| text.parse::<std::net::SocketAddrV4>().ok());
+    let Some(host) = address.map(|address| *address.ip()) else {
+        return Ok(None);
+    };
+    Ok(lan_interface(cluster, host)
+        .await?
+        .and_then(|interface| ipnet::Ipv4Net::new(host, interface.prefix_length).ok()))
 }
 
 /// Returns the LAN address of `member`. `networks` is the list of Incus.

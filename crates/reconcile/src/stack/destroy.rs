@@ -63,6 +63,7 @@ async fn run(context: &Context, destroy: &Destroy) -> Result<Destroyed, StackErr
         return Ok(Destroyed::Foreign);
     }
     let spec = admit::check_entry(name, entry, &cluster.project)?;
+    admit::check_unlocked(name, entry)?;
     if destroy.keeps_unfinished && entry.created.is_none() && entry.deleted.is_none() {
         return Ok(Destroyed::Kept);
     }

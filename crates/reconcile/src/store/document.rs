@@ -5,6 +5,11 @@ use std::collections::BTreeMap;
 
 use domain::app::spec::secret::Secrets;
 use domain::image::login::Logins;
+use domain::member::pending::JoinRecord;
+use domain::moves::MoveRecord;
+use domain::reboot::RebootRecord;
+use domain::recovery::FenceRecord;
+use domain::recovery::lease::LeaseRecord;
 use domain::store::Fleet;
 use domain::store::entry::{Applied, Document, Entry, Executor, Kind, ResumeInfo, RevisionName};
 use domain::store::lead;
@@ -27,6 +32,7 @@ const PROJECT: &str = "user.homelab-ops.project";
 const DELETED: &str = "user.homelab-ops.deleted";
 const HANDOVER: &str = "user.homelab-ops.handover";
 const LOGINS: &str = "user.homelab-ops.logins";
+const JOINER_KEY: &str = "user.homelab-ops.joiner-key";
 const WORK: &str = "user.homelab-ops.work";
 const SECRET: &str = "user.homelab-ops.secret";
 
@@ -68,6 +74,15 @@ pub(super) fn fleet(profiles: &[Profile]) -> Fleet {
                 let record = fleet.apps.entry(name.name).or_default();
                 record.add_record(name.revision, || read(keys, WORK));
             }
+            Kind::Move => {
+                let record: Option<MoveRecord> = read(keys, MoveRecord::KEY);
+                fleet
+                    .moves
+                    .extend(record.map(|record| (record.unit.clone(), (name.revision, record))));
+            }
+            Kind::Reboot => {
+                fleet.reboot = read(keys, RebootRecord::KEY).map(|record| (name.revision, record))
+            }
             Kind::Lead => {
                 (fleet.lead, fleet.lead_revision) = (read(keys, lead::KEY), name.revision)
             }
@@ -81,6 +96,23 @@ pub(super) fn fleet(profiles: &[Profile]) -> Fleet {
     for Profile { name, config, .. } in profiles {
         if let Some(record) = status::app_of(name).and_then(|app| fleet.apps.get_mut(app)) {
             record.status = read(config, status::KEY);
+        } else if name == domain::store::history::PROFILE {
+            fleet.history = config
+                .keys()
+                .filter_map(|key| Some((key.clone(), read(config, key)?)))
+                .collect();
+        } else if let Some(member) = FenceRecord::member_of(name) {
+            fleet
+                .fences
+                .extend(read(config, FenceRecord::KEY).map(|fence| (member.to_owned(), fence)));
+        } else if let Some(member) = JoinRecord::member_of(name) {
+            fleet
+                .joins
+                .extend(read(config, JoinRecord::KEY).map(|join| (member.to_owned(), join)));
+        } else if let Some(member) = LeaseRecord::member_of(name) {
+            fleet
+                .leases
+                .extend(read(config, LeaseRecord::KEY).map(|leases| (member.to_owned(), leases)));
         } else if let Some(id) = run::id(name) {
             fleet
                 .runs
@@ -130,14 +162,16 @@ fn read_entry<D: Document>(revision: u64, keys: &Keys) -> Entry<D> {
         applied: read(keys, APPLIED),
         executor: match text(EXECUTOR) {
             Some("provider") | None => Executor::Provider,
+            Some("move") => Executor::Move,
             Some(_) => Executor::Agent,
         },
         project: text(PROJECT).map(str::to_owned),
         deleted: moment(DELETED),
-        resume_info: read(keys, HANDOVER).map(|resume_info| {
+        resume_info: read(keys, HANDOVER).map(|resume_info: ResumeInfo| {
             let logins = text(LOGINS).map(Logins::from_stored).unwrap_or_default();
             Box::new(ResumeInfo {
                 logins,
+                agent_settings: resume_info.agent_settings.with_joiner_key(text(JOINER_KEY)),
                 ..resume_info
             })
         }),
@@ -157,6 +191,8 @@ pub(super) fn write_entry<D: Document>(entry: &Entry<D>) -> Result<Keys, Error> 
         keys.extend(write(HANDOVER, resume_info)?);
         let logins = resume_info.logins.to_stored();
         keys.extend(logins.map(|text| (LOGINS.to_owned(), text)));
+        let joiner_key = resume_info.agent_settings.joiner_key();
+        keys.extend(joiner_key.map(|key| (JOINER_KEY.to_owned(), key.expose().to_owned())));
     }
     keys.extend(marks(entry.applied.as_ref(), entry.created)?);
     if let Some(project) = &entry.project {

@@ -137,6 +137,11 @@ pub(super) fn configure(incus: &Incus, call: &Call) -> HandlerResult {
 fn shown(state: &State, member: &Member, index: usize) -> Value {
     let roles = state.roles(index);
     let (status, message) = state.status(member);
+    let last_heartbeat = member
+        .silent_since
+        .filter(|_| status == "Offline")
+        .map(|since| format!(" ({since:?})"));
+    let message = message.to_owned() + &last_heartbeat.unwrap_or_default();
     json!({
         "roles": roles, "failure_domain": member.failure_domain, "description": "", "config": member.config,
         "groups": member.groups, "server_name": member.name, "url": format!("https://{}", member.address()),

@@ -1,5 +1,6 @@
 //! Lets a test fail members, crash instances and send requests as an administrator.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -68,6 +69,38 @@ impl Control {
     pub fn instances(&self) -> Bytes {
         instance::list_unfiltered(&self.0)
     }
+    /// Writes `records` to all volumes of a running instance of the default project. Returns whether there are any.
+    pub fn write(&self, name: &str, records: impl IntoIterator<Item = u64> + Clone) -> bool {
+        let state = &mut *self.0.state();
+        let instance = state
+            .instances
+            .get(&("default".to_owned(), name.to_owned()));
+        let Some(instance) = instance.filter(|one| one.power != instance::Power::Stopped) else {
+            return false;
+        };
+        let attached = state
+            .volumes
+            .iter_mut()
+            .filter(|volume| volume.is_attached_to(instance));
+        attached
+            .map(|volume| volume.data.extend(records.clone()))
+            .count()
+            > 0
+    }
+
+    /// Returns the records in each volume of an instance of the default project.
+    pub fn read(&self, name: &str) -> Vec<BTreeSet<u64>> {
+        let state = self.0.state();
+        let instance = state
+            .instances
+            .get(&("default".to_owned(), name.to_owned()));
+        let attached = state
+            .volumes
+            .iter()
+            .filter(|volume| instance.is_some_and(|one| volume.is_attached_to(one)));
+        attached.map(|volume| volume.data.clone()).collect()
+    }
+
     /// Returns the network forwards of all members, as Incus lists them.
     pub fn forwards(&self) -> Value {
         self.0.state().forwards.iter().map(Forward::shown).collect()

@@ -64,7 +64,7 @@ impl Member {
         }
     }
 
-    fn is_offline(&self) -> bool {
+    pub(super) fn is_offline(&self) -> bool {
         self.silent_since
             .is_some_and(|since| since.elapsed() >= OFFLINE_AFTER)
     }

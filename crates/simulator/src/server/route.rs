@@ -69,6 +69,12 @@ async fn dispatch(incus: &Arc<Incus>, call: &Call) -> HandlerResult {
 
 async fn instances(incus: &Arc<Incus>, call: &Call, path: &[&str]) -> HandlerResult {
     let of = requested_key(call, path.first().unwrap_or(&""));
+    if call.method == "POST"
+        && path.len() == 1
+        && let Some(answer) = change::take_off_offline_member(incus, &of, call)
+    {
+        return answer;
+    }
     instance::reach(incus, &of).await?;
     match (call.method.as_str(), path) {
         ("GET", []) => instance::list(incus, call).await,
@@ -141,8 +147,30 @@ async fn operations(incus: &Incus, call: &Call, path: &[&str]) -> HandlerResult 
     }
 }
 
-async fn pools(incus: &Incus, call: &Call, path: &[&str]) -> HandlerResult {
+async fn pools(incus: &Arc<Incus>, call: &Call, path: &[&str]) -> HandlerResult {
+    if let Some(target) = call
+        .target()
+        .filter(|target| incus.state().has_member(target))
+    {
+        member::reach(incus, target).await?;
+    }
     match (call.method.as_str(), path) {
+        ("GET", [pool, "resources"]) => storage::copy::pool_usage(incus, call, pool),
+        ("POST", [pool, "volumes", "custom", name]) => {
+            storage::copy::rename(incus, call, pool, name)
+        }
+        ("GET", [pool, "volumes", "custom", name, "state"]) => {
+            storage::copy::usage(incus, call, pool, name)
+        }
+        ("GET", [pool, "volumes", "custom", name, "snapshots"]) => {
+            storage::copy::snapshots(incus, call, pool, name)
+        }
+        ("POST", [pool, "volumes", "custom", name, "snapshots"]) => {
+            storage::copy::snapshot(incus, call, pool, name)
+        }
+        ("DELETE", [pool, "volumes", "custom", name, "snapshots", snapshot]) => {
+            storage::copy::delete_snapshot(incus, call, pool, (name, snapshot))
+        }
         ("GET", []) => pool::list(incus, call),
         ("POST", []) => pool::create(incus, call),
         ("GET", [pool]) => pool::get(incus, pool),

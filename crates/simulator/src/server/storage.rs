@@ -1,6 +1,11 @@
 //! Custom volume endpoints. A volume in a shared pool has no member. The responses for shared pools follow the Incus
 //! sources and were not checked against a real cluster.
 
+pub(super) mod copy;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -21,6 +26,9 @@ pub(super) struct Volume {
     content_type: String,
     config: Config,
     created_at: String,
+    /// The volume's content: the records that tests have written.
+    pub(super) data: BTreeSet<u64>,
+    snapshots: BTreeMap<String, BTreeSet<u64>>,
 }
 
 #[derive(Deserialize, Default)]
@@ -29,6 +37,7 @@ struct Post {
     name: String,
     content_type: String,
     config: Config,
+    source: Option<copy::Source>,
 }
 
 impl Volume {
@@ -38,15 +47,17 @@ impl Volume {
     }
 
     fn is_attached(&self, state: &State) -> bool {
+        state
+            .instances_of(Some(&self.project))
+            .any(|(_, instance)| self.is_attached_to(instance))
+    }
+
+    pub(super) fn is_attached_to(&self, instance: &super::instance::Instance) -> bool {
         let is_this = |device: &Config| {
             device.get("pool") == Some(&self.pool) && device.get("source") == Some(&self.name)
         };
-        state
-            .instances_of(Some(&self.project))
-            .any(|(_, instance)| {
-                (self.location.is_empty() || self.location == instance.location)
-                    && instance.expanded.1.values().any(is_this)
-            })
+        (self.location.is_empty() || self.location == instance.location)
+            && instance.expanded.1.values().any(is_this)
     }
 
     fn is_used_by_daemon(&self, state: &State) -> bool {
@@ -125,8 +136,11 @@ pub(super) fn volume(incus: &Incus, call: &Call, pool: &str, name: &str) -> Hand
     }
 }
 
-pub(super) async fn create_volume(incus: &Incus, call: &Call, pool: &str) -> HandlerResult {
-    let post: Post = call.json()?;
+pub(super) async fn create_volume(incus: &Arc<Incus>, call: &Call, pool: &str) -> HandlerResult {
+    let mut post: Post = call.json()?;
+    if let Some(source) = post.source.take() {
+        return copy::copy(incus, call, pool, post, source);
+    }
     incus.work().await;
     let mut state = incus.state();
     let created = state.pools.get(pool).filter(|pool| pool.is_created());
@@ -163,6 +177,8 @@ pub(super) async fn create_volume(incus: &Incus, call: &Call, pool: &str) -> Han
         },
         config: post.config,
         created_at: now(),
+        data: BTreeSet::new(),
+        snapshots: BTreeMap::new(),
     });
     Ok(Answer::done())
 }
@@ -179,7 +195,7 @@ pub(super) async fn patch_volume(
     match matching_volumes(&state, call, pool, name)?.as_slice() {
         [] => Err(ApiError::new(404, "Storage pool volume not found")),
         [index] => {
-            state.volumes[*index].config.extend(patch.config);
+            super::state::merge(&mut state.volumes[*index].config, patch.config);
             Ok(Answer::done())
         }
         _ => Err(more_than_one(name)),

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use domain::agent::report::{self, Report};
+use domain::agent::settings::AgentSettings;
 use domain::app::spec::{AppSpec, AppType, Replicas};
 use domain::store::hold::Hold;
 use domain::value::moment::Moment;
@@ -49,6 +50,7 @@ pub(crate) struct ApplyOptions {
     pub(crate) returns_at_once: bool,
     pub(crate) stop: CancellationToken,
     pub(crate) fleet: Option<&'static str>,
+    pub(crate) agent_settings: AgentSettings,
 }
 
 pub(crate) type Process = LocalBoxFuture<'static, Result<(), Error>>;
@@ -85,6 +87,7 @@ impl Site {
         let options = Options {
             members,
             latency: Duration::from_millis(20),
+            shared_pool: Some("shared".to_owned()),
             ..Options::default()
         };
         let machines = Machines::new(folder, Server::start(&socket, &options).expect("a server"));
@@ -145,6 +148,7 @@ impl Site {
                 is_new: entry.is_none_or(|entry| entry.created.is_none()),
                 imported: Vec::new(),
                 waits: !how.returns_at_once,
+                agent_settings: how.agent_settings,
             };
             let applied = app::apply(
                 &Context::new(&cluster, &Deadline::new(how.stop, seconds(1800))),
@@ -153,6 +157,44 @@ impl Site {
             .await;
             applied.map(drop).map_err(|failed| failed.error)
         })
+    }
+
+    /// Returns the context of a new process of a person.
+    pub(crate) fn person(&self) -> Context {
+        Context::new(
+            &self.provider(None),
+            &Deadline::new(CancellationToken::new(), seconds(1800)),
+        )
+    }
+
+    /// Returns the member of an app's only instance.
+    pub(crate) fn member_of(&self, app: &str) -> String {
+        let [only] = &self.instances_of(app)[..] else {
+            panic!("{app} has the instances {:?}", self.describe(app));
+        };
+        only.member.clone()
+    }
+
+    /// Returns the first member that isn't `member`.
+    pub(crate) fn other_than(&self, member: &str) -> String {
+        self.control
+            .members()
+            .into_iter()
+            .find(|one| one != member)
+            .expect("another member")
+    }
+
+    /// Returns the history, each event as `subject: text (reason)`.
+    pub(crate) async fn history(&self) -> String {
+        let line = |event: &&domain::store::history::Event| {
+            format!(
+                "{}: {} ({})\n",
+                event.subject,
+                event.text,
+                event.reason.as_deref().unwrap_or_default()
+            )
+        };
+        self.fleet().await.events(None).iter().map(line).collect()
     }
 
     pub(crate) fn destroy(&self, app: &str) -> Process {

@@ -46,6 +46,7 @@ pub(crate) fn wanted(spec: &AppSpec, is_new: bool) -> ApplyRequest {
         is_new,
         imported: Vec::new(),
         waits: true,
+        agent_settings: Default::default(),
         declaration: Default::default(),
     }
 }

@@ -100,6 +100,7 @@ impl Fleet {
             state: None,
             storage: None,
             metrics_certificate: None,
+            os: Default::default(),
         }
     }
 
@@ -173,6 +174,7 @@ impl Fleet {
     /// Runs one pass and describes its outcome in one line: waiting, refused or joined.
     pub(crate) async fn describe_pass(&self, spec: &MemberSpec) -> String {
         match self.pass(spec).await.expect("a pass") {
+            PassOutcome::Next(step) => panic!("the pass has stopped before the step to {step}"),
             PassOutcome::Waiting(waiting) => format!("{}: {waiting}", waiting.keyword()),
             PassOutcome::Refused(refusal) => format!("refused: {refusal}"),
             PassOutcome::Settled { missing, .. } if missing.is_empty() => "joined".to_owned(),

@@ -49,9 +49,9 @@ fn warns_if_removed_member_may_still_run() {
 
 #[test]
 fn only_an_incomplete_member_is_a_warning() {
-    assert_eq!(incomplete("b", &[]), None);
+    assert_eq!(incomplete("b", &[], None), None);
     let lacks = ["pool local".to_owned()];
-    let warning = incomplete("b", &lacks).expect("a warning");
+    let warning = incomplete("b", &lacks, None).expect("a warning");
     assert!(warning.detail.contains("It still lacks: pool local."));
 }
 

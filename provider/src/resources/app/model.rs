@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use domain::agent::settings::{AgentSettings, DeclaredAgentSettings};
 use domain::app::spec::declared::{
     Declared, DeclaredAlloy, DeclaredCheck, DeclaredDestination, DeclaredExec, DeclaredFile,
     DeclaredHealth, DeclaredHeartbeatFile, DeclaredHttp, DeclaredImage, DeclaredMount,
@@ -9,6 +10,7 @@ use domain::app::spec::declared::{
     DeclaredWorkload,
 };
 use domain::app::spec::secret::{Secret, SecretMap, Secrets};
+use domain::reboot::window::DeclaredWindow;
 use domain::value::given::Given;
 use tfplugin::Value;
 
@@ -44,6 +46,7 @@ pub(super) fn declared(object: &Value) -> Declared {
         placement: given(object.attr("placement"), |placement| DeclaredPlacement {
             group: text(placement.attr("group")),
             member: text(placement.attr("member")),
+            allow_stop: flag(placement.attr("allow_stop")),
         }),
         live_migration: flag(object.attr("live_migration")),
         secrets: given(object.attr("secrets_wo"), names),
@@ -61,13 +64,37 @@ pub(super) fn declared(object: &Value) -> Declared {
         }),
         primary: text(object.attr("primary")),
         socket: text(object.attr("socket")),
-        joiner_key: given(object.attr("joiner_key_wo"), |_| ()),
-        joiner_key_version: whole(object.attr("joiner_key_wo_version")),
+        agent_settings: declared_agent_settings(object),
+
         files: given(object.attr("files"), |files| read_map(files, file)),
         mounts: given(object.attr("mounts"), |mounts| read_map(mounts, mount)),
         stack: text(object.attr("stack")),
         aliases: given(object.attr("aliases"), list),
     }
+}
+
+fn declared_agent_settings(object: &Value) -> DeclaredAgentSettings {
+    DeclaredAgentSettings {
+        rebalance: flag(object.attr("rebalance")),
+        joiner_certificate: text(object.attr("joiner_certificate")),
+        joiner_key: given(object.attr("joiner_key_wo"), |_| ()),
+        joiner_key_version: whole(object.attr("joiner_key_wo_version")),
+        discover: flag(object.attr("discover")),
+        maintenance: given(object.attr("maintenance"), |window| DeclaredWindow {
+            days: given(window.attr("days"), list),
+            from: text(window.attr("from")),
+            to: text(window.attr("to")),
+            timezone: text(window.attr("timezone")),
+        }),
+        reboot_members: flag(object.attr("reboot_members")),
+    }
+}
+
+/// Returns the settings of an agent app whose configuration is valid and known.
+pub(super) fn agent_settings(object: &Value) -> AgentSettings {
+    declared_agent_settings(object)
+        .read(&mut Vec::new())
+        .unwrap_or_default()
 }
 
 /// Reads the elements of a known map. Skips null elements, so that `var.keep ? { … } : null` can omit one.

@@ -2,10 +2,10 @@
 //! during the apply and requires the same result, so this module uses the last refresh's time instead of the clock.
 
 mod known;
+mod moves;
 
 use domain::app::adoption::{self, Refusal};
 use domain::app::observation::Observation;
-use domain::app::preflight::check_data_stays;
 use domain::app::rollout::Inputs;
 use domain::app::rollout::forecast;
 use domain::app::rollout::phase;
@@ -120,7 +120,7 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>) {
     let published = private.as_ref().and_then(|seen| seen.spec.as_ref());
     let prior = declared(plan.prior).spec().ok();
     let prior = prior.map(|prior| match published {
-        Some(published) => prior.with_agent_of(published),
+        Some(published) => prior.with_agent_of(published).with_member_of(published),
         None => prior,
     });
     let newer = published.filter(|published| {
@@ -132,7 +132,8 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>) {
         Some(published) => spec
             .with_spelling_of(published)
             .with_newer_agent(published)
-            .with_bridge_of(published),
+            .with_bridge_of(published)
+            .with_member_of(published),
         None => spec,
     });
     let Some(spec) = spec else {
@@ -140,6 +141,7 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>) {
         plan.set_unknown("image_digest");
         return;
     };
+    plan.diagnostics.extend(moves::warning(&spec));
     let new_image = !prior
         .as_ref()
         .is_some_and(|prior| prior.names_same_image(&spec));
@@ -152,7 +154,9 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>) {
     let mut spec = with_planned_digest(spec, plan.prior, is_new, private.as_ref());
     if same
         && private.as_ref().is_none_or(|seen| {
-            nothing_to_do(&spec, seen) && !seen.lacks_secrets(&spec, plan.config)
+            nothing_to_do(&spec, seen)
+                && !seen.lacks_secrets(&spec, plan.config)
+                && seen.agent_settings == super::model::agent_settings(plan.config)
         })
     {
         return;
@@ -166,12 +170,13 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>) {
     let digest = spec.image.digest.clone();
     let moved = private.as_ref().map(|seen| {
         let published = seen.spec.as_ref().unwrap_or(&spec);
-        let mut moved = spec::check_data_not_moved(&spec, published, &seen.observation.volumes);
-        moved.extend(check_data_stays(&spec, &seen.observation));
-        moved
+        spec::check_data_not_moved(&spec, published, &seen.observation.volumes)
     });
     if let Some(moved) = moved.filter(|moved| !moved.is_empty()) {
         return plan.diagnostics.extend(diagnose::issues(&moved));
+    }
+    if let Some(refusal) = private.as_ref().and_then(|seen| moves::check(&spec, seen)) {
+        return plan.diagnostics.push(refusal);
     }
     let steps = match &private {
         Some(seen) => match steps(&spec, seen) {
@@ -187,7 +192,7 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>) {
     mark_changed(plan, steps);
     if let Some(seen) = &private {
         // The apply decides whether an app with a new address moves to a bridge of its own.
-        if !spec.gains_address(published) {
+        if !spec.gains_address(published) && moves::leaving(&spec, seen).is_empty() {
             plan.set(
                 "workloads",
                 known::workloads(&spec, seen, plan.prior.attr("workloads")),
@@ -196,8 +201,6 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>) {
         if known::keeps_endpoints(&spec, seen, prior.as_ref()) {
             plan.set("endpoints", plan.prior.attr("endpoints").clone());
         }
-        plan.diagnostics
-            .extend(known::placement_warning(&spec, seen));
     }
     let outage = prior.and_then(|prior| check::outage(&prior, &spec));
     plan.diagnostics
@@ -222,9 +225,9 @@ fn fill_after_import(plan: &mut Plan<'_>, spec: Option<&AppSpec>) {
 /// Predicts the steps of the apply, starting with adoptions.
 fn steps(spec: &AppSpec, seen: &Private) -> Result<Vec<String>, Vec<Refusal>> {
     let (mut steps, after) = adoption::forecast(spec, &seen.adopts, &seen.observation, seen.at)?;
-    steps.extend(forecast::steps(&Inputs::new(
-        spec, &after, &seen.work, seen.at,
-    )));
+    let (moves, after, work) = moves::before_rollout(spec, seen, after);
+    steps.extend(moves);
+    steps.extend(forecast::steps(&Inputs::new(spec, &after, &work, seen.at)));
     let before = seen.spec.as_ref().map_or(&[][..], AppSpec::ports);
     steps.extend(known::service_steps(
         before,

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use domain::agent::settings::AgentSettings;
 use domain::app::adoption::AdoptableInstance;
 use domain::app::observation::Observation;
 use domain::app::rollout::has_every_workload;
@@ -50,6 +51,9 @@ pub(super) struct Private {
     /// Whether the agent is working on the app, in which case an apply has nothing to do.
     #[serde(default)]
     pub(super) with_agent: bool,
+    /// The published settings of an agent app.
+    #[serde(default, skip_serializing_if = "AgentSettings::is_default")]
+    pub(super) agent_settings: AgentSettings,
     /// The instances that the next apply adopts.
     #[serde(default)]
     pub(super) adopts: Vec<AdoptableInstance>,
@@ -128,7 +132,14 @@ impl Private {
             applied_revision: applied.map_or(0, |applied| applied.revision),
             spec,
             observation: trim_observation(app, observation),
-            work: record.work.clone(),
+            work: RolloutRecord {
+                events: Vec::new(),
+                ..record.work.clone()
+            },
+            agent_settings: record
+                .resume_info()
+                .map(|info| info.agent_settings.clone())
+                .unwrap_or_default(),
             at,
             failed_image: None,
             followed: None,

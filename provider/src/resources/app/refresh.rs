@@ -138,7 +138,9 @@ impl App {
         read.state.set_attr("rollout_steps", schema::no_steps());
         read.state.set_attr("phase", phase.as_str());
         read.state.set_attr("revision", entry.revision);
-        read.state.set_attr("executor", entry.executor.as_str());
+        if !entry.is_locked() {
+            read.state.set_attr("executor", entry.executor.as_str());
+        }
         let unhealthy = entry
             .spec
             .as_ref()

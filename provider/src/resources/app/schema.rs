@@ -1,5 +1,6 @@
 //! The schema of `homelab_app`, from which the reference page is generated.
 
+mod agent;
 mod container;
 mod type_specific;
 
@@ -49,7 +50,7 @@ fn inputs() -> Vec<Attribute> {
     .into_iter()
     .chain(container::stack())
     .chain(type_specific::secrets())
-    .chain(type_specific::builtin_type_attributes())
+    .chain(type_specific::builtin_type_attributes()).chain(agent::agent_attributes())
     .chain([
         health(),
         type_specific::placement(),

@@ -3,6 +3,7 @@
 use core::time::Duration;
 
 use domain::member::declared::SpecError;
+use domain::member::pending::JoinRecord;
 use domain::member::spec::MemberSpec;
 use reconcile::cluster::Cluster;
 use reconcile::context::Context;
@@ -43,11 +44,14 @@ pub(super) async fn create(work: &ChangeContext<'_>, request: CreateRequest) -> 
         owner: owner.clone(),
         is_new: true,
         creates: true,
+        found: None,
         declaration: declaration(&request.planned),
+        waits: request.planned.attr("wait").as_bool().unwrap_or(true),
     };
     let ends = work.ends(declared(&request.planned).deadlines().create);
     let Settled {
         missing,
+        cause,
         view,
         left,
     } = match member::apply(&work.member(&ends), wanted).await {
@@ -58,9 +62,9 @@ pub(super) async fn create(work: &ChangeContext<'_>, request: CreateRequest) -> 
     };
     let mut state = request.planned;
     state.set_attr("owner", owner);
-    let incomplete = diagnose::incomplete(&spec.name, &missing);
+    let incomplete = diagnose::incomplete(&spec.name, &missing, cause.as_deref());
     state.set_attr("missing", state::list(missing));
-    let mut applied = final_state(state, &spec, &view);
+    let mut applied = final_state(state, &spec, &view, None);
     applied.diagnostics.extend(incomplete);
     // Report failures of per-node apps as warnings, because the member itself has joined.
     match left {
@@ -82,6 +86,7 @@ pub(super) async fn update(work: &ChangeContext<'_>, request: UpdateRequest) -> 
         private: request.private.clone(),
         diagnostics,
     };
+    let found = private::found(&request.private);
     let spec = match spec_of(&request.config) {
         Ok(spec) => spec,
         Err(diagnostics) => return failed(diagnostics),
@@ -98,7 +103,9 @@ pub(super) async fn update(work: &ChangeContext<'_>, request: UpdateRequest) -> 
         owner: owner.clone(),
         is_new,
         creates: false,
+        found: found.clone(),
         declaration: declaration(&request.planned),
+        waits: request.planned.attr("wait").as_bool().unwrap_or(true),
     };
     let ends = work.ends(declared(&request.planned).deadlines().update);
     let view = match member::apply(&work.member(&ends), wanted).await {
@@ -115,7 +122,7 @@ pub(super) async fn update(work: &ChangeContext<'_>, request: UpdateRequest) -> 
     if state.attr("owner").is_unknown() {
         state.set_attr("owner", owner);
     }
-    final_state(state, &spec, &view)
+    final_state(state, &spec, &view, found.as_ref())
 }
 
 /// Returns the state after a failed update: the prior state with the planned `on_destroy` and `timeouts`. This lets the
@@ -136,7 +143,7 @@ pub(super) async fn delete(work: &ChangeContext<'_>, request: DeleteRequest) -> 
         diagnostics,
     };
     let spec = match spec_of(&request.prior) {
-        Ok(spec) => spec,
+        Ok(spec) => spec.found_at(private::found(&request.private).as_ref()),
         Err(diagnostics) => return failed(diagnostics),
     };
     let applied = declared(&request.prior);
@@ -183,10 +190,16 @@ fn log_wait(awaited: &WaitReason<'_>) {
 }
 
 /// Returns the planned state, with unknown values filled in from the cluster.
-fn final_state(mut state: Value, spec: &MemberSpec, view: &ClusterSnapshot) -> Applied {
+fn final_state(
+    mut state: Value,
+    spec: &MemberSpec,
+    view: &ClusterSnapshot,
+    found: Option<&JoinRecord>,
+) -> Applied {
     let mut seen = state.clone();
-    if let Some(member) = view.seen.member(&spec.name) {
-        state::observe(&mut seen, member, view);
+    match view.seen.member(&spec.name) {
+        Some(member) => state::observe(&mut seen, member, view),
+        None => super::pending::set_waiting(&mut seen, None),
     }
     let Value::Object(planned) = &state else {
         return Applied::new(state);
@@ -203,7 +216,7 @@ fn final_state(mut state: Value, spec: &MemberSpec, view: &ClusterSnapshot) -> A
         state.set_attr(&name, if known { value } else { Value::Null });
     }
     // Store `unsettled = false`. The next refresh sets it to true if the fleet project shows an unfinished change.
-    Applied::new(state).private(private::encode(view, false))
+    Applied::new(state).private(private::encode(view, false, found))
 }
 
 /// Validates the configuration again, now that all values are known, and returns its spec.

@@ -9,7 +9,7 @@ use tfplugin::Value;
 use crate::given::{attributes_json, flag, given, list, text, texts};
 
 /// The configurable attributes. The fleet project stores their last applied values.
-const DECLARED: [&str; 12] = [
+const DECLARED: [&str; 14] = [
     "name",
     "address",
     "role",
@@ -20,6 +20,8 @@ const DECLARED: [&str; 12] = [
     "state",
     "storage",
     "metrics_certificate",
+    "os",
+    "wait",
     "on_destroy",
     "timeouts",
 ];
@@ -46,6 +48,8 @@ pub(super) fn declared(object: &Value) -> Declared {
             source: text(storage.attr("source")),
         }),
         metrics_certificate: text(object.attr("metrics_certificate")),
+        os: given(object.attr("os"), super::os::declared),
+        wait: flag(object.attr("wait")),
         on_destroy: given(object.attr("on_destroy"), |on_destroy| DeclaredOnDestroy {
             evacuate: flag(on_destroy.attr("evacuate")),
             force: flag(on_destroy.attr("force")),
@@ -76,6 +80,8 @@ pub(super) fn is_same_after_join(one: &MemberSpec, other: &MemberSpec) -> bool {
         let mut spec = spec.clone();
         spec.role = Role::Join;
         spec.server_fingerprint = None;
+        // A state has no write-only value.
+        spec.os = spec.os.without_password();
         if let Some(certificate) = &mut spec.metrics_certificate {
             // Compare by fingerprint only, because the same certificate can have different PEM text.
             certificate.pem.clear();

@@ -7,14 +7,16 @@ use tfplugin::{Diagnostic, Plan, Value};
 
 use super::model::{declared, is_same_after_join, name};
 use super::private;
+use super::{os, pending};
 use crate::diagnose;
 
 /// The attributes that any change of a member makes unknown.
-const CHANGING: [&str; 3] = ["status", "roles", "server_version"];
+const CHANGING: [&str; 4] = ["join_state", "status", "roles", "server_version"];
 
 /// All computed attributes.
-const COMPUTED: [&str; 7] = [
+const COMPUTED: [&str; 8] = [
     "missing",
+    "join_state",
     "owner",
     "status",
     "roles",
@@ -41,7 +43,7 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
     if plan.is_update() {
         update(plan, spec.as_ref());
         plan.diagnostics
-            .extend(address_change_warning(&declared, plan.prior));
+            .extend(address_change_warning(&declared, plan.prior, &plan.private));
         plan.diagnostics.extend(role_change_warning(plan));
     }
 }
@@ -56,8 +58,19 @@ fn update(plan: &mut Plan<'_>, spec: Option<&MemberSpec>) {
     for name in COMPUTED {
         plan.set(name, plan.prior.attr(name).clone());
     }
-    if nothing_to_do(plan.prior, spec) && !private::is_unsettled(&plan.private) {
+    let is_waiting = pending::is_waiting(plan.prior);
+    let differs = |name| plan.prior.attr(name) != plan.planned.attr(name);
+    let changes_join = is_waiting && (differs("wait") || differs("server_fingerprint"));
+    if nothing_to_do(plan.prior, spec)
+        && !private::is_unsettled(&plan.private)
+        && !changes_join
+        && !os::has_new_password(plan.prior, &plan.planned)
+    {
         return;
+    }
+    if is_waiting {
+        plan.set_unknown("architecture");
+        plan.set_unknown("location");
     }
     for name in CHANGING {
         plan.set_unknown(name);
@@ -86,8 +99,14 @@ fn nothing_to_do(prior: &Value, spec: Option<&MemberSpec>) -> bool {
 
 /// Warns if the declared `address` differs from the address at which the cluster reaches the member. The computed
 /// attribute `location` holds the cluster's value, even after an import.
-fn address_change_warning(declared: &Declared, prior: &Value) -> Option<Diagnostic> {
-    let wanted = parse_address(declared.address.known()?).ok()?;
+fn address_change_warning(
+    declared: &Declared,
+    prior: &Value,
+    private: &[u8],
+) -> Option<Diagnostic> {
+    let wanted = parse_address(declared.address.known()?)
+        .ok()?
+        .found_at(private::found(private).as_ref());
     let listed = parse_address(prior.attr("location").as_str()?).ok()?;
     listed.contradicts(&wanted).then(|| {
         Diagnostic::warning(format!("The address of member {} cannot change", name(prior)))

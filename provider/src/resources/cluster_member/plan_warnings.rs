@@ -55,7 +55,9 @@ impl MemberPlanTracker {
                 known.joining.insert(name.clone());
             }
             known.created.insert(name.clone());
-            warnings.extend(known.once("awaited", || waiting_warning(plan)));
+            if plan.planned.attr("wait").as_bool() != Some(false) {
+                warnings.extend(known.once("awaited", || waiting_warning(plan)));
+            }
             if known.joining.len() > PARALLELISM {
                 warnings.extend(known.once("many", parallelism_warning));
             }

@@ -2,6 +2,7 @@
 //! unfinished. OpenTofu sometimes loses private state. The provider then accepts any cluster that the provider block
 //! reaches.
 
+use domain::member::pending::JoinRecord;
 use incus::{Fingerprint, KnownCluster};
 use reconcile::member::ClusterSnapshot;
 use serde::{Deserialize, Serialize};
@@ -16,6 +17,9 @@ struct Private {
     members: Vec<String>,
     #[serde(default)]
     unsettled: bool,
+    /// The agent's record, if it has found the machine at another address than the declared one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    found: Option<JoinRecord>,
 }
 
 fn read(bytes: &[u8]) -> Private {
@@ -41,13 +45,23 @@ pub(super) fn is_unsettled(bytes: &[u8]) -> bool {
     read(bytes).unsettled
 }
 
+/// Returns the record of the address at which the agent has found the machine.
+pub(super) fn found(bytes: &[u8]) -> Option<JoinRecord> {
+    read(bytes).found
+}
+
 /// Serializes the private state. Returns an empty vector on failure, which `read` treats as a missing state.
-pub(super) fn encode(view: &ClusterSnapshot, unsettled: bool) -> Vec<u8> {
+pub(super) fn encode(
+    view: &ClusterSnapshot,
+    unsettled: bool,
+    join: Option<&JoinRecord>,
+) -> Vec<u8> {
     let private = Private {
         cluster: view.fingerprint.map(|cluster| cluster.to_string()),
         cluster_host: view.host.clone(),
         members: view.members.keys().cloned().collect(),
         unsettled,
+        found: join.filter(|record| record.found.is_some()).cloned(),
     };
     serde_json::to_vec(&private).unwrap_or_default()
 }
@@ -67,7 +81,7 @@ mod tests {
         view.members
             .insert("b".to_owned(), incus::cluster::Member::default());
         for unsettled in [false, true] {
-            let kept = encode(&view, unsettled);
+            let kept = encode(&view, unsettled, None);
             let known = cluster(&kept).expect("a cluster");
             assert_eq!(
                 (known.certificate, known.host),
@@ -77,7 +91,7 @@ mod tests {
             assert_eq!(is_unsettled(&kept), unsettled);
         }
         for lost in [
-            encode(&ClusterSnapshot::default(), false),
+            encode(&ClusterSnapshot::default(), false, None),
             b"{}".to_vec(),
             b"junk".to_vec(),
             Vec::new(),

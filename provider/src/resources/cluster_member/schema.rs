@@ -52,7 +52,8 @@ fn inputs() -> Vec<Attribute> {
              domain. If unset, the member keeps its current failure domain.",
         ),
         Attribute::string("state").optional().describe(
-            "The desired state: `online` or `evacuated`. Evacuating moves the member's instances to other members and \
+            "The desired state: `online` or `evacuated`. Evacuating first moves the apps and stacks that have \
+             `allow_stop`, with their volumes. Incus then moves the other instances to other members, and \
              stops those that cannot move. If unset, the member keeps its current state.",
         ),
         storage(),
@@ -60,9 +61,15 @@ fn inputs() -> Vec<Attribute> {
             "A certificate in PEM form that may read the metrics of the cluster, such as `homelab_seed.NAME.metrics_certificate`. \
              The cluster trusts it until the member is removed.",
         ),
-        Attribute::single("on_destroy", [
+        super::os::attribute(),
+Attribute::bool("wait").optional().describe(
+            "Whether the apply waits for the machine; true if unset. With `false`, the apply leaves a machine that is not \
+             ready to the agent, which needs `joiner_certificate` and `joiner_key_wo`.",
+        ),
+Attribute::single("on_destroy", [
             Attribute::bool("evacuate").optional().describe(
-                "Whether to move the member's instances to other members before the removal. If unset, the provider \
+                "Whether to move the member's instances to other members before the removal, and the volumes of apps \
+                 and stacks that have `allow_stop`. If unset, the provider \
                  refuses to remove a member that has instances.",
             ),
             Attribute::bool("force").optional().describe(
@@ -105,9 +112,13 @@ fn outputs() -> Vec<Attribute> {
              until an apply changes the member.",
         ),
         computed(Attribute::string("status")).describe(
-            "The member's status: `Online`, `Offline`, `Evacuated`, `Blocked`, `Evacuating` or `Restoring`.",
+            "The member's status: `Online`, `Offline`, `Evacuated`, `Blocked`, `Evacuating` or `Restoring`. It is `waiting` until the agent has joined a member with `wait = false`.",
         ),
-        computed(Attribute::list("roles", Type::String)).describe(
+        computed(Attribute::string("join_state")).describe(
+            "While `status` is `waiting`, the agent's progress: `waiting-for-host`, `initializing`, `version-mismatch`, \
+             `joining`, `fixing-up`, `disturbed`, `refused` or `suspect`. Otherwise null.",
+        ),
+computed(Attribute::list("roles", Type::String)).describe(
             "The member's roles in the cluster. Members with `database` or `database-leader` count towards the quorum.",
         ),
         computed(Attribute::string("server_version")).describe("The member's Incus version."),

@@ -37,7 +37,7 @@ fn wireguard(value: &Value) -> DeclaredWireguard {
     }
 }
 
-fn update(value: &Value) -> DeclaredUpdate {
+pub(crate) fn update(value: &Value) -> DeclaredUpdate {
     let windows = |list: &Value| list.as_list().into_iter().flatten().map(window).collect();
     DeclaredUpdate {
         channel: text(value.attr("channel")),
@@ -58,14 +58,14 @@ fn window(value: &Value) -> DeclaredWindow {
     }
 }
 
-fn time(value: &Value) -> DeclaredTime {
+pub(crate) fn time(value: &Value) -> DeclaredTime {
     DeclaredTime {
         timezone: line(value.attr("timezone")),
         ntp_servers: given(value.attr("ntp_servers"), list),
     }
 }
 
-fn proxy(value: &Value) -> DeclaredProxy {
+pub(crate) fn proxy(value: &Value) -> DeclaredProxy {
     DeclaredProxy {
         host: line(value.attr("host")),
         use_tls: flag(value.attr("use_tls")),

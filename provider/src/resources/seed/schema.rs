@@ -149,7 +149,7 @@ fn output_attributes() -> [Attribute; 2] {
     ]
 }
 
-fn update_attributes() -> [Attribute; 4] {
+pub(crate) fn window_attributes() -> [Attribute; 6] {
     let day = |name: &str| {
         Attribute::string(name)
             .optional()
@@ -162,7 +162,7 @@ fn update_attributes() -> [Attribute; 4] {
             .validate(validate_whole)
             .describe(format!("{range}; 0 if unset."))
     };
-    let windows = [
+    [
         day("start_day_of_week"),
         number(
             "start_hour",
@@ -181,7 +181,11 @@ fn update_attributes() -> [Attribute; 4] {
             "end_minute",
             "The minute at which the window ends, from 0 to 59",
         ),
-    ];
+    ]
+}
+
+fn update_attributes() -> [Attribute; 4] {
+    let windows = window_attributes();
     [
         Attribute::string("channel")
             .optional()

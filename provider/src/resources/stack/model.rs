@@ -23,6 +23,7 @@ pub(super) fn declared(object: &Value) -> Declared {
     Declared {
         name: text(object.attr("name")),
         member: text(object.attr("member")),
+        allow_stop: crate::given::flag(object.attr("allow_stop")),
         volumes: given(object.attr("volumes"), |volumes| {
             let elements = volumes.as_map().into_iter().flatten();
             // Skip null elements, so that a conditional expression can omit a volume.
@@ -45,7 +46,14 @@ pub(super) fn deletes_volumes(object: &Value) -> bool {
 pub(super) fn declaration(config: &Value) -> Json {
     attributes_json(
         config,
-        &["name", "member", "volumes", "on_destroy", "timeouts"],
+        &[
+            "name",
+            "member",
+            "allow_stop",
+            "volumes",
+            "on_destroy",
+            "timeouts",
+        ],
     )
 }
 

@@ -1,6 +1,7 @@
 //! Plans a `homelab_stack` as a pure function of configuration, prior state and private state.
 
 use domain::app::spec::declared::SpecError;
+use domain::moves::{Unit, kept_member_warning};
 use domain::stack::{StackSpec, admit, step};
 use tfplugin::{Plan, Value};
 
@@ -35,8 +36,11 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
     match (spec, private.seen) {
         (Some(_), _) if is_replaced => {}
         (Some(spec), Some(seen)) => plan_update(plan, &spec, &seen),
-        // The private state is empty (`-refresh=false`), so plan a change only if `member` or `volumes` changed.
-        (Some(_), None) if !plan.attr_changed("member") && !plan.attr_changed("volumes") => {}
+        // The private state is empty (`-refresh=false`), so plan a change only if an attribute has changed.
+        (Some(_), None)
+            if !["member", "allow_stop", "volumes"]
+                .iter()
+                .any(|name| plan.attr_changed(name)) => {}
         _ => change(plan, Value::Unknown),
     }
 }
@@ -51,12 +55,41 @@ fn plan_update(plan: &mut Plan<'_>, declared: &StackSpec, seen: &RefreshedStack)
     if observed.members.is_empty() {
         spec.member = None;
     }
+    let kept = kept_member_warning(
+        &Unit::Stack(spec.name.clone()),
+        spec.member.as_deref(),
+        spec.moved_from.as_deref(),
+    );
+    plan.diagnostics.extend(kept.map(diagnose::warning));
     let steps = step::steps(&spec, observed);
     // The stack needs a new member if its member was removed or renamed, or its standalone server became a cluster.
     let needs_member = declared.member.is_none() && !observed.has_member(spec.member.as_deref());
     let is_as_declared = spec == *published && seen.is_applied && !needs_member;
     if is_as_declared && steps.is_empty() && !plan.attr_changed("member") {
         return;
+    }
+    if let Some(to) = declared.moves_to(published) {
+        // The apply checks the rest. The volumes move before any step changes them.
+        let staying = StackSpec {
+            member: published.member.clone(),
+            ..spec
+        };
+        plan.diagnostics
+            .extend(diagnose::issues(&admit::check_change(
+                &staying,
+                Some(published),
+                observed,
+            )));
+        let moved = format!(
+            "move to {to}: copy the volumes, stop the apps for the last changes, and start them there"
+        );
+        let steps = step::steps(&staying, observed)
+            .into_iter()
+            .map(|step| step.to_string());
+        return change(
+            plan,
+            Value::List([moved].into_iter().chain(steps).map(Value::from).collect()),
+        );
     }
     let issues = admit::check_change(&spec, Some(published), observed);
     plan.diagnostics.extend(diagnose::issues(&issues));

@@ -19,8 +19,13 @@ pub(super) fn schema() -> Schema {
         ),
         computed(Attribute::string("member").optional()).describe(
             "The member that runs the apps. If unset, the provider chooses once: the member that has volumes of an \
-             earlier stack of this name, or else the online member with the fewest stacks. You can't change the \
-             member while the stack has volumes or workloads. Null if Incus is not clustered.",
+             earlier stack of this name, or else the online member with the fewest stacks. If you change it, the \
+             apply moves the stack there with its volumes, which needs `allow_stop`. After `homelabctl move`, the stack \
+             stays on its new member until this value changes. Null if Incus is not clustered.",
+        ),
+        Attribute::bool("allow_stop").optional().describe(
+            "Whether a move may stop the stack's apps briefly. The stack needs this for a change of `member`, and to leave \
+             a member that is evacuated or removed.",
         ),
         volumes(),
         Attribute::single("on_destroy", [Attribute::bool("delete_volumes").optional().describe(

@@ -3,6 +3,7 @@
 use super::{Finding, Report, health};
 use crate::agent::FleetView;
 use crate::agent::order::{is_newer_than_agent, is_unfinished, retry_at};
+use crate::agent::spread;
 use crate::agent::stops::{Restart, restart};
 use crate::app::observation::{Observation, Status, Workload};
 use crate::app::rollout::Inputs;
@@ -10,7 +11,8 @@ use crate::app::rollout::grace::Kill;
 use crate::app::rollout::phase::{self, Phase};
 use crate::app::rollout::placement;
 use crate::app::rollout::slot::{self, Slot};
-use crate::app::spec::{AppSpec, Strategy};
+use crate::app::spec::AppSpec;
+use crate::recovery;
 use crate::store::hold::Hold;
 use crate::store::rollout_record::StopCause;
 use crate::store::{AppRecord, Progress};
@@ -32,6 +34,9 @@ pub(super) fn report(
     seen: &Observation,
     report: &mut Report,
 ) {
+    if let Some(moving) = view.fleet.switching_move(name) {
+        return report.problems.push(moving.finding(name));
+    }
     if let Err(refusal) = record.admission_state(name).check(view.project) {
         return report.problems.push(Finding {
             reason: Some(refusal.to_string()),
@@ -64,6 +69,10 @@ pub(super) fn report(
             "The agent leaves it alone.",
         )
     }));
+    report.notes.extend(seen.left_by_evacuation().map(|(workload, origin)| Finding::new(
+format!("An unfinished evacuation or restore has left workload {workload} away from {origin}"),
+format!("Evacuate and restore {origin} again, or run `incus config unset {workload} volatile.evacuate.origin`. The agent spreads no replicas until then."),
+)));
     let kills = record.work.kills.iter();
     report
         .notes
@@ -111,26 +120,37 @@ impl App<'_> {
 
     /// Reports stateless replicas that share a member, although another member could take one of them.
     fn crowding_note(&self) -> Option<Finding> {
-        let spec = Some(self.spec)
-            .filter(|spec| spec.r#type.strategy() == Strategy::BlueGreen && spec.stack.is_none())?;
-        let members = self.seen.members.iter();
-        let (count, member) = members
-            .map(|one| (placement::count_on(self.seen, &one.name), &one.name))
-            .max()?;
-        let workload = self
-            .seen
-            .workloads
-            .iter()
-            .rfind(|one| one.member.as_ref() == Some(member))?;
-        let inputs = Inputs::new(spec, self.seen, &self.record.work, self.view.now);
-        let other = placement::emptier_member(&inputs, workload)?;
-        let name = &workload.name;
-        let help = if spec.service.is_some() && spec.address().is_none() {
-            format!(
-                "To spread them, run `incus stop {name}`, `incus move {name} --target {other}` and `incus start {name}`."
-            )
-        } else {
-            format!("The next rollout moves one of them to {other}.")
+        let (workload, other) = spread::crowded(&Inputs::new(
+            self.spec,
+            self.seen,
+            &self.record.work,
+            self.view.now,
+        ))?;
+        let (name, member) = (&workload.name, workload.member.as_ref()?);
+        let count = placement::count_on(self.seen, member);
+        let rebalances = self
+            .view
+            .fleet
+            .agent_settings()
+            .is_some_and(|settings| settings.rebalance);
+        let command = format!(
+            "`homelabctl move {} {other} --replica {}`",
+            self.name,
+            workload.place.key()
+        );
+        let help = match spread::not_before(&self.record.work, workload) {
+            _ if spread::is_bound_to_member(self.spec) => {
+                format!("To spread them, run {command}. That changes the endpoint of {name}.")
+            }
+            Some(at) if rebalances && at > self.view.now => format!(
+                "The agent moves a replica at most once an hour. To move it now, run {command}."
+            ),
+            _ if rebalances => {
+                format!("The agent moves one of them to {other} once all members are online.")
+            }
+            _ => format!(
+                "The next rollout moves one of them to {other}. To move it now, run {command}."
+            ),
         };
         Some(Finding::new(
             format!(
@@ -225,7 +245,7 @@ impl App<'_> {
                         "Workload {} is out of reach, and may still be running",
                         lost.name_and_member()
                     ),
-                    "The app must never run twice, so the agent starts no replacement. Bring the workload's member back.",
+                    recovery::advice(self.view, self.name, lost),
                 )),
                 Slot::Missing | Slot::Failed { serving: None, .. }
                     if self.seen.disputes.is_empty()
@@ -284,7 +304,7 @@ impl App<'_> {
 
     /// Reports the app's phase if the app is not serving or still needs rollout steps.
     fn phase_problem(&self) -> Option<Finding> {
-        let (work, now) = (&self.record.work, self.view.now);
+        let (work, now) = (&self.record.current_work(), self.view.now);
         let phase = phase::of(&Inputs::new(self.spec, self.seen, work, now));
         let what = format!(
             "App {} is not as declared yet (phase: {})",

@@ -82,6 +82,15 @@ pub(super) fn of_app(
                 {
                     observation.missed_autostart.insert(workload.name.clone());
                 }
+                if let Some(origin) = instance
+                    .config
+                    .as_ref()
+                    .and_then(|config| config.get(super::moves::ORIGIN))
+                {
+                    observation
+                        .evacuated
+                        .insert(workload.name.clone(), origin.clone());
+                }
                 if is_protected(instance) {
                     observation.protected.insert(workload.name.clone());
                 }

@@ -13,6 +13,8 @@ pub struct ServerInfo {
     pub version: String,
     pub extensions: BTreeSet<String>,
     pub is_clustered: bool,
+    /// Whether the client's certificate is restricted to some projects of a cluster.
+    pub is_restricted: bool,
 }
 
 /// Reports the settings that this server doesn't support. This check can run during a plan, because it depends only on

@@ -24,7 +24,7 @@ pub(super) fn check_exists(spec: &AppSpec, observation: &Observation) -> Option<
     })
 }
 
-/// Reports an issue if the app's volumes are not on `placement.member`, because the provider doesn't move data.
+/// Reports an issue if the app's volumes are local, and not on `placement.member`.
 pub fn check_data_stays(spec: &AppSpec, observation: &Observation) -> Option<Issue> {
     let member = spec.member().filter(|_| !spec.volumes.is_empty())?;
     let volumes = observation
@@ -32,22 +32,14 @@ pub fn check_data_stays(spec: &AppSpec, observation: &Observation) -> Option<Iss
         .iter()
         .filter(|seen| spec.volumes.contains_key(&seen.volume));
     let volumes = volumes.filter(|seen| observation.has_place(&seen.place, spec.replicas));
-    // A replicated volume has no member, so use the member of its workload.
-    let workloads = observation.workloads.iter().filter(|workload| {
-        volumes
-            .clone()
-            .any(|seen| seen.place == workload.place && seen.member.is_none())
-    });
-    let mut members = volumes
-        .clone()
-        .map(|seen| &seen.member)
-        .chain(workloads.map(|workload| &workload.member));
-    let other = members.find_map(|other| other.as_deref().filter(|other| *other != member))?;
+    let other =
+        { volumes }.find_map(|seen| seen.member.as_deref().filter(|other| *other != member))?;
     Some(Issue::new(
         path(),
-        "An app with volumes can't change its member",
+        "The app's data is on another member",
         format!(
-            "The data of app {} is on {other}, and the provider doesn't move data. Set `member = {other:?}`. Nothing was changed.",
+            "The data of app {} is on {other}. To move an existing app with a brief stop, set `placement.allow_stop = true`. \
+             Otherwise set `member = {other:?}`. Nothing was changed.",
             spec.name
         ),
     ))

@@ -155,6 +155,7 @@ impl Simulation<'_> {
             | Step::ReleaseAddresses { .. }
             | Step::DetachVolumes { .. }
             | Step::Start { .. }
+            | Step::Migrate { .. }
             | Step::PinAddress { .. }
             | Step::SetCheckProxy { .. }
             | Step::Forward { .. }
@@ -220,6 +221,10 @@ impl Simulation<'_> {
                 workload.status = Status::Running;
                 workload.released = false;
                 workload.ever_started = true;
+            }),
+            Step::Migrate { name, to, .. } => self.change(name, |workload| {
+                workload.member = Some(to.clone());
+                workload.status = Status::Running;
             }),
             Step::StampHealthy { name, since, .. } => self.change(name, |workload| {
                 workload.healthy_since = Some(*since);

@@ -66,7 +66,8 @@ impl<'a> Inputs<'a> {
 
     /// Whether a workload matches the spec. Always true if the rollout only repairs, so that it upgrades nothing.
     pub(crate) fn is_up_to_date(&self, workload: &Workload) -> bool {
-        self.only_repairs() || workload.spec == self.spec_hash
+        self.only_repairs()
+            || workload.spec == self.spec_hash && self.relocation(workload).is_none()
     }
 
     /// Whether a member is online and the policy allows changes on it.

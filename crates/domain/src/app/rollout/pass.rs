@@ -4,6 +4,7 @@
 mod address;
 mod create;
 mod failure;
+mod migrate;
 mod missing;
 mod per_node;
 mod resize;
@@ -58,6 +59,7 @@ impl<'a> Pass<'a> {
     /// that upgrade one machine at a time.
     fn one_at_a_time(&self) -> Decision {
         self.handle_failed_trials()
+            .or_else(|| self.first_slot(Self::recover))
             .or_else(|| self.first_slot(Self::stop_conflicting))
             .or_else(|| self.first_slot(Self::delete_unwanted))
             .or_else(|| self.first_slot(Self::promote))
@@ -202,8 +204,12 @@ impl<'a> Pass<'a> {
         let Slot::Outdated(serving) = slot else {
             return None;
         };
-        if let Some(resize) = self.resize(serving) {
-            return Some(resize);
+        let in_place = match self.relocation(serving) {
+            Some(relocation) => self.migrate_live(serving, relocation),
+            None => self.resize(serving),
+        };
+        if in_place.is_some() {
+            return in_place;
         }
         let mut decision = if self.is_exclusive() && !slot::is_down(serving) {
             match self
@@ -257,6 +263,7 @@ impl<'a> Pass<'a> {
             ..self.no_steps()
         };
         decision.work.clear_failures();
+        decision.work.relocations.clear();
         decision
     }
 

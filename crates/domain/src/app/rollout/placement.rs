@@ -7,11 +7,21 @@ use crate::app::spec::Placement;
 use crate::app::spec::place::Place;
 
 /// Returns the member for the next workload, or `None` if Incus is not clustered. Prefers the member on which this
-/// workload has failed least often, then the one with the fewest workloads of this app, then with the fewest instances.
+/// workload has failed least often, then the one with the fewest workloads of this app, then the best failure domain,
+/// then the member with the fewest instances.
 ///
 /// A per-node workload runs on its machine, even if Incus's scheduler excludes that member.
 pub fn choose(inputs: &Inputs<'_>, place: &Place) -> Result<Option<String>, NoMember> {
-    let (observation, placement) = (inputs.observation, inputs.spec.placement.as_ref());
+    choose_within(inputs, place, inputs.spec.placement.as_ref())
+}
+
+/// Like [`choose`], but with `placement` instead of the app's own.
+pub(crate) fn choose_within(
+    inputs: &Inputs<'_>,
+    place: &Place,
+    placement: Option<&Placement>,
+) -> Result<Option<String>, NoMember> {
+    let observation = inputs.observation;
     if observation.members.is_empty() {
         return Ok(None);
     }
@@ -52,6 +62,7 @@ pub fn choose(inputs: &Inputs<'_>, place: &Place) -> Result<Option<String>, NoMe
             (
                 failures,
                 count_on(observation, &member.name),
+                domain_rank(observation, &member.name),
                 load,
                 member.name.clone(),
             )
@@ -66,6 +77,21 @@ pub fn choose(inputs: &Inputs<'_>, place: &Place) -> Result<Option<String>, NoMe
                 .collect(),
             occupied: observation.occupied.iter().cloned().collect(),
         })
+}
+
+/// Ranks the failure domain of `member`, best first: without an offline member, then by its workloads of the app.
+fn domain_rank(observation: &Observation, member: &str) -> (bool, usize) {
+    let domain = observation.failure_domains.get(member);
+    let mut peers = observation
+        .members
+        .iter()
+        .filter(|one| observation.failure_domains.get(&one.name) == domain);
+    // Skip the count if no member has a domain, as in most clusters.
+    let counted = peers
+        .clone()
+        .filter(|_| !observation.failure_domains.is_empty());
+    let count = counted.map(|one| count_on(observation, &one.name)).sum();
+    (peers.any(|one| one.status == MemberStatus::Offline), count)
 }
 
 /// Returns a member to which `workload` could move to spread its app: one with at least two fewer of the app's workloads.
@@ -86,7 +112,7 @@ pub fn count_on(observation: &Observation, member: &str) -> usize {
 
 /// Whether a machine can run an image: the image has the machine's architecture, or an older one that the CPU also
 /// supports.
-fn supports_architecture(machine: &str, image: &str) -> bool {
+pub(crate) fn supports_architecture(machine: &str, image: &str) -> bool {
     let others: &[&str] = match machine {
         "x86_64" => &["i686"],
         "aarch64" => &["armv8l", "armv7l", "armv6l"],

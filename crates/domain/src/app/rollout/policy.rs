@@ -16,10 +16,21 @@ pub enum Policy<'a> {
     Agent { scope: Scope, limits: &'a Limits },
 }
 
-impl Policy<'_> {
+impl<'a> Policy<'a> {
     /// Whether the rollout must change nothing on this member.
     pub(super) fn is_closed(self, member: &str) -> bool {
         matches!(self, Self::Agent { limits, .. } if limits.closed.contains(member))
+    }
+
+    /// Returns the evidence that the member of a workload is off, as a sentence.
+    pub(super) fn evidence(self, workload: &Workload) -> Option<&'a str> {
+        match self {
+            Self::Unrestricted => None,
+            Self::Agent { limits, .. } => limits
+                .fenced
+                .get(workload.member.as_ref()?)
+                .map(String::as_str),
+        }
     }
 
     /// Whether the rollout may replace a workload whose member doesn't answer.
@@ -48,8 +59,7 @@ impl Scope {
             Scope::Declared => record.spec()?,
             Scope::Repairs => record.last_good()?,
         };
-        let mut work = record.work.clone();
-        work.revision = record.revision();
+        let mut work = record.current_work();
         // If the last rollout has ended, this is a new attempt, so clear the failures. An interrupted rollout keeps its
         // failures, so that it finishes its rollback.
         if matches!(record.progress(), Progress::Done | Progress::Failed(_)) {
@@ -64,6 +74,8 @@ impl Scope {
 pub struct Limits {
     /// The members that count as failed. The agent may replace their workloads.
     pub failed: BTreeSet<String>,
+    /// The failed members that are known to be off, each with the evidence.
+    pub fenced: BTreeMap<String, String>,
     /// The members on which the agent must change nothing.
     pub closed: BTreeSet<String>,
     /// The stopped workloads that the agent may start, as a map from name to `started_at`. An entry is valid only while
@@ -89,7 +101,11 @@ impl Limits {
     /// Whether a workload is stopped and the agent may not start it.
     fn must_stay_stopped(&self, workload: &Workload, inputs: &Inputs<'_>) -> bool {
         let work = inputs.work;
-        inputs.was_found_stopped(workload)
+        // A recovered workload starts at once if it was running when its member failed.
+        let is_recovered = inputs.memory.steps.migrated.contains(&workload.name)
+            && inputs.observation.missed_autostart.contains(&workload.name);
+        !is_recovered
+            && inputs.was_found_stopped(workload)
             && workload.ever_started
             && !work.is_pending_delete(workload)
             && work

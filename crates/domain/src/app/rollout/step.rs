@@ -115,6 +115,16 @@ pub enum Step {
         /// Whether to first undo [`Step::ReleaseAddresses`] and [`Step::DetachVolumes`] on this workload.
         with_released: bool,
     },
+    /// Move an instance to another member.
+    Migrate {
+        place: Place,
+        name: String,
+        to: String,
+        /// Whether the instance runs. Otherwise its member is offline, and Incus changes only its database.
+        is_live: bool,
+        /// The reason, for the history.
+        reason: String,
+    },
     /// Write the health stamp: the time of the workload's first healthy check.
     StampHealthy {
         name: String,
@@ -181,6 +191,7 @@ impl Step {
             | Step::ReleaseAddresses { .. }
             | Step::DetachVolumes { .. }
             | Step::Start { .. }
+            | Step::Migrate { .. }
             | Step::PinAddress { .. }
             | Step::SetCheckProxy { .. }
             | Step::Forward { .. }
@@ -322,6 +333,7 @@ impl fmt::Display for Step {
             Step::SetSpecHash { name, .. } => {
                 write!(formatter, "{name}: keep with the new volume sizes")
             }
+            Step::Migrate { place, .. } => write!(formatter, "{place}: migrate to another member"),
             Step::PinAddress { name, .. } => write!(formatter, "{name}: pin the address"),
             Step::SetCheckProxy { name, proxy, .. } => {
                 let verb = proxy.map_or("close", |_| "open");

@@ -28,6 +28,8 @@ pub struct StepResults {
     started: BTreeSet<String>,
     /// The workloads that this process started and later saw stopped.
     pub(super) exited: BTreeSet<String>,
+    /// The workloads that this process has moved to another member.
+    pub(super) migrated: BTreeSet<String>,
     /// Candidates that did not answer after the app's network forward was pointed to them.
     pub(super) unreachable: BTreeSet<String>,
     /// The number of consecutive passes in which a step failed.
@@ -99,6 +101,9 @@ impl StepResults {
             Step::Create { name, .. } | Step::Start { name, .. } => {
                 self.started.insert(name.clone());
                 self.exited.remove(name);
+            }
+            Step::Migrate { name, .. } => {
+                self.migrated.insert(name.clone());
             }
             Step::Stop { name, .. } => {
                 self.started.remove(name);

@@ -36,9 +36,12 @@ pub const BRIDGE_NIC: &str = "homelab-nat";
 /// The name prefix of the proxy devices through which an agent's member connects for it.
 pub const TUNNEL_PREFIX: &str = "homelab-tunnel-";
 
+/// The proxy device through which an agent reads the leases of sanlock.
+pub const SANLOCK_DEVICE: &str = "homelab-sanlock";
+
 /// Whether an agent adds the device with this name to its own container while it runs.
 pub fn is_runtime_device(name: &str) -> bool {
-    [LAN_NIC, BRIDGE_NIC].contains(&name) || name.starts_with(TUNNEL_PREFIX)
+    [LAN_NIC, BRIDGE_NIC, SANLOCK_DEVICE].contains(&name) || name.starts_with(TUNNEL_PREFIX)
 }
 
 /// Returns the image of an agent app that declares none.

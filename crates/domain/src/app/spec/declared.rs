@@ -21,6 +21,7 @@ mod workload;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::AppSpec;
+use crate::agent::settings::DeclaredAgentSettings;
 use crate::value::given::Given;
 use crate::value::issue::{Issue, attribute};
 use crate::value::name;
@@ -63,11 +64,9 @@ pub struct Declared {
     pub params: Given<GivenMap>,
     pub alloy: Given<DeclaredAlloy>,
     pub primary: Given<String>,
-    /// Whether `joiner_key_wo` is set.
-    pub joiner_key: Given<()>,
-    /// The attribute `joiner_key_wo_version`.
-    pub joiner_key_version: Given<u64>,
+
     pub socket: Given<String>,
+    pub agent_settings: DeclaredAgentSettings,
     pub files: Given<BTreeMap<String, Given<DeclaredFile>>>,
     pub mounts: Given<BTreeMap<String, Given<DeclaredMount>>>,
     pub stack: Given<String>,
@@ -97,6 +96,7 @@ pub struct DeclaredVolume {
 pub struct DeclaredPlacement {
     pub group: Given<String>,
     pub member: Given<String>,
+    pub allow_stop: Given<bool>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -241,7 +241,9 @@ impl Declared {
         let stack = stack::read(self, r#type, replicas, &mut issues);
         let aliases = stack::read_aliases(self, r#type, &mut issues);
         let stack_volumes = stack::read_volumes(self, r#type, &mut issues);
+        let agent_settings = self.agent_settings.read(&mut issues);
         let spec = || {
+            agent_settings?;
             Some(AppSpec {
                 name: name?,
                 r#type: r#type?,

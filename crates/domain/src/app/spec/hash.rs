@@ -147,8 +147,13 @@ fn hashed_health(health: &Health) -> Health {
 }
 
 fn hashed_placement(placement: &Placement) -> Option<Placement> {
-    // `placement.member` is not hashed, because it affects only where new workloads are created.
-    let Placement { group, member: _ } = placement;
+    // The other fields are not hashed, because a move replaces only the workloads that are on another member.
+    let Placement {
+        group,
+        member: _,
+        moved_from: _,
+        allow_stop: _,
+    } = placement;
     group.as_deref().map(Placement::in_group)
 }
 

@@ -85,6 +85,7 @@ impl AppSpec {
                 plain("volumes.*.from_stack"),
             ),
             (self.member().is_some(), plain("placement.member")),
+            (self.allows_stop(), plain("placement.allow_stop")),
             (self.stack.is_some(), plain("stack")),
             (!self.aliases.is_empty(), plain("aliases")),
             (self.has_own_bridge, plain("service.address")),

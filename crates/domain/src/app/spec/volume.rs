@@ -65,7 +65,7 @@ pub fn is_volume_name(app: &str, place: &Place, volume: &str, name: &str) -> boo
     alone || name == volume_name(app, Some(&place.key()), volume)
 }
 
-/// Refuses changes of `replicas`, class or pool that would leave a volume's data behind. The provider never moves data.
+/// Refuses changes of `replicas`, class or pool that would leave a volume's data behind.
 pub fn check_data_not_moved(
     declared: &AppSpec,
     published: &AppSpec,

@@ -13,9 +13,13 @@ mod wireguard;
 use super::declared::Declared;
 use super::release::{OLDEST_SUPPORTED, Release};
 use super::{extra, secret};
+use crate::install::seed::DeclaredProxy;
+use crate::install::seed::DeclaredTime;
+use crate::install::seed::DeclaredUpdate;
 use crate::value::given::Given;
 use crate::value::issue::{Issue, Step, attribute};
 
+pub(crate) use time::zone_advice;
 pub(super) use wireguard::has_ip_host;
 
 pub(super) fn check(seed: &Declared) -> Vec<Issue> {
@@ -28,15 +32,11 @@ pub(super) fn check(seed: &Declared) -> Vec<Issue> {
     if let Given::Known(names) = &seed.applications {
         applications::check(names, &seed.machine, &mut issues);
     }
-    if let Given::Known(declared) = &seed.update {
-        update::check(declared, &mut issues);
-    }
-    if let Given::Known(declared) = &seed.time {
-        time::check(declared, &mut issues);
-    }
-    if let Given::Known(declared) = &seed.proxy {
-        proxy::check(declared, &mut issues);
-    }
+    issues.extend(check_settings(
+        seed.time.known(),
+        seed.proxy.known(),
+        seed.update.known(),
+    ));
     let release = check_release(&seed.incusos_release, &mut issues);
     if let Given::Known(declared) = &seed.tailscale {
         tailscale::check(declared, release, &mut issues);
@@ -51,6 +51,25 @@ pub(super) fn check(seed: &Declared) -> Vec<Issue> {
         }
     };
     issues.into_iter().map(hush).collect()
+}
+
+/// Validates the settings that a member can also change after the installation.
+pub(crate) fn check_settings(
+    time: Option<&DeclaredTime>,
+    proxy: Option<&DeclaredProxy>,
+    update: Option<&DeclaredUpdate>,
+) -> Vec<Issue> {
+    let mut issues = Vec::new();
+    if let Some(declared) = update {
+        update::check(declared, &mut issues);
+    }
+    if let Some(declared) = time {
+        time::check(declared, &mut issues);
+    }
+    if let Some(declared) = proxy {
+        proxy::check(declared, &mut issues);
+    }
+    issues
 }
 
 /// Validates `incusos_release`, which determines the fields that the seed may use.

@@ -79,7 +79,7 @@ pub struct DeclaredTime {
     pub ntp_servers: Given<Vec<Given<String>>>,
 }
 
-/// An HTTP proxy. Doesn't implement `Debug`, because it holds a password.
+/// An HTTP proxy.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct DeclaredProxy {
     /// The proxy's address, as `host:port`.
@@ -90,6 +90,15 @@ pub struct DeclaredProxy {
     pub password: Given<String>,
     /// The hosts that bypass the proxy. `*` is a wildcard.
     pub no_proxy: Given<Vec<Given<String>>>,
+}
+
+/// Prints no values, because the proxy may have a password.
+impl core::fmt::Debug for DeclaredProxy {
+    fn fmt(&self, formatter: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+        formatter
+            .debug_struct("DeclaredProxy")
+            .finish_non_exhaustive()
+    }
 }
 
 /// The Tailscale settings. Doesn't implement `Debug`, because it holds a key.

@@ -20,7 +20,9 @@ mod update;
 
 pub use incus::{SOCKET_PATH, SOCKET_PROFILE};
 pub use network::tunnel_key;
+pub(crate) use proxy::proxy_json;
 pub(super) use trust::application as trusting_application;
+pub(crate) use update::window_json;
 
 /// Every seed file has this version, although IncusOS ignores it so far.
 const VERSION: &str = "1";

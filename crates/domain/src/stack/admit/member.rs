@@ -1,4 +1,4 @@
-//! Chooses the cluster member that runs a stack. The stack stays there, as the provider never moves data or workloads.
+//! Chooses the cluster member that runs a stack. The stack stays there until a move.
 
 use std::collections::BTreeSet;
 
@@ -83,8 +83,8 @@ pub fn check_move(
         return Some(refusal(
             format!("Stack {name} has volumes, so it can't move to {member}"),
             format!(
-                "These volumes would stay behind: {}. The provider doesn't move data. Set `member` to the member that has them, or \
-                 leave `member` out.",
+                "These volumes would stay behind: {}. To move them, set `allow_stop = true` in an existing stack. Otherwise set \
+                 `member` to the member that has them, or leave `member` out.",
                 volumes.join(", ")
             ),
         ));
@@ -94,8 +94,7 @@ pub fn check_move(
         refusal(
             format!("Stack {name} has workloads, so it can't move to {member}"),
             format!(
-                "These workloads would stay behind: {}. Destroy the apps of the stack first (`tofu destroy -target=ADDRESS`). The \
-                 next apply then creates them on {member}.",
+                "These workloads would stay behind: {}. To move them with a brief stop, set `allow_stop = true`.",
                 workloads.join(", ")
             ),
         )

@@ -25,6 +25,9 @@ pub enum Refusal {
     /// The app's entry says that the agent, not the provider, runs its rollouts.
     #[error("the agents of the fleet manage the rollouts of this app")]
     ExecutedByAgent,
+    /// A move has locked the app.
+    #[error("the app is being moved to another member")]
+    Moving,
     /// The current revision can't be parsed, so it must not be replaced.
     #[error("{profile} of the fleet project cannot be read: {reason}")]
     Unreadable {
@@ -138,8 +141,10 @@ impl AdmissionState<'_> {
                 reason: reason.clone(),
             });
         }
-        if entry.executor == Executor::Agent {
-            return Err(Refusal::ExecutedByAgent);
+        match entry.executor {
+            Executor::Provider => {}
+            Executor::Agent => return Err(Refusal::ExecutedByAgent),
+            Executor::Move => return Err(Refusal::Moving),
         }
         // An app has no workloads if its creation was interrupted before the first rollout record was written.
         let has_workloads = self.has_record || entry.created.is_some();

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::agent::settings::AgentSettings;
+use crate::app::rollout::relocation::Relocations;
 use crate::app::spec::{AppSpec, Volume};
 use crate::image::login::Logins;
 
@@ -28,4 +30,13 @@ pub struct ResumeInfo {
     pub last_good: Option<AppSpec>,
     /// The volumes to delete with the app. Set only in the revision that a destroy publishes.
     pub delete_volumes: Option<BTreeMap<String, Volume>>,
+    /// The workloads that this revision moves to another member.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub relocations: Relocations,
+    /// The settings of an agent app. They are not in the spec, so that older agents can still read the spec.
+    #[serde(default, skip_serializing_if = "AgentSettings::is_default")]
+    pub agent_settings: AgentSettings,
+    /// The `server_fingerprint` of a member that the agent joins.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub server_fingerprint: Option<String>,
 }

@@ -21,7 +21,7 @@ use crate::error::Error;
 const CONCURRENCY: usize = 4;
 
 /// Returns an issue for each mounted folder that a member lacks.
-pub(super) async fn check(
+pub(crate) async fn check(
     cluster: &Cluster,
     spec: &AppSpec,
     facts: &Facts,

@@ -30,9 +30,13 @@ impl Rollout<'_> {
             | Error::Rollout(RolloutError::Irreplaceable { .. }) => !is_agent,
             error => !(error.is_overtaken() || error.is_unanswered() || error.is_unavailable()),
         };
-        if is_final && self.scope == Scope::Declared && self.found.progress() != Progress::Done {
-            let mut work = self.work.clone();
+        let mut work = self.work.clone();
+        // The agent doesn't repeat a failed attempt to spread an app.
+        work.relocations.clear();
+        if self.scope == Scope::Declared && self.found.progress() != Progress::Done {
             work.record_failed_attempt(&reason(error, [&self.secrets]), clock::now());
+        }
+        if is_final && work != self.work {
             // Ignore a failed write, so that the caller reports the rollout's own error.
             let _ = self.record(work).await;
         }

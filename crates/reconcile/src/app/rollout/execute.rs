@@ -13,7 +13,7 @@ use domain::app::render::{Files, RenderContext, render};
 use domain::app::rollout::step::{AttachedVolume, Step, StepOutput, without_volume};
 use domain::app::spec::place::Place;
 use domain::app::spec::secret::redact;
-use domain::app::spec::{AppSpec, AppType, Kind, Strategy, Volume, VolumeClass, key};
+use domain::app::spec::{AppSpec, AppType, Strategy, Volume, VolumeClass, key};
 use domain::service::Nic;
 use incus::Request;
 use incus::instance::{self, InstancePost, Source};
@@ -27,8 +27,8 @@ use crate::error::Error;
 use crate::{agent, service, stack};
 
 use owners::Owners;
-pub(crate) use power::delete;
-use power::{start, stop};
+use power::start;
+pub(crate) use power::{delete, stop};
 
 /// The number of bytes kept from the end of a workload's output.
 const LONGEST_OUTPUT: usize = 2000;
@@ -131,7 +131,7 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
         Step::ReleaseAddresses { name, .. } => {
             released::release(fence, name, split_addresses).await?;
         }
-        Step::DetachVolumes { name, .. } => released::release(fence, name, without_volume).await?,
+        Step::DetachVolumes { name, .. } => detach_volumes(fence, name).await?,
         Step::Start {
             place,
             generation,
@@ -151,6 +151,13 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
                 files::write(fence, name, &files).await?;
             }
             template.start(name, volumes).await?;
+        }
+        Step::Migrate {
+            name, to, is_live, ..
+        } => {
+            fence
+                .finish(instance::migrate(project, name, *is_live).target(to))
+                .await?;
         }
         Step::StampHealthy {
             name,
@@ -196,6 +203,10 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
         }
     }
     Ok(StepOutput::None)
+}
+
+pub(crate) async fn detach_volumes(fence: &Fence<'_>, name: &str) -> Result<(), Error> {
+    released::release(fence, name, without_volume).await
 }
 
 /// Deletes a storage volume. Treats 404 as success.
@@ -285,11 +296,7 @@ impl Template<'_> {
             .and_then(|member| self.member_fingerprints.get(member));
         let fingerprint = own.map_or(self.fingerprint, String::as_str).to_owned();
         let mut post = InstancePost::new(name, Source::Fingerprint(fingerprint));
-        post.r#type = match self.spec.workload.kind {
-            Kind::Container => "container",
-            Kind::Vm => "virtual-machine",
-        }
-        .to_owned();
+        post.r#type = self.spec.workload.kind.instance_type().to_owned();
         let rendered = render(self.spec, place, generation, volumes, nic, self.render);
         post.description = rendered.description;
         post.config = rendered.config;

@@ -21,6 +21,7 @@ fn member(revision: u64) -> MemberEntry {
     Entry {
         revision,
         spec: Some(MemberDocument {
+            os: Default::default(),
             address: "10.0.0.2:8443".to_owned(),
             role: Role::Join,
             groups: None,

@@ -102,6 +102,37 @@ pub(in super::super) fn post(incus: &Arc<Incus>, of: &Key, call: &Call) -> Handl
     }
 }
 
+/// Moves an instance whose member is Offline, if its root disk is on a shared pool. Incus changes only its database.
+pub(in super::super) fn take_off_offline_member(
+    incus: &Arc<Incus>,
+    of: &Key,
+    call: &Call,
+) -> Option<HandlerResult> {
+    let (target, mut state) = (call.target()?, incus.state());
+    let instance = state.instances.get(of)?;
+    state
+        .member(&instance.location)
+        .filter(|member| member.is_offline())?;
+    let root = instance
+        .expanded
+        .1
+        .values()
+        .find(|device| device.get("path").is_some_and(|path| path == "/"))?;
+    state
+        .pools
+        .get(root.get("pool")?)
+        .filter(|pool| pool.is_shared())?;
+    state.change(of, |instance| {
+        (instance.location, instance.power, instance.pid) = (target.to_owned(), Power::Stopped, 0)
+    });
+    drop(state);
+    Some(Ok(operation::begin(
+        incus,
+        job(of, target.to_owned(), "Migrating instance"),
+        |_| async { Ok(Value::Null) },
+    )))
+}
+
 fn rename(incus: &Arc<Incus>, of: &Key, name: &str) -> HandlerResult {
     let to = key(&of.0, name);
     let location = {

@@ -1,5 +1,6 @@
 //! Converts OpenTofu's requests to the inputs of `reconcile::app`, before any request goes to Incus.
 
+use domain::agent::settings::AgentSettings;
 use domain::app::spec::AppSpec;
 use domain::app::spec::declared::SpecError;
 use reconcile::app::{ApplyRequest, Destroy};
@@ -23,6 +24,7 @@ pub(super) fn for_create(
         imported: Vec::new(),
         declaration: state::declaration(&request.planned),
         waits: request.planned.attr("wait").as_bool().unwrap_or(true),
+        agent_settings: agent_settings(&request.config),
     })
 }
 
@@ -40,6 +42,7 @@ pub(super) fn for_update(request: &UpdateRequest) -> Result<ApplyRequest, Diagno
         imported: import::imported_instances(&request.prior),
         declaration: state::declaration(&request.planned),
         waits: request.planned.attr("wait").as_bool().unwrap_or(true),
+        agent_settings: agent_settings(&request.config),
     })
 }
 
@@ -70,4 +73,9 @@ fn spec_of(config: &Value) -> Result<AppSpec, Diagnostics> {
         .detail("OpenTofu sent unknown values during the apply, which should never happen. Please report this as a bug.")
         .into()),
     }
+}
+
+fn agent_settings(config: &Value) -> AgentSettings {
+    super::super::model::agent_settings(config)
+        .with_joiner_key(config.attr("joiner_key_wo").as_str())
 }

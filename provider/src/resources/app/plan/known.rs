@@ -6,7 +6,7 @@ use domain::app::rollout::resize::can_keep_workload;
 use domain::app::spec::AppSpec;
 use domain::app::spec::place::Place;
 use domain::service::Port;
-use tfplugin::{Diagnostic, Value};
+use tfplugin::Value;
 
 use super::super::private::Private;
 use super::super::state;
@@ -71,19 +71,6 @@ pub(super) fn keeps_endpoints(spec: &AppSpec, seen: &Private, applied: Option<&A
         && seen.spec.as_ref().is_some_and(is_same)
         && !observation.is_misrouted
         && observation.places(spec.replicas).all(runs)
-}
-
-/// Warns if a workload stays on a different member than `placement.member`.
-pub(super) fn placement_warning(spec: &AppSpec, seen: &Private) -> Option<Diagnostic> {
-    let (member, hash) = (spec.member()?, spec.hash());
-    let mut workloads = seen.observation.workloads.iter();
-    let staying = workloads
-        .find(|one| one.spec == hash && one.member.as_ref().is_some_and(|other| other != member))?;
-    let warning = Diagnostic::warning(format!(
-        "Workload {} stays where it is",
-        staying.name_and_member()
-    ));
-    Some(warning.detail(format!("`placement.member` applies to new workloads. The app's next upgrade creates its workloads on member {member}.")).at("placement"))
 }
 
 /// Returns the entries of `rollout_steps` that change the service.

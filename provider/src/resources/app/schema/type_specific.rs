@@ -65,7 +65,7 @@ pub(super) fn secrets() -> [Attribute; 4] {
     ]
 }
 
-pub(super) fn builtin_type_attributes() -> [Attribute; 6] {
+pub(super) fn builtin_type_attributes() -> [Attribute; 4] {
     [
         Attribute::single(
             "alloy",
@@ -107,15 +107,6 @@ pub(super) fn builtin_type_attributes() -> [Attribute; 6] {
             "The path of the Incus socket on the members, if it is neither `/var/lib/incus/unix.socket` nor \
              `/run/incus/unix.socket`; type `agent` only.",
         ),
-        Attribute::string("joiner_key_wo")
-            .optional()
-            .write_only()
-            .describe("Has no effect. An app of type `agent` accepts this key but never stores or uses it. To join \
-                machines to the cluster, use `homelab_cluster_member`."),
-        Attribute::number("joiner_key_wo_version")
-            .optional()
-            .validate(validate_whole)
-            .describe("The version of `joiner_key_wo`: raise this number when the key changes."),
     ]
 }
 
@@ -126,8 +117,12 @@ pub(super) fn placement() -> Attribute {
             .optional()
             .describe("The cluster group whose members run the workloads. In a project with limits or restrictions, an evacuation may move a workload out of the group."),
         Attribute::string("member").optional().describe(
-            "The member on which new workloads are created. Changing this attribute doesn't start a rollout. The \
-             provider refuses the change if the app has volumes.",
+            "The member that runs the workloads. If you change it, the apply moves the app there with its volumes. \
+             After `homelabctl move`, the app stays on its new member until this value changes.",
+        ),
+        Attribute::bool("allow_stop").optional().describe(
+            "Whether a move may stop the app briefly. An exclusive app needs this for a change of `member`, and to \
+             leave a member that is evacuated or removed.",
         )],
     )
     .optional()

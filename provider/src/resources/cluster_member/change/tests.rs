@@ -18,7 +18,7 @@ fn a_success_returns_what_was_planned() {
     planned.set_attr("location", Value::Unknown);
     planned.set_attr("status", Value::Unknown);
     planned.set_attr("architecture", "x86_64");
-    let applied = final_state(planned, &spec, &view);
+    let applied = final_state(planned, &spec, &view, None);
     assert!(!applied.diagnostics.has_errors());
     assert_eq!(
         applied.state.attr("location").as_str(),

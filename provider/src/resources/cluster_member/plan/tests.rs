@@ -144,14 +144,14 @@ fn null_missing_is_unknown_while_inputs_are_unknown() {
 /// After a failed update or an interrupted removal, the plan shows an update even if the configuration is unchanged.
 #[test]
 fn unfinished_change_plans_an_update() {
-    let private = private::encode(&reconcile::member::ClusterSnapshot::default(), true);
+    let private = private::encode(&reconcile::member::ClusterSnapshot::default(), true, None);
     let plan = planned_with(config(), applied(), private);
     assert!(is_change(&plan.state));
     assert_eq!(plan.state.attr("owner").as_str(), Some("me"));
     let plan = planned_with(
         Value::Null,
         applied(),
-        private::encode(&reconcile::member::ClusterSnapshot::default(), true),
+        private::encode(&reconcile::member::ClusterSnapshot::default(), true, None),
     );
     assert!(plan.state.is_null());
 }

@@ -131,6 +131,9 @@ impl Pass<'_> {
                 })
             };
         }
+        if let Some(relocation) = before.and_then(|before| self.relocation(before)) {
+            return Ok(Some(relocation.to.clone()));
+        }
         // If the app has a service, recreate a deleted workload on its previous member, because clients connect to that
         // member's address.
         let has_service = self.spec.service.is_some();

@@ -104,8 +104,13 @@ pub(super) fn read_placement(
     let placement = Placement {
         group: group?,
         member: member?,
+        moved_from: None,
+        allow_stop: placement
+            .allow_stop
+            .optional(|flag| Some(*flag))?
+            .unwrap_or_default(),
     };
-    Some((placement.group.is_some() || placement.member.is_some()).then_some(placement))
+    Some((placement != Placement::default()).then_some(placement))
 }
 
 /// Reads `live_migration`, which needs a virtual machine without local volumes.

@@ -27,8 +27,8 @@ pub(super) fn read(
         } else if replicas.is_some_and(|replicas| replicas != Replicas::Count(1)) {
             refuse("replicas", "An app in a stack must have exactly one replica", "All apps of a stack run on one member. Set `replicas = 1`, or remove `stack`.");
         }
-        if declared.placement.known().is_some_and(|one| one.group.is_set() || one.member.is_set()) {
-            refuse("placement", "An app in a stack can't have a placement", "The app runs on its stack's member. Set `member` in the `homelab_stack` instead.");
+        if declared.placement.known().is_some_and(|one| one.group.is_set() || one.member.is_set() || one.allow_stop.is_set()) {
+            refuse("placement", "An app in a stack can't have a placement", "The app runs on its stack's member. Set `member` and `allow_stop` in the `homelab_stack` instead.");
         }
         if declared.is_vm() {
             refuse("stack", "A virtual machine can't be in a stack", "Incus can't write /etc/hosts into a stopped virtual machine. Remove `stack`, and reach other apps through `service`.");

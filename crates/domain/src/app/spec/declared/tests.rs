@@ -281,6 +281,7 @@ fn reports_all_issues_at_once() {
 #[test]
 fn unknown_values_cause_no_issues() {
     let unknown = Declared {
+        agent_settings: Default::default(),
         service: Given::Unknown,
         name: Given::Unknown,
         r#type: Given::Unknown,
@@ -300,8 +301,7 @@ fn unknown_values_cause_no_issues() {
         alloy: Given::Unknown,
         primary: Given::Unknown,
         socket: Given::Unknown,
-        joiner_key: Given::Unknown,
-        joiner_key_version: Given::Unknown,
+
         files: Given::Unknown,
         mounts: Given::Unknown,
         stack: Given::Unknown,

@@ -235,27 +235,22 @@ pub(super) fn read_primary(
     issues: &mut Vec<Issue>,
 ) -> Option<Option<String>> {
     let is_agent = r#type == Some(AppType::Agent);
-    let key = &declared.joiner_key;
+    let settings = &declared.agent_settings;
     let of_key = secrets::version(
-        key.is_set(),
-        &declared.joiner_key_version,
+        settings.joiner_key.is_set(),
+        &settings.joiner_key_version,
         "joiner_key_wo",
         "joiner_key_wo_version",
         issues,
     );
     if r#type.is_some() && !is_agent {
-        for (name, is_set) in [
-            ("primary", declared.primary.is_set()),
-            ("joiner_key_wo", key.is_set()),
-            (
-                "joiner_key_wo_version",
-                declared.joiner_key_version.is_set(),
-            ),
-        ] {
-            if is_set {
-                issues.push(wrong_app_type(name, AppType::Agent));
-            }
-        }
+        let primary = declared.primary.is_set().then_some("primary");
+        issues.extend(
+            primary
+                .into_iter()
+                .chain(settings.names())
+                .map(|name| wrong_app_type(name, AppType::Agent)),
+        );
     }
     of_key?;
     match &declared.primary {

@@ -15,12 +15,12 @@ const ZONES: &str = include_str!("zones.txt");
 
 pub(super) fn check(time: &DeclaredTime, issues: &mut Vec<Issue>) {
     if let Given::Known(zone) = &time.timezone
-        && !ZONES.lines().any(|known| known == zone)
+        && let Some(advice) = zone_advice(zone)
     {
         issues.push(Issue::new(
             attribute_path(&["time", "timezone"]),
             "IncusOS does not know the time zone",
-            format!("The time zone is {}. {}", quoted(zone), suggest_zone(zone)),
+            format!("The time zone is {}. {advice}", quoted(zone)),
         ));
     }
     let servers = time.ntp_servers.known().into_iter().flatten();
@@ -41,6 +41,11 @@ pub(super) fn check(time: &DeclaredTime, issues: &mut Vec<Issue>) {
             ),
         ));
     }
+}
+
+/// Returns what to write instead of `zone`, or `None` if it is a known zone.
+pub(crate) fn zone_advice(zone: &str) -> Option<String> {
+    (!ZONES.lines().any(|known| known == zone)).then(|| suggest_zone(zone))
 }
 
 /// Suggests a known time zone that differs from `zone` only in case or punctuation, or that names the same city.

@@ -61,3 +61,8 @@ impl Proxy {
         })
     }
 }
+
+/// Renders a proxy for the API of IncusOS. Returns `None` if a value is unknown.
+pub(crate) fn proxy_json(declared: &DeclaredProxy) -> Option<serde_json::Value> {
+    serde_json::to_value(Proxy::of(declared)?).ok()
+}

@@ -55,3 +55,8 @@ fn window(declared: &DeclaredWindow) -> Option<Window> {
         end_minute: if_known(&declared.end_minute)?.copied().unwrap_or(0),
     })
 }
+
+/// Renders a window for the API of IncusOS. Returns `None` if a value is unknown.
+pub(crate) fn window_json(declared: &DeclaredWindow) -> Option<serde_json::Value> {
+    serde_json::to_value(window(declared)?).ok()
+}

@@ -23,7 +23,7 @@ pub(super) async fn start(fence: &Fence<'_>, name: &str) -> Result<(), Error> {
 }
 
 /// Stops a workload, by force after `grace`. Treats a workload that is down already as success.
-pub(super) async fn stop(
+pub(crate) async fn stop(
     fence: &Fence<'_>,
     name: &str,
     grace: Duration,

@@ -173,6 +173,7 @@ fn lanes(steps: &[Step], observation: &Observation) -> Vec<Vec<Step>> {
         | Step::ReleaseAddresses { place, .. }
         | Step::DetachVolumes { place, .. }
         | Step::Start { place, .. }
+        | Step::Migrate { place, .. }
         | Step::Delete { place, .. } => Some(place.clone()),
         Step::DeleteVolume(volume) => Some(volume.place.clone()),
         Step::Forward { .. } => None,

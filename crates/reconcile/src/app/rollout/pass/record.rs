@@ -30,6 +30,9 @@ impl Passes<'_, '_> {
             // A repair keeps the failure of the last rollout in the record.
             work.failure.clone_from(&rollout.found.work.failure);
         }
+        if !steps.is_empty() || work.failure != rollout.work.failure {
+            work.record_decision(&self.inputs(observation), steps, &rollout.context.author());
+        }
         // The workloads' UUIDs alone aren't worth a write, so add them only if the record will be written anyway.
         if *work != rollout.work || steps.iter().any(Step::needs_record) {
             work.record_uuids(observation);

@@ -26,6 +26,7 @@ fn per_node_excludes_placement() {
     let spec = declared.spec().expect("a sound declaration");
     assert_eq!(spec.replicas, Replicas::PerNode);
     declared.placement = Given::Known(DeclaredPlacement {
+        allow_stop: Given::Absent,
         group: known("fast"),
         member: Given::Absent,
     });

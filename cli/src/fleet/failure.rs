@@ -1,0 +1,121 @@
+//! `homelabctl what-if` and `fence-confirm`: the commands about a member's failure.
+
+use std::time::Duration;
+
+use clap::Args;
+use domain::recovery::{Fate, Outlook};
+use reconcile::context::Context;
+use reconcile::context::deadline::Deadline;
+use reconcile::observe::snapshot::{self, Snapshot};
+use reconcile::recovery;
+use serde_json::json;
+
+use super::connection::Connection;
+use super::{Result, text};
+
+#[derive(Args)]
+pub(crate) struct WhatIf {
+    /// The name of the member
+    member: String,
+    /// Print a JSON object
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+#[derive(Args)]
+pub(crate) struct FenceConfirm {
+    /// The name of the member
+    member: String,
+    /// Don't ask for the member's name
+    #[arg(long)]
+    yes: bool,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+pub(super) async fn what_if(args: WhatIf) -> Result<String> {
+    let (cluster, member) = (args.connection.cluster()?, &args.member);
+    let snapshot = snapshot::read_basic(&cluster).await?;
+    check_member(&snapshot, member)?;
+    let view = snapshot.view(&cluster.project);
+    let outlook = Outlook::of(&view, member);
+    let next_step = view
+        .outages
+        .contains_key(member)
+        .then(|| domain::recovery::next_step(&view, member));
+    if args.json {
+        let workloads = outlook.workloads.iter().map(
+            |(app, name, fate)| json!({ "app": app, "instance": name, "fate": fate.to_string() }),
+        );
+        return Ok(serde_json::to_string_pretty(&json!({
+            "member": member,
+            "keeps_quorum": outlook.keeps_quorum,
+            "next_step": next_step,
+            "workloads": Vec::from_iter(workloads),
+        }))?);
+    }
+    let quorum = if outlook.keeps_quorum {
+        format!("Without {member}, the cluster keeps its quorum.")
+    } else {
+        format!(
+            "Without {member}, the cluster has no quorum. Workloads on other members keep running, but Incus accepts no changes."
+        )
+    };
+    let fates = outlook
+        .workloads
+        .iter()
+        .map(|(_, name, fate)| format!("  {name} {fate}"));
+    Ok(text::wrap(
+        [quorum].into_iter().chain(fates).chain(next_step),
+    ))
+}
+
+pub(super) async fn confirm(args: FenceConfirm) -> Result<String> {
+    let (cluster, member) = (args.connection.cluster()?, &args.member);
+    let snapshot = snapshot::read_basic(&cluster).await?;
+    check_member(&snapshot, member)?;
+    recovery::check(&snapshot, member, recovery::answers).await?;
+    let mut lines = vec![format!(
+        "Confirm only if you have seen that {member} is off. If it runs, an app may run twice and damage its data."
+    )];
+    for (_, name, fate) in Outlook::of(&snapshot.view(&cluster.project), member).workloads {
+        match fate {
+            Fate::RestartsWhenFenced(to) => lines.push(format!("  {name} {}", Fate::Restarts(to))),
+            Fate::Restarts(_) | Fate::Waits(_) => lines.push(format!("  {name} {fate}")),
+            Fate::Stays(_) | Fate::StopsWithMember => {}
+        }
+    }
+    text::print(lines)?;
+    text::confirm(member, args.yes)?;
+    let deadline = Deadline::new(Default::default(), Duration::MAX);
+    recovery::confirm(
+        &Context::new(&cluster, &deadline),
+        member,
+        recovery::answers,
+    )
+    .await?;
+    Ok(format!(
+        "Member {member} is fenced. `homelabctl status` shows the recovery."
+    ))
+}
+
+/// Fails unless the cluster has this member.
+pub(super) fn check_member(snapshot: &Snapshot, member: &str) -> Result<()> {
+    let names: Vec<&str> = snapshot
+        .listing
+        .members
+        .iter()
+        .map(|one| one.name.as_str())
+        .collect();
+    match names.as_slice() {
+        [] => Err("this server is not in a cluster, so it has no members".into()),
+        names if names.contains(&member) => Ok(()),
+        names => Err(format!(
+            "the cluster has no member {member:?}. Its members are: {}",
+            names.join(", ")
+        )
+        .into()),
+    }
+}

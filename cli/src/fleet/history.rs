@@ -1,0 +1,64 @@
+//! `homelabctl history`: lists the latest changes of the fleet.
+
+use clap::Args;
+use domain::store::history::Event;
+use domain::value::moment::Moment;
+use reconcile::context::clock;
+use reconcile::store;
+use serde_json::json;
+
+use super::connection::Connection;
+use super::{Result, check_known, text};
+
+#[derive(Args)]
+pub(crate) struct History {
+    /// List only the changes of this app and of its stack
+    app: Option<String>,
+    /// Print a JSON list
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+pub(super) async fn run(args: History) -> Result<String> {
+    let cluster = args.connection.cluster()?;
+    let fleet = store::read_fleet(&cluster).await?;
+    if args.app.is_some() || fleet.history.is_empty() {
+        check_known(&cluster, &fleet, args.app.as_deref())?;
+    }
+    let events = fleet.events(args.app.as_deref());
+    if args.json {
+        let object = |event: &&Event| {
+            json!({
+                "time": clock::rfc3339(event.at),
+                "kind": event.kind,
+                "subject": event.subject,
+                "text": event.text,
+                "reason": event.reason,
+                "by": event.by,
+            })
+        };
+        return Ok(serde_json::to_string_pretty(&Vec::from_iter(
+            events.iter().map(object),
+        ))?);
+    }
+    if events.is_empty() {
+        return Ok("No change is on record.".to_owned());
+    }
+    Ok(text::wrap(events.into_iter().flat_map(lines)))
+}
+
+fn lines(event: &Event) -> [String; 2] {
+    let second = Moment(event.at.0 / 1000 * 1000);
+    let reason = event.reason.iter().map(|reason| format!(" ({reason})"));
+    [
+        format!(
+            "{} {}, by {}",
+            clock::rfc3339(second),
+            event.subject,
+            event.by
+        ),
+        format!("  {}{}", event.text, reason.collect::<String>()),
+    ]
+}

@@ -1,0 +1,102 @@
+//! `homelabctl move`: prints the dry run of a move, asks, and makes the move.
+
+use super::connection::Connection;
+use super::{Result, interruptible, text};
+use clap::Args;
+use domain::moves::{Request, Unit};
+use reconcile::moves;
+
+#[derive(Args)]
+pub(crate) struct Move {
+    /// The name of the app, or with --stack of the stack
+    name: String,
+    /// The member that it moves to
+    member: String,
+    /// Move a stack with all its apps
+    #[arg(long, conflicts_with = "replica")]
+    stack: bool,
+    /// Move only this replica: its number, counted from 0
+    #[arg(long, value_name = "REPLICA")]
+    replica: Option<String>,
+    /// Allow the brief stop that an exclusive app or a stack needs, also without `allow_stop` in its declaration
+    #[arg(long)]
+    allow_stop: bool,
+    /// Only print what the move would do
+    #[arg(long)]
+    dry_run: bool,
+    /// Don't ask for the name
+    #[arg(long)]
+    yes: bool,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+pub(super) async fn run(args: Move) -> Result<String> {
+    let cluster = args.connection.cluster()?;
+    let unit = if args.stack {
+        Unit::Stack(args.name)
+    } else {
+        Unit::App(args.name)
+    };
+    let fleet = reconcile::store::read_fleet(&cluster).await?;
+    let request = Request {
+        allow_stop: args.allow_stop || unit.allows_stop(&fleet),
+        unit,
+        to: args.member,
+        from: None,
+        replica: args.replica,
+        reason: "`homelabctl move`".to_owned(),
+    };
+    let Request { unit, to, .. } = &request;
+    if let Some((_, unfinished)) = fleet
+        .moves
+        .get(unit)
+        .filter(|(_, record)| record.owns_apps())
+    {
+        text::print([format!(
+            "An earlier move is unfinished: {}. This command ends that move first.",
+            unfinished.activity()
+        )])?;
+    } else {
+        let (plan, site) = moves::dry_run(&cluster, &request).await?;
+        let is_known = !site.apps.is_empty() || args.stack && fleet.stack(unit.name()).is_some();
+        if is_known && plan.workloads.is_empty() && plan.first_source(&site).is_none() {
+            return match &request.replica {
+                Some(key)
+                    if !site
+                        .apps
+                        .iter()
+                        .flat_map(|(_, seen)| &seen.workloads)
+                        .any(|one| one.place.key() == *key) =>
+                {
+                    Err(format!("{unit} has no workload for replica {key:?}").into())
+                }
+                _ => Ok(format!("Nothing of {unit} is on another member than {to}.")),
+            };
+        }
+        let problems = plan.issues.iter().flat_map(|issue| {
+            [
+                String::new(),
+                format!("Problem: {}.", issue.summary),
+                format!("  {}", issue.detail),
+            ]
+        });
+        text::print(plan.describe().into_iter().chain(problems))?;
+        if !plan.issues.is_empty() {
+            return Err(format!("{unit} can't move to {to}. Nothing was changed").into());
+        }
+    }
+    if args.dry_run {
+        return Ok("This was a dry run. Nothing was changed.".to_owned());
+    }
+    text::confirm(unit.name(), args.yes)?;
+    let on_progress = |activity: &str| drop(text::print([format!("{activity}.")]));
+    moves::run(
+        &interruptible(&cluster, moves::TIMEOUT),
+        &request,
+        &on_progress,
+    )
+    .await
+    .map_err(|error| error.describe())?;
+    Ok(format!("The {unit} has moved to {to}."))
+}

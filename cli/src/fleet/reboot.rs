@@ -1,0 +1,84 @@
+//! `homelabctl reboot`: reboots members one at a time.
+
+use core::time::Duration;
+
+use clap::Args;
+use domain::app::observation::Status;
+use reconcile::observe::snapshot::{self, Snapshot};
+use reconcile::reboot;
+
+use super::connection::Connection;
+use super::{Result, interruptible, text};
+
+#[derive(Args)]
+pub(crate) struct Reboot {
+    /// The members to reboot, in this order
+    #[arg(required_unless_present = "all", conflicts_with = "all")]
+    members: Vec<String>,
+    /// Reboot all members
+    #[arg(long)]
+    all: bool,
+    /// Only print what the reboot would do
+    #[arg(long)]
+    dry_run: bool,
+    /// Don't ask for a confirmation
+    #[arg(long)]
+    yes: bool,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+pub(super) async fn run(args: Reboot) -> Result<String> {
+    let cluster = args.connection.cluster()?;
+    let snapshot = snapshot::read(&cluster).await?;
+    let known = snapshot.listing.machine_names();
+    if let Some(unknown) = args.members.iter().find(|name| !known.contains(name)) {
+        return Err(format!(
+            "the cluster has no member {unknown:?}. Its members are: {}",
+            known.join(", ")
+        )
+        .into());
+    }
+    let members = if args.all { known } else { args.members };
+    reboot::check(&cluster, &snapshot)?;
+    let lines = members.iter().map(|member| {
+        match interrupted_apps(&snapshot, &cluster.project, member).as_slice() {
+            [] => format!("Reboot {member}."),
+            apps => format!(
+                "Reboot {member}. These apps run only there, and are down meanwhile: {}.",
+                apps.join(", ")
+            ),
+        }
+    });
+    text::print(lines)?;
+    if args.dry_run {
+        return Ok("This was a dry run. Nothing was changed.".to_owned());
+    }
+    text::confirm("reboot", args.yes)?;
+    let on_progress = |activity: &str| drop(text::print([format!("{activity}.")]));
+    reboot::run(
+        &interruptible(&cluster, Duration::MAX),
+        members.clone(),
+        &on_progress,
+    )
+    .await?;
+    Ok(format!(
+        "Rebooted {}. All apps are healthy.",
+        members.join(", ")
+    ))
+}
+
+/// Returns the apps whose running workloads are all on `member`.
+fn interrupted_apps(snapshot: &Snapshot, project: &str, member: &str) -> Vec<String> {
+    let view = snapshot.view(project);
+    let only_there = view.apps.iter().filter(|(_, seen)| {
+        let mut running = seen
+            .workloads
+            .iter()
+            .filter(|one| one.status == Status::Running)
+            .peekable();
+        running.peek().is_some()
+            && running.all(|one| one.member.as_deref().is_none_or(|name| name == member))
+    });
+    only_there.map(|(app, _)| (*app).to_owned()).collect()
+}

@@ -1,0 +1,70 @@
+//! Fits text to a terminal, and asks for confirmations.
+
+use super::Result;
+use std::io::{self, IsTerminal as _, Write as _};
+
+const WIDTH: usize = 80;
+
+/// Joins lines, and breaks the long ones between words. Strips control characters, which could be escape sequences.
+pub(super) fn wrap(lines: impl IntoIterator<Item = String>) -> String {
+    let mut wrapped = Vec::new();
+    for line in lines {
+        let line = line.replace(char::is_control, " ");
+        let indent = &line[..line.len() - line.trim_start().len()];
+        let mut current = indent.to_owned();
+        for word in line.split_whitespace() {
+            if current.len() > indent.len()
+                && current.chars().count() + word.chars().count() >= WIDTH
+            {
+                wrapped.push(core::mem::replace(&mut current, indent.to_owned()));
+            }
+            if current.len() > indent.len() {
+                current.push(' ');
+            }
+            current.push_str(word);
+        }
+        wrapped.push(current);
+    }
+    wrapped.join("\n")
+}
+
+pub(super) fn print(lines: impl IntoIterator<Item = String>) -> Result<()> {
+    Ok(writeln!(io::stdout(), "{}", wrap(lines))?)
+}
+
+/// Fails unless the user types `name`, or has passed `--yes`.
+pub(super) fn confirm(name: &str, has_yes: bool) -> Result<()> {
+    if has_yes {
+        return Ok(());
+    }
+    write!(io::stderr(), "Type {name} to continue: ")?;
+    let mut answer = String::new();
+    io::stdin().read_line(&mut answer)?;
+    match answer.trim() {
+        typed if typed == name => Ok(()),
+        "" if !io::stdin().is_terminal() => {
+            Err("nothing was changed. In a script, pass --yes".into())
+        }
+        typed => Err(format!(
+            "nothing was changed, because you typed {typed:?} instead of {name:?}"
+        )
+        .into()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_lines_keep_their_indent_and_lose_their_control_characters() {
+        let text = wrap([format!("  \x1b[2J{}", "word ".repeat(30))]);
+        assert_eq!(text.lines().count(), 2);
+        assert!(
+            text.lines()
+                .all(|line| line.starts_with("  ") && line.len() <= WIDTH),
+            "{text}"
+        );
+        assert!(!text.contains('\x1b'));
+    }
+}

@@ -1,0 +1,105 @@
+//! Chooses the acting agent's jobs that belong to no single app: moves, joins, reboots and the history.
+
+use std::collections::BTreeMap;
+
+use super::order::{Order, Task};
+use super::schedule::{JobKey, Version};
+use super::{Agent, FleetView};
+use crate::agent::settings::AgentSettings;
+use crate::app::rollout::policy::Limits;
+use crate::member::document::MemberEntry;
+use crate::member::pending::JoinRecord;
+use crate::reboot::may_begin_by_itself;
+use crate::store::run::HEARTBEAT_TIMEOUT;
+
+impl Agent {
+    pub(super) fn task_orders(
+        &mut self,
+        view: &FleetView<'_>,
+        limits: &Limits,
+    ) -> BTreeMap<JobKey, Order> {
+        let mut tasks = Vec::new();
+        for (unit, (_, record)) in &view.fleet.moves {
+            let is_free =
+                record.project == view.project && self.has_ended(view, record.run.as_ref());
+            tasks.push((
+                JobKey::Move(unit.clone()),
+                String::new(),
+                is_free.then(|| Task::Move { unit: unit.clone() }),
+            ));
+        }
+        for (member, entry) in view.fleet.pending_members() {
+            let Some(settings) = view
+                .fleet
+                .agent_settings()
+                .filter(|settings| settings.joiner.is_some())
+            else {
+                break;
+            };
+            let join = PendingJoin {
+                member: member.clone(),
+                entry: entry.clone(),
+                record: entry.current(view.fleet.joins.get(member)).cloned(),
+                settings: settings.clone(),
+            };
+            let version = format!(
+                "{} {:?} {}",
+                entry.revision, settings.joiner, settings.discover
+            );
+            tasks.push((
+                JobKey::Join(member.clone()),
+                version,
+                Some(Task::Join(Box::new(join))),
+            ));
+        }
+        tasks.push((JobKey::Reboot, String::new(), self.reboot_task(view)));
+        tasks.push((
+            JobKey::Updates,
+            String::new(),
+            (view.fleet.reboot.is_none() && may_begin_by_itself(view)).then_some(Task::BeginReboot),
+        ));
+        let events = self.member_events(view, limits);
+        tasks.push((
+            JobKey::History,
+            String::new(),
+            (!events.is_empty()).then_some(Task::Log { events }),
+        ));
+        let order = |(key, version, task): (JobKey, String, Option<Task>)| {
+            let order = Order {
+                limits: limits.clone(),
+                ..self.order(&key, Version(version), task)
+            };
+            (key, order)
+        };
+        tasks.into_iter().map(order).collect()
+    }
+
+    fn reboot_task(&mut self, view: &FleetView<'_>) -> Option<Task> {
+        let (_, record) = view.fleet.reboot.as_ref()?;
+        let is_due = record.project == view.project
+            && !record.blocks_next_round(view.now)
+            && self.has_ended(view, record.run.as_ref());
+        is_due.then_some(Task::ContinueReboot)
+    }
+
+    /// Whether the person's process with the id `run` has ended. `None` stands for the agent.
+    fn has_ended(&mut self, view: &FleetView<'_>, run: Option<&String>) -> bool {
+        run.is_none_or(|run| {
+            let counter = view.fleet.runs.get(run).map(|run| run.counter);
+            self.timers.has_lasted(
+                format!("the task of {run} is at {counter:?}"),
+                HEARTBEAT_TIMEOUT,
+            )
+        })
+    }
+}
+
+/// What the agent needs to join one machine.
+#[derive(Debug, Clone)]
+pub struct PendingJoin {
+    pub member: String,
+    pub entry: MemberEntry,
+    /// The progress that this agent or an earlier one has stored.
+    pub record: Option<JoinRecord>,
+    pub settings: AgentSettings,
+}

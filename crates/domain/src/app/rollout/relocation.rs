@@ -1,0 +1,69 @@
+//! Moves workloads that have no local data, as a part of a rollout. A workload that must leave its member counts as
+//! outdated, so the next generation replaces it on the other member. `crate::moves` handles local data.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::Inputs;
+use crate::app::observation::Workload;
+use crate::store::rollout_record::RolloutRecord;
+use crate::store::{AppRecord, Progress};
+
+/// The workloads that must leave their member, by instance name.
+pub type Relocations = BTreeMap<String, Relocation>;
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Relocation {
+    pub to: String,
+    /// The reason, for the history.
+    pub reason: String,
+}
+
+impl Relocation {
+    /// Returns the relocations that bring `workloads` to the member `to`.
+    pub fn of_all<'a>(
+        workloads: impl IntoIterator<Item = &'a Workload>,
+        to: &str,
+        reason: &str,
+    ) -> Relocations {
+        let relocation = || Self {
+            to: to.to_owned(),
+            reason: reason.to_owned(),
+        };
+        workloads
+            .into_iter()
+            .map(|one| (one.name.clone(), relocation()))
+            .collect()
+    }
+}
+
+impl<'a> Inputs<'a> {
+    /// Returns where a workload must go. A member that no longer takes workloads cancels the relocation.
+    pub(crate) fn relocation(&self, workload: &Workload) -> Option<&'a Relocation> {
+        let relocation = self.work.relocations.get(&workload.name)?;
+        let is_there = workload.member.as_ref() == Some(&relocation.to);
+        (!is_there && !self.only_repairs() && self.is_open(&relocation.to)).then_some(relocation)
+    }
+}
+
+impl AppRecord {
+    /// Returns the rollout record from which a process continues with the highest revision.
+    pub fn current_work(&self) -> RolloutRecord {
+        self.continued(self.work.clone())
+    }
+
+    /// Makes `work` a record of the highest revision. Until that revision is rolled out, its relocations apply.
+    pub fn continued(&self, mut work: RolloutRecord) -> RolloutRecord {
+        if self.progress() != Progress::Done || work.revision != self.revision() {
+            let unfinished = self
+                .resume_info()
+                .filter(|_| self.progress() != Progress::Done);
+            work.relocations = unfinished
+                .map(|info| info.relocations.clone())
+                .unwrap_or_default();
+        }
+        work.revision = self.revision();
+        work
+    }
+}

@@ -1,0 +1,105 @@
+//! Decides how an app or a stack moves to another member.
+//!
+//! A workload without local data moves in a rollout (`app::rollout::relocation`). Local volumes and stacks need the
+//! phases of a [`MoveRecord`]. [`Plan`] says which applies, and why a move can't work.
+
+mod check;
+mod lock;
+mod pin;
+mod plan;
+mod record;
+mod volumes;
+
+use core::fmt;
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use crate::app::spec::AppSpec;
+use crate::store::{AppRecord, Fleet, Progress};
+
+pub(crate) use check::ties;
+pub use check::{PoolSpace, check_space};
+pub use pin::kept_member_warning;
+pub use plan::{Method, Plan, Request, Site};
+pub use record::{MoveRecord, Next, Outcome, Phase};
+pub use volumes::Rename;
+
+/// What moves as a whole.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Unit {
+    App(String),
+    Stack(String),
+}
+
+impl Unit {
+    pub fn name(&self) -> &str {
+        let (Self::App(name) | Self::Stack(name)) = self;
+        name
+    }
+
+    /// Returns a name such as `app-db`, for profiles and config keys.
+    pub fn key(&self) -> String {
+        self.to_string().replace(' ', "-")
+    }
+
+    /// Returns the unit's apps in the order of their creation, which has respected the dependencies between them.
+    pub fn apps(&self, fleet: &Fleet) -> Vec<String> {
+        let mut apps: Vec<(&str, &AppRecord)> = match self {
+            Self::App(name) => {
+                Vec::from_iter(fleet.apps.get(name).map(|record| (name.as_str(), record)))
+            }
+            Self::Stack(name) => fleet.apps_of(name).collect(),
+        };
+        apps.retain(|(_, record)| record.progress() != Progress::Gone);
+        apps.sort_by_key(|(_, record)| record.entry.as_ref().and_then(|entry| entry.created));
+        apps.into_iter().map(|(name, _)| name.to_owned()).collect()
+    }
+
+    /// Returns the unit that an app moves with.
+    pub fn of(spec: &AppSpec) -> Self {
+        spec.stack
+            .clone()
+            .map_or_else(|| Self::App(spec.name.clone()), Self::Stack)
+    }
+
+    /// Returns the units that only a move of data takes off their member, and that allow its stop.
+    pub fn with_data(fleet: &Fleet) -> BTreeSet<Self> {
+        let specs = fleet
+            .apps
+            .values()
+            .filter(|record| !record.is_destroyed())
+            .filter_map(AppRecord::spec);
+        let apps = specs
+            .filter(|spec| Method::of(spec) == Method::Copy)
+            .map(Self::of);
+        apps.chain(fleet.stacks.keys().cloned().map(Self::Stack))
+            .filter(|unit| unit.allows_stop(fleet))
+            .collect()
+    }
+
+    /// Whether the declaration allows a move to stop the unit.
+    pub fn allows_stop(&self, fleet: &Fleet) -> bool {
+        match self {
+            Self::App(name) => fleet
+                .apps
+                .get(name)
+                .and_then(AppRecord::spec)
+                .is_some_and(AppSpec::allows_stop),
+            Self::Stack(name) => fleet
+                .stack(name)
+                .and_then(|entry| entry.spec.as_ref())
+                .is_some_and(|spec| spec.allow_stop),
+        }
+    }
+}
+
+impl fmt::Display for Unit {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::App(name) => write!(formatter, "app {name}"),
+            Self::Stack(name) => write!(formatter, "stack {name}"),
+        }
+    }
+}

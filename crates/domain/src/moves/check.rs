@@ -1,0 +1,297 @@
+//! Finds every reason why a move can't work, before anything stops.
+
+use std::collections::BTreeSet;
+
+use super::{Method, Plan, Site, Unit};
+use crate::app::observation::{Member, MemberStatus, Observation};
+use crate::app::preflight::{is_passthrough, occupied_members};
+use crate::app::rollout::placement::supports_architecture;
+use crate::app::spec::{AppSpec, Replicas};
+use crate::store::Progress;
+use crate::value::issue::{Issue, attribute};
+use crate::volume_copy::{StoredVolume, is_copy_on_write};
+
+/// A pool without copy-on-write needs room for this many times the data: the copy, four snapshots and the clone.
+const FULL_COPIES: u64 = 6;
+
+impl Plan {
+    /// Returns a reason against this move.
+    pub fn refusal(&self, summary: impl Into<String>, detail: impl Into<String>) -> Issue {
+        let path = match self.request.unit {
+            Unit::App(_) => "placement",
+            Unit::Stack(_) => "member",
+        };
+        Issue::new(attribute(path), summary, detail)
+    }
+}
+
+pub(super) fn all(plan: &Plan, site: &Site) -> Vec<Issue> {
+    let mut found = Vec::new();
+    let (unit, to) = (&plan.request.unit, &plan.request.to);
+    match site.members.iter().find(|member| member.name == *to) {
+        Some(target) => {
+            members(plan, site, target, &mut found);
+            site.specs()
+                .for_each(|(spec, seen)| app(plan, site, (spec, seen), target, &mut found));
+        }
+        None => {
+            let names: Vec<&str> = site
+                .members
+                .iter()
+                .map(|member| member.name.as_str())
+                .collect();
+            found.push((
+                format!("The member {to:?} does not exist"),
+                format!("The members are: {}.", names.join(", ")),
+            ));
+        }
+    }
+    entries(plan, site, &mut found);
+    volumes(plan, site, &mut found);
+    if plan.method.stops() && !plan.request.allow_stop {
+        let attribute = if matches!(unit, Unit::App(_)) {
+            "placement.allow_stop"
+        } else {
+            "allow_stop"
+        };
+        found.push((
+            format!("The move would stop {unit} briefly"),
+            format!("To allow that, set `{attribute} = true`, or pass --allow-stop to `homelabctl move`."),
+        ));
+    }
+    found.dedup();
+    found
+        .into_iter()
+        .map(|(summary, detail)| plan.refusal(summary, detail))
+        .collect()
+}
+
+/// Summaries and details of issues.
+type Found = Vec<(String, String)>;
+
+fn members(plan: &Plan, site: &Site, target: &Member, found: &mut Found) {
+    let to = &target.name;
+    if target.status != MemberStatus::Online {
+        found.push((
+            format!("Member {to} is not online"),
+            "Bring the member back or restore it, or choose another member.".to_owned(),
+        ));
+    }
+    let of_volumes = plan.volumes.iter().map(|(_, volume)| &volume.member);
+    let sources: BTreeSet<&String> = plan
+        .workloads
+        .iter()
+        .flat_map(|one| &one.member)
+        .chain(of_volumes)
+        .collect();
+    for source in site
+        .members
+        .iter()
+        .filter(|member| sources.contains(&member.name))
+    {
+        let from = &source.name;
+        let is_silent = plan
+            .workloads
+            .iter()
+            .any(|one| one.member.as_ref() == Some(from) && !one.status.is_reachable());
+        if source.status == MemberStatus::Offline || is_silent {
+            found.push((format!("Member {from} doesn't answer"), format!("A move needs both members. `homelabctl what-if {from}` shows what happens without one.")));
+        }
+        if !supports_architecture(&target.architecture, &source.architecture) {
+            found.push((
+                format!(
+                    "Member {to} has the architecture {}, and {from} has {}",
+                    target.architecture, source.architecture
+                ),
+                "The image may not run there. Choose a member with the same architecture."
+                    .to_owned(),
+            ));
+        }
+    }
+}
+
+fn app(
+    plan: &Plan,
+    site: &Site,
+    (spec, seen): (&AppSpec, &Observation),
+    target: &Member,
+    found: &mut Found,
+) {
+    let (name, to) = (&spec.name, &target.name);
+    let mut refuse = |summary: String, detail: &str| found.push((summary, detail.to_owned()));
+    if spec.replicas == Replicas::PerNode {
+        refuse(
+            format!("App {name} runs on every member"),
+            "A per-node app can't move.",
+        );
+    }
+    if let (Unit::App(_), Some(stack)) = (&plan.request.unit, &spec.stack) {
+        refuse(
+            format!("App {name} belongs to stack {stack}"),
+            &format!("Move the whole stack: `homelabctl move --stack {stack} {to}`."),
+        );
+    }
+    if plan.request.replica.is_some()
+        && spec.member().is_some()
+        && spec.replicas != Replicas::Count(1)
+    {
+        refuse(
+            format!("App {name} has all its replicas on one member"),
+            "Move all replicas, or remove `placement.member`.",
+        );
+    }
+    if let Some(group) = spec
+        .group()
+        .filter(|group| !target.groups.iter().any(|one| one == group))
+    {
+        refuse(
+            format!("Member {to} is not in the cluster group {group}"),
+            "Choose a member of that group, or change `placement.group`.",
+        );
+    }
+    if seen.forbidden.contains(to) {
+        refuse(
+            format!("The project may not use member {to}"),
+            "The member is in none of the project's `restricted.cluster.groups`.",
+        );
+    }
+    let has_own_there = seen
+        .workloads
+        .iter()
+        .any(|one| one.member.as_ref() == Some(to));
+    if !has_own_there && occupied_members(spec, &site.facts, seen).contains(to) {
+        refuse(
+            format!("Another instance on {to} uses a host port or an address of app {name}"),
+            "Choose another member.",
+        );
+    }
+    for tie in ties(spec) {
+        refuse(
+            format!("App {name} uses {tie} of its member"),
+            "A move copies only volumes. Remove the device first, or set `same_everywhere = true` on a folder that all members share.",
+        );
+    }
+    for workload in plan
+        .workloads
+        .iter()
+        .filter(|one| seen.protected.contains(&one.name) && plan.method != Method::Live)
+    {
+        refuse(
+            format!("Workload {} is protected against deletion", workload.name),
+            "A move replaces the workload. Unset `security.protection.delete`.",
+        );
+    }
+}
+
+/// Returns the folders and devices that tie an app's workloads to their member.
+pub(crate) fn ties(spec: &AppSpec) -> Vec<String> {
+    let folders = spec.mounts.values().filter(|mount| !mount.same_everywhere);
+    let devices = spec.workload.devices.iter().filter(|(_, device)| {
+        let text = |key: &str| device.get(key).map_or("", String::as_str);
+        match text("type") {
+            "disk" => {
+                !["", "tmpfs:", "cloud-init:config", "agent:config"].contains(&text("source"))
+            }
+            "gpu" | "pci" | "usb" | "tpm" | "unix-block" | "unix-char" | "unix-hotplug" => true,
+            _ => is_passthrough(device, spec.workload.kind),
+        }
+    });
+    let folders = folders.map(|mount| format!("the folder {}", mount.source));
+    folders
+        .chain(devices.map(|(name, _)| format!("the device {name}")))
+        .collect()
+}
+
+fn entries(plan: &Plan, site: &Site, found: &mut Found) {
+    for (app, _) in site.apps.iter().filter(|_| site.next.is_none()) {
+        found.extend(why_busy(app, site).map(|why| (format!("App {app} can't move now"), why)));
+    }
+    let is_known = match &plan.request.unit {
+        Unit::App(_) => !site.apps.is_empty(),
+        unit => site.stack(unit).is_some(),
+    };
+    if !is_known {
+        found.push((
+            format!("The fleet has no {}", plan.request.unit),
+            "`homelabctl status` lists the apps.".to_owned(),
+        ));
+    }
+}
+
+/// Returns why a move must not take an app over.
+pub(super) fn why_busy(app: &str, site: &Site) -> Option<String> {
+    let record = site.fleet.apps.get(app)?;
+    let advice = match record.admission_state(app).check(&site.facts.project) {
+        Err(refusal) => return Some(format!("The reason: {refusal}.")),
+        Ok(()) if record.progress() != Progress::Done => {
+            "Its last change is unfinished or has failed. Run `tofu apply` without the move first."
+        }
+        Ok(()) if record.resume_info().is_none() => {
+            "The first release of the provider has applied it. Apply any change to the app first."
+        }
+        Ok(()) => return None,
+    };
+    Some(advice.to_owned())
+}
+
+fn volumes(plan: &Plan, site: &Site, found: &mut Found) {
+    let is_own = |name: &&String| {
+        site.apps
+            .iter()
+            .any(|(_, seen)| seen.workload(name).is_some())
+    };
+    for (
+        _,
+        StoredVolume {
+            pool,
+            name,
+            member,
+            users,
+            ..
+        },
+    ) in &plan.volumes
+    {
+        if let Some(twin) = site
+            .volumes
+            .iter()
+            .find(|one| one.pool == *pool && one.name == *name && one.member != *member)
+        {
+            found.push((format!("Members {} and {} both have a volume {name}", member.min(&twin.member), member.max(&twin.member)),
+                format!("Rename the one that isn't in use: `incus storage volume rename {pool} {name} NEW-NAME --target MEMBER`."),
+            ));
+        }
+        for user in users.iter().filter(|user| !is_own(user)) {
+            found.push((
+                format!("Instance {user} uses volume {name} too"),
+                "Detach the volume from that instance.".to_owned(),
+            ));
+        }
+    }
+}
+
+/// The space in one pool of the new member, in bytes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PoolSpace {
+    pub pool: String,
+    pub driver: String,
+    pub free: u64,
+    /// The size of the data that moves, as far as Incus reports it.
+    pub data: u64,
+}
+
+pub fn check_space(plan: &Plan, space: &PoolSpace) -> Option<Issue> {
+    let needed = space
+        .data
+        .saturating_mul(if is_copy_on_write(&space.driver) {
+            1
+        } else {
+            FULL_COPIES
+        });
+    (needed > space.free).then(|| {
+        let PoolSpace { pool, driver, free, .. } = space;
+        plan.refusal(
+            format!("The pool {pool} on {} has too little space", plan.request.to),
+            format!("On a {driver} pool the move needs {} MiB, and {} MiB are free. Free some space, or choose another member.", needed >> 20, free >> 20),
+        )
+    })
+}

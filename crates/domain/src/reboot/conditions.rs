@@ -1,0 +1,75 @@
+//! Decides whether the fleet allows a reboot now.
+
+use crate::agent::FleetView;
+use crate::agent::report::{self, Finding};
+use crate::app::observation::MemberStatus;
+use crate::store::Progress;
+
+/// Returns every reason why no member may reboot now, each as a sentence without a full stop.
+pub fn obstacles(view: &FleetView<'_>) -> Vec<String> {
+    let fleet = view.fleet;
+    // A machine that has not joined yet runs nothing.
+    let joins: Vec<Finding> = fleet.join_findings().collect();
+    let problems = report::for_fleet(view, None)
+        .problems
+        .into_iter()
+        .filter(|problem| !joins.contains(problem));
+    let mut found: Vec<String> = problems.map(|problem| problem.summary).collect();
+    found.extend(
+        view.members
+            .iter()
+            .filter(|one| one.status == MemberStatus::Evacuated)
+            .map(|one| format!("Member {} is evacuated", one.name)),
+    );
+    found.extend(
+        view.members
+            .iter()
+            .filter(|one| {
+                fleet
+                    .members
+                    .get(&one.name)
+                    .is_some_and(|entry| entry.is_pending())
+            })
+            .map(|one| format!("Member {} is joining", one.name)),
+    );
+    found.extend(
+        fleet
+            .moves
+            .keys()
+            .map(|unit| format!("The {unit} is being moved")),
+    );
+    let changing = fleet.apps.iter().filter(|(_, record)| {
+        matches!(
+            record.progress(),
+            Progress::WithApply(_) | Progress::WithAgent
+        )
+    });
+    found.extend(changing.map(|(app, _)| format!("App {app} is being changed")));
+    found.extend(
+        view.reports
+            .iter()
+            .filter(|report| report.has_starting())
+            .map(|report| format!("A workload next to {} is still starting", report.agent)),
+    );
+    found
+}
+
+/// Whether the maintenance window is open, and no person has put an app on hold.
+pub(super) fn is_allowed(view: &FleetView<'_>) -> bool {
+    let window = view
+        .fleet
+        .agent_settings()
+        .and_then(|settings| settings.reboot_window.as_ref());
+    window
+        .zip(view.local_time)
+        .is_some_and(|(window, time)| window.is_open(time))
+        && view
+            .fleet
+            .holds
+            .values()
+            .all(|hold| hold.is_expired(view.now))
+}
+
+pub fn may_begin_by_itself(view: &FleetView<'_>) -> bool {
+    is_allowed(view) && obstacles(view).is_empty()
+}

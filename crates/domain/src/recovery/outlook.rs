@@ -1,0 +1,145 @@
+//! Predicts what the failure of one member means for each workload and for the cluster's database.
+
+use core::fmt;
+
+use crate::agent::FleetView;
+use crate::app::observation::{MemberStatus, Status, Workload};
+use crate::app::rollout::{Inputs, placement};
+use crate::app::spec::Strategy;
+use crate::member::{Voter, has_quorum};
+use crate::store::AppRecord;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Outlook {
+    /// Whether the database still has a quorum. Without one, Incus accepts no changes.
+    pub keeps_quorum: bool,
+    /// The app, the instance name and the fate of each workload.
+    pub workloads: Vec<(String, String, Fate)>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Fate {
+    /// The workload is on this other member.
+    Stays(String),
+    /// The workload belongs to a per-node app.
+    StopsWithMember,
+    Restarts(String),
+    RestartsWhenFenced(String),
+    /// The workload waits for its member, for this reason.
+    Waits(String),
+}
+
+impl fmt::Display for Fate {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Stays(member) => write!(formatter, "stays on {member}"),
+            Self::StopsWithMember => formatter.write_str("stops with its member"),
+            Self::Restarts(member) => write!(formatter, "restarts on {member}"),
+            Self::RestartsWhenFenced(member) => write!(
+                formatter,
+                "restarts on {member} after `homelabctl fence-confirm`"
+            ),
+            Self::Waits(reason) => write!(formatter, "waits: {reason}"),
+        }
+    }
+}
+
+impl Outlook {
+    /// Returns the outlook if `member` has failed, or fails now.
+    pub fn of(view: &FleetView<'_>, member: &str) -> Self {
+        Self {
+            keeps_quorum: keeps_quorum(view, member),
+            workloads: view
+                .apps
+                .keys()
+                .flat_map(|app| Self::of_app(view, app, member))
+                .collect(),
+        }
+    }
+
+    pub(super) fn of_app(
+        view: &FleetView<'_>,
+        app: &str,
+        member: &str,
+    ) -> Vec<(String, String, Fate)> {
+        let record = view
+            .fleet
+            .apps
+            .get(app)
+            .filter(|record| !record.is_destroyed());
+        let (Some(record), Some(spec), Some(seen)) =
+            (record, record.and_then(AppRecord::spec), view.apps.get(app))
+        else {
+            return Vec::new();
+        };
+        let mut after = seen.clone();
+        for failed in after.members.iter_mut().filter(|one| one.name == member) {
+            failed.status = MemberStatus::Offline;
+            after.architecture = Some(failed.architecture.clone());
+        }
+        let mut fates = Vec::new();
+        for (index, workload) in seen.workloads.iter().enumerate() {
+            let is_replaced = || {
+                seen.workloads
+                    .iter()
+                    .any(|one| one.place == workload.place && one.generation > workload.generation)
+            };
+            let fate = match &workload.member {
+                Some(other) if other != member => Fate::Stays(other.clone()),
+                _ if is_replaced() => continue,
+                _ => fate(
+                    view,
+                    &Inputs::new(spec, &after, &record.work, view.now),
+                    workload,
+                ),
+            };
+            // Count the workload on its next member, as the placement of the next replica will.
+            if let Fate::Restarts(to) | Fate::RestartsWhenFenced(to) = &fate {
+                let moved = &mut after.workloads[index];
+                (moved.member, moved.status) = (Some(to.clone()), Status::Running);
+            }
+            fates.push((app.to_owned(), workload.name.clone(), fate));
+        }
+        fates
+    }
+}
+
+fn keeps_quorum(view: &FleetView<'_>, failed: &str) -> bool {
+    let voters = view.members.iter().map(|one| Voter {
+        votes: view.voters.contains(&one.name),
+        online: one.name != failed && one.status != MemberStatus::Offline,
+    });
+    has_quorum(&voters.collect::<Vec<_>>())
+}
+
+fn fate(view: &FleetView<'_>, inputs: &Inputs<'_>, workload: &Workload) -> Fate {
+    let (spec, home) = (inputs.spec, workload.member.as_deref().unwrap_or_default());
+    if workload.place.machine().is_some() {
+        return Fate::StopsWithMember;
+    }
+    let is_stateless = spec.r#type.strategy() == Strategy::BlueGreen && spec.stack.is_none();
+    let destination = if is_stateless {
+        let chosen = placement::choose(inputs, &workload.place).ok().flatten();
+        chosen.ok_or_else(|| "its `placement` allows no other member that is online".to_owned())
+    } else {
+        super::destination(inputs, workload)
+    };
+    let waits = |reason: &str| Fate::Waits(reason.to_owned());
+    match destination {
+        Err(reason) => Fate::Waits(reason),
+        Ok(_) if !keeps_quorum(view, home) => waits("the cluster has no quorum without the member"),
+        Ok(_) if view.fleet.agent().is_none() => waits("the fleet has no agent"),
+        Ok(_)
+            if view
+                .fleet
+                .agent()
+                .and_then(|(_, agent)| agent.spec()?.primary.as_deref())
+                == Some(home) =>
+        {
+            waits("only the agent on that member may act")
+        }
+        Ok(_) if view.fleet.hold(&spec.name, view.now).is_some() => waits("the app is on hold"),
+        Ok(to) if is_stateless || super::fence(view, home).is_some() => Fate::Restarts(to),
+        Ok(to) => Fate::RestartsWhenFenced(to),
+    }
+}

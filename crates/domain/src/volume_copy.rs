@@ -1,0 +1,165 @@
+//! A copy of local volumes to another member, made in rounds while the volumes are in use.
+//!
+//! Each round takes a snapshot of every volume, and refreshes the copies. No workload ever runs on a copy, because a
+//! refresh that hangs can resume later and overwrite it. A workload gets a clone of a good snapshot instead.
+//!
+//! Only a live volume has the name and the keys by which a rollout finds it. All others have [`ROLE`] and [`DATA_OF`].
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::app::spec::{KEY_PREFIX, key};
+
+/// The config key with a volume's [`Role`].
+pub const ROLE: &str = "user.homelab-ops.role";
+
+/// The config key that says whose data a volume holds, such as `app-db`.
+pub const DATA_OF: &str = "user.homelab-ops.data-of";
+
+/// The config key with the name of the live volume that a volume was made from.
+pub const ORIGIN: &str = "user.homelab-ops.origin";
+
+/// The beginning of the names of our snapshots.
+const SNAPSHOT_PREFIX: &str = "homelab-copy-";
+
+type Config = BTreeMap<String, String>;
+
+/// A custom volume, as Incus lists it.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct StoredVolume {
+    pub pool: String,
+    pub name: String,
+    /// Empty in a shared pool.
+    pub member: String,
+    pub config: Config,
+    /// The instances to which the volume is attached.
+    pub users: Vec<String>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Role {
+    /// The target of the refreshes.
+    Copy,
+    /// A clone of a good snapshot, which is about to become the live volume.
+    Clone,
+    /// A volume that was live before.
+    Rescue,
+}
+
+impl Role {
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Copy => "copy",
+            Self::Clone => "clone",
+            Self::Rescue => "rescue",
+        }
+    }
+
+    pub(crate) fn is_role_of(self, volume: &StoredVolume) -> bool {
+        volume
+            .config
+            .get(ROLE)
+            .is_some_and(|role| role == self.as_str())
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct VolumeCopy {
+    /// A part of all names that this copy uses. No other copy has it, so a late request can't harm another copy.
+    pub id: String,
+    /// The value of [`DATA_OF`].
+    pub owner: String,
+    pub from: String,
+    pub to: String,
+    pub volumes: Vec<Source>,
+    /// The number of rounds in which every refresh has succeeded. Only their snapshots are good: Incus also lists
+    /// snapshots whose data has never arrived.
+    pub rounds: u32,
+}
+
+/// A live volume.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Source {
+    pub pool: String,
+    pub name: String,
+    /// The config keys that only a live volume may have.
+    pub keys: Config,
+}
+
+impl From<&StoredVolume> for Source {
+    fn from(volume: &StoredVolume) -> Self {
+        let mut keys = volume.config.clone();
+        keys.retain(|key, _| is_only_for_live(key));
+        Self {
+            pool: volume.pool.clone(),
+            name: volume.name.clone(),
+            keys,
+        }
+    }
+}
+
+/// Whether a key identifies a live volume, or schedules snapshots of it.
+fn is_only_for_live(name: &str) -> bool {
+    name.starts_with(KEY_PREFIX) && name != key::PROJECT || name.starts_with("snapshots.")
+}
+
+impl VolumeCopy {
+    /// Returns the name of the copy, the clone or the rescue volume that belongs to `volumes[index]`.
+    pub fn name(&self, role: Role, index: usize) -> String {
+        format!("{}{index}", Self::prefix(role, &self.id))
+    }
+
+    pub(crate) fn prefix(role: Role, id: &str) -> String {
+        format!("homelab.{}.{id}.", role.as_str())
+    }
+
+    /// Returns the name of the snapshots of a round, counted from 1.
+    pub fn snapshot(&self, round: u32) -> String {
+        format!("{SNAPSHOT_PREFIX}{}-{round}", self.id)
+    }
+
+    /// Returns the config of a new copy or clone. It keeps `volatile.idmap.*`, or Incus would shift the owners twice.
+    pub fn config(&self, role: Role, source: &Source, mut live: Config) -> Config {
+        live.retain(|key, _| {
+            !is_only_for_live(key)
+                && (!key.starts_with("volatile.") || key.starts_with("volatile.idmap."))
+        });
+        live.extend(self.role_keys(role, source));
+        live
+    }
+
+    /// Returns the change of keys that turns a live volume into a rescue volume. An empty value removes a key.
+    pub fn retirement(&self, source: &Source) -> Config {
+        let removed = source.keys.keys().map(|key| (key.clone(), String::new()));
+        removed
+            .chain(self.role_keys(Role::Rescue, source))
+            .collect()
+    }
+
+    fn role_keys(&self, role: Role, source: &Source) -> [(String, String); 3] {
+        [
+            (ROLE, role.as_str()),
+            (DATA_OF, &self.owner),
+            (ORIGIN, &source.name),
+        ]
+        .map(|(key, value)| (key.to_owned(), value.to_owned()))
+    }
+}
+
+impl Source {
+    /// Returns the change of keys that turns a clone into the live volume.
+    pub fn activation(&self) -> Config {
+        let removed = [ROLE, DATA_OF, ORIGIN].map(|key| (key.to_owned(), String::new()));
+        removed.into_iter().chain(self.keys.clone()).collect()
+    }
+}
+
+pub fn is_own_snapshot(name: &str) -> bool {
+    name.starts_with(SNAPSHOT_PREFIX)
+}
+
+/// Whether a storage driver makes snapshots and clones without copying the data.
+pub fn is_copy_on_write(driver: &str) -> bool {
+    matches!(driver, "btrfs" | "zfs")
+}

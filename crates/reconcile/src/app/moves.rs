@@ -1,0 +1,102 @@
+//! Moves an app whose `placement.member` has changed, as a part of its apply.
+
+use domain::app::observation::Observation;
+use domain::app::rollout::relocation::{Relocation, Relocations};
+use domain::app::spec::AppSpec;
+use domain::moves::{Method, Request, Unit};
+
+use super::ApplyRequest;
+use crate::cluster::Cluster;
+use crate::context::Context;
+use crate::context::retry::retry_transient;
+use crate::error::Error;
+use crate::moves;
+use crate::store::{self, AppRecord, Fleet, run};
+
+/// Returns the move that `spec` asks for, if it has a member.
+fn request(spec: &AppSpec) -> Option<Request> {
+    Some(Request {
+        unit: Unit::App(spec.name.clone()),
+        to: spec.member()?.to_owned(),
+        from: None,
+        replica: None,
+        allow_stop: spec.allows_stop(),
+        reason: "`placement.member` has changed".to_owned(),
+    })
+}
+
+/// Ends an unfinished move of the app or of its stack. Returns false if there is none.
+pub(super) async fn settle(context: &Context, app: &str) -> Result<bool, Error> {
+    let fleet = retry_transient(|| store::read_fleet(&context.cluster)).await?;
+    let Some(record) = fleet.switching_move(app) else {
+        return Ok(false);
+    };
+    run::with_heartbeat(
+        &context.cluster,
+        moves::settle(context, &record.unit, &moves::log),
+    )
+    .await?;
+    Ok(true)
+}
+
+/// Returns the move of local data that must come before the next revision, and the spec without its member.
+pub(super) async fn of_data(
+    cluster: &Cluster,
+    wanted: &ApplyRequest,
+) -> Result<Option<(Request, AppSpec)>, Error> {
+    if wanted.is_new
+        || wanted.spec.member().is_none()
+        || !wanted.spec.allows_stop()
+        || Method::of(&wanted.spec) != Method::Copy
+    {
+        return Ok(None);
+    }
+    let record = retry_transient(|| store::read_fleet(cluster))
+        .await?
+        .app(&wanted.spec.name);
+    let Some(mut spec) = record
+        .last_good()
+        .map(|published| wanted.spec.clone().with_member_of(published))
+    else {
+        return Ok(None);
+    };
+    let volumes = retry_transient(|| crate::observe::volumes(cluster, &spec.name)).await?;
+    let is_needed = domain::app::preflight::check_data_stays(
+        &spec,
+        &Observation {
+            volumes,
+            ..Observation::default()
+        },
+    )
+    .is_some();
+    let request = request(&spec).filter(|_| is_needed);
+    spec.placement
+        .iter_mut()
+        .for_each(|placement| placement.member = None);
+    Ok(request.map(|request| (request, spec)))
+}
+
+/// Returns the workloads without local data that the next revision moves, and the reasons why it can't.
+pub(super) async fn relocations(
+    cluster: &Cluster,
+    spec: &AppSpec,
+    fleet: &Fleet,
+) -> Result<(Relocations, Vec<domain::value::issue::Issue>), Error> {
+    let before = fleet.apps.get(&spec.name).and_then(AppRecord::last_good);
+    let has_changed =
+        before.is_some_and(|before| before.member() != spec.member() && before.stack.is_none());
+    let Some(request) = request(spec).filter(|_| has_changed && Method::of(spec) != Method::Copy)
+    else {
+        return Ok(Default::default());
+    };
+    let (plan, _) = moves::dry_run_of(cluster, &request, Some(spec)).await?;
+    let issues = if plan.workloads.is_empty() {
+        Vec::new()
+    } else {
+        plan.issues
+    };
+    Ok((
+        Relocation::of_all(&plan.workloads, &request.to, &request.reason),
+        issues,
+    ))
+}

@@ -1,0 +1,164 @@
+//! Moves an app or a stack to another member. `domain::moves` makes the decisions.
+//!
+//! Each call may be interrupted at any request. The next call, or the agent, finishes the move or rolls it back.
+
+mod clean_up;
+mod mover;
+mod observe;
+mod start;
+mod switch;
+
+use core::time::Duration;
+
+use domain::app::rollout::relocation::Relocation;
+use domain::moves::{Method, MoveRecord, Plan, Request, Unit};
+use futures_util::FutureExt as _;
+use mover::Mover;
+
+use crate::context::Context;
+use crate::context::retry::retry_transient;
+use crate::error::{Error, RolloutError};
+use crate::store::{self, Fleet, run};
+
+pub use observe::dry_run;
+pub(crate) use observe::{dry_run_of, movable};
+
+/// The time limit of a move that `homelabctl` or the agent makes.
+pub const TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// Is told what a move does next, as a sentence without a full stop.
+pub type OnProgress<'a> = &'a (dyn Fn(&str) + Sync);
+
+pub(crate) fn log(activity: &str) {
+    tracing::info!("{activity}");
+}
+
+/// Makes a move, one replica at a time if it has data. Finishes or rolls back an earlier move of the unit first.
+///
+/// # Errors
+/// [`Error::Preflight`] if the move can't work. After `RolloutError::MoveFailed` the unit runs where it was.
+pub async fn run(
+    context: &Context,
+    request: &Request,
+    on_progress: OnProgress<'_>,
+) -> Result<(), Error> {
+    let cluster = &context.cluster;
+    let moving = async {
+        settle(context, &request.unit, on_progress).await?;
+        loop {
+            let (plan, site) = retry_transient(|| dry_run(cluster, request)).await?;
+            if plan.workloads.is_empty() && plan.first_source(&site).is_none() {
+                return Ok(());
+            }
+            Error::unless_empty(request.unit.name(), plan.issues.clone())?;
+            match plan.first_record(&site, &context.author(), Some(cluster.run.id.clone())) {
+                Some(record) if plan.method == Method::Copy => {
+                    let number = site
+                        .fleet
+                        .moves
+                        .get(&request.unit)
+                        .map(|(number, _)| *number);
+                    Mover::new(context, record, number, on_progress)
+                        .run()
+                        .await?;
+                }
+                _ => return relocate(context, &plan, &site.fleet).await,
+            }
+        }
+    };
+    // Erase the future's type. The compiler would otherwise exceed its recursion limit in the callers.
+    run::with_heartbeat(cluster, moving.boxed()).await
+}
+
+/// Moves workloads without local data, in the rollout of a new revision.
+async fn relocate(context: &Context, plan: &Plan, fleet: &Fleet) -> Result<(), Error> {
+    let (
+        cluster,
+        Request {
+            unit, to, reason, ..
+        },
+    ) = (&context.cluster, &plan.request);
+    let mut record = fleet.app(unit.name());
+    let relocations = Relocation::of_all(&plan.workloads, to, reason);
+    record.entry = record
+        .entry
+        .map(|entry| entry.relocating(to, Some(cluster.run.id.clone()), relocations));
+    if let Some(entry) = &record.entry {
+        store::publish(cluster, unit.name(), entry).await?;
+    }
+    crate::app::resume(context, unit.name(), &record).await
+}
+
+/// Ends an unfinished move of `unit` for a person's process, so that the unit runs and its entries are unlocked.
+pub async fn settle(
+    context: &Context,
+    unit: &Unit,
+    on_progress: OnProgress<'_>,
+) -> Result<(), Error> {
+    match continue_move(context, unit, on_progress).await {
+        Err(Error::Rollout(RolloutError::MoveFailed { .. })) => Ok(()),
+        result => result,
+    }
+}
+
+/// Continues an abandoned move as the agent.
+pub(crate) async fn take_over(context: &Context, unit: &Unit) -> Result<(), Error> {
+    continue_move(context, unit, &log).await
+}
+
+async fn continue_move(
+    context: &Context,
+    unit: &Unit,
+    on_progress: OnProgress<'_>,
+) -> Result<(), Error> {
+    let cluster = &context.cluster;
+    let fleet = retry_transient(|| store::read_fleet(cluster)).await?;
+    let Some((number, mut record)): Option<(u64, MoveRecord)> = fleet.moves.get(unit).cloned()
+    else {
+        return Ok(());
+    };
+    record.take_over(context.agent().is_none().then(|| cluster.run.id.clone()));
+    Mover::new(context, record, Some(number), on_progress)
+        .run()
+        .boxed()
+        .await
+}
+
+/// Moves a unit off `member`, to the least busy member that can take it.
+pub(crate) async fn away_from(context: &Context, unit: &Unit, member: &str) -> Result<(), Error> {
+    let listing = crate::observe::list(&context.cluster).await?;
+    let load = |name: &String| {
+        listing
+            .instances
+            .iter()
+            .filter(|one| one.member.as_ref() == Some(name))
+            .count()
+    };
+    let mut others: Vec<_> = listing
+        .members
+        .iter()
+        .filter(|one| one.name != member)
+        .collect();
+    others.sort_by_key(|one| (!one.schedulable, load(&one.name)));
+    run::with_heartbeat(&context.cluster, settle(context, unit, &log)).await?;
+    let mut issues = Vec::new();
+    for other in others {
+        let request = Request {
+            unit: unit.clone(),
+            to: other.name.clone(),
+            from: Some(member.to_owned()),
+            replica: None,
+            allow_stop: true,
+            reason: format!("member {member} is being evacuated"),
+        };
+        let (mut plan, _) = dry_run(&context.cluster, &request).await?;
+        if plan.issues.is_empty() {
+            return run(context, &request, &log).await;
+        }
+        issues.append(&mut plan.issues);
+    }
+    Err(Error::Preflight {
+        app: unit.name().to_owned(),
+        issues,
+    })
+}

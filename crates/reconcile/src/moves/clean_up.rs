@@ -1,0 +1,82 @@
+//! The last phase of a move: deletes its copies and snapshots, and the old volumes.
+
+use core::time::Duration;
+
+use domain::store::history::EventKind;
+use domain::volume_copy::{DATA_OF, Role, StoredVolume, is_own_snapshot};
+use incus::storage::copy;
+
+use super::mover::Mover;
+use crate::app::rollout::execute;
+use crate::error::Error;
+use crate::observe;
+use crate::store::history;
+
+impl Mover<'_> {
+    pub(super) async fn clean_up(&self) -> Result<(), Error> {
+        let (cluster, fence, site) = (&self.context.cluster, self.fence(), self.site().await?);
+        for volume in self.record.snapshotted(&site) {
+            for name in self
+                .snapshots(&volume)
+                .await?
+                .iter()
+                .filter(|name| is_own_snapshot(name))
+            {
+                let request =
+                    copy::delete_snapshot(&cluster.project, &volume.pool, &volume.name, name);
+                fence.finish(request.target(&volume.member)).await?;
+            }
+        }
+        for instance in &observe::list(cluster).await?.instances {
+            if instance
+                .config
+                .as_ref()
+                .and_then(|config| config.get(DATA_OF))
+                == Some(&self.record.copy.owner)
+            {
+                execute::delete(&fence, &instance.name, Duration::ZERO).await?;
+            }
+        }
+        let mut kept = Vec::new();
+        for (role, volume) in self.record.leftovers(&site) {
+            if role == Role::Rescue
+                && !self
+                    .snapshots(volume)
+                    .await?
+                    .iter()
+                    .all(|name| is_own_snapshot(name))
+            {
+                kept.push(volume);
+            } else {
+                execute::delete_volume(&fence, &volume.pool, &volume.name, Some(&volume.member))
+                    .await?;
+            }
+        }
+        for StoredVolume {
+            pool, name, member, ..
+        } in kept
+        {
+            let text = format!("keeps its old volume as {pool}/{name} on {member}");
+            (self.on_progress)(&format!(
+                "The {} {text}, because that volume has your snapshots",
+                self.record.unit
+            ));
+            let event =
+                self.context
+                    .author()
+                    .event(EventKind::Move, self.record.unit.to_string(), text);
+            history::add(
+                cluster,
+                event.because("the volume has snapshots that homelab didn't take"),
+            )
+            .await;
+        }
+        Ok(())
+    }
+
+    async fn snapshots(&self, volume: &StoredVolume) -> Result<Vec<String>, Error> {
+        let cluster = &self.context.cluster;
+        let request = copy::snapshots(&cluster.project, &volume.pool, &volume.name);
+        Ok(cluster.client.send(request.target(&volume.member)).await?)
+    }
+}

@@ -1,0 +1,182 @@
+//! The loop of a move of data: stores the record, does the work of its phase, and lets `domain` choose the next phase.
+
+use core::time::Duration;
+
+use domain::moves::{MoveRecord, Next, Outcome, Phase, Site};
+use domain::store::entry::{Kind, RevisionName};
+use domain::store::history::{Author, EventKind};
+use tokio::time::Instant;
+
+use super::{OnProgress, observe};
+use crate::context::deadline::Deadline;
+use crate::context::fence::Fence;
+use crate::context::{Context, clock};
+use crate::error::{Error, RolloutError};
+use crate::store::{history, task};
+
+/// The time limit of a phase that brings stopped apps up again. Neither Ctrl-C nor the caller's time limit ends it.
+const START_TIMEOUT: Duration = Duration::from_secs(30 * 60);
+
+pub(super) struct Mover<'a> {
+    pub(super) context: Context,
+    pub(super) record: MoveRecord,
+    latest: RevisionName,
+    pub(super) on_progress: OnProgress<'a>,
+}
+
+impl<'a> Mover<'a> {
+    /// `number` is the number of the unit's stored record, if it has one.
+    pub(super) fn new(
+        context: &Context,
+        record: MoveRecord,
+        number: Option<u64>,
+        on_progress: OnProgress<'a>,
+    ) -> Self {
+        let latest = task::latest(Kind::Move, &record.unit.key(), number);
+        Self {
+            context: context.clone(),
+            record,
+            latest,
+            on_progress,
+        }
+    }
+
+    #[tracing::instrument(name = "move", level = "error", skip_all, fields(of = %self.record.unit))]
+    pub(super) async fn run(mut self) -> Result<(), Error> {
+        let deadline = self.context.deadline.clone();
+        loop {
+            self.store().await?;
+            (self.on_progress)(&self.record.activity());
+            let began = Instant::now();
+            self.context.deadline = match self.record.phase {
+                Phase::Copying | Phase::Switching if self.record.error.is_none() => {
+                    deadline.clone()
+                }
+                _ => Deadline::new(Default::default(), START_TIMEOUT),
+            };
+            let outcome = match Box::pin(self.work()).await {
+                Ok(()) => Outcome::Done(began.elapsed()),
+                Err(error) => {
+                    // Stop here if another process has taken over the move.
+                    self.fence().check_now().await?;
+                    outcome_of(&error)
+                }
+            };
+            let phase = self.record.phase;
+            let next = self.record.advance(outcome, clock::now());
+            if phase != Phase::CleaningUp && self.record.phase == Phase::CleaningUp {
+                self.add_to_history().await;
+            }
+            match next {
+                Next::Continue => continue,
+                Next::Pause => self.store().await?,
+                Next::End => task::end(&self.context, &self.latest).await?,
+            }
+            return self.result();
+        }
+    }
+
+    async fn work(&self) -> Result<(), Error> {
+        let (deadline, name) = (&self.context.deadline, self.record.unit.name());
+        match self.record.phase {
+            Phase::Copying => deadline.wait_for(name, "being copied", self.copy()).await?,
+            Phase::Switching => {
+                deadline
+                    .wait_for(name, "being copied", self.switch())
+                    .await?
+            }
+            Phase::Committed => self.activate().await,
+            Phase::Starting | Phase::RollingBack => self.start_apps().await,
+            Phase::CleaningUp => {
+                deadline
+                    .wait_for(name, "being cleaned up", self.clean_up())
+                    .await?
+            }
+        }
+    }
+
+    async fn store(&mut self) -> Result<(), Error> {
+        task::write(
+            &self.context,
+            &mut self.latest,
+            MoveRecord::KEY,
+            &self.record,
+        )
+        .await
+    }
+
+    async fn add_to_history(&self) {
+        let MoveRecord {
+            unit,
+            copy,
+            error,
+            reason,
+            ..
+        } = &self.record;
+        let (kind, text) = match error {
+            None => (
+                EventKind::Move,
+                format!("has moved from {} to {}", copy.from, copy.to),
+            ),
+            Some(_) => (
+                EventKind::Failure,
+                format!("could not move between {} and {}", copy.from, copy.to),
+            ),
+        };
+        let author = Author {
+            name: self.record.by.clone(),
+            at: clock::now(),
+        };
+        let event = author
+            .event(kind, unit.to_string(), text)
+            .because(error.as_ref().unwrap_or(reason));
+        history::add(&self.context.cluster, event).await;
+    }
+
+    fn result(&self) -> Result<(), Error> {
+        let MoveRecord {
+            unit,
+            error,
+            obstacle,
+            ..
+        } = &self.record;
+        let unit = unit.to_string();
+        match (error, obstacle) {
+            (_, Some(obstacle)) if self.record.owns_apps() => Err(RolloutError::MovePaused {
+                unit,
+                obstacle: obstacle.clone(),
+            }
+            .into()),
+            (Some(error), _) => Err(RolloutError::MoveFailed {
+                unit,
+                error: error.clone(),
+            }
+            .into()),
+            (None, _) => Ok(()),
+        }
+    }
+
+    pub(super) fn fence(&self) -> Fence<'_> {
+        Fence::new(&self.context).with_task(&self.latest)
+    }
+
+    pub(super) async fn site(&self) -> Result<Site, Error> {
+        observe::site(&self.context.cluster, &self.record.unit).await
+    }
+}
+
+fn outcome_of(error: &Error) -> Outcome {
+    match error {
+        Error::Rollout(RolloutError::RolloutFailed { failure, .. }) => {
+            Outcome::Failed(format!("{}: {}", failure.candidate, failure.record.error))
+        }
+        Error::Rollout(
+            RolloutError::NoMember { .. }
+            | RolloutError::MoveWaits { .. }
+            | RolloutError::Irreplaceable { .. },
+        )
+        | Error::TimedOut { .. } => Outcome::Blocked(error.describe()),
+        _ if error.is_transient() || error.is_overtaken() => Outcome::Blocked(error.describe()),
+        _ => Outcome::Failed(error.describe()),
+    }
+}

@@ -1,0 +1,98 @@
+//! The phases of a move that unlock the entries, and roll the apps out on the member that has the live data.
+
+use domain::app::rollout::PROBE_INTERVAL;
+use domain::moves::{MoveRecord, Unit};
+use domain::store::rollout_record::RolloutRecord;
+use futures_util::future::join_all;
+use tokio::sync::watch;
+use tokio::time::sleep;
+
+use super::mover::Mover;
+use crate::context::retry::retry_transient;
+use crate::error::Error;
+use crate::moves::RolloutError;
+use crate::{observe, store};
+
+impl Mover<'_> {
+    /// Starts each app once the app before it is healthy, because it may need that app.
+    pub(super) async fn start_apps(&self) -> Result<(), Error> {
+        let cluster = &self.context.cluster;
+        let fleet = retry_transient(|| store::read_fleet(cluster)).await?;
+        self.fence().check_now().await?;
+        if let Unit::Stack(name) = &self.record.unit
+            && let Some(entry) = fleet.stack(name).filter(|entry| entry.is_locked())
+        {
+            store::publish(cluster, name, &entry.settled_on(self.record.home())).await?;
+        }
+        let apps = self.record.unit.apps(&fleet);
+        let turn = &watch::Sender::new(0);
+        let start = |index: usize| {
+            let (app, is_last) = (&apps[index], index + 1 == apps.len());
+            let pass_turn = move || turn.send_modify(|turn| *turn = (index + 1).max(*turn));
+            async move {
+                let _ = turn.subscribe().wait_for(|turn| *turn >= index).await;
+                let mut rollout = Box::pin(self.start_app(app));
+                let result = tokio::select! {
+                    biased;
+                    result = &mut rollout => result,
+                    () = self.until_healthy(app), if !is_last => {
+                        pass_turn();
+                        rollout.await
+                    }
+                };
+                pass_turn();
+                result
+            }
+        };
+        join_all((0..apps.len()).map(start))
+            .await
+            .into_iter()
+            .collect()
+    }
+
+    async fn start_app(&self, app: &str) -> Result<(), Error> {
+        let cluster = &self.context.cluster;
+        let mut record = retry_transient(|| store::read_fleet(cluster))
+            .await?
+            .app(app);
+        if let Some(entry) = record.entry.as_mut().filter(|entry| entry.is_locked()) {
+            *entry = entry.settled_on(self.record.home(), self.record.run.clone());
+            self.fence().check_now().await?;
+            store::publish(cluster, app, entry).await?;
+        } else if !MoveRecord::must_roll_out(&record) {
+            return Ok(());
+        }
+        crate::app::resume(&self.context, app, &record).await?;
+        // The agent skips a workload on a member that doesn't answer, and reports no error.
+        if MoveRecord::must_roll_out(
+            &retry_transient(|| store::read_fleet(cluster))
+                .await?
+                .app(app),
+        ) {
+            return Err(RolloutError::MoveWaits {
+                app: app.to_owned(),
+                member: self.record.home().to_owned(),
+            }
+            .into());
+        }
+        Ok(())
+    }
+
+    /// Waits until a workload of `app` on the member with the live data has passed a health check.
+    async fn until_healthy(&self, app: &str) {
+        loop {
+            sleep(PROBE_INTERVAL).await;
+            let listing = observe::list(&self.context.cluster).await;
+            let workloads =
+                listing.map(|listing| listing.of_app(app, &RolloutRecord::default()).workloads);
+            let is_up = |one: &domain::app::observation::Workload| {
+                one.member.as_deref() == Some(self.record.home())
+                    && one.status == domain::app::observation::Status::Running
+                    && one.healthy_since.is_some()
+            };
+            if workloads.is_ok_and(|workloads| workloads.iter().any(is_up)) {
+                return;
+            }
+        }
+    }
+}

@@ -1,0 +1,171 @@
+//! The phases of a move that copy the data, stop the workloads, and give the new volumes their live names.
+
+use core::time::Duration;
+
+use domain::app::observation::{BASE_IMAGE, Workload};
+use domain::app::rollout::grace::grace_period;
+use domain::app::rollout::step::Step;
+use domain::moves::{Rename, Site, Unit};
+use domain::volume_copy::DATA_OF;
+use incus::instance::{self, InstancePost, Source};
+use incus::storage::copy;
+
+use super::mover::Mover;
+use crate::app::rollout::{Rollout, execute};
+use crate::app::volume::{self, Location};
+use crate::context::clock;
+use crate::context::retry::retry_transient;
+use crate::error::{Error, RolloutError};
+use crate::{observe, store, volume_copy};
+
+fn refused(reason: String) -> Error {
+    RolloutError::MoveRefused(reason).into()
+}
+
+impl Mover<'_> {
+    pub(super) async fn copy(&self) -> Result<(), Error> {
+        if self.record.copy.rounds == 0 {
+            self.unpack_images().await?;
+        }
+        volume_copy::run_round(&self.fence(), &self.record.copy).await
+    }
+
+    /// Creates and deletes an instance of each image on the new member, so that the stop doesn't cover the download.
+    async fn unpack_images(&self) -> Result<(), Error> {
+        let (cluster, fence, site) = (&self.context.cluster, self.fence(), self.site().await?);
+        let listing = observe::list(cluster).await?;
+        for (index, (app, workload)) in self.record.old_workloads(&site).into_iter().enumerate() {
+            let listed = listing
+                .instances
+                .iter()
+                .find(|one| one.name == workload.name);
+            let image = listed.and_then(|one| one.config.as_ref()?.get(BASE_IMAGE));
+            let record = site.fleet.app(app);
+            let (Some(image), Some(info), Some(spec)) =
+                (image, record.resume_info(), record.spec())
+            else {
+                continue;
+            };
+            let root = [
+                ("type", "disk"),
+                ("path", "/"),
+                ("pool", &info.storage_pool),
+            ];
+            let name = format!("homelab-move-{}-{index}", self.record.copy.id);
+            let post = InstancePost {
+                r#type: spec.workload.kind.instance_type().to_owned(),
+                config: [(DATA_OF.to_owned(), self.record.copy.owner.clone())].into(),
+                devices: [(
+                    "root".to_owned(),
+                    root.map(|(key, value)| (key.to_owned(), value.to_owned()))
+                        .into(),
+                )]
+                .into(),
+                profiles: Some(Vec::new()),
+                ..InstancePost::new(&name, Source::Fingerprint(image.clone()))
+            };
+            // The move also works without this, for example in a project whose limits refuse the instance.
+            if fence
+                .finish(instance::create(&cluster.project, &post).target(&self.record.copy.to))
+                .await
+                .is_ok()
+            {
+                fence
+                    .finish(instance::delete(&cluster.project, &name))
+                    .await?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) async fn switch(&self) -> Result<(), Error> {
+        let (fence, copy) = (self.fence(), &self.record.copy);
+        let site = self.site().await?;
+        self.record.check_lock(&site).map_err(refused)?;
+        self.lock(&site).await?;
+        let locked = self.site().await?;
+        for (app, workload) in self.record.old_workloads(&locked) {
+            self.stop(&locked, app, workload).await?;
+        }
+        volume_copy::run_round(&fence, copy).await?;
+        volume_copy::clone(&fence, copy, copy.rounds + 1).await?;
+        self.record
+            .check_commit(&locked, &self.site().await?)
+            .map_err(refused)
+    }
+
+    async fn lock(&self, site: &Site) -> Result<(), Error> {
+        let cluster = &self.context.cluster;
+        self.fence().check_now().await?;
+        if let Unit::Stack(name) = &self.record.unit
+            && let Some(entry) = site.fleet.stack(name)
+        {
+            store::publish(cluster, name, &entry.locked()).await?;
+        }
+        for (app, _) in &site.apps {
+            if let Some(entry) = site.fleet.app(app).entry {
+                store::publish(cluster, app, &entry.locked()).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Records the stop as the step of a rollout, so that the agent may undo it. Then stops the workload, and detaches its
+    /// volumes, so that nobody can start it with them.
+    async fn stop(&self, site: &Site, app: &str, workload: &Workload) -> Result<(), Error> {
+        let record = retry_transient(|| store::read_fleet(&self.context.cluster))
+            .await?
+            .app(app);
+        let (Some(spec), Some((_, seen))) = (
+            record.spec(),
+            site.apps.iter().find(|(name, _)| name == app),
+        ) else {
+            return Ok(());
+        };
+        let (name, grace) = (&workload.name, grace_period(spec, seen, workload));
+        let step = Step::Stop {
+            place: workload.place.clone(),
+            generation: workload.generation,
+            name: name.clone(),
+            grace,
+        };
+        let mut work = record.current_work();
+        work.record_stops(&[step], seen, clock::now());
+        Rollout::new(&self.context, spec, &record)
+            .record(work)
+            .await?;
+        execute::stop(&self.fence(), name, grace).await?;
+        execute::detach_volumes(&self.fence(), name).await
+    }
+
+    pub(super) async fn activate(&self) -> Result<(), Error> {
+        retry_transient(|| self.activate_once()).await?;
+        self.record
+            .check_start(&self.site().await?)
+            .map_err(refused)
+    }
+
+    async fn activate_once(&self) -> Result<(), Error> {
+        let (fence, site) = (self.fence(), self.site().await?);
+        for (_, workload) in self.record.old_workloads(&site) {
+            execute::delete(&fence, &workload.name, Duration::ZERO).await?;
+        }
+        for Rename { volume, keys, name } in self.record.renames(&site) {
+            let at = Location {
+                pool: &volume.pool,
+                name: &volume.name,
+                member: Some(&volume.member),
+            };
+            volume::configure(&fence, at, &keys).await?;
+            fence
+                .send(at.aim(copy::rename(
+                    &fence.cluster().project,
+                    at.pool,
+                    at.name,
+                    &name,
+                )))
+                .await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,137 @@
+//! Runs a rolling reboot. `domain::reboot` makes the decisions.
+
+mod round;
+
+use domain::reboot::{Phase, RebootRecord, obstacles};
+use domain::store::entry::Kind;
+use incus::os;
+use round::Round;
+
+use crate::cluster::Cluster;
+use crate::context::{Context, clock};
+use crate::error::Error;
+use crate::moves::OnProgress;
+use crate::observe::snapshot::{self, Snapshot};
+use crate::store::{run, task};
+
+#[derive(Debug, thiserror::Error)]
+pub enum RebootError {
+    #[error("no member was rebooted, because not everything is healthy. {}. `homelabctl status` has the details", .0.join(". "))]
+    Unhealthy(Vec<String>),
+    #[error("{0} has begun a rolling reboot that is still running. `homelabctl status` shows it")]
+    Running(String),
+    #[error("the rolling reboot has stopped, because {0}")]
+    Failed(String),
+    #[error("the rolling reboot was cancelled. No further member reboots")]
+    Cancelled,
+    #[error("{}", .0.describe())]
+    Cluster(#[from] Error),
+}
+
+/// Checks that a round may begin now.
+pub fn check(cluster: &Cluster, snapshot: &Snapshot) -> Result<(), RebootError> {
+    // Without an agent, only the next command can continue the round of a process that was killed.
+    let has_agent = snapshot.fleet.agent().is_some();
+    let is_running = |record: &RebootRecord| {
+        let is_alive = record
+            .run
+            .as_ref()
+            .is_some_and(|run| snapshot.fleet.runs.contains_key(run));
+        !matches!(record.phase, Phase::Failed(_))
+            && (has_agent
+                || is_alive && snapshot.at.since(record.since) < domain::reboot::PHASE_TIMEOUT)
+    };
+    if let Some((_, record)) = snapshot
+        .fleet
+        .reboot
+        .as_ref()
+        .filter(|(_, record)| is_running(record))
+    {
+        return Err(RebootError::Running(record.by.clone()));
+    }
+    let obstacles = obstacles(&snapshot.view(&cluster.project));
+    if obstacles.is_empty() {
+        Ok(())
+    } else {
+        Err(RebootError::Unhealthy(obstacles))
+    }
+}
+
+/// Reboots `members` in this order, for a person. If the process is killed, the agent continues.
+pub async fn run(
+    context: &Context,
+    members: Vec<String>,
+    on_progress: OnProgress<'_>,
+) -> Result<(), RebootError> {
+    let cluster = &context.cluster;
+    let snapshot = snapshot::read(cluster).await?;
+    check(cluster, &snapshot)?;
+    let rebooting = async {
+        begin(context, &snapshot, members).await?;
+        Box::pin(Round::new(context, on_progress).run()).await
+    };
+    run::with_heartbeat(cluster, rebooting).await
+}
+
+/// Stores the record of a round for the members whose IncusOS has installed an update.
+pub(crate) async fn begin_where_needed(context: &Context) -> Result<(), Error> {
+    let snapshot = snapshot::read_basic(&context.cluster).await?;
+    let mut members = Vec::new();
+    for member in snapshot.listing.machine_names() {
+        if needs_reboot(&context.cluster, &snapshot, &member).await? {
+            members.push(member);
+        }
+    }
+    if members.is_empty() || snapshot.fleet.reboot.is_some() {
+        return Ok(());
+    }
+    begin(context, &snapshot, members).await
+}
+
+/// Continues the round as the agent.
+pub(crate) async fn take_over(context: &Context) -> Result<(), RebootError> {
+    match Round::new(context, &crate::moves::log).run().await {
+        Err(RebootError::Cancelled) => Ok(()),
+        result => result,
+    }
+}
+
+async fn begin(context: &Context, snapshot: &Snapshot, members: Vec<String>) -> Result<(), Error> {
+    let is_scheduled = context.agent().is_some();
+    let record = RebootRecord {
+        members,
+        phase: Phase::Checking,
+        since: clock::now(),
+        previous: None,
+        agent_start: None,
+        is_scheduled,
+        by: context.author().name,
+        run: (!is_scheduled).then(|| context.cluster.run.id.clone()),
+        project: context.cluster.project.clone(),
+    };
+    let number = snapshot.fleet.reboot.as_ref().map(|(number, _)| *number);
+    task::write(
+        context,
+        &mut task::latest(Kind::Reboot, RebootRecord::NAME, number),
+        RebootRecord::KEY,
+        &record,
+    )
+    .await
+}
+
+async fn needs_reboot(cluster: &Cluster, snapshot: &Snapshot, member: &str) -> Result<bool, Error> {
+    let update = cluster
+        .client
+        .send(aim(os::system("update"), snapshot, member))
+        .await?;
+    Ok(update.is_some_and(|update| update["state"]["needs_reboot"] == true))
+}
+
+/// Sends a request to `member`, unless it is a server without a cluster.
+fn aim<T>(request: incus::Request<T>, snapshot: &Snapshot, member: &str) -> incus::Request<T> {
+    if snapshot.listing.standalone.is_some() {
+        request
+    } else {
+        request.target(member)
+    }
+}

@@ -1,0 +1,265 @@
+//! The loop of a rolling reboot. Each turn reads the stored record, so another process can continue at any time.
+
+use core::time::Duration;
+
+use domain::reboot::{Next, Phase, RebootRecord, Sighting, obstacles};
+use domain::store::entry::{Kind, RevisionName};
+use domain::store::history::{Author, EventKind, of_member};
+use incus::os;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::{RebootError, aim, needs_reboot};
+use crate::context::fence::Fence;
+use crate::context::{Context, clock};
+use crate::error::Error;
+use crate::moves::OnProgress;
+use crate::observe::snapshot::{self, Snapshot};
+use crate::store::{history, task};
+
+const PAUSE: Duration = Duration::from_secs(2);
+/// A request to a member that is off hangs until Incus lists the member as offline.
+const ANSWER_TIME: Duration = Duration::from_secs(5);
+
+pub(super) struct Round<'a> {
+    context: &'a Context,
+    on_progress: OnProgress<'a>,
+    /// The record as this process has last seen it, and its name.
+    stored: Option<(RevisionName, RebootRecord)>,
+    seen: Sighting,
+    healthy_since: Option<Instant>,
+    last_message: String,
+}
+
+impl<'a> Round<'a> {
+    pub(super) fn new(context: &'a Context, on_progress: OnProgress<'a>) -> Self {
+        Self {
+            context,
+            on_progress,
+            stored: None,
+            seen: Sighting::default(),
+            healthy_since: None,
+            last_message: String::new(),
+        }
+    }
+
+    pub(super) async fn run(mut self) -> Result<(), RebootError> {
+        let mut read_at = Instant::now();
+        while !self.context.deadline.is_expired() {
+            match Box::pin(self.turn()).await {
+                Ok(Some(result)) => return result,
+                Ok(None) => read_at = Instant::now(),
+                Err(error) if error.is_overtaken() && self.context.agent().is_some() => {
+                    return Ok(());
+                }
+                // The member to which this process is connected may be the one that reboots.
+                Err(error)
+                    if (error.is_overtaken() || error.is_transient() || self.seen.is_requested)
+                        && read_at.elapsed() < domain::reboot::PHASE_TIMEOUT =>
+                {
+                    self.seen.was_down |= self.seen.is_requested && !error.is_overtaken();
+                    self.healthy_since = None;
+                    sleep(PAUSE).await;
+                }
+                Err(error) => return Err(error.into()),
+            }
+        }
+        if let (None, Some((mut name, record))) = (self.context.agent(), self.stored) {
+            match record.cancelled().filter(|_| self.seen.is_requested) {
+                Some(rest) => {
+                    task::write(self.context, &mut name, RebootRecord::KEY, &rest).await?
+                }
+                None => task::end(self.context, &name).await?,
+            }
+        }
+        Err(RebootError::Cancelled)
+    }
+
+    /// Makes one step. Returns the result of the round once this process has nothing more to do.
+    async fn turn(&mut self) -> Result<Option<Result<(), RebootError>>, Error> {
+        let cluster = &self.context.cluster;
+        let snapshot = snapshot::read(cluster).await?;
+        let Some((number, record)) = snapshot.fleet.reboot.clone() else {
+            return Ok(Some(Ok(())));
+        };
+        let run = self
+            .context
+            .agent()
+            .is_none()
+            .then(|| cluster.run.id.clone());
+        let before = self.stored.replace((
+            task::latest(Kind::Reboot, RebootRecord::NAME, Some(number)),
+            record.clone(),
+        ));
+        if before
+            .as_ref()
+            .is_some_and(|(_, before)| before.since != record.since)
+        {
+            (self.seen, self.healthy_since) = (Sighting::default(), None);
+        }
+        if record.run != run {
+            // A person's process takes its round back from the agent, for example after its endpoint has rebooted.
+            if run.is_none() && before.is_some() {
+                return Ok(Some(Ok(())));
+            }
+            self.store(&RebootRecord { run, ..record }).await?;
+            return Ok(None);
+        }
+        self.look(&snapshot, &record).await;
+        match record.next(&snapshot.view(&cluster.project), &self.seen) {
+            Next::Wait(awaited) => {
+                self.say(awaited);
+                sleep(PAUSE).await;
+            }
+            Next::Reboot(member) => match self.reboot(&snapshot, &member).await {
+                Err(error) if !error.is_transient() && !error.is_overtaken() => {
+                    let failed = Phase::Failed(format!(
+                        "{member} has refused the reboot: {}",
+                        error.describe()
+                    ));
+                    return self
+                        .advance(&record, record.in_phase(failed, clock::now()))
+                        .await;
+                }
+                result => result?,
+            },
+            Next::Store(next) => return self.advance(&record, next).await,
+            Next::End => {
+                if let Some((name, _)) = &self.stored {
+                    task::end(self.context, name).await?;
+                }
+                return Ok(Some(match record.phase {
+                    Phase::Failed(error) if run.is_some() => Err(RebootError::Failed(error)),
+                    _ => Ok(()),
+                }));
+            }
+        }
+        Ok(None)
+    }
+
+    async fn look(&mut self, snapshot: &Snapshot, record: &RebootRecord) {
+        let cluster = &self.context.cluster;
+        let is_healthy = obstacles(&snapshot.view(&cluster.project)).is_empty();
+        self.healthy_since = is_healthy.then(|| self.healthy_since.unwrap_or_else(Instant::now));
+        self.seen.healthy_for = self
+            .healthy_since
+            .map(|since| since.elapsed())
+            .unwrap_or_default();
+        if let (Phase::Rebooting, Some(member)) = (&record.phase, record.members.first()) {
+            let ask = async {
+                cluster
+                    .client
+                    .send(aim(incus::server::get(), snapshot, member))
+                    .await?;
+                let environment = cluster
+                    .client
+                    .send(aim(os::environment(), snapshot, member))
+                    .await?;
+                Ok::<_, Error>((environment, needs_reboot(cluster, snapshot, member).await?))
+            };
+            let is_offline = snapshot.listing.outages.contains_key(member);
+            let answer = timeout(ANSWER_TIME, ask)
+                .await
+                .ok()
+                .and_then(Result::ok)
+                .filter(|_| !is_offline);
+            self.seen.answers = answer.is_some();
+            self.seen.was_down |= answer.is_none();
+            let (environment, needs_reboot) = answer.unwrap_or_default();
+            self.seen.uptime = environment
+                .and_then(|one| one.uptime)
+                .map(Duration::from_secs);
+            self.seen.needs_reboot = needs_reboot;
+        }
+    }
+
+    async fn reboot(&mut self, snapshot: &Snapshot, member: &str) -> Result<(), Error> {
+        let (cluster, Some((name, _))) = (&self.context.cluster, self.stored.clone()) else {
+            return Ok(());
+        };
+        self.say(format!("Moving the addresses of apps off {member}"));
+        crate::service::hand_over(
+            cluster,
+            Some(member).filter(|_| snapshot.listing.standalone.is_none()),
+            None,
+        )
+        .await;
+        if cluster
+            .client
+            .send(aim(os::environment(), snapshot, member))
+            .await?
+            .is_some()
+        {
+            self.say(format!("Rebooting {member}"));
+            Fence::new(self.context)
+                .with_task(&name)
+                .send(aim(os::reboot(), snapshot, member))
+                .await?;
+        } else {
+            self.say(format!("Member {member} doesn't run IncusOS. Reboot it now, for example with `systemctl reboot`"));
+        }
+        self.seen.is_requested = true;
+        Ok(())
+    }
+
+    /// Stores the next record, and adds what has happened to the history.
+    async fn advance(
+        &mut self,
+        before: &RebootRecord,
+        next: RebootRecord,
+    ) -> Result<Option<Result<(), RebootError>>, Error> {
+        self.store(&next).await?;
+        (self.seen, self.healthy_since) = (Sighting::default(), None);
+        let author = Author {
+            name: next.by.clone(),
+            at: clock::now(),
+        };
+        if let Some(member) = next
+            .previous
+            .as_ref()
+            .filter(|_| next.previous != before.previous)
+        {
+            let reason = if next.is_scheduled {
+                "IncusOS has installed an update"
+            } else {
+                "`homelabctl reboot`"
+            };
+            history::add(
+                &self.context.cluster,
+                author
+                    .event(EventKind::Reboot, of_member(member), "has rebooted")
+                    .because(reason),
+            )
+            .await;
+        }
+        let Phase::Failed(error) = &next.phase else {
+            return Ok(None);
+        };
+        history::add(
+            &self.context.cluster,
+            author
+                .event(EventKind::Failure, "the rolling reboot", "has stopped")
+                .because(error),
+        )
+        .await;
+        // The agent leaves the record, so that the status shows the failure. A person's next turn deletes it.
+        Ok(self
+            .context
+            .agent()
+            .map(|_| Err(RebootError::Failed(error.clone()))))
+    }
+
+    async fn store(&mut self, next: &RebootRecord) -> Result<(), Error> {
+        if let Some((name, record)) = &mut self.stored {
+            task::write(self.context, name, RebootRecord::KEY, next).await?;
+            record.clone_from(next);
+        }
+        Ok(())
+    }
+
+    fn say(&mut self, message: String) {
+        if self.last_message != message {
+            (self.on_progress)(&message);
+            self.last_message = message;
+        }
+    }
+}

@@ -1,0 +1,145 @@
+//! Stores the evidence that a member is off. The acting agent then recovers the member's workloads.
+
+use core::time::Duration;
+use std::io::ErrorKind;
+
+use domain::recovery::FenceRecord;
+use domain::recovery::lease::LeaseRecord;
+use domain::recovery::lease::Suspect;
+use domain::store::history::EventKind;
+use domain::store::history::{Author, Event, of_member};
+use incus::error::TransportError;
+use incus::service::{self, Via};
+
+use crate::cluster::Cluster;
+use crate::context::Context;
+use crate::context::clock;
+use crate::error::Error;
+use crate::observe::snapshot::{self, Snapshot};
+use crate::store::{history, note};
+
+/// How long a machine gets to show that it is running.
+const PROBE_TIME: Duration = Duration::from_secs(3);
+
+/// Why a member can't be fenced.
+#[derive(Debug, thiserror::Error)]
+pub enum FenceError {
+    #[error(
+        "Incus doesn't list {0} as Offline. A member is listed so about 20 seconds after it has failed"
+    )]
+    NotOffline(String),
+    #[error(
+        "{member} still answers at {address}, so its workloads may be running. Switch the machine off, or start Incus on it"
+    )]
+    Answers { member: String, address: String },
+    #[error(transparent)]
+    Cluster(#[from] Error),
+}
+
+/// Whether a machine answers at `address`, which is `host:port`.
+pub async fn answers(address: &str) -> bool {
+    for address in service::resolve(address).await {
+        match service::connect(address, &Via::Direct, PROBE_TIME).await {
+            Ok(()) => return true,
+            // A refusal comes from a kernel that runs, and so may its containers.
+            Err(TransportError::Connect(cause)) if cause.kind() == ErrorKind::ConnectionRefused => {
+                return true;
+            }
+            Err(_) => {}
+        }
+    }
+    false
+}
+
+/// Checks that a member seems to be off, with a `probe` such as [`answers`]. Returns the member's last heartbeat.
+pub async fn check(
+    snapshot: &Snapshot,
+    member: &str,
+    probe: impl AsyncFn(&str) -> bool,
+) -> Result<String, FenceError> {
+    let listing = &snapshot.listing;
+    let outage = listing
+        .outages
+        .get(member)
+        .ok_or_else(|| FenceError::NotOffline(member.to_owned()))?;
+    let address = listing
+        .urls
+        .get(member)
+        .map_or("", |url| url.trim_start_matches("https://"));
+    if probe(address).await {
+        return Err(FenceError::Answers {
+            member: member.to_owned(),
+            address: address.to_owned(),
+        });
+    }
+    Ok(outage.clone())
+}
+
+/// Fences a member. Checks it again first, because the person may have taken minutes to answer.
+pub async fn confirm(
+    context: &Context,
+    member: &str,
+    probe: impl AsyncFn(&str) -> bool,
+) -> Result<(), FenceError> {
+    let (cluster, author) = (&context.cluster, context.author());
+    let outage = check(&snapshot::read_basic(cluster).await?, member, probe).await?;
+    Ok(store_fence(cluster, member, outage, author, None).await?)
+}
+
+/// Fences a member whose leases are dead. Any agent may do this, because the record only states a fact.
+pub async fn fence_by_lease(cluster: &Cluster, suspect: &Suspect) -> Result<(), Error> {
+    let author = Author {
+        name: "sanlock".to_owned(),
+        at: clock::now(),
+    };
+    store_fence(
+        cluster,
+        &suspect.member,
+        suspect.outage.clone(),
+        author,
+        Some("its lease on the shared disk is dead"),
+    )
+    .await
+}
+
+pub async fn store_leases(
+    cluster: &Cluster,
+    member: &str,
+    leases: &LeaseRecord,
+) -> Result<(), Error> {
+    note::write(
+        cluster,
+        &LeaseRecord::profile_name(member),
+        LeaseRecord::KEY,
+        leases,
+    )
+    .await
+}
+
+async fn store_fence(
+    cluster: &Cluster,
+    member: &str,
+    outage: String,
+    author: Author,
+    reason: Option<&str>,
+) -> Result<(), Error> {
+    let record = FenceRecord {
+        by: author.name.clone(),
+        at: author.at,
+        outage,
+    };
+    note::write(
+        cluster,
+        &FenceRecord::profile_name(member),
+        FenceRecord::KEY,
+        &record,
+    )
+    .await?;
+    let event = author.event(
+        EventKind::Confirmation,
+        of_member(member),
+        "is confirmed to be off",
+    );
+    history::add(cluster, reason.into_iter().fold(event, Event::because)).await;
+    Ok(())
+}

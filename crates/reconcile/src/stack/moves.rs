@@ -1,0 +1,59 @@
+//! Moves a stack whose `member` has changed, before its apply publishes the next revision.
+
+use domain::moves::{Request, Unit};
+use domain::stack::StackSpec;
+
+use super::{StackError, Wanted, prepare};
+use crate::context::Context;
+use crate::context::retry::retry_transient;
+use crate::error::Error;
+use crate::moves;
+use crate::store::{self, run};
+
+pub(super) async fn before_apply(context: &Context, wanted: &Wanted) -> Result<(), StackError> {
+    let (cluster, name) = (&context.cluster, &wanted.spec.name);
+    let (unit, read) = (Unit::Stack(name.clone()), || store::read_fleet(cluster));
+    if wanted.is_new {
+        return Ok(());
+    }
+    let mut fleet = retry_transient(read).await?;
+    if fleet
+        .moves
+        .get(&unit)
+        .is_some_and(|(_, record)| record.owns_apps())
+    {
+        run::with_heartbeat(cluster, moves::settle(context, &unit, &moves::log)).await?;
+        fleet = retry_transient(read).await?;
+    }
+    let Some(published) = fleet.stack(name).and_then(|entry| entry.spec.as_ref()) else {
+        return Ok(());
+    };
+    let Some(to) = wanted.spec.moves_to(published) else {
+        return Ok(());
+    };
+    // Check the new declaration before the move stops anything.
+    let spec = StackSpec {
+        member: None,
+        ..wanted.spec.clone()
+    };
+    Box::pin(prepare(
+        cluster,
+        &Wanted {
+            spec,
+            ..wanted.clone()
+        },
+    ))
+    .await?;
+    let request = Request {
+        unit,
+        to,
+        from: None,
+        replica: None,
+        allow_stop: true,
+        reason: "`member` has changed".to_owned(),
+    };
+    match moves::run(context, &request, &moves::log).await {
+        Err(Error::Preflight { issues, .. }) => Err(StackError::Refused(issues)),
+        result => Ok(result?),
+    }
+}

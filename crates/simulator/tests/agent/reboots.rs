@@ -1,0 +1,136 @@
+//! Tests of rolling reboots. The simulated members don't run IncusOS, so the test reboots them as a person would.
+
+use core::time::Duration;
+
+use domain::app::spec::{AppSpec, Replicas};
+use reconcile::context::Context;
+use reconcile::reboot::{self, RebootError};
+use tokio::sync::mpsc;
+use tokio::time::sleep;
+
+use crate::site::{Site, seconds, spec};
+
+async fn with_web() -> Site {
+    let site = Site::with(&["db"]).await;
+    site.apply(&AppSpec {
+        replicas: Replicas::Count(3),
+        ..spec("web", "v1")
+    })
+    .await
+    .expect("an app");
+    site
+}
+
+/// Reboots all members, and calls `on_request` for each member that the command asks for.
+async fn reboot_all(
+    site: &Site,
+    person: &Context,
+    on_request: impl AsyncFn(&str),
+) -> Result<(), RebootError> {
+    let (sender, mut messages) = mpsc::channel(1000);
+    let on_progress = |text: &str| drop(sender.try_send(text.to_owned()));
+    let obey = async {
+        while let Some(text) = messages.recv().await {
+            if text.contains("Reboot it now") {
+                on_request(text.split(' ').nth(1).expect("a name")).await;
+            }
+        }
+    };
+    tokio::select! {
+        result = Box::pin(reboot::run(person, site.control.members(), &on_progress)) => result,
+        () = obey => unreachable!("the sender outlives the receiver"),
+    }
+}
+
+async fn power_cycle(site: &Site, member: &str, time: Duration) {
+    site.control.power_off(member);
+    sleep(time).await;
+    site.control.bring_back(member);
+}
+
+#[tokio::test(start_paused = true)]
+async fn members_reboot_in_turns_without_the_acting_agent_and_nothing_is_replaced() {
+    let site = with_web().await;
+    let before = site
+        .instances_of("web")
+        .into_iter()
+        .map(|one| one.name)
+        .collect::<Vec<_>>();
+    reboot_all(&site, &site.person(), async |member| {
+        site.settles_within(0).await;
+        assert_ne!(site.acting().await.member, member);
+        power_cycle(&site, member, seconds(200)).await;
+    })
+    .await
+    .expect("a round");
+    assert!(
+        site.instances_of("web")
+            .into_iter()
+            .map(|one| one.name)
+            .eq(before)
+    );
+    let history = site.history().await;
+    assert!(
+        history.matches("has rebooted").count() == 3 && !history.contains("is offline"),
+        "{history}"
+    );
+    assert_eq!(site.fleet().await.reboot, None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_member_reboots_while_an_app_is_down() {
+    let site = with_web().await;
+    site.power("db-g0", "stop").await;
+    let result = reboot_all(&site, &site.person(), async |member| {
+        panic!("{member} was to reboot")
+    })
+    .await;
+    assert!(
+        matches!(&result, Err(RebootError::Unhealthy(reasons)) if reasons[0].contains("db")),
+        "{result:?}"
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_member_that_doesnt_come_back_stops_the_round() {
+    let site = with_web().await;
+    let result = reboot_all(&site, &site.person(), async |member| {
+        assert_ne!(member, "m3");
+        match member {
+            "m1" => power_cycle(&site, member, seconds(60)).await,
+            _ => site.control.power_off(member),
+        }
+    })
+    .await;
+    assert!(
+        matches!(&result, Err(RebootError::Failed(why)) if why.contains("m2 has not come back")),
+        "{result:?}"
+    );
+    assert!(
+        site.history()
+            .await
+            .contains("the rolling reboot: has stopped")
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn after_ctrl_c_the_agent_waits_for_the_rebooting_member_and_reboots_no_other() {
+    let site = with_web().await;
+    let person = site.person();
+    let result = reboot_all(&site, &person, async |member| {
+        if member == "m1" {
+            power_cycle(&site, member, seconds(60)).await;
+        } else {
+            site.control.power_off(member);
+            person.deadline.stop.cancel();
+        }
+    })
+    .await;
+    assert!(matches!(result, Err(RebootError::Cancelled)), "{result:?}");
+    sleep(seconds(120)).await;
+    site.expect_reported("Member m2 is rebooting").await;
+    site.control.bring_back("m2");
+    sleep(seconds(180)).await;
+    assert_eq!(site.fleet().await.reboot, None);
+    assert_eq!(site.history().await.matches("has rebooted").count(), 2);
+}

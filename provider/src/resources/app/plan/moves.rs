@@ -1,0 +1,87 @@
+//! The dry run of a changed `placement.member`, as far as the last refresh allows. The apply checks space and folders.
+
+use domain::app::observation::{Observation, Workload};
+use domain::app::rollout::relocation::Relocation;
+use domain::app::spec::AppSpec;
+use domain::moves::{Method, Unit, kept_member_warning};
+use domain::store::rollout_record::RolloutRecord;
+use tfplugin::Diagnostic;
+
+use crate::diagnose;
+use crate::resources::app::private::Private;
+
+/// Returns the workloads that the apply moves to `placement.member`.
+pub(super) fn leaving<'a>(spec: &AppSpec, seen: &'a Private) -> Vec<&'a Workload> {
+    let Some(to) = spec.member() else {
+        return Vec::new();
+    };
+    let is_pending = seen.applied_revision != seen.revision;
+    let has_changed = seen
+        .spec
+        .as_ref()
+        .is_some_and(|published| published.member() != Some(to) || is_pending);
+    let workloads = seen
+        .observation
+        .workloads
+        .iter()
+        .filter(|_| has_changed || Method::of(spec) == Method::Copy);
+    workloads
+        .filter(|one| one.member.as_ref().is_some_and(|member| member != to))
+        .collect()
+}
+
+/// Returns the steps of the move, and the observation and rollout record from which the apply's rollout starts.
+pub(super) fn before_rollout(
+    spec: &AppSpec,
+    seen: &Private,
+    observation: Observation,
+) -> (Vec<String>, Observation, RolloutRecord) {
+    let (leaving, to) = (leaving(spec, seen), spec.member().unwrap_or_default());
+    let (mut observation, mut work) = (observation, seen.work.clone());
+    let steps = leaving.iter().map(|one| {
+        format!(
+            "{}: move to {to}: the workload {}",
+            one.place,
+            Method::of(spec).describe(to)
+        )
+    });
+    if Method::of(spec) != Method::Copy {
+        work.relocations = Relocation::of_all(leaving.iter().copied(), to, "");
+    } else if !leaving.is_empty() {
+        for workload in observation
+            .workloads
+            .iter_mut()
+            .filter(|one| leaving.contains(&&**one))
+        {
+            workload.generation += 1;
+            (workload.member, workload.name) = (
+                Some(to.to_owned()),
+                spec.workload_name(&workload.place, workload.generation),
+            );
+        }
+        observation
+            .volumes
+            .iter_mut()
+            .filter_map(|one| one.member.as_mut())
+            .for_each(|member| to.clone_into(member));
+    }
+    (steps.collect(), observation, work)
+}
+
+/// Refuses a move that would stop the app without `placement.allow_stop`.
+pub(super) fn check(spec: &AppSpec, seen: &Private) -> Option<Diagnostic> {
+    let is_refused =
+        Method::of(spec).stops() && !spec.allows_stop() && !leaving(spec, seen).is_empty();
+    is_refused.then(|| {
+        Diagnostic::error(format!("The move would stop app {} briefly", spec.name))
+            .detail("To allow that, set `placement.allow_stop = true`. Otherwise change `placement.member` back. Nothing was changed.")
+            .at("placement")
+    })
+}
+
+/// Warns if `homelabctl move` or an evacuation has taken the app off its declared member.
+pub(super) fn warning(spec: &AppSpec) -> Option<Diagnostic> {
+    let moved_from = spec.placement.as_ref()?.moved_from.as_deref();
+    kept_member_warning(&Unit::App(spec.name.clone()), spec.member(), moved_from)
+        .map(diagnose::warning)
+}

@@ -1,0 +1,52 @@
+//! The attributes that say what the agent may do by itself.
+
+use tfplugin::{Attribute, Type};
+
+use crate::given::validate_whole;
+
+pub(super) fn agent_attributes() -> [Attribute; 7] {
+    [
+        Attribute::bool("rebalance").optional().describe(
+            "Whether the agent spreads the replicas of stateless apps that share a member; type `agent` only. It moves \
+             one replica at a time, to a member with at least two fewer replicas of the app. It skips apps that have a \
+             `service` without an `address`, because their endpoints would change.",
+        ),
+        Attribute::string("joiner_certificate").optional().describe(
+            "The certificate that the seeds of joining machines trust, in PEM form; type `agent` only. With it and \
+             `joiner_key_wo`, the agent joins the members that have `wait = false`.",
+        ),
+        Attribute::string("joiner_key_wo").optional().write_only().describe(
+            "The private key of `joiner_certificate`. The provider stores it in the fleet project, and refuses its own \
+             key. Without `joiner_certificate` the key is neither stored nor used.",
+        ),
+        Attribute::number("joiner_key_wo_version")
+            .optional()
+            .validate(validate_whole)
+            .describe("The version of `joiner_key_wo`: raise this number when the key changes."),
+        Attribute::bool("discover").optional().describe(
+            "Whether the agent searches its member's subnet, a /22 at most, for a waiting machine that hasn't answered \
+             at its declared address for five minutes; type `agent` only. The machine must have the declared name and \
+             trust `joiner_certificate`.",
+        ),
+        Attribute::single("maintenance", window_attributes())
+            .optional()
+            .describe("The times at which `reboot_members` may begin a reboot; type `agent` only."),
+        Attribute::bool("reboot_members").optional().describe(
+            "Whether the agent reboots the IncusOS members that have installed an update, one at a time and during \
+             `maintenance`; type `agent` only.",
+        ),
+    ]
+}
+
+fn window_attributes() -> [Attribute; 4] {
+    [
+        Attribute::list("days", Type::String).optional().describe(
+            "The days on which the window opens, such as `[\"Saturday\", \"Sunday\"]`; every day if unset.",
+        ),
+        Attribute::string("from").required().describe("The time at which the window opens, such as `03:00`."),
+        Attribute::string("to").required().describe(
+            "The time at which the window closes. A time before `from` is on the next day.",
+        ),
+        Attribute::string("timezone").optional().describe("A time zone such as `Europe/Vienna`; `UTC` if unset."),
+    ]
+}

@@ -8,6 +8,7 @@ mod health;
 mod join;
 mod many;
 mod media;
+mod moves;
 mod plan;
 mod rollout;
 mod scale;
@@ -64,6 +65,7 @@ const BENCHMARKS: &[(&str, Benchmark)] = &[
     ("service", service::run),
     ("rollout", |context| on_one_server(context, rollout::run)),
     ("upgrade", upgrade::run),
+    ("moves", moves::run),
     ("plan", |context| on_one_server(context, plan::run)),
     ("scale", scale::run),
     ("create", many::run),

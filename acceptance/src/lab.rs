@@ -22,6 +22,7 @@ mod registry;
 mod teardown;
 mod tunnel;
 mod version;
+mod vm;
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -46,6 +47,7 @@ pub use record::Record;
 pub use registry::{Login, Registry};
 pub use tunnel::{Keypair, Tunnel};
 pub use version::Incus;
+pub use vm::Machines;
 
 /// The storage pool on every member. The provider uses this name by default.
 pub const POOL: &str = "local";
@@ -157,8 +159,13 @@ impl Lab {
 
     /// Joins a daemon to the first member's cluster with the fewest possible requests.
     pub fn join(&self, member: &Member) -> Result<()> {
-        cluster::join(self.first(), member)?;
+        cluster::join(self.first(), member, member.name())?;
         member.wait_listed(&self.observer(), "Online")
+    }
+
+    /// Joins a daemon under another name than its own.
+    pub fn join_as(&self, member: &Member, name: &str) -> Result<()> {
+        cluster::join(self.first(), member, name)
     }
 
     /// Adds a NIC on the bridge to the `default` profile, as `incus admin init` does.
@@ -168,6 +175,17 @@ impl Lab {
         self.observer()
             .request("PATCH", "/1.0/profiles/default", Some(&card))
             .map(drop)
+    }
+
+    /// Creates a further pool on every member. `config` has the keys that belong to one member, such as `size`.
+    pub fn add_pool(&self, name: &str, driver: &str, config: &serde_json::Value) -> Result<()> {
+        let pool = serde_json::json!({ "name": name, "driver": driver, "config": config });
+        cluster::create_on_all_members(
+            "/1.0/storage-pools",
+            &pool,
+            &serde_json::json!({}),
+            &self.members,
+        )
     }
 
     /// Returns the lab's name, which is unique on this machine.

@@ -18,9 +18,11 @@ mod images;
 pub(crate) mod joins;
 mod kills;
 mod lab;
+pub(crate) mod later;
 mod machines;
 pub(crate) mod media;
 mod members;
+pub(crate) mod moves;
 mod network;
 mod newcomer;
 mod overtaken;
@@ -32,14 +34,17 @@ mod preseed;
 mod program;
 mod pulls;
 pub(crate) mod real;
+pub(crate) mod reboots;
 mod refusals;
 mod releases;
 mod replicas;
+mod restricted;
 mod rollout;
 
 mod secrets;
 mod seeds;
 pub(crate) mod service;
+pub(crate) mod shared_storage;
 mod simulated;
 mod simulator;
 mod stacks;
@@ -78,6 +83,10 @@ pub fn all() -> Vec<Scenario> {
         per_node::SCENARIOS,
         collector::SCENARIOS,
         agent::SCENARIOS,
+        later::SCENARIOS,
+        moves::SCENARIOS,
+        reboots::SCENARIOS,
+        restricted::SCENARIOS,
         exclusive::SCENARIOS,
         containers::SCENARIOS,
         service::SCENARIOS,

@@ -88,6 +88,10 @@ pub fn run(names: &[&str]) -> Result<u8> {
             scenarios::agent::LONG
                 .iter()
                 .chain(scenarios::service::LONG)
+                .chain(scenarios::later::LONG)
+                .chain(scenarios::moves::LONG)
+                .chain(scenarios::reboots::LONG)
+                .chain(scenarios::shared_storage::LONG)
                 .copied()
                 .filter(|one| {
                     names.is_empty() || names.contains(&one.group) || names.contains(&one.name)
@@ -97,7 +101,7 @@ pub fn run(names: &[&str]) -> Result<u8> {
     if sweeps.is_empty() && scenarios.is_empty() {
         bail!(
             "nothing to do: {} is none of create, roll, replace, scale, destroy, bootstrap, join, join-newer, remove, remove-newer, \
-             collect, adopt, agent, incusos, service, service-kills, service-shared, service-load, service-moves",
+             collect, adopt, agent, later, moves, reboots, shared-storage, incusos, service, service-kills, service-shared, service-load, service-moves",
             names.join(" ")
         );
     }

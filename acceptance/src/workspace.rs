@@ -153,7 +153,29 @@ impl Workspace {
 
     /// Starts `tofu` in the background.
     pub fn start(&self, arguments: &[&str]) -> Result<RunningCommand> {
-        let typed = format!("tofu {}", arguments.join(" "));
+        self.spawn(
+            format!("tofu {}", arguments.join(" ")),
+            &self.tofu,
+            arguments,
+        )
+    }
+
+    /// Runs shell commands as a user would type them, and stops at the first that fails. `tofu` asks no questions.
+    pub fn shell(&self, script: &str) -> Result<Run> {
+        // `tofu init` would ask the registry for the provider, although the workspace overrides it.
+        let tofu = format!(
+            "tofu() {{ if [ $1 = init ]; then set -- get; fi; TF_CLI_ARGS=-no-color TF_CLI_ARGS_apply=-auto-approve {} \"$@\"; }}",
+            self.tofu.display()
+        );
+        self.spawn(
+            script.to_owned(),
+            Path::new("sh"),
+            &["-ec", &format!("{tofu}\n{script}")],
+        )?
+        .wait()
+    }
+
+    fn spawn(&self, typed: String, program: &Path, arguments: &[&str]) -> Result<RunningCommand> {
         let output = tempfile::Builder::new()
             .prefix("output-")
             .tempfile_in(&self.folder)?
@@ -161,10 +183,10 @@ impl Workspace {
             .keep()?;
         let file = File::create(&output).context("creating the output file")?;
         let mut command = match &self.wrapper {
-            None => Command::new(&self.tofu),
-            Some((program, argument)) => {
-                let mut inside = Command::new(program);
-                inside.arg(argument).arg(&self.tofu);
+            None => Command::new(program),
+            Some((wrapper, argument)) => {
+                let mut inside = Command::new(wrapper);
+                inside.arg(argument).arg(program);
                 inside
             }
         };

@@ -34,7 +34,9 @@ pub(super) fn form_cluster(members: &[Member]) -> Result<()> {
         return Ok(());
     };
     bootstrap(first)?;
-    joiners.iter().try_for_each(|joiner| join(first, joiner))?;
+    joiners
+        .iter()
+        .try_for_each(|joiner| join(first, joiner, joiner.name()))?;
     let observer = first.observer();
     members
         .iter()
@@ -56,23 +58,23 @@ pub(super) fn bootstrap(first: &Member) -> Result<()> {
         .map(drop)
 }
 
-pub(super) fn join(first: &Member, joiner: &Member) -> Result<()> {
+pub(super) fn join(first: &Member, joiner: &Member, name: &str) -> Result<()> {
     let observer = first.observer();
     let invitation = observer.request(
         "POST",
         "/1.0/cluster/members",
-        Some(&json!({ "server_name": joiner.name() })),
+        Some(&json!({ "server_name": name })),
     )?;
     let invitation = &invitation["metadata"]["metadata"];
     let token = json!({
-        "server_name": joiner.name(),
+        "server_name": name,
         "fingerprint": invitation["fingerprint"],
         "addresses": invitation["addresses"],
         "secret": invitation["secret"],
         "expires_at": invitation["expiresAt"],
     });
     let body = json!({
-        "server_name": joiner.name(),
+        "server_name": name,
         "enabled": true,
         "server_address": format!("{}:8443", joiner.address()),
         "cluster_address": format!("{}:8443", first.address()),
@@ -89,7 +91,7 @@ pub(super) fn join(first: &Member, joiner: &Member) -> Result<()> {
 }
 
 /// Creates a pool or network. In a cluster, Incus needs a pending definition on each member first.
-fn create_on_all_members(
+pub(super) fn create_on_all_members(
     path: &str,
     object: &Value,
     config: &Value,

@@ -25,6 +25,7 @@ exec nsenter --net="/run/netns/$namespace" sh -ec "$INSIDE" sh "$@"
 /// path. The script uses `pivot_root`, because in a chroot the kernel refuses to create user namespaces for containers.
 const INSIDE: &str = r#"
 unset INSIDE
+    [ -z "${LAB_HOSTNAME:-}" ] || hostname "$LAB_HOSTNAME"
 mount -t sysfs sysfs /sys
 mount --move "$1" /sys/fs/cgroup
 if [ -n "$2" ]; then
@@ -84,7 +85,7 @@ pub(super) fn enter(place: &Host, tree: Option<PathBuf>) -> Command {
     let lab = place.directory.parent().unwrap_or(Path::new("/"));
     let mut command = Command::new("unshare");
     command
-        .args(["-m", "sh", "-ec", OUTSIDE, "sh", &place.namespace])
+        .args(["-m", "-u", "sh", "-ec", OUTSIDE, "sh", &place.namespace])
         .arg(place.directory.with_extension("mounts"))
         .args([&*tree.unwrap_or_default(), lab])
         .env("INSIDE", INSIDE);

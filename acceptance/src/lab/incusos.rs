@@ -1,21 +1,23 @@
 //! Makes a member resemble IncusOS, as its source describes it: the layout of its network, no `br_netfilter`, and a
 //! stand-in for its API. The real Incus believes it. Nothing else of IncusOS is imitated.
 
-use std::io::{BufRead as _, BufReader, Write as _};
-use std::os::unix::net::{UnixListener, UnixStream};
+mod api;
+
+use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 use std::{fs, thread};
 
-use anyhow::{Context as _, Result};
-use serde_json::{Value, json};
+use anyhow::Result;
 
 use super::Member;
 use super::network::ip;
 use super::record::Host;
 use crate::process::{self, run_with_input, tool, wait_until};
+
+pub use api::serve;
 
 /// The name of the interface in the seed. IncusOS gives this name to a bridge, and the address to the veth `_vuplink`.
 const BRIDGE: &str = "uplink";
@@ -138,64 +140,22 @@ pub(super) fn start_api(place: &Host) -> Result<()> {
     )
 }
 
-/// Serves the API of a machine with this address until the process is killed.
-pub fn serve(socket: &Path, address: &str) -> Result<()> {
-    let listener =
-        UnixListener::bind(socket).with_context(|| format!("listening at {}", socket.display()))?;
-    for stream in listener.incoming() {
-        // A client that goes away doesn't stop the server.
-        let _ = answer(&stream?, address);
+impl Member {
+    /// Makes IncusOS report an update that waits for a reboot.
+    pub fn stage_update(&self) -> Result<()> {
+        Ok(fs::write(
+            self.directory()
+                .with_extension("os")
+                .join(api::UPDATE_STAGED),
+            "",
+        )?)
     }
-    Ok(())
-}
 
-fn answer(mut stream: &UnixStream, address: &str) -> Result<()> {
-    let mut head = BufReader::new(stream)
-        .lines()
-        .map_while(Result::ok)
-        .take_while(|line| !line.is_empty());
-    let line = head.next().context("no request")?;
-    head.for_each(drop);
-    let path = line
-        .strip_prefix("GET ")
-        .and_then(|rest| rest.split([' ', '?']).next());
-    let (status, body) = match path.and_then(|path| metadata(path, address)) {
-        Some(metadata) => (
-            "200 OK",
-            json!({ "type": "sync", "status": "Success", "status_code": 200, "metadata": metadata }),
-        ),
-        None => (
-            "404 Not Found",
-            json!({ "type": "error", "error": "not found", "error_code": 404 }),
-        ),
-    };
-    let body = body.to_string();
-    let head = format!("HTTP/1.1 {status}\r\nContent-Type: application/json\r\nConnection: close");
-    Ok(write!(
-        stream,
-        "{head}\r\nContent-Length: {}\r\n\r\n{body}",
-        body.len()
-    )?)
-}
-
-fn metadata(path: &str, address: &str) -> Option<Value> {
-    let hwaddr = hwaddr(address);
-    Some(match path {
-        "/1.0" => {
-            json!({ "environment": { "hostname": "lab", "os_name": "IncusOS", "os_version": "202608220000", "system_is_ready": true } })
-        }
-        "/1.0/applications" => json!(["/os/1.0/applications/incus"]),
-        "/1.0/applications/incus" => {
-            json!({ "config": {}, "state": { "initialized": true, "version": "7.0" } })
-        }
-        // Our seeds name no roles, and IncusOS then adds these two. Incus lists no interface without `instances`.
-        "/1.0/system/network" => json!({
-            "config": { "interfaces": [{ "name": BRIDGE, "hwaddr": hwaddr, "addresses": [format!("{address}/24")] }] },
-            "state": { "configuration_in_process": false, "interfaces": { BRIDGE: {
-                "type": "interface", "state": "routable", "hwaddr": hwaddr, "mtu": 1500, "addresses": [address],
-                "roles": ["management", "cluster"],
-            } } },
-        }),
-        _ => return None,
-    })
+    /// Whether IncusOS was asked to reboot. The stand-in can't do that itself, so the caller runs [`Member::reboot`].
+    pub fn wants_reboot(&self) -> bool {
+        self.directory()
+            .with_extension("os")
+            .join(api::REBOOT_REQUESTED)
+            .exists()
+    }
 }

@@ -201,6 +201,21 @@ impl Member {
         })
     }
 
+    /// Shuts the member down as its operating system would, keeps it off for `time`, and starts it again.
+    pub fn reboot(&self, time: Duration) -> Result<()> {
+        if let Some(mut daemon) = self.daemon().take() {
+            // With this signal Incus stops its instances first.
+            process::signal(daemon.id(), Signal::POWER);
+            let what = format!("{} has shut down", self.name());
+            wait_until(&what, Duration::from_secs(180), || {
+                Ok(daemon.try_wait()?.is_some())
+            })?;
+        }
+        self.power_off()?;
+        std::thread::sleep(time);
+        self.start()
+    }
+
     /// Kills only the daemon. Its containers keep running.
     pub fn kill_daemon(&self) -> Result<()> {
         if let Some(mut daemon) = self.daemon().take() {

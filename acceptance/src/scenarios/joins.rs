@@ -11,7 +11,7 @@ mod owners;
 mod quorum;
 mod refusals;
 mod settings;
-mod site;
+pub(crate) mod site;
 mod steps;
 
 use crate::scenario::{Need, Scenario};

@@ -7,6 +7,7 @@ pub(crate) mod miniflux;
 mod prometheus;
 pub(crate) mod proxy;
 pub(crate) mod site;
+mod tutorial;
 
 use crate::scenario::{Need, Scenario};
 
@@ -47,5 +48,13 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         needs: &[Need::Images],
         seconds: 70,
         run: |context| proxy::run(context, 1),
+    },
+    Scenario {
+        name: "the_tutorial_leads_from_new_machines_to_https",
+        proves: "The files and commands of \"Three mini PCs\" give a cluster with agents, and Miniflux behind HTTPS, in two applies.",
+        group: "real",
+        needs: &[Need::Images],
+        seconds: 120,
+        run: tutorial::run,
     },
 ];

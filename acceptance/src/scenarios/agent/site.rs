@@ -52,21 +52,26 @@ pub(crate) struct Site {
 impl Site {
     /// Applies a configuration to a lab, and waits until the apps are as declared.
     pub(crate) fn new(context: &Context, lab: Lab, text: &str) -> Result<Site> {
+        let site = Site::empty(context, lab)?;
+        site.deploy(text).with_context(|| site.logs())?;
+        site.wait_until_settled()?;
+        Ok(site)
+    }
+
+    /// Prepares a workspace for a lab, and applies nothing.
+    pub(crate) fn empty(context: &Context, lab: Lab) -> Result<Site> {
         context.programs.agent()?;
         // Number the workspaces, so that two labs with the same name don't share an OpenTofu state.
         static SITES: AtomicUsize = AtomicUsize::new(0);
         let number = SITES.fetch_add(1, Ordering::Relaxed);
         let mut workspace = context.workspace(&format!("{}-{number}", lab.id()))?;
         workspace.inside(lab.first().namespace());
-        let site = Site {
+        Ok(Site {
             observer: lab.observer(),
             homelabctl: context.programs.homelabctl()?,
             workspace,
             lab,
-        };
-        site.deploy(text).with_context(|| site.logs())?;
-        site.wait_until_settled()?;
-        Ok(site)
+        })
     }
 
     /// Switches to a different homelab release: uses the provider and `homelabctl` binaries of `context` from now on.

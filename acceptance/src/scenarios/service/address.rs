@@ -14,7 +14,7 @@ use crate::scenarios::{App, exec_in};
 use crate::tofu::repository;
 
 pub(crate) const WEB: &str = "10.99.0.220";
-const DB: &str = "10.99.0.221";
+pub(crate) const DB: &str = "10.99.0.221";
 
 pub(crate) fn app(name: &str, replicas: u32, image: &'static str, address: &str) -> String {
     let more = format!(
@@ -43,7 +43,7 @@ pub(crate) fn client(site: &Site, address: &str) -> Result<Client> {
 }
 
 /// Returns the workload and the member that currently serve an app's address, according to `homelabctl status`.
-pub(super) fn target<'a>(site: &'a Site, app: &str) -> Result<(String, &'a Member)> {
+pub(crate) fn target<'a>(site: &'a Site, app: &str) -> Result<(String, &'a Member)> {
     let mut status = String::new();
     site.until("the app is as declared", || {
         site.ctl(&format!("status {app}"))

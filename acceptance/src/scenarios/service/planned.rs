@@ -5,6 +5,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
+use serde_json::json;
 
 use super::address::{WEB, app, client, target};
 use super::client::{Attempt, Client, expect_no_loss, losses};
@@ -103,10 +104,20 @@ impl Stage {
         let declare = |state: &str| {
             let member =
                 format!("name = {name:?}\naddress = {address:?}\nstate = {state:?}\n{storage}");
-            self.apply(&format!(
+            let run = self.site.deploy(&format!(
                 "{}resource \"homelab_cluster_member\" \"home\" {{\n{member}\n}}\n",
                 fleet(2, VERSION_2, "default")
-            ))
+            ))?;
+            let missing = &self
+                .site
+                .workspace
+                .attributes("homelab_cluster_member.home")?["missing"];
+            ensure!(
+                *missing == json!([]),
+                "{name} lacks {missing}: {}",
+                run.output
+            );
+            Ok(())
         };
         self.watch("a declared evacuation and restore", || {
             self.download_during(|| declare("evacuated"))?;

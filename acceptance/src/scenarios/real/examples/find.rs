@@ -19,7 +19,8 @@ pub(super) fn all(root: &Path) -> Result<BTreeMap<String, Vec<String>>> {
     for path in paths {
         let name = path.strip_prefix(root)?.display().to_string();
         let (folder, file) = name.rsplit_once('/').unwrap_or_default();
-        if name.ends_with(".md") {
+        // The tutorial needs new machines, and has a scenario of its own.
+        if name.ends_with(".md") && name != crate::scenarios::real::tutorial::PAGE {
             pages.push((name, fs::read_to_string(&path)?));
         } else if file.ends_with(".tf") && !file.starts_with("import") && name.contains("examples/")
         {

@@ -1,0 +1,106 @@
+//! Emulated machines with their own kernel and one shared disk. The script `acceptance/vm` runs them.
+
+use std::os::unix::process::CommandExt as _;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+
+use anyhow::{Context as _, Result};
+
+use crate::observer::Observer;
+use crate::process::{run, tool, wait_until};
+use crate::tofu::repository;
+
+/// An emulated machine needs minutes to boot.
+const BOOT_TIMEOUT: Duration = Duration::from_secs(900);
+
+/// The machines `m1` to `m3`. Dropping this removes them.
+pub struct Machines {
+    folder: PathBuf,
+    /// Removes the machines when its input ends, which also happens if this process is killed.
+    guard: Child,
+}
+
+impl Machines {
+    /// Builds the image if necessary, and starts no machine.
+    pub fn new() -> Result<Machines> {
+        run(&mut tool(&script().to_string_lossy(), &["build"]))
+            .context("building the image of the emulated machines")?;
+        let folder = tempfile::Builder::new()
+            .prefix("validate-vm-")
+            .tempdir()?
+            .keep();
+        let guard = Command::new(script())
+            .arg(&folder)
+            .arg("guard")
+            .stdin(Stdio::piped())
+            .process_group(0)
+            .spawn()?;
+        Ok(Machines { folder, guard })
+    }
+
+    pub fn folder(&self) -> &Path {
+        &self.folder
+    }
+
+    pub fn namespace(&self) -> String {
+        self.folder()
+            .file_name()
+            .unwrap_or_default()
+            .to_string_lossy()
+            .into_owned()
+    }
+
+    /// Runs a command of the script, such as `cut 2`.
+    pub fn control(&self, line: &str) -> Result<()> {
+        run(self.command().args(line.split(' '))).map(drop)
+    }
+
+    pub fn wait_for_boot(&self, machine: u8) -> Result<()> {
+        wait_until(&format!("m{machine} has booted"), BOOT_TIMEOUT, || {
+            Ok(self.shell(machine, "true").is_ok())
+        })
+    }
+
+    /// Runs a shell command as root, and returns its output.
+    pub fn shell(&self, machine: u8, line: &str) -> Result<String> {
+        run(self
+            .command()
+            .args(["ssh", &machine.to_string(), line])
+            .stdin(Stdio::null()))
+    }
+
+    /// Makes a machine's Incus socket available on this host, until the machine or the lab ends.
+    pub fn observer(&self, machine: u8) -> Result<Observer> {
+        let socket = self.folder().join(format!("m{machine}.socket"));
+        let forward = format!("{}:/var/lib/incus/unix.socket", socket.display());
+        let mut ssh = self
+            .command()
+            .args(["ssh", &machine.to_string(), "-N", "-L", &forward])
+            .stdin(Stdio::null())
+            .spawn()?;
+        std::thread::spawn(move || ssh.wait());
+        wait_until("the socket is forwarded", BOOT_TIMEOUT, || {
+            Ok(socket.exists())
+        })?;
+        Ok(Observer::new(&socket))
+    }
+
+    fn command(&self) -> Command {
+        tool(
+            &script().to_string_lossy(),
+            &[&self.folder().to_string_lossy()],
+        )
+    }
+}
+
+impl Drop for Machines {
+    fn drop(&mut self) {
+        // This closes the input first.
+        let _ = self.guard.wait();
+    }
+}
+
+fn script() -> PathBuf {
+    repository().join("acceptance/vm")
+}

@@ -1,0 +1,61 @@
+//! Tests moves of apps with their data, while a client writes.
+
+pub(crate) mod database;
+mod stories;
+
+use crate::lab::Incus;
+use crate::scenario::{Need, Scenario};
+
+pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
+    name: "postgresql_moves_without_losing_an_insert",
+    proves: "PostgreSQL moves by `homelabctl move`, by an apply and by an evacuation. It keeps every confirmed insert, \
+             its address and the owners of its files. The next apply doesn't move it back.",
+    group: "moves",
+    needs: &[Need::Images],
+    seconds: 90,
+    run: |context| stories::planned(context, Incus::Os, "dir"),
+}];
+
+/// The other drivers and releases, and interrupted moves. `make soak` runs them.
+pub(crate) const LONG: &[Scenario] = &[
+    Scenario {
+        name: "postgresql_moves_on_btrfs",
+        proves: "PostgreSQL keeps every confirmed insert through moves on btrfs.",
+        group: "moves",
+        needs: &[Need::Images],
+        seconds: 90,
+        run: |context| stories::planned(context, Incus::V7, "btrfs"),
+    },
+    Scenario {
+        name: "data_moves_on_dir_with_the_older_incus",
+        proves: "On Incus 6.0, a file keeps every confirmed line through moves on dir.",
+        group: "moves",
+        needs: &[],
+        seconds: 90,
+        run: |context| stories::planned(context, Incus::V6, "dir"),
+    },
+    Scenario {
+        name: "data_moves_on_btrfs_with_the_older_incus",
+        proves: "On Incus 6.0, a file keeps every confirmed line through moves on btrfs.",
+        group: "moves",
+        needs: &[],
+        seconds: 90,
+        run: |context| stories::planned(context, Incus::V6, "btrfs"),
+    },
+    Scenario {
+        name: "a_cable_pulled_during_a_move_loses_nothing",
+        proves: "The new member is cut off during the copy. PostgreSQL runs in one place with all its data.",
+        group: "moves",
+        needs: &[Need::Images],
+        seconds: 300,
+        run: stories::pulled_cable,
+    },
+    Scenario {
+        name: "the_second_release_never_starts_a_moved_app_on_old_data",
+        proves: "A provider of the second release refuses an app during and after its move, or runs it on its moved data.",
+        group: "moves",
+        needs: &[],
+        seconds: 120,
+        run: stories::older_provider,
+    },
+];

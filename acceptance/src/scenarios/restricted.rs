@@ -1,0 +1,87 @@
+//! Tests a client certificate that is restricted to the projects of the apps and the fleet.
+
+use anyhow::{Result, ensure};
+use serde_json::json;
+
+use super::App;
+use super::joins::site::CLIENT;
+use crate::lab::{Incus, Lab, POOL, VERSION_1, VERSION_2};
+use crate::pair::ClientCertificate;
+use crate::scenario::{Context, Need, Scenario};
+
+pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
+    name: "a_restricted_certificate_rolls_apps_out",
+    proves: "A certificate for two projects creates, upgrades and destroys apps. Without `restricted.cluster.target=allow` \
+             the apply names that setting.",
+    group: "restricted",
+    needs: &[Need::Incus7],
+    seconds: 40,
+    run: |context| run(context, Incus::V7),
+}];
+
+fn run(context: &Context, incus: Incus) -> Result<()> {
+    let lab = Lab::up_with("restricted", 2, incus)?;
+    let (observer, client) = (lab.observer(), ClientCertificate::new(2200)?);
+    let shared = json!({ "features.images": "false", "features.profiles": "true", "features.storage.volumes": "true" });
+    for name in ["apps", "homelab"] {
+        observer.post("/1.0/projects", &json!({ "name": name, "config": shared }))?;
+    }
+    let root = json!({ "devices": { "root": { "type": "disk", "path": "/", "pool": POOL } } });
+    observer.request("PATCH", "/1.0/profiles/default?project=apps", Some(&root))?;
+    let restrict = |target: &str| {
+        let mut config = shared.clone();
+        (config["restricted"], config["restricted.cluster.target"]) =
+            (json!("true"), json!(target));
+        observer.request(
+            "PATCH",
+            "/1.0/projects/apps",
+            Some(&json!({ "config": config })),
+        )
+    };
+    restrict("block")?;
+    let trusted = json!({ "name": "deploy", "type": "client", "certificate": client.certificate, "restricted": true, "projects": ["apps", "homelab"] });
+    observer.post("/1.0/certificates", &trusted)?;
+
+    let mut workspace = context.workspace("restricted")?;
+    workspace.inside(lab.operator()?);
+    workspace.write("client.crt", &client.certificate)?;
+    workspace.write("client.key", &client.key)?;
+    let declare = |image| {
+        let db = App {
+            more: "volumes = { data = { path = \"/data\" } }\n".to_owned(),
+            ..App::new("db", 1, image)
+        };
+        let block = format!(
+            "provider \"homelab\" {{\nendpoints = [{:?}]\nproject = \"apps\"\n{CLIENT}}}\n",
+            lab.first().https()
+        );
+        workspace.main(&(block + &App::new("web", 2, image).hcl() + &db.exclusive_hcl()))
+    };
+    declare(VERSION_1)?;
+    workspace.apply_fails_with("incus project set apps restricted.cluster.target=allow")?;
+    ensure!(
+        observer.instances("apps")?.is_empty(),
+        "the refused apply has created instances"
+    );
+    restrict("allow")?;
+    workspace.apply_to_empty_plan()?;
+    declare(VERSION_2)?;
+    workspace.apply_to_empty_plan()?;
+    let instances = observer.instances("apps")?;
+    let is_new = |one: &serde_json::Value| {
+        one["status"] == "Running"
+            && one["config"]["user.homelab-ops.image"]
+                .to_string()
+                .contains(VERSION_2)
+    };
+    ensure!(
+        instances.len() == 3 && instances.iter().all(is_new),
+        "{instances:#?}"
+    );
+    workspace.destroy()?.succeeded()?;
+    ensure!(
+        observer.instances("apps")?.is_empty(),
+        "the destroy has left instances"
+    );
+    Ok(())
+}

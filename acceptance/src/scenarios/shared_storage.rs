@@ -1,0 +1,148 @@
+//! Tests the recovery on a real `lvmcluster` pool with sanlock, in two emulated machines.
+
+use std::thread;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, Result, ensure};
+
+use super::agent::site::agent;
+use super::{App, endpoint};
+use crate::lab::{self, Machines, VERSION_1};
+use crate::observer::Observer;
+use crate::process::{combined_output, tool, wait_until};
+use crate::scenario::{Context, Need, Scenario};
+
+/// `make soak` runs this.
+pub(crate) const LONG: &[Scenario] = &[Scenario {
+    name: "a_dead_lease_leads_to_recovery_and_a_pulled_cable_does_not",
+    proves: "On lvmcluster with sanlock, an app stays on a member that has only lost its LAN. After a power cut it \
+             restarts on the other member with its data, without a person.",
+    group: "shared-storage",
+    needs: &[Need::Incus7],
+    seconds: 1500,
+    run,
+}];
+
+const TIMEOUT: Duration = Duration::from_secs(600);
+/// sanlock declares a lease dead 140 seconds after its last renewal.
+const LEASE_TIME: Duration = Duration::from_secs(180);
+
+fn run(context: &Context) -> Result<()> {
+    context.programs.agent()?;
+    let homelabctl = context.programs.homelabctl()?;
+    let machines = Machines::new()?;
+    let observer = form_cluster(&machines)?;
+    let ctl = |command: &str| -> Result<String> {
+        Ok(combined_output(
+            &tool(
+                &homelabctl.to_string_lossy(),
+                &[command, "--endpoint", &endpoint(observer.socket())],
+            )
+            .output()?,
+        ))
+    };
+    let until = |what: &str, holds: &dyn Fn() -> Result<bool>| {
+        let look = || {
+            thread::sleep(Duration::from_secs(5));
+            Ok(holds().unwrap_or(false))
+        };
+        let log = || {
+            machines
+                .shell(1, "incus console agent-m1-g0 --show-log")
+                .unwrap_or_default()
+        };
+        wait_until(what, TIMEOUT, look)
+            .with_context(|| format!("{}\n{}", ctl("status").unwrap_or_default(), log()))
+    };
+
+    let mut workspace = context.workspace("shared-storage")?;
+    workspace.inside(&machines.namespace());
+    let db = App {
+        more: "placement = { member = \"m2\" }\nvolumes = { data = { path = \"/data\", class = \"replicated\" } }\n\
+               depends_on = [homelab_app.agent]\n".to_owned(),
+        ..App::new("db", 1, VERSION_1)
+    };
+    let provider = format!(
+        "provider \"homelab\" {{\nendpoints = [{:?}]\nshared_pool = \"shared\"\n}}\n",
+        endpoint(observer.socket())
+    );
+    workspace.main(&(provider + &agent("") + &db.exclusive_hcl().replace("\"30s\"", "\"5m\"")))?;
+    workspace.apply()?.succeeded()?;
+    machines.shell(
+        1,
+        "incus exec db-g0 -- sh -c 'echo kept >/data/row && sync'",
+    )?;
+    until("the lease of m2 is recorded", &|| {
+        Ok(observer
+            .get("/1.0/profiles/lease.m2?project=homelab")?
+            .to_string()
+            .contains("generation"))
+    })?;
+
+    machines.control("link 2 down")?;
+    until("status asks for the confirmation", &|| {
+        Ok(ctl("status")?.contains("fence-confirm"))
+    })?;
+    thread::sleep(LEASE_TIME);
+    let db = observer.only_workload("db")?;
+    ensure!(
+        db.location == "m2" && !ctl("history")?.contains("confirmed"),
+        "{db:?}\n{}",
+        ctl("history")?
+    );
+    machines.control("link 2 up")?;
+    until("m2 is back", &|| {
+        Ok(ctl("status")?.contains("Everything is as declared"))
+    })?;
+
+    machines.control("cut 2")?;
+    let cut_at = Instant::now();
+    until("db runs on m1", &|| {
+        observer
+            .only_workload("db")
+            .map(|db| db.location == "m1" && db.is_running())
+    })?;
+    eprintln!("db runs on m1 {:.0?} after the power cut", cut_at.elapsed());
+    ensure!(
+        machines
+            .shell(1, "incus exec db-g0 -- cat /data/row")?
+            .trim()
+            == "kept",
+        "the data is lost"
+    );
+    let history = ctl("history")?;
+    ensure!(history.contains("sanlock"), "{history}");
+    Ok(())
+}
+
+/// Forms a cluster of two with a local and a shared pool. m1 is the only voter, so the cluster survives m2.
+fn form_cluster(machines: &Machines) -> Result<Observer> {
+    machines.control("start 1")?;
+    machines.control("start 2")?;
+    for machine in [1, 2] {
+        machines.wait_for_boot(machine)?;
+        let lvm = format!("global {{ use_lvmlockd = 1 }}\\nlocal {{ host_id = {machine} }}\\n");
+        machines.shell(machine, &format!("printf '{lvm}' >/etc/lvm/lvmlocal.conf && systemctl start wdmd sanlock lvmlockd && systemctl start --no-block incus"))?;
+    }
+    machines.shell(
+        1,
+        "incus config set core.https_address 10.98.0.1:8443 && incus cluster enable m1",
+    )?;
+    let observer = machines.observer(1)?;
+    lab::give_images(&observer, machines.folder())?;
+    let token = machines.shell(1, "incus cluster add m2 --quiet")?;
+    let preseed = serde_json::json!({ "cluster": { "enabled": true, "server_address": "10.98.0.2:8443", "cluster_token": token.trim() } });
+    machines.shell(2, &format!("echo '{preseed}' | incus admin init --preseed"))?;
+    machines.shell(
+        1,
+        "set -e; for member in m1 m2; do
+           incus storage create local dir --target $member
+           incus storage create shared lvmcluster source=/dev/vdb --target $member
+         done
+         incus storage create local dir
+         incus storage create shared lvmcluster volume.size=256MiB
+         incus profile device add default root disk path=/ pool=local",
+    )?;
+
+    Ok(observer)
+}

@@ -33,10 +33,10 @@ fuzz: ## Fuzz the decoders of the plugin protocol [FUZZ_INPUTS=10000000] [FUZZ_S
 # invariant. The first run compiles some crates again, with optimisation.
 SEEDS ?= 0..10000
 SIM_OPTIMISED = domain incus reconcile simulator serde_json
-sim: ## Run random rollouts and member changes on the simulated Incus [SEEDS=0..10000]
-	@EXECUTOR_SEEDS=$(SEEDS) EXECUTOR_CUTS=1 MEMBERS_THOROUGH=1 nice cargo test \
+sim: ## Run random rollouts, member changes and moves on the simulated Incus [SEEDS=0..10000]
+	@EXECUTOR_SEEDS=$(SEEDS) EXECUTOR_CUTS=1 MEMBERS_THOROUGH=1 MOVES_THOROUGH=1 nice cargo test \
 		$(SIM_OPTIMISED:%=--config profile.dev.package.%.opt-level=3) \
-		--package simulator --test executor --test members --quiet
+		--package simulator --test executor --test members --test agent --quiet
 
 # `make check` fails while one of these pages is stale. The provider's tests come last, because they check the links of all pages.
 docs: ## Regenerate the reference pages in docs/ from the schemas, the examples and the help of homelabctl

@@ -124,6 +124,25 @@ impl Session {
             .then(|| diagnose::unresponsive_member(name, silence))
     }
 
+    /// Returns a warning for each setting with which Incus moves instances by itself, only once for each setting.
+    pub(crate) fn warn_conflicting_settings(
+        &self,
+        server: &incus::server::Server,
+    ) -> Vec<Diagnostic> {
+        let enabled =
+            domain::member::conflicting_settings(|key| server.config.get(key).map(String::as_str));
+        let new = enabled
+            .into_iter()
+            .filter(|(setting, _)| self.first_time(setting.key));
+        new.map(|(setting, value)| {
+        Diagnostic::warning(format!("The cluster's {} is {value}", setting.key)).detail(format!(
+            "With this setting Incus {}, which conflicts with your configuration. Turn it off: `incus config set {} 0`.",
+            setting.effect, setting.key
+        ))
+    })
+    .collect()
+    }
+
     /// Whether this is the first call with the key `what`. Used to show a warning only once per process.
     pub(crate) fn first_time(&self, what: &str) -> bool {
         self.told

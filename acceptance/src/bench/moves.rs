@@ -11,7 +11,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
     let db = Database::up(context, "bench-moves", Incus::V7, "btrfs")?;
     let pause = |mebibytes: u32| {
         db.exec(&format!(
-            "dd if=/dev/urandom of={DATA}/ballast bs=1M count={mebibytes} && sync"
+            "dd if=/dev/urandom of={DATA}/ballast bs=1M count={mebibytes} && chown 999:999 {DATA}/ballast && sync"
         ))?;
         let pauses = ["m2", "m3", "m1"].map(|member| {
             Ok(db

@@ -148,4 +148,13 @@ pub(crate) const LONG: &[Scenario] = &[
         seconds: 200,
         run: failures::restarts_of_one,
     },
+    Scenario {
+        name: "healing_a_lost_bridge_and_a_foreign_instance_are_named",
+        proves: "The plan warns about healing by Incus, and status about a member that has lost its bridge. A refused \
+                 removal names the project of the instance that blocks it.",
+        group: "agent",
+        needs: &[],
+        seconds: 90,
+        run: members::name_the_obstacles,
+    },
 ];

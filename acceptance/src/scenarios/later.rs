@@ -124,9 +124,18 @@ fn version_and_name(context: &Context) -> Result<()> {
     site.workspace
         .plan()?
         .says("The agent doesn't join member m3")?;
+    let has_agent = |member: &str| {
+        Ok(site
+            .observer
+            .workloads("agent")?
+            .iter()
+            .any(|one| one.location == member))
+    };
+    site.until("m2 has its agent", || has_agent("m2"))?;
     ensure!(
-        site.observer.workloads("agent")?.len() == 2,
-        "the stranger has an agent"
+        !has_agent("m3")?,
+        "the stranger has an agent\n{}",
+        site.logs()
     );
     later.members.pop();
     later.apply()?;

@@ -52,7 +52,7 @@ pub(crate) const LONG: &[Scenario] = &[
     },
     Scenario {
         name: "the_second_release_never_starts_a_moved_app_on_old_data",
-        proves: "A provider of the second release refuses an app during and after its move, or runs it on its moved data.",
+        proves: "A provider of the second release starts nothing during a move, and leaves the app on its moved data afterwards.",
         group: "moves",
         needs: &[],
         seconds: 120,

@@ -84,11 +84,14 @@ fn run(context: &Context) -> Result<()> {
         Ok(ctl("status")?.contains("fence-confirm"))
     })?;
     thread::sleep(LEASE_TIME);
-    let db = observer.only_workload("db")?;
+    let instances = observer.instances("default")?;
+    let has_stayed = instances
+        .iter()
+        .any(|one| one["name"] == "db-g0" && one["location"] == "m2");
+    let history = ctl("history")?;
     ensure!(
-        db.location == "m2" && !ctl("history")?.contains("confirmed"),
-        "{db:?}\n{}",
-        ctl("history")?
+        has_stayed && !history.contains("confirmed"),
+        "{instances:#?}\n{history}"
     );
     machines.control("link 2 up")?;
     until("m2 is back", &|| {

@@ -11,7 +11,7 @@ use incus::cluster::{self, Member};
 use incus::server::{self, Server};
 use reconcile::cluster::Cluster;
 use reconcile::error::Error;
-use tfplugin::{Attribute, Call, DataSource, Diagnostic, Diagnostics, Schema, Type, Value};
+use tfplugin::{Attribute, Call, DataSource, Diagnostics, Schema, Type, Value};
 
 use crate::diagnose;
 use crate::session::{NoCluster, Session};
@@ -195,16 +195,6 @@ impl ClusterSource {
         {
             diagnostics.push(diagnose::two_members(&one.server_name, &other.server_name));
         }
-        let setting = |key: &str| seen.server.config.get(key).map(String::as_str);
-        for (rival, value) in member::conflicting_settings(setting) {
-            if self.session.first_time(rival.key) {
-                diagnostics.push(
-                    Diagnostic::warning(format!("The cluster's {} is {value}", rival.key)).detail(format!(
-                        "With this setting Incus {}, which conflicts with your configuration. Turn it off: `incus config set {} 0`.",
-                        rival.effect, rival.key
-                    )),
-                );
-            }
-        }
+        diagnostics.extend(self.session.warn_conflicting_settings(&seen.server));
     }
 }

@@ -8,6 +8,7 @@ use super::site::quick_agent;
 use crate::lab::Incus;
 use crate::process::wait_until;
 use crate::scenario::Context;
+use crate::scenarios::Lab;
 use crate::scenarios::joins::{MemberConfig, Site};
 
 pub(super) fn join_and_leave(context: &Context) -> Result<()> {
@@ -27,4 +28,37 @@ pub(super) fn join_and_leave(context: &Context) -> Result<()> {
         ensure!(agents.len() == 3 + further.len(), "{agents:#?}");
     }
     site.down()
+}
+
+pub(super) fn name_the_obstacles(context: &Context) -> Result<()> {
+    let lab = Lab::up_with("agent-obstacles", 3, Incus::V6)?;
+    let apps = quick_agent()
+        + &super::site::web(
+            1,
+            crate::lab::VERSION_1,
+            "placement = { member = \"m2\" }\nservice = { ports = [\"8080:80\"] }\n",
+        );
+    let m3 = format!(
+        "resource \"homelab_cluster_member\" \"m3\" {{\nname = \"m3\"\naddress = {:?}\n}}\n",
+        lab.member("m3")?.address()
+    );
+    let site = super::site::Site::new(context, lab, &format!("{apps}{m3}"))?;
+
+    site.incus("config set cluster.healing_threshold=60")?;
+    site.workspace
+        .expect_empty_plan()?
+        .says("cluster.healing_threshold is 60")?;
+    site.incus("config unset cluster.healing_threshold")?;
+
+    site.incus("project create other")?;
+    site.incus("create guest --empty --storage local --project other --target m3")?;
+    site.declare(&apps)?
+        .apply_fails_with("guest (project other)")?;
+
+    let namespace = site.lab.member("m2")?.namespace();
+    crate::process::run(&mut crate::process::tool(
+        "ip",
+        &["-n", namespace, "link", "delete", crate::lab::NETWORK],
+    ))?;
+    site.reports("web-g0")
 }

@@ -7,9 +7,10 @@ use anyhow::{Context as _, Result, ensure};
 
 use super::database::{DATA, Database};
 use crate::lab::Incus;
-use crate::process::wait_until;
+use crate::process::{tool, wait_until};
 use crate::scenario::Context;
 use crate::scenarios::agent::site::AGENT_TIMEOUT;
+use crate::scenarios::endpoint;
 
 pub(super) fn planned(context: &Context, incus: Incus, driver: &str) -> Result<()> {
     let db = Database::up(context, &format!("moves-{driver}"), incus, driver)?;
@@ -63,7 +64,7 @@ pub(super) fn pulled_cable(context: &Context) -> Result<()> {
     let db = Database::up(context, "moves-cable", Incus::V7, "btrfs")?;
     let (site, target) = (&db.site, db.site.lab.member("m3")?);
     db.exec(&format!(
-        "dd if=/dev/urandom of={DATA}/ballast bs=1M count=700 && sync"
+        "dd if=/dev/urandom of={DATA}/ballast bs=1M count=700 && chown 999:999 {DATA}/ballast && sync"
     ))?;
     let (member, _) = db.watch(|| {
         thread::scope(|scope| {
@@ -88,24 +89,58 @@ pub(super) fn pulled_cable(context: &Context) -> Result<()> {
 }
 
 pub(super) fn older_provider(context: &Context) -> Result<()> {
-    let mut db = Database::up(context, "moves-older", Incus::V6, "dir")?;
-    db.watch(|| db.site.ctl("move db m2 --yes").map(drop))?;
+    let db = Database::up(context, "moves-older", Incus::V6, "dir")?;
+    let site = &db.site;
     let older = Context::new(crate::tofu::earlier::programs(&context.programs)?);
-    let only_db = db.hcl("m1").replace(", allow_stop = true", "");
     older.programs.agent()?;
-    db.site.workspace.use_provider_of(&older.programs)?;
-    for text in [only_db.clone(), only_db.replace("trust", "changed")] {
-        expect_move(&db, "m2", || {
-            eprintln!(
-                "{}",
-                db.site
-                    .declare(&text)?
-                    .run_targeted("apply", "homelab_app.db")?
-                    .output
-            );
-            Ok(())
-        })?;
-    }
-    db.site.switch_to(context)?;
-    expect_move(&db, "m2", || db.site.deploy(&db.hcl("m1")).map(drop))
+    site.workspace.use_provider_of(&older.programs)?;
+    // That release has neither `placement.member` nor `allow_stop`, and requires `class`.
+    let text = db
+        .hcl("m1")
+        .replace("placement =", "# placement =")
+        .replace("pool =", "class = \"local\", pool =");
+    let apply_older = |text: &str| {
+        let run = site
+            .declare(text)?
+            .run_targeted("apply", "homelab_app.db")?
+            .says("homelab_app.db: Refreshing state")?;
+        eprintln!("the older provider: {}", run.error());
+        Ok(())
+    };
+
+    // Kill the move while it has the app's entry locked. The agent finishes it.
+    expect_move(&db, "m2", || {
+        let arguments = [
+            "move",
+            "db",
+            "m2",
+            "--yes",
+            "--endpoint",
+            &endpoint(site.observer.socket()),
+        ];
+        let mut moving = tool(
+            &context.programs.homelabctl()?.to_string_lossy(),
+            &arguments,
+        )
+        .spawn()?;
+        let has_clone = || {
+            Ok(db
+                .volumes()?
+                .iter()
+                .any(|one| one.contains("homelab.clone")))
+        };
+        let waited = wait_until("the move has cloned the volume", AGENT_TIMEOUT, has_clone);
+        moving.kill().and_then(|()| moving.wait())?;
+        waited?;
+        apply_older(&text.replace("trust", "during"))?;
+        let instances = site.observer.workloads("db")?;
+        ensure!(
+            !instances.iter().any(|one| one.is_running()),
+            "the older provider has started {instances:?}"
+        );
+        site.until("the agent has finished the move", || {
+            Ok(db.volumes()? == ["db-data on m2"])
+        })
+    })?;
+    expect_move(&db, "m2", || apply_older(&text.replace("trust", "after")))
 }

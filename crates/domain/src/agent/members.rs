@@ -60,6 +60,10 @@ impl Agent {
     /// Returns the limits that follow from the members' states. `agents` is the observation of the agent app.
     pub(super) fn member_limits(&mut self, view: &FleetView<'_>, agents: &Observation) -> Limits {
         let mut limits = Limits::default();
+        // A running job may see a joining member before the next pass does.
+        limits
+            .closed
+            .extend(view.fleet.pending_members().map(|(name, _)| name.clone()));
         let away = core::mem::take(&mut self.away);
         self.rebooting.clear();
         self.booting.clear();
@@ -76,8 +80,7 @@ impl Agent {
         for member @ Member { name, status, .. } in view.members {
             let entry = view.fleet.members.get(name);
             let is_rebooted = view.fleet.rebooting() == Some(name);
-            let is_changing = is_rebooted
-                || entry.is_some_and(|entry| entry.deleted.is_some() || entry.is_pending());
+            let is_changing = is_rebooted || entry.is_some_and(|entry| entry.deleted.is_some());
             let has_returned = *status == MemberStatus::Online && away.contains(name);
             if has_returned {
                 self.timers.wake_in(RETRY_INTERVAL);

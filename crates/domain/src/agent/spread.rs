@@ -85,7 +85,12 @@ impl Agent {
                     .filter(|record| record.progress() == Progress::Done)?;
                 let spec = record.spec().filter(|spec| !is_bound_to_member(spec))?;
                 orders.get(&key).filter(|order| {
-                    order.is_idle && order.limits.closed.is_empty() && !seen.health.has_failure()
+                    order.is_idle
+                        && view
+                            .members
+                            .iter()
+                            .all(|member| !order.limits.closed.contains(&member.name))
+                        && !seen.health.has_failure()
                 })?;
                 let (workload, to) = crowded(&Inputs::new(spec, seen, &record.work, view.now))?;
                 let may_move = not_before(&record.work, workload).is_none_or(|at| at <= view.now);

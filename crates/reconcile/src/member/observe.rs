@@ -1,48 +1,34 @@
 //! Reads the state of a machine and then of the cluster, so that a machine that has just joined is in the member list.
 //! A server that doesn't answer is reported as unknown, never as empty.
 
-use core::time::Duration;
+mod convert;
+mod machine;
+
 use std::collections::BTreeMap;
 
+use convert::{key_of, managed, member, pool_of, token_of, trusted_of, volume_of};
 use domain::app::spec::key;
-use domain::member::declared::parse_address;
 use domain::member::document::MemberEntry;
 use domain::member::observation::{
-    Candidate, Cluster as ObservedCluster, Member, MemberKey, MemberServer, Observation,
-    PendingToken, Pool, Roles, Server as Machine, Status, System, TrustKind, TrustedCertificate,
-    Version, Volume,
+    Candidate, Cluster as ObservedCluster, Member, Observation, Status,
 };
-use domain::member::os::OsSettings;
 use domain::member::os::Section;
 use domain::member::pending::JoinRecord;
-use domain::member::spec::{Address, MemberSpec};
+use domain::member::spec::MemberSpec;
 use futures_util::future::{join_all, try_join_all};
 use incus::certificate_store;
 use incus::cluster::{self, group, join, token};
 use incus::instance::Instance;
-use incus::operation::{self, Progress};
 use incus::server::{self, Server};
 use incus::storage::{self, volume};
-use incus::{Client, Endpoint, Fingerprint, Limits, instance, network, os};
+use incus::{Client, Fingerprint, instance, network};
+pub(super) use machine::machine;
+use machine::{candidate, initialized};
 
 use super::attempts::Attempts;
 use crate::cluster::Cluster;
-use crate::error::{Error, StepError};
+use crate::error::Error;
 use crate::store;
-
-/// Short timeouts, because a single machine answers promptly or not at all.
-const LIMITS: Limits = Limits {
-    next_endpoint: Duration::from_secs(2),
-    health_check: Duration::from_secs(10),
-    wait_slice: Duration::from_secs(30),
-    event_silence: Duration::from_secs(35),
-};
-
-/// The API extension that lets a server store its logs in a volume.
-const LOGS_EXTENSION: &str = "daemon_storage_logs";
-
-/// The names of the IncusOS applications that provide Incus.
-const APPLICATIONS: [&str; 2] = ["incus", "incus-lts-7.0"];
 
 /// The observed state of a cluster, with extra details for display.
 #[derive(Debug, Clone, Default)]
@@ -110,133 +96,6 @@ pub(super) async fn primary(cluster: &Cluster) -> Result<Option<String>, Error> 
 /// Returns a placeholder for a machine that was not contacted.
 pub(super) fn unobserved() -> Candidate {
     Candidate::Unreachable("the machine was not contacted".to_owned())
-}
-
-/// Returns a client for the machine at `address`. If `server` is set, the machine's certificate must match it.
-pub(super) fn machine(
-    cluster: &Cluster,
-    address: &Address,
-    server: Option<Fingerprint>,
-) -> Result<Client, Error> {
-    let text = format!("https://{address}");
-    let endpoint = Endpoint::parse(&text).map_err(|cause| {
-        Error::Member(StepError::Address {
-            address: text.clone(),
-            cause,
-        })
-    })?;
-    Ok(cluster.client.for_server(endpoint, server, LIMITS))
-}
-
-async fn candidate(cluster: &Cluster, address: &Address) -> Result<Candidate, Error> {
-    // Use a new client each time, because a machine gets the cluster's certificate when it joins.
-    let client = machine(cluster, address, None)?;
-    match client.send(server::get()).await {
-        Err(error) => Ok(
-            match (error.untrusting_server(), error.server_without_database()) {
-                (Some(fingerprint), _) => Candidate::Untrusting {
-                    fingerprint: fingerprint.to_string(),
-                },
-                (None, Some(fingerprint)) => Candidate::NoDatabase {
-                    fingerprint: fingerprint.to_string(),
-                    why: error.to_string(),
-                },
-                (None, None) => Candidate::Unreachable(error.to_string()),
-            },
-        ),
-        Ok(server) => match read_machine(&client, server).await {
-            Ok(machine) => Ok(Candidate::Trusting(Box::new(machine))),
-            // Treat a failed read as an unreachable machine: Incus may be restarting, as it does during a join.
-            Err(error) => Ok(Candidate::Unreachable(error.to_string())),
-        },
-    }
-}
-
-async fn read_machine(client: &Client, server: Server) -> Result<Machine, incus::Error> {
-    let fingerprint = client.cluster().map(|fingerprint| fingerprint.to_string());
-    let operations = client.send(operation::list("default")).await?;
-    // Detect a running bootstrap or join: only those operations have the key `cluster` in `resources`.
-    let busy = operations.iter().any(|one| {
-        let runs = one.class == "task" && one.progress() == Progress::Running;
-        runs && one.resources.contains_key("cluster")
-    });
-    let key = |name: &str| {
-        server
-            .config
-            .get(name)
-            .filter(|value| !value.is_empty())
-            .cloned()
-    };
-    let machine = Machine {
-        fingerprint: fingerprint.unwrap_or_default(),
-        name: server.environment.server_name.clone(),
-        version: version(&server),
-        clustered: server.environment.server_clustered,
-        busy,
-        cluster_address: key("cluster.https_address"),
-        https_address: key("core.https_address"),
-        ..Machine::default()
-    };
-    // Pools, networks and instances matter only before the machine joins.
-    if machine.clustered || busy {
-        Ok(machine)
-    } else {
-        with_resources(client, &server, machine).await
-    }
-}
-
-async fn with_resources(
-    client: &Client,
-    server: &Server,
-    machine: Machine,
-) -> Result<Machine, incus::Error> {
-    let (pools, networks, instances, system) = tokio::try_join!(
-        client.send(storage::pools()),
-        client.send(network::list("default")),
-        client.send(instance::list_everywhere()),
-        system(client, server),
-    )?;
-    let names = pools.into_iter().map(|pool| pool.name);
-    let names: Vec<String> = names.collect();
-    let volumes = names.iter().map(|pool| client.send(volume::list(pool)));
-    let volumes = try_join_all(volumes).await?;
-    let paths = names.iter().zip(volumes).flat_map(|(pool, volumes)| {
-        let path = move |volume: volume::Volume| format!("{pool}/{}", volume.name);
-        volumes.into_iter().map(path)
-    });
-    Ok(Machine {
-        system,
-        volumes: paths.collect(),
-        pools: names.iter().cloned().collect(),
-        networks: managed(networks).collect(),
-        instances: instances.into_iter().map(|one| one.name).collect(),
-        ..machine
-    })
-}
-
-async fn system(client: &Client, server: &Server) -> Result<System, incus::Error> {
-    let initialized = match initialized(client).await? {
-        None if !is_incusos(server) => return Ok(System::Other),
-        // An IncusOS machine that doesn't list the Incus application yet counts as not initialized. Treating it as
-        // another system would run steps that break IncusOS.
-        initialized => initialized.unwrap_or_default(),
-    };
-    Ok(System::IncusOs { initialized })
-}
-
-/// Whether IncusOS has finished applying the Incus seed. `None` if it lists no Incus application, or the system is not
-/// IncusOS.
-async fn initialized(client: &Client) -> Result<Option<bool>, incus::Error> {
-    for name in APPLICATIONS {
-        if let Some(application) = client.send(os::application(name)).await? {
-            return Ok(Some(application.initialized));
-        }
-    }
-    Ok(None)
-}
-
-fn is_incusos(server: &Server) -> bool {
-    server.environment.os_name == "IncusOS"
 }
 
 /// Reads the cluster. `None` if no cluster seems to exist yet.
@@ -396,91 +255,4 @@ async fn shared(client: &Client) -> Result<ObservedCluster, incus::Error> {
         member_keys: own.member_config.into_iter().map(key_of).collect(),
         ..ObservedCluster::default()
     })
-}
-
-fn member(listed: &cluster::Member, server: Option<&Server>) -> Member {
-    let address = listed.url.strip_prefix("https://").unwrap_or(&listed.url);
-    let roles = Roles::read(&listed.roles);
-    Member {
-        name: listed.server_name.clone(),
-        address: parse_address(address).ok(),
-        status: Status::read(&listed.status),
-        votes: roles.votes,
-        leads: roles.leads,
-        abstains: roles.abstains,
-        groups: listed.groups.iter().cloned().collect(),
-        config: listed.config.clone(),
-        failure_domain: listed.failure_domain.clone(),
-        server: server.map(|server| MemberServer {
-            version: version(server),
-            incusos: is_incusos(server),
-            initializing: false,
-            os: OsSettings::default(),
-            supports_logs_volume: server
-                .api_extensions
-                .iter()
-                .any(|one| one == LOGS_EXTENSION),
-            config: server.config.clone(),
-        }),
-        ..Member::default()
-    }
-}
-
-fn version(server: &Server) -> Version {
-    Version {
-        text: server.environment.server_version.clone(),
-        extensions: server.api_extensions.len(),
-    }
-}
-
-fn managed(networks: Vec<network::Network>) -> impl Iterator<Item = String> {
-    let managed = networks.into_iter().filter(|network| network.managed);
-    managed.map(|network| network.name)
-}
-
-fn pool_of(pool: storage::Pool) -> Pool {
-    Pool {
-        created: pool.status == "Created",
-        name: pool.name,
-        driver: pool.driver,
-        members: pool.locations.into_iter().collect(),
-    }
-}
-
-fn volume_of(pool: &str, volume: volume::Volume) -> Volume {
-    Volume {
-        pool: pool.to_owned(),
-        project: volume.project,
-        name: volume.name,
-        member: volume.location,
-    }
-}
-
-fn trusted_of(one: certificate_store::TrustedCertificate) -> Option<TrustedCertificate> {
-    let kind = match one.r#type.as_str() {
-        "client" => TrustKind::Client,
-        "server" => TrustKind::Server,
-        "metrics" => TrustKind::Metrics,
-        _ => return None,
-    };
-    Some(TrustedCertificate {
-        name: one.name,
-        kind,
-        fingerprint: one.fingerprint,
-    })
-}
-
-fn token_of(pending: token::Pending) -> PendingToken {
-    PendingToken {
-        operation: pending.operation.id,
-        member: pending.server_name,
-    }
-}
-
-fn key_of(key: join::MemberKey) -> MemberKey {
-    MemberKey {
-        entity: key.entity,
-        name: key.name,
-        key: key.key,
-    }
 }

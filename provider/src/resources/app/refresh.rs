@@ -63,6 +63,12 @@ impl App {
                     remade: remade(&cluster, &name, &look).await,
                 };
                 self.observe((&name, seen), &cluster, &look, looked_up, &mut read);
+                if look.fleet.agent().is_some_and(|(agent, _)| agent == name)
+                    && let Ok(server) = cluster.server().await
+                {
+                    read.diagnostics
+                        .extend(self.session.warn_conflicting_settings(&server));
+                }
             }
             Err(error) => read
                 .diagnostics

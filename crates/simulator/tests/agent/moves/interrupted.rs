@@ -26,8 +26,14 @@ fn at_request(site: &Site, at: usize, fate: Fate) -> Arc<Notify> {
 }
 
 /// Plays `story` for each request of a move that changes something, until the story returns false.
-fn for_each_request(story: impl AsyncFn(&Site, usize) -> bool) {
-    let count = (0..).take_while(|at| {
+/// Only `make sim` plays every request; other runs take every `stride`th.
+fn for_each_request(stride: usize, story: impl AsyncFn(&Site, usize) -> bool) {
+    let stride = if std::env::var_os("MOVES_THOROUGH").is_some() {
+        1
+    } else {
+        stride
+    };
+    let count = (0..).step_by(stride).take_while(|at| {
         play(async {
             let site = with_db_on_m1().await;
             let is_reached = with_writes(&site, story(&site, *at)).await;
@@ -39,7 +45,7 @@ fn for_each_request(story: impl AsyncFn(&Site, usize) -> bool) {
             is_reached
         })
     });
-    assert!(count.count() > 30);
+    assert!(count.count() * stride > 30);
 }
 
 async fn wait_for_the_agent(site: &Site) {
@@ -54,7 +60,7 @@ async fn wait_for_the_agent(site: &Site) {
 
 #[test]
 fn the_agent_finishes_a_move_that_was_killed_at_any_request() {
-    for_each_request(async |site, at| {
+    for_each_request(1, async |site, at| {
         let reached = at_request(site, at, Fate::ResponseLost);
         let is_killed = tokio::select! {
             () = reached.notified() => true,
@@ -69,7 +75,7 @@ fn the_agent_finishes_a_move_that_was_killed_at_any_request() {
 
 #[test]
 fn the_next_apply_finishes_a_move_whose_last_request_arrives_late() {
-    for_each_request(async |site, at| {
+    for_each_request(4, async |site, at| {
         let reached = at_request(site, at, Fate::Held(seconds(1)));
         let is_killed = tokio::select! {
             () = reached.notified() => true,
@@ -89,7 +95,7 @@ fn the_next_apply_finishes_a_move_whose_last_request_arrives_late() {
 
 #[test]
 fn no_write_is_lost_if_the_new_member_is_cut_off_at_any_request() {
-    for_each_request(async |site, at| {
+    for_each_request(4, async |site, at| {
         let reached = at_request(site, at, Fate::Answered);
         let mut moving = Box::pin(move_to(site, db(), "m2"));
         tokio::select! {

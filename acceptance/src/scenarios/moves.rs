@@ -1,6 +1,7 @@
 //! Tests moves of apps with their data, while a client writes.
 
 pub(crate) mod database;
+mod stack;
 mod stories;
 
 use crate::lab::Incus;
@@ -57,5 +58,14 @@ pub(crate) const LONG: &[Scenario] = &[
         needs: &[],
         seconds: 120,
         run: stories::older_provider,
+    },
+    Scenario {
+        name: "a_stack_moves_and_waits_for_a_fenced_member",
+        proves: "A stack keeps its volumes through a move by an apply, by `homelabctl` and by the removal of its member. \
+                 After a power cut, `homelab_recovery` and `fence-confirm` say that it waits.",
+        group: "moves",
+        needs: &[],
+        seconds: 180,
+        run: stack::run,
     },
 ];

@@ -37,16 +37,23 @@ pub(crate) struct Outcome {
 /// Decodes an input and checks all properties. The error describes the violated property.
 pub(crate) fn check(input: &Input) -> Result<Outcome, String> {
     let begun = Instant::now();
-    let memory = Region::new(MEMORY);
-    let decoded = decode(input);
-    let memory = memory.change().bytes_allocated;
+    let measure = || {
+        let memory = Region::new(MEMORY);
+        (decode(input), memory.change().bytes_allocated)
+    };
+    let (decoded, mut memory) = measure();
     let given = input.bytes.len()
         + if input.target.takes_type() {
             size(&input.of)
         } else {
             0
         };
-    if memory > BASE_MEMORY + given * MEMORY_PER_BYTE {
+    let limit = BASE_MEMORY + given * MEMORY_PER_BYTE;
+    if memory > limit {
+        // The counter includes the threads of the test harness. A decoder allocates the same amount each time.
+        memory = measure().1;
+    }
+    if memory > limit {
         return Err(format!("{memory} bytes of memory for {given} bytes"));
     }
     let (refused, shape) = match decoded {

@@ -91,6 +91,14 @@ fn guides(context: &Context) -> Result<()> {
             .collect();
         if !configuration.is_empty() {
             let workspace = context.workspace(&format!("docs-guide-{number}"))?;
+            if configuration.contains("file(\"keys/") {
+                let homelabctl = context.programs.homelabctl()?;
+                let keys = format!(
+                    "{} cert new --name home --output keys && age-keygen | age-keygen -y >keys/recipient.txt",
+                    homelabctl.display()
+                );
+                workspace.shell(&keys)?.succeeded()?;
+            }
             expect_valid(&workspace, &configuration, &guide.display().to_string())?;
             shown += 1;
         }

@@ -81,7 +81,7 @@ pub(super) fn settings(context: &Context) -> Result<()> {
     )?;
 
     workspace.main(&app(&photos, "m2", "472:473"))?;
-    workspace.plan_fails_with("An app with volumes can't change its member")?;
+    workspace.plan_fails_with("The move would stop app gallery briefly")?;
     workspace.main(&app(&photos.join("missing"), "m3", "472:473"))?;
     workspace.apply_fails_with("missing does not exist on m3")?;
     ensure!(

@@ -26,7 +26,7 @@ pub(crate) use observe::{dry_run_of, movable};
 /// The time limit of a move that `homelabctl` or the agent makes.
 pub const TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// Is told what a move does next, as a sentence without a full stop.
+/// A callback that receives the next activity, as a sentence without a full stop.
 pub type OnProgress<'a> = &'a (dyn Fn(&str) + Sync);
 
 pub(crate) fn log(activity: &str) {

@@ -1,4 +1,4 @@
-//! Tests the moves of a stack, and what the user is told when its member fails.
+//! Tests the moves of a stack, and what `homelabctl` and `homelab_recovery` say when its member fails.
 
 use anyhow::{Result, ensure};
 

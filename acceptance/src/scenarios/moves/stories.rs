@@ -91,14 +91,16 @@ pub(super) fn pulled_cable(context: &Context) -> Result<()> {
 pub(super) fn older_provider(context: &Context) -> Result<()> {
     let db = Database::up(context, "moves-older", Incus::V6, "dir")?;
     let site = &db.site;
-    let older = Context::new(crate::tofu::earlier::programs(&context.programs)?);
-    older.programs.agent()?;
-    site.workspace.use_provider_of(&older.programs)?;
-    // That release has neither `placement.member` nor `allow_stop`, and requires `class`.
+    // That release has neither `placement.member` nor `allow_stop`, and requires `class`. With a declaration that it
+    // can read, only the move's lock keeps it away.
     let text = db
         .hcl("m1")
         .replace("placement =", "# placement =")
         .replace("pool =", "class = \"local\", pool =");
+    site.deploy(&text)?;
+    let older = Context::new(crate::tofu::earlier::programs(&context.programs)?);
+    older.programs.agent()?;
+    site.workspace.use_provider_of(&older.programs)?;
     let apply_older = |text: &str| {
         let run = site
             .declare(text)?
@@ -115,6 +117,7 @@ pub(super) fn older_provider(context: &Context) -> Result<()> {
             "db",
             "m2",
             "--yes",
+            "--allow-stop",
             "--endpoint",
             &endpoint(site.observer.socket()),
         ];

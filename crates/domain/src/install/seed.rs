@@ -17,7 +17,7 @@ mod release;
 pub(crate) mod secret;
 
 pub use advice::Advice;
-pub(crate) use check::{check_settings, zone_advice};
+pub(crate) use check::{DAYS, check_settings, zone_advice};
 pub use declared::{
     Declared, DeclaredProxy, DeclaredTailscale, DeclaredTime, DeclaredUpdate, DeclaredWindow,
     DeclaredWireguard, Keys,

@@ -132,7 +132,7 @@ impl Fleet {
         self.members.iter().filter(|(_, entry)| entry.is_pending())
     }
 
-    /// Returns the profiles of the join records that nobody needs any more.
+    /// Returns the profiles of the join records of removed members, and of members that joined at their declared address.
     pub(crate) fn expired_joins(&self) -> impl Iterator<Item = String> {
         let is_needed = |name: &String, record: &JoinRecord| {
             self.members.get(name).is_some_and(|entry| {

@@ -153,8 +153,9 @@ impl MoveRecord {
 
     /// Takes the move over for the process `run`, or with `None` for the agent.
     ///
-    /// A refresh of the last process may still be running, so nobody continues its copies. The agent begins the move
-    /// again. A person's process only rolls it back, because it has a move of its own to make.
+    /// A refresh of the last process may still be running, so the new process abandons its copies.
+    /// The agent begins the move again.
+    /// A person's process only rolls it back, because it has a move of its own to make.
     pub fn take_over(&mut self, run: Option<String>) {
         if matches!(self.phase, Phase::Copying | Phase::Switching) {
             self.begins_again = self.error.is_none() && self.restarts < MAX_RESTARTS;

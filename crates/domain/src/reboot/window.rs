@@ -2,24 +2,14 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::install::seed;
+use crate::install::seed::{self, DAYS};
 use crate::value::given::Given;
 use crate::value::issue::{Issue, Step};
 use crate::value::moment::Moment;
 
-const DAYS: [&str; 7] = [
-    "Monday",
-    "Tuesday",
-    "Wednesday",
-    "Thursday",
-    "Friday",
-    "Saturday",
-    "Sunday",
-];
-
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Window {
-    /// The days on which the window opens. Monday is 0.
+    /// The days on which the window opens. Sunday is 0.
     days: Vec<i64>,
     /// Minutes after midnight.
     from: i64,
@@ -33,7 +23,7 @@ impl Window {
         let minutes = local.0.div_euclid(60_000);
         let (day, minute) = (minutes.div_euclid(24 * 60), minutes.rem_euclid(24 * 60));
         // The first of January 1970 was a Thursday.
-        let opened_on = |day: i64| self.days.contains(&(day + 3).rem_euclid(7));
+        let opened_on = |day: i64| self.days.contains(&(day + 4).rem_euclid(7));
         if self.from < self.to {
             opened_on(day) && (self.from..self.to).contains(&minute)
         } else {

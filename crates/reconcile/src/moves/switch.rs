@@ -111,7 +111,7 @@ impl Mover<'_> {
     }
 
     /// Records the stop as the step of a rollout, so that the agent may undo it. Then stops the workload, and detaches its
-    /// volumes, so that nobody can start it with them.
+    /// volumes, so that a start by hand writes nothing to them.
     async fn stop(&self, site: &Site, app: &str, workload: &Workload) -> Result<(), Error> {
         let record = retry_transient(|| store::read_fleet(&self.context.cluster))
             .await?

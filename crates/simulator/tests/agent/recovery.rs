@@ -1,4 +1,4 @@
-//! Tests of the recovery on shared storage, and of what the user is told about a failure.
+//! Tests of the recovery on shared storage, and of what `status` and `what-if` say about a failure.
 
 use domain::app::spec::{AppSpec, Placement, VolumeClass};
 use domain::recovery::Outlook;

@@ -20,6 +20,7 @@ use crate::value::given::Given;
 use crate::value::issue::{Issue, Step, attribute};
 
 pub(crate) use time::zone_advice;
+pub(crate) use update::DAYS;
 pub(super) use wireguard::has_ip_host;
 
 pub(super) fn check(seed: &Declared) -> Vec<Issue> {

@@ -10,7 +10,7 @@ use crate::value::issue::{Issue, Step};
 use crate::value::{duration, name};
 
 /// The days as IncusOS spells them.
-const DAYS: [&str; 7] = [
+pub(crate) const DAYS: [&str; 7] = [
     "Sunday",
     "Monday",
     "Tuesday",

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use simulator::server::{Options, Server};
+use simulator::server::{Driver, Options, Server};
 use tokio::runtime::Runtime;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -16,6 +16,7 @@ const USAGE: &str = "usage:
     [--latency MILLISECONDSms]            how long every change takes, default 0ms
     [--instances-of-others N]             instances that belong to no app, default 0
     [--shared-pool NAME]                  a pool that all members share
+    [--driver dir|btrfs|zfs]              the driver of the pool local, default dir
 ";
 
 fn main() -> ExitCode {
@@ -49,6 +50,9 @@ fn read(words: &[&str]) -> Option<(PathBuf, Options)> {
                 options.instances_of_others = number.parse().ok()?;
             }
             ["--shared-pool", name] => options.shared_pool = Some(name.to_owned()),
+            ["--driver", "dir"] => options.driver = Driver::Dir,
+            ["--driver", "btrfs"] => options.driver = Driver::Btrfs,
+            ["--driver", "zfs"] => options.driver = Driver::Zfs,
             _ => return None,
         }
     }

@@ -45,6 +45,8 @@ use state::State;
 pub use control::Control;
 pub use fate::{Fate, FaultInjector, RequestView};
 pub use machine::{Certificate, Host, JoinStage, Lan, Machine, System};
+pub use pool::Driver;
+pub use storage::truth::{StoredSnapshot, StoredVolume};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Options {
@@ -59,6 +61,8 @@ pub struct Options {
     pub unpacking: Duration,
     /// The name of a pool that all members share, in addition to the pool `local`.
     pub shared_pool: Option<String>,
+    /// The driver of the pool `local`.
+    pub driver: Driver,
 }
 
 impl Default for Options {
@@ -69,6 +73,7 @@ impl Default for Options {
             instances_of_others: 0,
             unpacking: Duration::ZERO,
             shared_pool: None,
+            driver: Driver::Dir,
         }
     }
 }

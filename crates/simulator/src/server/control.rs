@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::call::Call;
 use super::forward::Forward;
-use super::{Incus, instance, member, route, storage};
+use super::{Incus, StoredVolume, instance, member, route};
 
 /// A test's handle on the simulated cluster.
 #[derive(Clone)]
@@ -39,7 +39,8 @@ impl Control {
         });
     }
 
-    /// Reconnects a member. After a power cut, the member restarts the instances that were running.
+    /// Reconnects a member. After a power cut, it starts the instances that have `boot.autostart=true`, and those
+    /// without that key that were running.
     pub fn bring_back(&self, member: &str) {
         member::come_back(&self.0, member);
     }
@@ -69,13 +70,15 @@ impl Control {
     pub fn instances(&self) -> Bytes {
         instance::list_unfiltered(&self.0)
     }
-    /// Writes `records` to all volumes of a running instance of the default project. Returns whether there are any.
+
+    /// Writes `records` to all volumes of a running instance of the default project. Returns false if the instance has
+    /// no volume, or is stopped or frozen.
     pub fn write(&self, name: &str, records: impl IntoIterator<Item = u64> + Clone) -> bool {
         let state = &mut *self.0.state();
         let instance = state
             .instances
             .get(&("default".to_owned(), name.to_owned()));
-        let Some(instance) = instance.filter(|one| one.power != instance::Power::Stopped) else {
+        let Some(instance) = instance.filter(|one| one.power == instance::Power::Running) else {
             return false;
         };
         let attached = state
@@ -83,7 +86,7 @@ impl Control {
             .iter_mut()
             .filter(|volume| volume.is_attached_to(instance));
         attached
-            .map(|volume| volume.data.extend(records.clone()))
+            .map(|volume| volume.head.records.extend(records.clone()))
             .count()
             > 0
     }
@@ -98,7 +101,7 @@ impl Control {
             .volumes
             .iter()
             .filter(|volume| instance.is_some_and(|one| volume.is_attached_to(one)));
-        attached.map(|volume| volume.data.clone()).collect()
+        attached.map(|volume| volume.head.records.clone()).collect()
     }
 
     /// Returns the network forwards of all members, as Incus lists them.
@@ -108,12 +111,24 @@ impl Control {
 
     /// Returns the custom volumes of all pools and members, as Incus lists them.
     pub fn volumes(&self) -> Value {
-        self.0
-            .state()
-            .volumes
-            .iter()
-            .map(storage::shown_volume)
-            .collect()
+        let state = self.0.state();
+        state.volumes.iter().map(|one| one.shown(&state)).collect()
+    }
+
+    /// Returns what each custom volume and its snapshots really hold, also on unreachable members.
+    pub fn stored_volumes(&self) -> Vec<StoredVolume> {
+        let state = self.0.state();
+        state.volumes.iter().map(StoredVolume::of).collect()
+    }
+
+    /// Fills a member's local pools, so that snapshots and copies there fail. Writes still succeed.
+    pub fn fill_pool(&self, member: &str) {
+        self.0.state().set_full(member, true);
+    }
+
+    /// Undoes [`Self::fill_pool`].
+    pub fn free_pool(&self, member: &str) {
+        self.0.state().set_full(member, false);
     }
 
     /// Sends a request such as `DELETE /1.0/instances/web` and waits for its operation, if any. Returns `Null` if

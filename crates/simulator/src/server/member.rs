@@ -1,6 +1,7 @@
 //! Simulates unreachable members: hanging requests, the Offline status, elections and loss of quorum. The durations
 //! were measured on a real cluster of three members (Incus 6.0.4).
 
+mod boot;
 pub(super) mod service;
 
 use std::sync::{Arc, Weak};
@@ -13,6 +14,8 @@ use super::call::Call;
 use super::instance::{Power, power};
 use super::state::{Config, Key, State};
 use super::{Incus, Machine};
+
+pub(super) use boot::come_back;
 
 /// How long a member must be unreachable before the cluster reports it as Offline.
 const OFFLINE_AFTER: Duration = Duration::from_secs(20);
@@ -43,6 +46,10 @@ pub(super) struct Member {
     pub(super) is_evacuated: bool,
     /// When the member became unreachable.
     pub(super) silent_since: Option<Instant>,
+    /// Whether the member has no power, and so boots when it comes back.
+    is_off: bool,
+    /// Whether the member's local pools have no space left.
+    pub(super) is_full: bool,
 }
 
 impl Member {
@@ -210,6 +217,7 @@ pub(super) fn cut_off(incus: &Incus, name: &str, power: bool) {
             return;
         };
         member.silent_since.get_or_insert_with(Instant::now);
+        member.is_off |= !power;
         if leads {
             state.election_ends = Some(Instant::now() + ELECTION);
         }
@@ -249,42 +257,10 @@ pub(super) fn go_offline(incus: &Incus, name: &str) {
     }
 }
 
-/// Makes a member reachable again, and restarts the instances that the power cut stopped.
-pub(super) fn come_back(incus: &Arc<Incus>, name: &str) {
-    let resumed = {
-        let mut state = incus.state();
-        let mut members = state.members.iter_mut();
-        let Some(member) = members.find(|member| member.name == name) else {
-            return;
-        };
-        member.silent_since = None;
-        if member.is_evacuated {
-            Vec::new()
-        } else {
-            state.to_resume(name)
-        }
-    };
-    for of in resumed {
-        // An instance with a broken image stays stopped.
-        let _ = power::switch_on(incus, &of);
-    }
-}
-
 impl State {
     fn located(&self, member: &str) -> Vec<Key> {
         let instances = self.instances.iter();
         let here = instances.filter(|(_, instance)| instance.location == member);
         here.map(|(of, _)| of.clone()).collect()
-    }
-
-    /// Returns the member's instances that an evacuation or a power cut stopped.
-    fn to_resume(&self, member: &str) -> Vec<Key> {
-        let mut here = self.located(member);
-        here.retain(|of| {
-            let instance = &self.instances[of];
-            let ran = instance.config.get(POWER).map(String::as_str) == Some("RUNNING");
-            instance.power == Power::Stopped && ran
-        });
-        here
     }
 }

@@ -13,6 +13,24 @@ use super::state::{Config, Devices, State};
 /// The drivers whose volumes all members share.
 const SHARED: [&str; 3] = ["ceph", "cephfs", "lvmcluster"];
 
+/// A storage driver. It decides how snapshots and copies fail.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Driver {
+    Dir,
+    Btrfs,
+    Zfs,
+}
+
+impl Driver {
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Dir => "dir",
+            Self::Btrfs => "btrfs",
+            Self::Zfs => "zfs",
+        }
+    }
+}
+
 pub(super) struct Pool {
     pub(super) driver: String,
     pub(super) config: Config,
@@ -39,6 +57,15 @@ impl Pool {
 
     pub(super) fn is_shared(&self) -> bool {
         SHARED.contains(&self.driver.as_str())
+    }
+
+    /// Returns the driver that the pool's volumes imitate. Shared pools have atomic snapshots, like btrfs.
+    pub(super) fn behaves_like(&self) -> Driver {
+        match self.driver.as_str() {
+            "dir" | "lvm" => Driver::Dir,
+            "zfs" => Driver::Zfs,
+            _ => Driver::Btrfs,
+        }
     }
 
     pub(super) fn is_created(&self) -> bool {

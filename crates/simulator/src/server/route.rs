@@ -7,6 +7,7 @@ use super::answer::{Answer, ApiError, HandlerResult};
 use super::call::Call;
 use super::instance::{self, change, inside, power, requested_key};
 use super::member::{self, service};
+use super::storage::{snapshot, space};
 use super::{
     Incus, cluster, forward, image, network, operation, pool, profile, project, storage, trust,
 };
@@ -155,35 +156,38 @@ async fn pools(incus: &Arc<Incus>, call: &Call, path: &[&str]) -> HandlerResult 
         member::reach(incus, target).await?;
     }
     match (call.method.as_str(), path) {
-        ("GET", [pool, "resources"]) => storage::copy::pool_usage(incus, call, pool),
-        ("POST", [pool, "volumes", "custom", name]) => {
-            storage::copy::rename(incus, call, pool, name)
+        (_, [pool, "volumes", "custom", name, below @ ..]) => {
+            volume(incus, call, pool, name, below).await
         }
-        ("GET", [pool, "volumes", "custom", name, "state"]) => {
-            storage::copy::usage(incus, call, pool, name)
-        }
-        ("GET", [pool, "volumes", "custom", name, "snapshots"]) => {
-            storage::copy::snapshots(incus, call, pool, name)
-        }
-        ("POST", [pool, "volumes", "custom", name, "snapshots"]) => {
-            storage::copy::snapshot(incus, call, pool, name)
-        }
-        ("DELETE", [pool, "volumes", "custom", name, "snapshots", snapshot]) => {
-            storage::copy::delete_snapshot(incus, call, pool, (name, snapshot))
-        }
+        ("GET", [pool, "resources"]) => space::of_pool(incus, call, pool),
         ("GET", []) => pool::list(incus, call),
         ("POST", []) => pool::create(incus, call),
         ("GET", [pool]) => pool::get(incus, pool),
         ("DELETE", [pool]) => pool::delete(incus, pool),
         ("GET", [pool, "volumes", "custom"]) => storage::volumes(incus, call, pool),
         ("POST", [pool, "volumes", "custom"]) => storage::create_volume(incus, call, pool).await,
-        ("GET", [pool, "volumes", "custom", name]) => storage::volume(incus, call, pool, name),
-        ("PATCH", [pool, "volumes", "custom", name]) => {
-            storage::patch_volume(incus, call, pool, name).await
-        }
-        ("DELETE", [pool, "volumes", "custom", name]) => {
-            storage::delete_volume(incus, call, pool, name).await
-        }
+        _ => Err(unknown(call)),
+    }
+}
+
+async fn volume(
+    incus: &Arc<Incus>,
+    call: &Call,
+    pool: &str,
+    name: &str,
+    path: &[&str],
+) -> HandlerResult {
+    storage::reach(incus, call, pool, name).await?;
+    match (call.method.as_str(), path) {
+        ("GET", []) => storage::volume(incus, call, pool, name),
+        ("PATCH", []) => storage::patch_volume(incus, call, pool, name).await,
+        ("POST", []) => storage::rename_volume(incus, call, pool, name),
+        ("DELETE", []) => storage::delete_volume(incus, call, pool, name).await,
+        ("GET", ["state"]) => space::of_volume(incus, call, pool, name),
+        ("GET", ["snapshots"]) => snapshot::list(incus, call, pool, name),
+        ("POST", ["snapshots"]) => snapshot::create(incus, call, pool, name),
+        ("GET", ["snapshots", one]) => snapshot::get(incus, call, pool, (name, one)),
+        ("DELETE", ["snapshots", one]) => snapshot::delete(incus, call, pool, (name, one)),
         _ => Err(unknown(call)),
     }
 }

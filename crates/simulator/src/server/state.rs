@@ -53,6 +53,8 @@ pub(super) struct State {
     pub(super) aliases: BTreeMap<Key, Alias>,
     pub(super) pools: BTreeMap<String, Pool>,
     pub(super) volumes: Vec<Volume>,
+    /// The id of the newest volume or snapshot.
+    pub(super) last_storage_id: u64,
     pub(super) networks: BTreeSet<String>,
     pub(super) forwards: Vec<Forward>,
     pub(super) instances: BTreeMap<Key, Instance>,
@@ -93,7 +95,9 @@ impl State {
             state.trust_member(&name, trust::fingerprint(&name));
         }
         state.networks.insert(BRIDGE.to_owned());
-        state.pools.insert(POOL.to_owned(), Pool::new("dir"));
+        state
+            .pools
+            .insert(POOL.to_owned(), Pool::new(options.driver.name()));
         if let Some(name) = &options.shared_pool {
             state.pools.insert(name.clone(), Pool::new("ceph"));
         }

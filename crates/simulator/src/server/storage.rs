@@ -1,92 +1,35 @@
 //! Custom volume endpoints. A volume in a shared pool has no member. The responses for shared pools follow the Incus
 //! sources and were not checked against a real cluster.
 
-pub(super) mod copy;
+mod copy;
+mod record;
+pub(super) mod snapshot;
+pub(super) mod space;
+mod transfer;
+pub(super) mod truth;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::json;
 
-use super::Incus;
 use super::answer::{Answer, ApiError, HandlerResult};
-use super::call::{Call, object_url};
-use super::operation::now;
+use super::call::Call;
+use super::instance::Power;
 use super::pool::no_pool;
-use super::state::{Config, State};
+use super::state::{Config, Key, State, merge};
+use super::{Incus, member};
 
-#[derive(Clone)]
-pub(super) struct Volume {
-    pool: String,
-    pub(super) name: String,
-    /// The member that stores the volume. Empty if all members share the pool.
-    pub(super) location: String,
-    pub(super) project: String,
-    content_type: String,
-    config: Config,
-    created_at: String,
-    /// The volume's content: the records that tests have written.
-    pub(super) data: BTreeSet<u64>,
-    snapshots: BTreeMap<String, BTreeSet<u64>>,
-}
+use record::Place;
+pub(super) use record::Volume;
 
 #[derive(Deserialize, Default)]
 #[serde(default)]
 struct Post {
     name: String,
     content_type: String,
-    config: Config,
+    config: Option<Config>,
     source: Option<copy::Source>,
-}
-
-impl Volume {
-    /// Returns `pool/name`, the form that server settings use.
-    pub(super) fn path(&self) -> String {
-        format!("{}/{}", self.pool, self.name)
-    }
-
-    fn is_attached(&self, state: &State) -> bool {
-        state
-            .instances_of(Some(&self.project))
-            .any(|(_, instance)| self.is_attached_to(instance))
-    }
-
-    pub(super) fn is_attached_to(&self, instance: &super::instance::Instance) -> bool {
-        let is_this = |device: &Config| {
-            device.get("pool") == Some(&self.pool) && device.get("source") == Some(&self.name)
-        };
-        (self.location.is_empty() || self.location == instance.location)
-            && instance.expanded.1.values().any(is_this)
-    }
-
-    fn is_used_by_daemon(&self, state: &State) -> bool {
-        state.machine(&self.location).is_some_and(|machine| {
-            let host = machine.host();
-            let is_set = host.config.values().any(|value| *value == self.path());
-            is_set || host.holds_logs && self.name == "logs"
-        })
-    }
-}
-
-pub(super) fn shown_volume(volume: &Volume) -> Value {
-    json!({
-        "config": volume.config, "description": "", "name": volume.name, "type": "custom", "used_by": [],
-        "location": volume.location, "content_type": volume.content_type, "project": volume.project,
-        "created_at": volume.created_at,
-    })
-}
-
-fn address_of(volume: &Volume) -> String {
-    let path = format!("storage-pools/{}/volumes/custom", volume.pool);
-    let address = object_url(&path, &volume.name, &volume.project);
-    match volume.location.as_str() {
-        "" | "none" => address,
-        location => {
-            let sign = if address.contains('?') { '&' } else { '?' };
-            format!("{address}{sign}target={location}")
-        }
-    }
 }
 
 pub(super) fn volumes(incus: &Incus, call: &Call, pool: &str) -> HandlerResult {
@@ -98,9 +41,9 @@ pub(super) fn volumes(incus: &Incus, call: &Call, pool: &str) -> HandlerResult {
     let shown = state.volumes.iter().filter(listed);
     let shown = shown.map(|volume| {
         if call.is_recursive() {
-            shown_volume(volume)
+            volume.shown(&state)
         } else {
-            json!(address_of(volume))
+            json!(volume.address())
         }
     });
     Ok(Answer::sync(&shown.collect::<Vec<_>>()))
@@ -127,11 +70,37 @@ fn matching_volumes(
     Ok(meant.map(|(index, _)| index).collect())
 }
 
+/// Returns the index of the one volume that a request means.
+fn find(state: &State, call: &Call, pool: &str, name: &str) -> Result<usize, ApiError> {
+    match matching_volumes(state, call, pool, name)?.as_slice() {
+        [] => Err(not_found()),
+        [index] => Ok(*index),
+        _ => Err(more_than_one(name)),
+    }
+}
+
+/// Waits until the volume's member is reachable. Fails if the member stays unreachable for too long.
+pub(super) async fn reach(
+    incus: &Incus,
+    call: &Call,
+    pool: &str,
+    name: &str,
+) -> Result<(), ApiError> {
+    let location = {
+        let state = incus.state();
+        find(&state, call, pool, name).map(|index| state.volumes[index].location.clone())
+    };
+    match location {
+        Ok(location) => member::reach(incus, &location).await,
+        Err(_) => Ok(()),
+    }
+}
+
 pub(super) fn volume(incus: &Incus, call: &Call, pool: &str, name: &str) -> HandlerResult {
     let state = incus.state();
     match matching_volumes(&state, call, pool, name)?.as_slice() {
         [] => Err(ApiError::new(404, "Storage pool volume not found")),
-        [index] => Ok(Answer::sync(&shown_volume(&state.volumes[*index]))),
+        [index] => Ok(Answer::sync(&state.volumes[*index].shown(&state))),
         _ => Err(more_than_one(name)),
     }
 }
@@ -139,47 +108,16 @@ pub(super) fn volume(incus: &Incus, call: &Call, pool: &str, name: &str) -> Hand
 pub(super) async fn create_volume(incus: &Arc<Incus>, call: &Call, pool: &str) -> HandlerResult {
     let mut post: Post = call.json()?;
     if let Some(source) = post.source.take() {
-        return copy::copy(incus, call, pool, post, source);
+        return copy::copy(incus, call, pool, post, source).await;
     }
     incus.work().await;
     let mut state = incus.state();
-    let created = state.pools.get(pool).filter(|pool| pool.is_created());
-    let shared = created.ok_or_else(no_pool)?.is_shared();
-    let member = call.target().unwrap_or(state.first()).to_owned();
-    let location = if shared {
-        String::new()
-    } else {
-        state.location_of(&member)
-    };
-    let project = state
-        .owning_project(call.project(), "storage.volumes")?
-        .to_owned();
-    let is_taken = |volume: &Volume| {
-        (
-            &volume.pool,
-            &volume.name,
-            &volume.project,
-            &volume.location,
-        ) == (&pool.to_owned(), &post.name, &project, &location)
-    };
-    if state.volumes.iter().any(is_taken) {
-        let text = "Volume by that name already exists";
-        return Err(ApiError::new(409, text));
+    let member = state.requested_member(call);
+    let place = Place::new(&state, call, pool, &post.name, member)?;
+    if state.volume_at(&place).is_some() {
+        return Err(name_is_taken());
     }
-    state.volumes.push(Volume {
-        pool: pool.to_owned(),
-        name: post.name,
-        location,
-        project,
-        content_type: match post.content_type.as_str() {
-            "" => "filesystem".to_owned(),
-            kind => kind.to_owned(),
-        },
-        config: post.config,
-        created_at: now(),
-        data: BTreeSet::new(),
-        snapshots: BTreeMap::new(),
-    });
+    state.add_volume(place, &post.content_type, post.config.unwrap_or_default());
     Ok(Answer::done())
 }
 
@@ -195,11 +133,45 @@ pub(super) async fn patch_volume(
     match matching_volumes(&state, call, pool, name)?.as_slice() {
         [] => Err(ApiError::new(404, "Storage pool volume not found")),
         [index] => {
-            super::state::merge(&mut state.volumes[*index].config, patch.config);
+            merge(
+                &mut state.volumes[*index].config,
+                patch.config.unwrap_or_default(),
+            );
             Ok(Answer::done())
         }
         _ => Err(more_than_one(name)),
     }
+}
+
+/// Renames a volume. As in Incus, the devices of stopped instances follow it.
+pub(super) fn rename_volume(incus: &Incus, call: &Call, pool: &str, name: &str) -> HandlerResult {
+    let (post, mut state): (Post, _) = (call.json()?, incus.state());
+    let index = find(&state, call, pool, name)?;
+    let volume = &state.volumes[index];
+    let renamed = Place::new(&state, call, pool, &post.name, &volume.location)?;
+    if state.volume_at(&renamed).is_some() {
+        return Err(name_is_taken());
+    }
+    if volume
+        .users(&state)
+        .any(|(_, one)| one.power != Power::Stopped)
+    {
+        return Err(ApiError::new(
+            500,
+            "Volume is still in use by running instances",
+        ));
+    }
+    let users: Vec<Key> = volume.users(&state).map(|(of, _)| of.clone()).collect();
+    for of in users {
+        state.change(&of, |instance| {
+            let devices = instance.devices.values_mut();
+            for device in devices.filter(|device| record::attaches(device, pool, name)) {
+                device.insert("source".to_owned(), post.name.clone());
+            }
+        });
+    }
+    state.volumes[index].name = post.name;
+    Ok(Answer::done())
 }
 
 pub(super) async fn delete_volume(
@@ -210,20 +182,21 @@ pub(super) async fn delete_volume(
 ) -> HandlerResult {
     incus.work().await;
     let mut state = incus.state();
-    match matching_volumes(&state, call, pool, name)?.as_slice() {
-        [] => Err(ApiError::new(404, "Storage volume not found")),
-        [index]
-            if state.volumes[*index].is_attached(&state)
-                || state.volumes[*index].is_used_by_daemon(&state) =>
-        {
-            Err(ApiError::new(400, "The storage volume is still in use"))
-        }
-        [index] => {
-            state.volumes.remove(*index);
-            Ok(Answer::done())
-        }
-        _ => Err(more_than_one(name)),
+    let index = find(&state, call, pool, name)?;
+    let volume = &state.volumes[index];
+    if volume.users(&state).next().is_some() || volume.is_used_by_daemon(&state) {
+        return Err(ApiError::new(400, "The storage volume is still in use"));
     }
+    state.volumes.remove(index);
+    Ok(Answer::done())
+}
+
+fn not_found() -> ApiError {
+    ApiError::new(404, "Storage volume not found")
+}
+
+fn name_is_taken() -> ApiError {
+    ApiError::new(409, "Volume by that name already exists")
 }
 
 fn more_than_one(name: &str) -> ApiError {

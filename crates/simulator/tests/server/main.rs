@@ -7,3 +7,4 @@ mod fixture;
 mod members;
 mod races;
 mod scale;
+mod volumes;

@@ -13,7 +13,7 @@ use super::super::instance::{Instance, Power, power};
 use super::super::operation::{self, Job};
 use super::super::state::{Config, Key};
 use super::super::{Incus, sleep_unless_zero};
-use super::POWER;
+use super::{POWER, boot};
 
 /// How long Incus needs to move one instance.
 const MOVE: Duration = Duration::from_secs(3);
@@ -81,9 +81,11 @@ async fn evacuate(incus: Arc<Incus>, name: String) -> Result<Value, ApiError> {
         // If no other member is reachable, the instance only stops.
         let target = target.filter(|target| incus.state().answers(target));
         incus.state().change(&of, |instance| {
-            instance.stop();
-            // A restore reads this key to decide which instances to start.
-            instance.set(POWER, if ran { "RUNNING" } else { "STOPPED" });
+            // A restore starts the instances with this value. One that has been stopped since a power cut still has it.
+            if ran {
+                instance.stop();
+                instance.set(POWER, "RUNNING");
+            }
             if target.is_some() && !instance.config.contains_key(ORIGIN) {
                 instance.set(ORIGIN, &name);
             }
@@ -119,7 +121,7 @@ async fn relocate(incus: &Arc<Incus>, of: &Key, target: &str, starts: bool) {
 async fn restore(incus: Arc<Incus>, name: String) -> Result<Value, ApiError> {
     // Incus reports the member as Online as soon as the restore begins.
     mark(&incus, &name, false);
-    let resumed = incus.state().to_resume(&name);
+    let resumed = incus.state().stopped_on(&name, boot::was_running);
     for of in resumed {
         power::switch_on(&incus, &of)?;
     }

@@ -1,197 +1,170 @@
-//! Endpoints that snapshot, copy and rename custom volumes, and report their space. These responses were not compared
-//! with those of a real cluster.
+//! Accepts a request to copy or refresh a custom volume, or to clone a snapshot, and starts its transfer.
 
 use std::sync::Arc;
 
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{Post, Volume, matching_volumes, more_than_one};
-use crate::server::Incus;
-use crate::server::answer::{Answer, ApiError, HandlerResult};
-use crate::server::call::Call;
+use super::record::{Data, Place};
+use super::transfer::Transfer;
+use super::{Post, more_than_one, name_is_taken, not_found};
+use crate::server::answer::{ApiError, HandlerResult};
+use crate::server::call::{Call, object_url};
 use crate::server::operation::{self, Job};
-use crate::server::state::State;
+use crate::server::state::{Config, State};
+use crate::server::{Incus, member};
 
-/// The size of one record in a volume, and of each member's pool.
-const RECORD_SIZE: usize = 1 << 20;
-const POOL_SIZE: usize = 100 << 30;
-
-#[derive(Deserialize)]
+#[derive(Deserialize, Default)]
+#[serde(default)]
 pub(super) struct Source {
+    /// `VOLUME` or `VOLUME/SNAPSHOT`.
     name: String,
+    /// Empty for the pool of the copy.
+    pool: String,
+    /// Empty for the member of the copy.
     location: String,
     refresh: bool,
 }
 
-fn find<'a>(
-    state: &'a mut State,
-    call: &Call,
-    pool: &str,
-    name: &str,
-) -> Result<&'a mut Volume, ApiError> {
-    match matching_volumes(state, call, pool, name)?.as_slice() {
-        [] => Err(not_found()),
-        [index] => Ok(&mut state.volumes[*index]),
-        _ => Err(more_than_one(name)),
-    }
-}
-
-fn not_found() -> ApiError {
-    ApiError::new(404, "Storage volume not found")
-}
-
-fn job(call: &Call, description: &'static str) -> Job {
-    let location = call.target().unwrap_or_default().to_owned();
-    Job {
-        description,
-        project: call.project().to_owned(),
-        location,
-        resources: json!({}),
-        names_project: false,
-    }
-}
-
-/// Returns the response to a change that has already happened.
-fn finished(incus: &Arc<Incus>, call: &Call, description: &'static str) -> HandlerResult {
-    Ok(operation::begin(incus, job(call, description), |_| async {
-        Ok(Value::Null)
-    }))
-}
-
-pub(in crate::server) fn snapshot(
-    incus: &Arc<Incus>,
-    call: &Call,
-    pool: &str,
-    name: &str,
-) -> HandlerResult {
-    let post: Post = call.json()?;
-    {
-        let mut state = incus.state();
-        let volume = find(&mut state, call, pool, name)?;
-        if volume.snapshots.contains_key(&post.name) {
-            return Err(ApiError::new(409, "Snapshot already in use"));
-        }
-        volume.snapshots.insert(post.name, volume.data.clone());
-    }
-    finished(incus, call, "Creating storage volume snapshot")
-}
-
-pub(in crate::server) fn snapshots(
-    incus: &Incus,
-    call: &Call,
-    pool: &str,
-    name: &str,
-) -> HandlerResult {
-    let mut state = incus.state();
-    let names = find(&mut state, call, pool, name)?.snapshots.keys();
-    let urls = names.map(|snapshot| {
-        format!("/1.0/storage-pools/{pool}/volumes/custom/{name}/snapshots/{snapshot}")
-    });
-    Ok(Answer::sync(&urls.collect::<Vec<_>>()))
-}
-
-pub(in crate::server) fn delete_snapshot(
-    incus: &Arc<Incus>,
-    call: &Call,
-    pool: &str,
-    (name, snapshot): (&str, &str),
-) -> HandlerResult {
-    find(&mut incus.state(), call, pool, name)?
-        .snapshots
-        .remove(snapshot)
-        .ok_or_else(not_found)?;
-    finished(incus, call, "Deleting storage volume snapshot")
+/// A request for a copy, with its defaults filled in.
+struct Order {
+    from: Place,
+    snapshot: Option<String>,
+    to: Place,
+    config: Option<Config>,
+    refresh: bool,
 }
 
 /// Copies a volume, or clones a snapshot. As in Incus, a refresh overwrites its target even if that is in use.
-pub(super) fn copy(
+pub(super) async fn copy(
     incus: &Arc<Incus>,
     call: &Call,
     pool: &str,
     post: Post,
     source: Source,
 ) -> HandlerResult {
-    let (job, at, pool) = (
-        job(call, "Creating storage volume"),
-        Arc::clone(incus),
-        pool.to_owned(),
-    );
-    let target = job.location.clone();
+    let order = Order::new(&incus.state(), call, pool, post, source)?;
+    order.existing_target(&incus.state())?;
+    if order.is_remote() {
+        member::reach(incus, &order.from.location).await?;
+        order.check_remote_source(&incus.state())?;
+    }
+    let (job, at) = (order.job(call), Arc::clone(incus));
     let work = |_| async move {
         at.work().await;
-        crate::server::member::reach(&at, &source.location).await?;
-        let mut state = at.state();
-        let (name, snapshot) = source.name.split_once('/').unzip();
-        let is_at = |one: &Volume, name: &str, member: &str| {
-            one.pool == pool && one.name == name && one.location == member
-        };
-        let original = state
-            .volumes
-            .iter()
-            .find(|one| is_at(one, name.unwrap_or(&source.name), &source.location));
-        let mut copy = Volume {
-            name: post.name,
-            location: target,
-            config: post.config,
-            ..original.ok_or_else(not_found)?.clone()
-        };
-        if let Some(snapshot) = snapshot {
-            copy.data = core::mem::take(&mut copy.snapshots)
-                .remove(snapshot)
-                .ok_or_else(not_found)?;
-        }
-        match state
-            .volumes
-            .iter_mut()
-            .find(|one| is_at(one, &copy.name, &copy.location))
-        {
-            Some(old) if source.refresh => (old.data, old.snapshots) = (copy.data, copy.snapshots),
-            Some(_) => return Err(ApiError::new(409, "Volume by that name already exists")),
-            None => state.volumes.push(copy),
-        }
-        Ok(Value::Null)
+        let transfer = order.begin(&mut at.state())?;
+        transfer.run(&at).await.map(|()| Value::Null)
     };
     Ok(operation::begin(incus, job, work))
 }
 
-pub(in crate::server) fn rename(
-    incus: &Incus,
-    call: &Call,
-    pool: &str,
-    name: &str,
-) -> HandlerResult {
-    let (post, mut state): (Post, _) = (call.json()?, incus.state());
-    if !matching_volumes(&state, call, pool, &post.name)?.is_empty() {
-        return Err(ApiError::new(409, "Volume by that name already exists"));
+impl Order {
+    fn new(
+        state: &State,
+        call: &Call,
+        pool: &str,
+        post: Post,
+        source: Source,
+    ) -> Result<Self, ApiError> {
+        let member = state.requested_member(call);
+        let or = |value: String, default: &str| {
+            if value.is_empty() {
+                default.to_owned()
+            } else {
+                value
+            }
+        };
+        let (from_pool, from_member) = (or(source.pool, pool), or(source.location, member));
+        let (name, snapshot) = source.name.split_once('/').unzip();
+        let name = name.unwrap_or(&source.name);
+        Ok(Self {
+            to: Place::new(state, call, pool, &post.name, member)?,
+            from: Place::new(state, call, &from_pool, name, &from_member)?,
+            snapshot: snapshot.map(str::to_owned),
+            config: post.config,
+            refresh: source.refresh,
+        })
     }
-    find(&mut state, call, pool, name)?.name = post.name;
-    Ok(Answer::done())
-}
 
-pub(in crate::server) fn usage(
-    incus: &Incus,
-    call: &Call,
-    pool: &str,
-    name: &str,
-) -> HandlerResult {
-    let used = find(&mut incus.state(), call, pool, name)?.data.len() * RECORD_SIZE;
-    Ok(Answer::sync(
-        &json!({ "usage": { "used": used, "total": 0 } }),
-    ))
-}
+    /// Whether the data comes from another member.
+    fn is_remote(&self) -> bool {
+        !self.from.location.is_empty() && self.from.location != self.to.location
+    }
 
-pub(in crate::server) fn pool_usage(incus: &Incus, call: &Call, pool: &str) -> HandlerResult {
-    let state = incus.state();
-    let here = state
-        .volumes
-        .iter()
-        .filter(|one| one.pool == pool && Some(one.location.as_str()) == call.target());
-    let used = here
-        .map(|one| one.data.len() * RECORD_SIZE)
-        .sum::<usize>()
-        .min(POOL_SIZE);
-    Ok(Answer::sync(
-        &json!({ "space": { "used": used, "total": POOL_SIZE } }),
-    ))
+    /// Returns the id of the volume that a refresh overwrites. Any other copy fails if its name is taken.
+    fn existing_target(&self, state: &State) -> Result<Option<u64>, ApiError> {
+        match state.volume_at(&self.to) {
+            Some(_) if !self.refresh => Err(name_is_taken()),
+            found => Ok(found.map(|volume| volume.id)),
+        }
+    }
+
+    /// Incus asks the other member for a snapshot without a `target`, so the volume's name must be unique.
+    fn check_remote_source(&self, state: &State) -> Result<(), ApiError> {
+        let source = state.volume_at(&self.from).ok_or_else(not_found)?;
+        let Some(snapshot) = &self.snapshot else {
+            return Ok(());
+        };
+        let namesakes = state.volumes.iter().filter(|one| self.from.names(one));
+        if namesakes.count() > 1 {
+            return Err(more_than_one(&self.from.name));
+        }
+        source.snapshot_named(snapshot).map(drop)
+    }
+
+    /// As in Incus, a copy between members belongs to no project, and only such a copy names its volume.
+    fn job(&self, call: &Call) -> Job {
+        let (project, resources) = if self.is_remote() {
+            let volumes = format!("storage-pools/{}/volumes/custom", self.to.pool);
+            let volume = object_url(&volumes, &self.to.name, "default");
+            ("", json!({ "storage_volumes": [volume] }))
+        } else {
+            (call.project(), Value::Null)
+        };
+        let location = match self.to.location.as_str() {
+            "" => call.target().unwrap_or_default(),
+            location => location,
+        };
+        Job {
+            description: "Copying storage volume",
+            project: project.to_owned(),
+            location: location.to_owned(),
+            resources,
+            names_project: false,
+        }
+    }
+
+    /// Creates the target if it is missing. The API lists it from now on, although it has no data yet.
+    fn begin(self, state: &mut State) -> Result<Transfer, ApiError> {
+        let source = state.volume_at(&self.from).ok_or_else(not_found)?;
+        let snapshot = self.snapshot.as_ref();
+        let snapshot = snapshot
+            .map(|name| source.snapshot_named(name))
+            .transpose()?;
+        // Only a copy within a member inherits the config, and only if the request has none.
+        let inherited = snapshot.map_or(&source.config, |one| &one.config);
+        let inherited = (!self.is_remote()).then(|| inherited.clone());
+        let existing = self.existing_target(state)?;
+        let pool = state.pools.get(&self.to.pool).ok_or_else(not_found)?;
+        let (driver, content_type) = (pool.behaves_like(), source.content_type.clone());
+        let (source, snapshot) = (source.id, snapshot.map(|one| one.id));
+        let members = [self.from.location, self.to.location.clone()];
+        let target = match existing {
+            Some(id) => id,
+            None => {
+                let config = self.config.or(inherited).unwrap_or_default();
+                let id = state.add_volume(self.to, &content_type, config);
+                state.volume(id)?.head = Data::default();
+                id
+            }
+        };
+        Ok(Transfer {
+            driver,
+            source,
+            snapshot,
+            target,
+            is_new: existing.is_none(),
+            members,
+        })
+    }
 }

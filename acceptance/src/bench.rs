@@ -3,6 +3,7 @@
 #![allow(clippy::print_stdout, reason = "the results go to stdout")]
 
 mod agent;
+mod copies;
 mod domain;
 mod health;
 mod join;
@@ -66,6 +67,7 @@ const BENCHMARKS: &[(&str, Benchmark)] = &[
     ("rollout", |context| on_one_server(context, rollout::run)),
     ("upgrade", upgrade::run),
     ("moves", moves::run),
+    ("copies", copies::run),
     ("plan", |context| on_one_server(context, plan::run)),
     ("scale", scale::run),
     ("create", many::run),

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use anyhow::{Context as _, Result};
 use libtest_mimic::{Arguments, Failed, Trial};
 
-use crate::lab::{self, Incus, Lab, Mirror, Registry, Tunnel};
+use crate::lab::{self, Incus, Lab, Mirror, Registry, S3, Tunnel};
 use crate::proxy::Proxy;
 use crate::scenarios::{provider, provider_for};
 use crate::timings::timed;
@@ -31,6 +31,8 @@ pub enum Need {
     Registry,
     /// Images of real programs, which run on Incus 7.0. `acceptance/images/build` builds them.
     Images,
+    /// SeaweedFS, an S3 server. `acceptance/prerequisites` installs it with micromamba.
+    S3,
     /// wireguard-go, and a kernel with TUN devices.
     WireGuard,
     /// A kernel with loop devices.
@@ -51,6 +53,7 @@ impl Need {
             Need::Incus7 => "incus-7.0",
             Need::Registry => "registry",
             Need::Images => "images",
+            Need::S3 => "seaweedfs",
             Need::WireGuard => "wireguard",
             Need::LoopDevices => "loop-devices",
             Need::X86 => "x86-64",
@@ -66,6 +69,7 @@ impl Need {
             Need::Incus7 => Incus::V7.check().is_ok(),
             Need::Registry => Registry::check().is_ok(),
             Need::Images => Mirror::check().is_ok(),
+            Need::S3 => S3::check().is_ok(),
             Need::WireGuard => Tunnel::check().is_ok(),
             Need::LoopDevices => Path::new("/dev/loop-control").exists(),
             Need::X86 => cfg!(target_arch = "x86_64"),

@@ -32,6 +32,7 @@ mod per_node;
 mod preflight;
 mod preseed;
 mod program;
+pub(crate) mod protection;
 mod pulls;
 pub(crate) mod real;
 pub(crate) mod reboots;
@@ -85,6 +86,7 @@ pub fn all() -> Vec<Scenario> {
         agent::SCENARIOS,
         later::SCENARIOS,
         moves::SCENARIOS,
+        protection::SCENARIOS,
         reboots::SCENARIOS,
         restricted::SCENARIOS,
         exclusive::SCENARIOS,

@@ -90,6 +90,7 @@ pub fn run(names: &[&str]) -> Result<u8> {
                 .chain(scenarios::service::LONG)
                 .chain(scenarios::later::LONG)
                 .chain(scenarios::moves::LONG)
+                .chain(scenarios::protection::LONG)
                 .chain(scenarios::reboots::LONG)
                 .chain(scenarios::shared_storage::LONG)
                 .copied()
@@ -101,7 +102,7 @@ pub fn run(names: &[&str]) -> Result<u8> {
     if sweeps.is_empty() && scenarios.is_empty() {
         bail!(
             "nothing to do: {} is none of create, roll, replace, scale, destroy, bootstrap, join, join-newer, remove, remove-newer, \
-             collect, adopt, agent, later, moves, reboots, shared-storage, incusos, service, service-kills, service-shared, service-load, service-moves",
+             collect, adopt, agent, later, moves, data, reboots, shared-storage, incusos, service, service-kills, service-shared, service-load, service-moves",
             names.join(" ")
         );
     }

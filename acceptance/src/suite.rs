@@ -53,7 +53,9 @@ pub fn run() -> Result<u8> {
     let at_a_time = (thread::available_parallelism()?.get() * 5 / 2).to_string();
     let options = Options::parse(&[
         "--strict",
-        // Let scenarios be skipped if Terraform isn't installed, or if the source has no git history.
+        // Let scenarios be skipped if Terraform or SeaweedFS isn't installed, or if the source has no git history.
+        "--allow-skip",
+        "seaweedfs",
         "--allow-skip",
         "terraform",
         "--allow-skip",

@@ -4,7 +4,7 @@
 use std::fs::{self, File};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
-use std::process::Child;
+use std::process::{Child, Command};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
@@ -38,7 +38,7 @@ impl Mirror {
     }
 }
 
-fn images() -> PathBuf {
+pub(super) fn images() -> PathBuf {
     repository().join("target/images")
 }
 
@@ -117,16 +117,29 @@ exec unshare --mount sh -ec 'mount --bind "$0" /etc/hosts; exec nsenter "$@"' '{
         environment: &[(&str, &str)],
         port: u16,
     ) -> Result<Server> {
-        let place = self.record.registry.as_ref();
-        let place = place.context("this lab has no namespace for helper servers")?;
-        let log = self.public(&format!("{program}.out"));
-        let output = File::create(&log)?;
-        let mut command = enter::enter(place, None);
+        let mut command = enter::enter(self.helpers_place()?, None);
         command
             .arg(images().join("bin").join(program))
             .args(arguments)
             .envs(environment.iter().copied());
-        let mut server = Server(spawn_logged(&mut command, output)?);
+        self.serve_by(program, &mut command, port)
+    }
+
+    pub(super) fn helpers_place(&self) -> Result<&Host> {
+        let place = self.record.registry.as_ref();
+        place.context("this lab has no namespace for helper servers")
+    }
+
+    /// Like [`Lab::serve`], with a command that enters the namespace by itself.
+    pub(super) fn serve_by(
+        &self,
+        program: &str,
+        command: &mut Command,
+        port: u16,
+    ) -> Result<Server> {
+        let place = self.helpers_place()?;
+        let log = self.public(&format!("{program}.out"));
+        let mut server = Server(spawn_logged(command, File::create(&log)?)?);
         let listens = format!("{program} listens");
         wait_until(&listens, Duration::from_secs(60), || {
             if let Some(status) = server.0.try_wait()? {

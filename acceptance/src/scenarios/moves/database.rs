@@ -1,38 +1,50 @@
-//! The fixture of the moves: an app with a volume, and a client that records each confirmed insert.
+//! The fixture of the moves and failovers: an app with a volume, and a client that records each confirmed insert.
 //!
 //! The app is PostgreSQL. Incus 6.0 runs no OCI images, so there the client appends lines to a file instead.
 
-use std::collections::BTreeSet;
-use std::io::{Read as _, Write as _};
-use std::net::TcpStream;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread;
-use std::time::{Duration, Instant};
+mod client;
 
-use anyhow::{Context as _, Result, anyhow, ensure};
+use std::sync::atomic::AtomicU32;
+use std::time::Duration;
+
+use anyhow::{Result, bail, ensure};
 use serde_json::json;
 
 use crate::lab::{Incus, Lab, Mirror, NETWORK, POOL, VERSION_1};
-use crate::process;
+use crate::observer::Workload;
 use crate::scenario::Context;
 use crate::scenarios::agent::site::{Site, quick_agent};
 use crate::scenarios::exec_in;
-use crate::scenarios::service::client::Client;
+
+pub(crate) use client::{Inserts, now};
 
 pub(crate) const DATA: &str = "/var/lib/postgresql/data";
 const ADDRESS: &str = "10.99.0.221";
-const TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(crate) struct Database {
     _mirror: Option<Mirror>,
     pub(crate) site: Site,
-    pool: &'static str,
+    pub(crate) pool: &'static str,
     is_postgresql: bool,
+    /// The id of the next row. No id is used twice, even if a failover has lost its row.
+    next_id: AtomicU32,
 }
 
 impl Database {
     /// Starts three members, with the app `db` on m1.
     pub(crate) fn up(
+        context: &Context,
+        name: &str,
+        incus: Incus,
+        driver: &str,
+    ) -> Result<Database> {
+        let database = Database::empty(context, name, incus, driver)?;
+        database.create(&database.hcl("m1"))?;
+        Ok(database)
+    }
+
+    /// Starts three members, and applies nothing.
+    pub(crate) fn empty(
         context: &Context,
         name: &str,
         incus: Incus,
@@ -49,24 +61,37 @@ impl Database {
             site: Site::new(context, lab, &quick_agent())?,
             pool,
             is_postgresql,
+            next_id: AtomicU32::new(0),
         };
         if is_postgresql {
             database.site.workspace.enter(&database.site.lab);
         }
-        database.site.deploy(&database.hcl("m1"))?;
-        database.site.wait_until_settled()?;
-        if is_postgresql {
-            database.query("create table rows (id int)")?;
-        } else {
-            database.exec(&format!("touch {DATA}/rows && chown 999:998 {DATA}/rows"))?;
-        }
         Ok(database)
     }
 
+    /// Applies a configuration that has the app `db`, and creates the table.
+    pub(crate) fn create(&self, text: &str) -> Result<()> {
+        self.site.deploy(text)?;
+        self.site.wait_until_settled()?;
+        if self.is_postgresql {
+            self.query("create table rows (id int)").map(drop)
+        } else {
+            self.exec(&format!("touch {DATA}/rows && chown 999:998 {DATA}/rows"))
+        }
+    }
+
     pub(crate) fn hcl(&self, member: &str) -> String {
+        self.hcl_with(
+            "17",
+            &format!("placement = {{ member = {member:?}, allow_stop = true }}"),
+        )
+    }
+
+    /// Returns the HCL of the agent and of `db`, with this tag of PostgreSQL's image and further attributes.
+    pub(crate) fn hcl_with(&self, tag: &str, more: &str) -> String {
         let program = if self.is_postgresql {
             format!(
-                r#"image    = {{ reference = "docker.io/library/postgres:17" }}
+                r#"image    = {{ reference = "docker.io/library/postgres:{tag}" }}
   service  = {{ address = "{ADDRESS}", ports = ["5432"] }}
   health   = {{ check = {{ exec = {{ command = ["pg_isready", "-h", "127.0.0.1"] }} }}, min_healthy_time = "2s" }}"#
             )
@@ -81,7 +106,7 @@ resource "homelab_app" "db" {{
   name      = "db"
   type      = "generic-exclusive"
   replicas  = 1
-  placement = {{ member = "{member}", allow_stop = true }}
+  {more}
   volumes   = {{ data = {{ path = "{DATA}", pool = "{}" }} }}
   workload = {{
     environment = {{ POSTGRES_HOST_AUTH_METHOD = "trust" }}
@@ -95,42 +120,26 @@ resource "homelab_app" "db" {{
         )
     }
 
+    /// Returns the only running workload of an app. An offline member may still have another one.
+    pub(crate) fn running(&self, app: &str) -> Result<Workload> {
+        let mut workloads = self.site.observer.workloads(app)?;
+        workloads.retain(Workload::is_running);
+        match &workloads[..] {
+            [only] => Ok(only.clone()),
+            others => bail!("{app} should have one running workload: {others:#?}"),
+        }
+    }
+
     pub(crate) fn exec(&self, command: &str) -> Result<()> {
-        exec_in(
-            &self.site.observer,
-            &self.site.observer.only_workload("db")?.name,
-            command,
-        )
+        exec_in(&self.site.observer, &self.running("db")?.name, command)
     }
 
     /// Runs `change` under a stream of inserts. Then checks that the app runs on one member with every confirmed insert
     /// and the same owners. Returns that member, and the longest time without a confirmed insert.
     pub(crate) fn watch(&self, change: impl FnOnce() -> Result<()>) -> Result<(String, Duration)> {
-        let (owners, first) = (
-            self.owners()?,
-            self.rows()?.last().map_or(0, |last| last + 1),
-        );
-        let is_over = AtomicBool::new(false);
-        let write = || {
-            let (mut confirmed, mut last, mut longest) =
-                (BTreeSet::new(), Instant::now(), Duration::ZERO);
-            for id in (first..).take_while(|_| !is_over.load(Ordering::Relaxed)) {
-                if self.insert(id).is_ok() {
-                    confirmed.insert(id);
-                    longest = longest.max(std::mem::replace(&mut last, Instant::now()).elapsed());
-                }
-                thread::sleep(Duration::from_millis(50));
-            }
-            (confirmed, longest.max(last.elapsed()))
-        };
-        let (changed, written) = thread::scope(|scope| {
-            let writer = scope.spawn(write);
-            let changed = change().and_then(|()| self.site.wait_until_settled());
-            is_over.store(true, Ordering::Relaxed);
-            (changed, writer.join())
-        });
-        changed.with_context(|| self.site.logs())?;
-        let (confirmed, longest) = written.map_err(|_| anyhow!("the client panicked"))?;
+        let owners = self.owners()?;
+        let inserts = self.record(|| change().and_then(|()| self.site.wait_until_settled()))?;
+        let (confirmed, longest) = (inserts.all(), inserts.longest_pause);
         let lost = Vec::from_iter(confirmed.difference(&self.rows()?).copied());
         ensure!(
             lost.is_empty() && confirmed.len() > 5,
@@ -163,79 +172,17 @@ resource "homelab_app" "db" {{
             .collect())
     }
 
-    fn owners(&self) -> Result<String> {
-        self.output(&format!("find {DATA} -exec stat -c %u:%g {{}} + | sort -u"))
+    pub(crate) fn owners(&self) -> Result<String> {
+        self.output(
+            "db",
+            &format!("find {DATA} -exec stat -c %u:%g {{}} + | sort -u"),
+        )
     }
 
-    fn output(&self, command: &str) -> Result<String> {
-        self.exec(&format!("({command}) >/tmp/output"))?;
-        self.site
-            .observer
-            .read_file(&self.site.observer.only_workload("db")?.name, "/tmp/output")
-    }
-
-    fn insert(&self, id: u32) -> Result<()> {
-        if self.is_postgresql {
-            self.query(&format!("insert into rows values ({id})"))
-                .map(drop)
-        } else {
-            // The file exists only while the volume is attached.
-            self.exec(&format!("test -f {DATA}/rows && echo {id} >>{DATA}/rows"))
-        }
-    }
-
-    fn rows(&self) -> Result<BTreeSet<u32>> {
-        let rows = if self.is_postgresql {
-            self.query("select id from rows")?
-        } else {
-            self.output(&format!("cat {DATA}/rows"))?
-                .lines()
-                .map(str::to_owned)
-                .collect()
-        };
-        rows.iter().map(|row| Ok(row.parse()?)).collect()
-    }
-
-    /// Sends one statement from the LAN, and returns the only column of each row.
-    fn query(&self, statement: &str) -> Result<Vec<String>> {
-        let client = Client::new(&self.site.lab, &format!("{ADDRESS}:5432"))?;
-        let connect = || {
-            Ok(TcpStream::connect_timeout(
-                &client.address,
-                Duration::from_millis(250),
-            )?)
-        };
-        let mut stream = process::in_network(&client.network, connect)?;
-        stream.set_read_timeout(Some(TIMEOUT))?;
-        exchange(&mut stream, b"", b"\0\x03\0\0user\0postgres\0")?;
-        exchange(&mut stream, b"Q", statement.as_bytes())
-    }
-}
-
-/// Sends a message of PostgreSQL's protocol, and reads the answers until the server is ready again.
-fn exchange(stream: &mut TcpStream, kind: &[u8], body: &[u8]) -> Result<Vec<String>> {
-    stream.write_all(
-        &[
-            kind,
-            &u32::try_from(body.len() + 5)?.to_be_bytes(),
-            body,
-            b"\0",
-        ]
-        .concat(),
-    )?;
-    let mut rows = Vec::new();
-    loop {
-        let mut head = [0; 5];
-        stream.read_exact(&mut head)?;
-        let [kind, length @ ..] = head;
-        let mut body = vec![0; usize::try_from(u32::from_be_bytes(length))? - 4];
-        stream.read_exact(&mut body)?;
-        ensure!(kind != b'E', "{}", String::from_utf8_lossy(&body));
-        match kind {
-            // A row begins with the number of its columns, and the length of the first one.
-            b'D' => rows.push(String::from_utf8_lossy(&body[6..]).into_owned()),
-            b'Z' => return Ok(rows),
-            _ => {}
-        }
+    /// Runs a shell command in an app, and returns what it prints.
+    pub(crate) fn output(&self, app: &str, command: &str) -> Result<String> {
+        let (observer, workload) = (&self.site.observer, self.running(app)?.name);
+        exec_in(observer, &workload, &format!("({command}) >/tmp/output"))?;
+        observer.read_file(&workload, "/tmp/output")
     }
 }

@@ -1,0 +1,88 @@
+//! Tests that data survives a dead member, a bad upgrade and a lost cluster, while a client writes.
+
+mod backups;
+mod copies;
+mod failover;
+pub(crate) mod site;
+mod upgrade;
+
+use crate::scenario::{Need, Scenario};
+
+const WITH_COPIES: &[Need] = &[Need::Images, Need::LoopDevices];
+const WITH_BACKUPS: &[Need] = &[Need::Images, Need::LoopDevices, Need::S3];
+
+pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
+    name: "postgresql_survives_a_bad_upgrade_and_a_power_cut",
+    proves: "`restore` undoes an upgrade that damaged the data, and can itself be undone. A backup reaches an S3 \
+             server. After a power cut and `fence-confirm`, PostgreSQL answers from its copy within 30 s, and \
+             nothing starts on the member that returns.",
+    group: "data",
+    needs: WITH_BACKUPS,
+    seconds: 240,
+    run: upgrade::and_power_cut,
+}];
+
+/// The other failures. `make soak` runs them.
+pub(crate) const LONG: &[Scenario] = &[
+    Scenario {
+        name: "a_failover_keeps_the_later_inserts_and_never_fails_back",
+        proves: "After a failover, neither an apply, nor the old member's return, nor its evacuation and restore \
+                 starts PostgreSQL there. The rescue volume has the inserts that the copy lacked.",
+        group: "data",
+        needs: WITH_COPIES,
+        seconds: 300,
+        run: failover::no_failback,
+    },
+    Scenario {
+        name: "an_app_created_again_after_a_failover_has_its_newest_data",
+        proves: "After a failover, a destroy and a create keep the newest data, while the old member is off and after \
+                 it has returned.",
+        group: "data",
+        needs: WITH_COPIES,
+        seconds: 300,
+        run: failover::created_again,
+    },
+    Scenario {
+        name: "a_dead_daemon_and_a_dark_site_cause_no_failover",
+        proves: "`fence-confirm` refuses while only incusd is dead. After a power cut of all members, PostgreSQL starts \
+                 on its own member without a person.",
+        group: "data",
+        needs: WITH_COPIES,
+        seconds: 300,
+        run: failover::not_needed,
+    },
+    Scenario {
+        name: "power_cuts_during_copies_on_btrfs",
+        proves: "On btrfs, a failover uses a complete copy after the target, or the source, lost power during a copy.",
+        group: "data",
+        needs: WITH_COPIES,
+        seconds: 900,
+        run: |context| copies::power_cuts(context, "btrfs"),
+    },
+    Scenario {
+        name: "power_cuts_during_copies_on_dir",
+        proves: "On dir, a failover uses a complete copy after the target, or the source, lost power during a copy.",
+        group: "data",
+        needs: &[Need::Images],
+        seconds: 900,
+        run: |context| copies::power_cuts(context, "dir"),
+    },
+    Scenario {
+        name: "a_stack_returns_from_its_backup_on_a_new_cluster",
+        proves: "On a new cluster the empty stack displaces no backup. `restore` brings it back from an S3 server with \
+                 equal checksums, owners and modes, and restic alone does too.",
+        group: "data",
+        needs: WITH_BACKUPS,
+        seconds: 480,
+        run: backups::lost_cluster,
+    },
+    Scenario {
+        name: "failed_backups_show_in_status_and_stop_nothing",
+        proves: "`status` reports a wrong password and a stopped S3 server. PostgreSQL keeps running, and the older \
+                 backups stay.",
+        group: "data",
+        needs: WITH_BACKUPS,
+        seconds: 480,
+        run: backups::failures,
+    },
+];

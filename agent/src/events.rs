@@ -137,7 +137,10 @@ fn classify(event: &Event, settings: &Settings) -> Option<AgentEvent> {
         ("profile", action) if event.project == settings.fleet_project => {
             match (action, RevisionName::parse(&name).map(|name| name.kind)) {
                 ("created", Some(Kind::Lead)) => AgentEvent::Role,
-                ("created", Some(Kind::App | Kind::Member | Kind::Reboot))
+                (
+                    "created",
+                    Some(Kind::App | Kind::Member | Kind::Reboot | Kind::Stack | Kind::Data),
+                )
                 | ("deleted", Some(Kind::Move)) => AgentEvent::Changed,
                 ("created" | "updated", _) if FenceRecord::member_of(&name).is_some() => {
                     AgentEvent::Changed

@@ -15,6 +15,8 @@ use tokio::task::{Id, JoinSet};
 use tokio_util::sync::CancellationToken;
 
 const MAX_JOBS: usize = 64;
+/// Copies and backups get only a part of the jobs, so that they never delay a repair.
+const MAX_BACKGROUND_JOBS: usize = 16;
 
 /// The running jobs. Dropping this aborts them.
 #[derive(Default)]
@@ -61,7 +63,17 @@ impl Jobs {
         let new = orders
             .into_iter()
             .filter_map(|(key, mut order)| Some((key, order.task.take()?, order)));
-        for (key, task, order) in new.take(MAX_JOBS - self.running.len()) {
+        for (key, task, order) in new {
+            let background = self
+                .running
+                .keys()
+                .filter(|key| key.is_background())
+                .count();
+            if self.running.len() == MAX_JOBS
+                || key.is_background() && background == MAX_BACKGROUND_JOBS
+            {
+                continue;
+            }
             let scope = match task {
                 Task::Resume { scope, .. } => Some(scope),
                 _ => None,

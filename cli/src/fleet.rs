@@ -1,6 +1,7 @@
 //! The commands that talk to a cluster. They need no running agent, because all data is in Incus.
 
 mod connection;
+mod data;
 mod exec;
 mod failure;
 mod history;
@@ -20,6 +21,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use domain::agent::report;
+use domain::moves::Unit;
 use domain::store::hold::Hold;
 use domain::store::{Fleet, Progress};
 use domain::value::duration;
@@ -88,9 +90,20 @@ pub(crate) enum Command {
     /// The command first prints what it will do, and every reason why the move can't work. It copies the data while
     /// the app runs, and stops the app only for the last changes.
     Move(moves::Move),
+    /// List the snapshots, copies, rescue volumes and backups of an app or a stack
+    Snapshots(data::Snapshots),
+    /// Let the agent make a backup now, and wait for it
+    Backup(data::Backup),
+    /// Bring back earlier data of an app or a stack, with the images of that time
+    ///
+    /// The command first prints what it will do. The data that it replaces stays as rescue volumes, so a second restore
+    /// undoes it.
+    Restore(data::Restore),
+    /// Let applies use the image again that a restore has left
+    AllowImage(data::AllowImage),
     /// Show what happens to each app and to the quorum if a member fails now
     WhatIf(failure::WhatIf),
-    /// Confirm that a failed member is switched off, so that its apps on shared storage can start elsewhere
+    /// Confirm that a failed member is switched off, so that its apps can start from their copies or on shared storage
     ///
     /// If the machine is in fact running, an app may run twice and damage its data.
     FenceConfirm(failure::FenceConfirm),
@@ -161,6 +174,10 @@ pub(crate) fn run(command: Command) -> Result<ExitCode> {
             Command::History(args) => history::run(args).await?,
             Command::Move(args) => Box::pin(moves::run(args)).await?,
             Command::Reboot(args) => Box::pin(reboot::run(args)).await?,
+            Command::Snapshots(args) => Box::pin(data::snapshots(args)).await?,
+            Command::Backup(args) => Box::pin(data::backup(args)).await?,
+            Command::Restore(args) => Box::pin(data::restore(args)).await?,
+            Command::AllowImage(args) => Box::pin(data::allow_image(args)).await?,
             Command::WhatIf(args) => failure::what_if(args).await?,
             Command::FenceConfirm(args) => failure::confirm(args).await?,
             Command::Agent(Agent::Deploy(connection)) => deploy(&connection.cluster()?).await?,
@@ -176,7 +193,7 @@ async fn show_status(
     stack: Option<&str>,
 ) -> Result<ExitCode> {
     let look = snapshot::read(cluster).await?;
-    let (report, subject) = match stack {
+    let (mut report, subject) = match stack {
         Some(stack) => (
             stack::report(cluster, &look, stack)?,
             Some(format!("Stack {stack}")),
@@ -189,6 +206,19 @@ async fn show_status(
             )
         }
     };
+    let of_app = app
+        .and_then(|app| look.fleet.apps.get(app)?.spec())
+        .map(Unit::of);
+    let unit = stack
+        .map(|stack| Unit::Stack(stack.to_owned()))
+        .or(of_app)
+        .or(app.map(|app| Unit::App(app.to_owned())));
+    domain::protection::report::add(
+        &mut report,
+        &look.view(&cluster.project),
+        &look.stored_volumes,
+        unit.as_ref(),
+    );
     let code = if report.problems.is_empty() {
         0
     } else {

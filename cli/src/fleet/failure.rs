@@ -45,6 +45,8 @@ pub(super) async fn what_if(args: WhatIf) -> Result<String> {
         .outages
         .contains_key(member)
         .then(|| domain::recovery::next_step(&view, member));
+    let ages =
+        domain::protection::report::ages(view.fleet, &view.fleet.protected_units(), view.now);
     if args.json {
         let workloads = outlook.workloads.iter().map(
             |(app, name, fate)| json!({ "app": app, "instance": name, "fate": fate.to_string() }),
@@ -52,7 +54,7 @@ pub(super) async fn what_if(args: WhatIf) -> Result<String> {
         return Ok(serde_json::to_string_pretty(&json!({
             "member": member,
             "keeps_quorum": outlook.keeps_quorum,
-            "next_step": next_step,
+            "next_step": next_step, "data": ages,
             "workloads": Vec::from_iter(workloads),
         }))?);
     }
@@ -68,7 +70,11 @@ pub(super) async fn what_if(args: WhatIf) -> Result<String> {
         .iter()
         .map(|(_, name, fate)| format!("  {name} {fate}"));
     Ok(text::wrap(
-        [quorum].into_iter().chain(fates).chain(next_step),
+        [quorum]
+            .into_iter()
+            .chain(fates)
+            .chain(ages)
+            .chain(next_step),
     ))
 }
 
@@ -76,13 +82,21 @@ pub(super) async fn confirm(args: FenceConfirm) -> Result<String> {
     let (cluster, member) = (args.connection.cluster()?, &args.member);
     let snapshot = snapshot::read_basic(&cluster).await?;
     check_member(&snapshot, member)?;
-    recovery::check(&snapshot, member, recovery::answers).await?;
+    recovery::check(&snapshot, member, recovery::probe).await?;
     let mut lines = vec![format!(
         "Confirm only if you have seen that {member} is off. If it runs, an app may run twice and damage its data."
     )];
     for (_, name, fate) in Outlook::of(&snapshot.view(&cluster.project), member).workloads {
         match fate {
             Fate::RestartsWhenFenced(to) => lines.push(format!("  {name} {}", Fate::Restarts(to))),
+            Fate::FailsOver { to, age, .. } => lines.push(format!(
+                "  {name} {}",
+                Fate::FailsOver {
+                    to,
+                    age,
+                    is_confirmed: true
+                }
+            )),
             Fate::Restarts(_) | Fate::Waits(_) => lines.push(format!("  {name} {fate}")),
             Fate::Stays(_) | Fate::StopsWithMember => {}
         }
@@ -90,12 +104,7 @@ pub(super) async fn confirm(args: FenceConfirm) -> Result<String> {
     text::print(lines)?;
     text::confirm(member, args.yes)?;
     let deadline = Deadline::new(Default::default(), Duration::MAX);
-    recovery::confirm(
-        &Context::new(&cluster, &deadline),
-        member,
-        recovery::answers,
-    )
-    .await?;
+    recovery::confirm(&Context::new(&cluster, &deadline), member, recovery::probe).await?;
     Ok(format!(
         "Member {member} is fenced. `homelabctl status` shows the recovery."
     ))

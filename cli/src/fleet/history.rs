@@ -46,7 +46,10 @@ pub(super) async fn run(args: History) -> Result<String> {
     if events.is_empty() {
         return Ok("No change is on record.".to_owned());
     }
-    Ok(text::wrap(events.into_iter().flat_map(lines)))
+    let mut units = fleet.protected_units();
+    units.retain(|unit| args.app.iter().all(|app| unit.apps(&fleet).contains(app)));
+    let ages = domain::protection::report::ages(&fleet, &units, clock::now());
+    Ok(text::wrap(events.into_iter().flat_map(lines).chain(ages)))
 }
 
 fn lines(event: &Event) -> [String; 2] {

@@ -19,6 +19,7 @@ pub(super) fn text(report: &Report, only: Option<&str>, now: Moment) -> String {
             .map(|agent| format!("The acting agent is {agent}.")),
     );
     lines.extend_from_slice(&report.addresses);
+    lines.extend_from_slice(&report.data);
     for (label, findings) in [("Problem", &report.problems), ("Note", &report.notes)] {
         for finding in findings {
             describe(&mut lines, label, finding, now);

@@ -28,6 +28,26 @@ pub(super) fn wrap(lines: impl IntoIterator<Item = String>) -> String {
     wrapped.join("\n")
 }
 
+/// Aligns the columns of `rows`. Strips control characters.
+pub(super) fn table<const N: usize>(rows: Vec<[String; N]>) -> String {
+    let width = |column: usize| {
+        rows.iter()
+            .map(|row| row[column].chars().count())
+            .max()
+            .unwrap_or(0)
+    };
+    let widths: [usize; N] = core::array::from_fn(width);
+    let line = |row: &[String; N]| {
+        let cells: String = row
+            .iter()
+            .zip(widths)
+            .map(|(cell, width)| format!("{cell:width$}  "))
+            .collect();
+        cells.trim_end().replace(char::is_control, " ")
+    };
+    Vec::from_iter(rows.iter().map(line)).join("\n")
+}
+
 pub(super) fn print(lines: impl IntoIterator<Item = String>) -> Result<()> {
     Ok(writeln!(io::stdout(), "{}", wrap(lines))?)
 }

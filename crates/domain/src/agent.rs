@@ -5,6 +5,7 @@
 pub mod compatibility;
 mod members;
 pub mod order;
+mod protection;
 pub mod report;
 mod restarts;
 pub mod role;

@@ -12,6 +12,7 @@ pub mod image;
 pub mod install;
 pub mod member;
 pub mod moves;
+pub mod protection;
 pub mod reboot;
 pub mod recovery;
 pub mod service;

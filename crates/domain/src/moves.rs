@@ -8,6 +8,8 @@ mod lock;
 mod pin;
 mod plan;
 mod record;
+mod restore;
+mod restore_plan;
 mod volumes;
 
 use core::fmt;
@@ -23,6 +25,8 @@ pub use check::{PoolSpace, check_space};
 pub use pin::kept_member_warning;
 pub use plan::{Method, Plan, Request, Site};
 pub use record::{MoveRecord, Next, Outcome, Phase};
+pub use restore::Restore;
+pub use restore_plan::RestoreRequest;
 pub use volumes::Rename;
 
 /// What moves as a whole.
@@ -42,6 +46,23 @@ impl Unit {
     /// Returns a name such as `app-db`, for profiles and config keys.
     pub fn key(&self) -> String {
         self.to_string().replace(' ', "-")
+    }
+
+    /// Parses a [`key`](Self::key).
+    pub fn parse(key: &str) -> Option<Self> {
+        match key.split_once('-')? {
+            ("app", name) => Some(Self::App(name.to_owned())),
+            ("stack", name) => Some(Self::Stack(name.to_owned())),
+            _ => None,
+        }
+    }
+
+    /// Returns the arguments that name the unit in a command of `homelabctl`.
+    pub fn argument(&self) -> String {
+        match self {
+            Self::App(name) => name.clone(),
+            Self::Stack(name) => format!("--stack {name}"),
+        }
     }
 
     /// Returns the unit's apps in the order of their creation, which has respected the dependencies between them.

@@ -18,6 +18,9 @@ use crate::value::moment::Moment;
 
 pub use outlook::{Fate, Outlook};
 
+/// The author of a [`FenceRecord`] that follows from a dead lease.
+pub const SANLOCK: &str = "sanlock";
+
 /// The profile `fence.<member>`: the confirmation that a member is off, by a person or by sanlock.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FenceRecord {
@@ -51,6 +54,35 @@ pub fn fence<'a>(view: &FleetView<'a>, member: &str) -> Option<&'a FenceRecord> 
         .filter(|fence| view.outages.get(member) == Some(&fence.outage))
 }
 
+/// Returns the TCP endpoints at the own addresses of the apps that run only on `member`.
+pub fn endpoints(fleet: &crate::store::Fleet, member: &str) -> Vec<std::net::SocketAddrV4> {
+    let is_only_there = |app: &str| {
+        let slots = fleet
+            .apps
+            .get(app)
+            .into_iter()
+            .flat_map(|record| record.work.slots.values());
+        let members: BTreeSet<Option<&str>> = slots
+            .flat_map(|slot| &slot.workloads)
+            .map(|one| one.member.as_deref())
+            .collect();
+        members == BTreeSet::from([Some(member)])
+    };
+    let mut endpoints = Vec::new();
+    for (_, service) in fleet.with_addresses().filter(|(app, _)| is_only_there(app)) {
+        let ports = service
+            .ports
+            .iter()
+            .filter(|port| port.protocol == crate::service::Transport::Tcp);
+        endpoints.extend(
+            ports.filter_map(|port| {
+                Some(std::net::SocketAddrV4::new(service.address?, port.listen))
+            }),
+        );
+    }
+    endpoints
+}
+
 /// Returns the member on which an exclusive workload can restart, or else why it must wait for its own member.
 pub(crate) fn destination(inputs: &Inputs<'_>, workload: &Workload) -> Result<String, String> {
     let (spec, home) = (inputs.spec, workload.member.as_deref().unwrap_or_default());
@@ -80,17 +112,22 @@ pub(crate) fn destination(inputs: &Inputs<'_>, workload: &Workload) -> Result<St
 /// Returns what a person should do about a member that is not online.
 pub fn next_step(view: &FleetView<'_>, member: &str) -> String {
     let outlook = Outlook::of(view, member);
-    let waiting = outlook
-        .workloads
-        .iter()
-        .filter(|(.., fate)| matches!(fate, Fate::RestartsWhenFenced(_)));
+    let waiting = outlook.workloads.iter().filter(|(.., fate)| {
+        matches!(
+            fate,
+            Fate::RestartsWhenFenced(_)
+                | Fate::FailsOver {
+                    is_confirmed: false,
+                    ..
+                }
+        )
+    });
     let apps = Vec::from_iter(
         waiting
             .map(|(app, ..)| app.as_str())
             .collect::<BTreeSet<_>>(),
     );
-    match fence(view, member) {
-        Some(fence) => format!("{} has confirmed that the member is off. Repair it, and switch it on again.", fence.by),
+    match fence(view, member).filter(|_| apps.is_empty()) { Some(fence) => format!("{} has confirmed that the member is off. Repair it, and switch it on again.", fence.by),
         None if apps.is_empty() => "Check the member's power and network. `incus cluster list` shows why the member is not online.".to_owned(),
         None => format!(
             "Check the member's power and network. If it is really off, run `homelabctl fence-confirm {member}`, so that {} can restart on another member.",

@@ -16,6 +16,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::app::spec::{Mode, Owner, VolumeClass};
+use crate::protection::Protection;
 use crate::store::entry::{Document, Entry, Kind};
 use crate::store::{AppRecord, Fleet, Progress};
 
@@ -40,6 +41,9 @@ pub struct StackSpec {
     /// The volumes that the stack's apps can share, by name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub volumes: BTreeMap<String, SharedVolume>,
+    /// The snapshots, copies and backups of all volumes of the stack and of its apps.
+    #[serde(default, skip_serializing_if = "Protection::is_default")]
+    pub protection: Protection,
 }
 
 impl Document for StackSpec {

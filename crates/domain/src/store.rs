@@ -47,6 +47,9 @@ pub struct Fleet {
     pub history: BTreeMap<String, history::Event>,
     /// The unfinished moves of data, each with the number of its record.
     pub moves: BTreeMap<Unit, (u64, MoveRecord)>,
+    /// The records of snapshots, copies and backups, each with its number.
+    pub data: BTreeMap<Unit, (u64, crate::protection::DataRecord)>,
+    pub backup_secrets: BTreeMap<Unit, crate::protection::backup::BackupSecrets>,
     /// The confirmations that a member is off, by member name.
     pub fences: BTreeMap<String, FenceRecord>,
     /// The sanlock leases of the members, by member name.

@@ -20,7 +20,11 @@ pub const DATA_OF: &str = "user.homelab-ops.data-of";
 /// The config key with the name of the live volume that a volume was made from.
 pub const ORIGIN: &str = "user.homelab-ops.origin";
 
-/// The beginning of the names of our snapshots.
+/// The config key that counts a live volume's restores and failovers. Of two volumes with one name, the higher wins.
+pub const COUNTER: &str = "user.homelab-ops.counter";
+/// The config key with a random id of the data. A volume that is created again gets another id.
+pub const DATA_ID: &str = "user.homelab-ops.data-id";
+/// The beginning of the names of a move's snapshots.
 const SNAPSHOT_PREFIX: &str = "homelab-copy-";
 
 type Config = BTreeMap<String, String>;
@@ -45,14 +49,46 @@ pub enum Role {
     Clone,
     /// A volume that was live before.
     Rescue,
+    /// The target of the scheduled refreshes.
+    Standby,
+    /// A clone that restic reads.
+    Backup,
+}
+
+impl StoredVolume {
+    /// Whether a workload on `member` can use the volume.
+    pub fn is_on(&self, member: &str) -> bool {
+        self.member.is_empty() || self.member == member
+    }
+}
+
+pub fn counter(config: &Config) -> u64 {
+    config
+        .get(COUNTER)
+        .and_then(|text| text.parse().ok())
+        .unwrap_or(0)
 }
 
 impl Role {
+    /// Returns the id in the name of a volume with this role. The name tells it from a copy that a user has made.
+    pub fn set_of(self, volume: &StoredVolume) -> Option<&str> {
+        let rest = volume
+            .name
+            .strip_prefix("homelab.")?
+            .strip_prefix(self.as_str())?
+            .strip_prefix('.')?;
+        rest.split_once('.')
+            .filter(|(_, index)| volume.config.contains_key(ROLE) && index.parse::<usize>().is_ok())
+            .map(|(id, _)| id)
+    }
+
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Copy => "copy",
             Self::Clone => "clone",
             Self::Rescue => "rescue",
+            Self::Standby => "standby",
+            Self::Backup => "backup",
         }
     }
 
@@ -155,6 +191,7 @@ impl Source {
     }
 }
 
+/// Whether a move has taken this snapshot.
 pub fn is_own_snapshot(name: &str) -> bool {
     name.starts_with(SNAPSHOT_PREFIX)
 }

@@ -42,11 +42,22 @@ pub async fn exec_recorded(
     name: &str,
     command: &Command,
 ) -> Result<ExecOutcome, Error> {
+    exec_recorded_up_to(client, project, name, command, OUTPUT_SIZE).await
+}
+
+/// Like [`exec_recorded`], but keeps `size` bytes of stdout.
+pub async fn exec_recorded_up_to(
+    client: &Client,
+    project: &str,
+    name: &str,
+    command: &Command,
+    size: usize,
+) -> Result<ExecOutcome, Error> {
     let request = instance::exec(project, name, command);
     let doing = request.doing().to_owned();
     let operation = client.send(request).await?;
     let ended = client.follow(&doing, &operation).await;
-    let outcome = outcome(client, project, name, &doing, &operation, ended).await;
+    let outcome = outcome(client, project, name, &doing, &operation, ended, size).await;
     for output in OUTPUTS {
         let request = delete_output(project, name, &operation.id, output);
         // Ignore a failed delete. It only leaves a small file behind, and the caller needs the command's outcome.
@@ -62,12 +73,17 @@ async fn outcome(
     doing: &str,
     operation: &Operation,
     ended: Result<Operation, Error>,
+    size: usize,
 ) -> Result<ExecOutcome, Error> {
     let return_code = exit_code(client, doing, operation, ended).await?;
     let [stdout, stderr] = OUTPUTS;
     Ok(ExecOutcome {
         return_code,
-        stdout: read(client, output(project, name, &operation.id, stdout)).await?,
+        stdout: read(
+            client,
+            output(project, name, &operation.id, stdout).with_size_limit(size),
+        )
+        .await?,
         stderr: read(client, output(project, name, &operation.id, stderr)).await?,
     })
 }

@@ -79,6 +79,8 @@ pub struct InstancePost {
     pub profiles: Option<Vec<String>>,
     /// Whether to start the instance after creating it.
     pub start: bool,
+    /// Whether Incus deletes the instance when it stops.
+    pub ephemeral: bool,
 }
 
 /// A change of an instance's running state.
@@ -296,6 +298,7 @@ impl InstancePost {
             devices: BTreeMap::new(),
             profiles: None,
             start: false,
+            ephemeral: false,
         }
     }
 
@@ -320,6 +323,9 @@ impl InstancePost {
             "devices": self.devices,
             "start": self.start,
         });
+        if self.ephemeral {
+            body["ephemeral"] = json!(true);
+        }
         if let Some(profiles) = &self.profiles {
             body["profiles"] = json!(profiles);
         }

@@ -15,6 +15,7 @@ use domain::app::rollout::policy::{Limits, Scope};
 use domain::app::spec::agent::{VERSION, VERSION_KEY};
 use domain::app::spec::key;
 use domain::health::restart::FLEET_PAUSE;
+use domain::protection::duty::Duty;
 use domain::stack::hosts::CHECK_INTERVAL;
 use domain::store::Progress;
 use domain::store::rollout_record::RolloutRecord;
@@ -100,6 +101,25 @@ pub async fn run_job(
                 tracing::warn!("moving {unit}: {}", error.describe());
             }
             Action::Requeue(backoff)
+        }
+        Task::Protect { unit, duty } => {
+            let context = context(None).with_deadline(Deadline::new(token, crate::moves::TIMEOUT));
+            let Err(error) = crate::protection::run(&context, &unit, &duty).await else {
+                return Action::Requeue(Duration::from_secs(1));
+            };
+            tracing::warn!("protecting the data of {unit}: {}", error.describe());
+            // The record has the retry delays of copies and backups.
+            Action::Requeue(if duty == Duty::FailOver {
+                backoff
+            } else {
+                domain::agent::RETRY_INTERVAL
+            })
+        }
+        Task::SetAutostart(changes) => {
+            if let Err(error) = crate::protection::autostart::set(&context(None), &changes).await {
+                tracing::warn!("{}", error.describe());
+            }
+            Action::Requeue(domain::agent::RETRY_INTERVAL)
         }
         Task::Join(join) => {
             let context = context(None).with_deadline(Deadline::new(token, Duration::MAX));

@@ -26,6 +26,7 @@ use domain::agent::settings::AgentSettings;
 use domain::app::observation::Observation;
 use domain::app::rollout::policy::Scope;
 use domain::app::spec::AppSpec;
+use domain::app::spec::secret::SecretMap;
 use domain::app::spec::secret::Secrets;
 use domain::store::Progress;
 use domain::store::entry::{Applied, Entry, Kind, RevisionName};
@@ -54,6 +55,8 @@ pub struct ApplyRequest {
     pub spec: AppSpec,
     /// The secret values that the caller has. The spec may name secrets that are not included here.
     pub secrets: Secrets,
+    /// The values of `backup_secrets_wo`.
+    pub backup_secrets: SecretMap,
     /// The random id of the configuration that owns the app.
     pub owner: String,
     /// Whether this is a create rather than an update.

@@ -59,7 +59,7 @@ impl Context {
             .map_or_else(crate::store::hold::person, |agent| agent.own.name.clone());
         Author {
             name,
-            at: clock::now(),
+            at: clock::unique(),
         }
     }
 

@@ -70,6 +70,10 @@ impl Error {
         Err(Self::Preflight { app, issues })
     }
 
+    pub(crate) fn refused(reason: String) -> Self {
+        RolloutError::Refused(reason).into()
+    }
+
     /// Returns the message and all its causes in one line.
     pub fn describe(&self) -> String {
         let mut message = self.to_string();

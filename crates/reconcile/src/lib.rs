@@ -14,6 +14,7 @@ pub mod image;
 pub mod member;
 pub mod moves;
 pub mod observe;
+pub mod protection;
 pub mod reboot;
 pub mod recovery;
 pub mod service;

@@ -5,6 +5,7 @@
 mod clean_up;
 mod mover;
 mod observe;
+mod restore;
 mod start;
 mod switch;
 
@@ -21,7 +22,7 @@ use crate::error::{Error, RolloutError};
 use crate::store::{self, Fleet, run};
 
 pub use observe::dry_run;
-pub(crate) use observe::{dry_run_of, movable};
+pub(crate) use observe::{dry_run_of, movable, site};
 
 /// The time limit of a move that `homelabctl` or the agent makes.
 pub const TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
@@ -70,6 +71,20 @@ pub async fn run(
     run::with_heartbeat(cluster, moving.boxed()).await
 }
 
+/// Runs a planned restore or failover. Its record replaces that of an earlier move in `fleet`.
+pub(crate) async fn restore(
+    context: &Context,
+    record: MoveRecord,
+    fleet: &Fleet,
+    on_progress: OnProgress<'_>,
+) -> Result<(), Error> {
+    let number = fleet.moves.get(&record.unit).map(|(number, _)| *number);
+    Mover::new(context, record, number, on_progress)
+        .run()
+        .boxed()
+        .await
+}
+
 /// Moves workloads without local data, in the rollout of a new revision.
 async fn relocate(context: &Context, plan: &Plan, fleet: &Fleet) -> Result<(), Error> {
     let (
@@ -96,7 +111,9 @@ pub async fn settle(
     on_progress: OnProgress<'_>,
 ) -> Result<(), Error> {
     match continue_move(context, unit, on_progress).await {
-        Err(Error::Rollout(RolloutError::MoveFailed { .. })) => Ok(()),
+        Err(Error::Rollout(
+            RolloutError::MoveFailed { .. } | RolloutError::RestoreFailed { .. },
+        )) => Ok(()),
         result => result,
     }
 }

@@ -5,6 +5,7 @@ mod instances;
 pub mod inventory;
 mod members;
 pub mod snapshot;
+pub(crate) mod stored;
 
 pub(crate) use members::{apis, members};
 
@@ -184,8 +185,14 @@ pub(crate) async fn volumes_and_others(
     Ok((found.remove(app).unwrap_or_default(), others))
 }
 
-/// The custom volumes of the project, each with its pool.
+/// The custom volumes of the project, each with its pool. Omits those that a failover has superseded.
 pub(crate) async fn custom_volumes(
+    cluster: &Cluster,
+) -> Result<Vec<(String, volume::Volume)>, Error> {
+    Ok(stored::split_superseded(all_custom_volumes(cluster).await?).0)
+}
+
+pub(crate) async fn all_custom_volumes(
     cluster: &Cluster,
 ) -> Result<Vec<(String, volume::Volume)>, Error> {
     let mut all = Vec::new();

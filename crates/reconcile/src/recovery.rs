@@ -36,26 +36,34 @@ pub enum FenceError {
     Cluster(#[from] Error),
 }
 
-/// Whether a machine answers at `address`, which is `host:port`.
-pub async fn answers(address: &str) -> bool {
-    for address in service::resolve(address).await {
+/// What has come back from an attempt to connect.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Answer {
+    Accepted,
+    /// A refusal comes from a kernel that runs, and so may its containers.
+    Refused,
+    Nothing,
+}
+
+/// Tries to connect to `address`, which is `host:port`.
+pub async fn probe(address: String) -> Answer {
+    for address in service::resolve(&address).await {
         match service::connect(address, &Via::Direct, PROBE_TIME).await {
-            Ok(()) => return true,
-            // A refusal comes from a kernel that runs, and so may its containers.
+            Ok(()) => return Answer::Accepted,
             Err(TransportError::Connect(cause)) if cause.kind() == ErrorKind::ConnectionRefused => {
-                return true;
+                return Answer::Refused;
             }
             Err(_) => {}
         }
     }
-    false
+    Answer::Nothing
 }
 
-/// Checks that a member seems to be off, with a `probe` such as [`answers`]. Returns the member's last heartbeat.
+/// Checks that a member seems to be off, with a `probe` such as [`probe`]. Returns the member's last heartbeat.
 pub async fn check(
     snapshot: &Snapshot,
     member: &str,
-    probe: impl AsyncFn(&str) -> bool,
+    probe: impl AsyncFn(String) -> Answer,
 ) -> Result<String, FenceError> {
     let listing = &snapshot.listing;
     let outage = listing
@@ -66,10 +74,26 @@ pub async fn check(
         .urls
         .get(member)
         .map_or("", |url| url.trim_start_matches("https://"));
-    if probe(address).await {
+    // Another member may hold the address of an app and refuse connections, so only an accepted one counts there.
+    let endpoints = domain::recovery::endpoints(&snapshot.fleet, member)
+        .into_iter()
+        .map(|endpoint| (endpoint.to_string(), false));
+    let probe = &probe;
+    let answering = |(address, counts_refusal): (String, bool)| async move {
+        let answer = probe(address.clone()).await;
+        (answer == Answer::Accepted || counts_refusal && answer == Answer::Refused)
+            .then_some(address)
+    };
+    let all = [(address.to_owned(), true)].into_iter().chain(endpoints);
+    if let Some(address) = futures_util::future::join_all(all.map(answering))
+        .await
+        .into_iter()
+        .flatten()
+        .next()
+    {
         return Err(FenceError::Answers {
             member: member.to_owned(),
-            address: address.to_owned(),
+            address,
         });
     }
     Ok(outage.clone())
@@ -79,7 +103,7 @@ pub async fn check(
 pub async fn confirm(
     context: &Context,
     member: &str,
-    probe: impl AsyncFn(&str) -> bool,
+    probe: impl AsyncFn(String) -> Answer,
 ) -> Result<(), FenceError> {
     let (cluster, author) = (&context.cluster, context.author());
     let outage = check(&snapshot::read_basic(cluster).await?, member, probe).await?;
@@ -89,7 +113,7 @@ pub async fn confirm(
 /// Fences a member whose leases are dead. Any agent may do this, because the record only states a fact.
 pub async fn fence_by_lease(cluster: &Cluster, suspect: &Suspect) -> Result<(), Error> {
     let author = Author {
-        name: "sanlock".to_owned(),
+        name: domain::recovery::SANLOCK.to_owned(),
         at: clock::now(),
     };
     store_fence(

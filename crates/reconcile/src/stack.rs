@@ -15,11 +15,15 @@ mod moves;
 pub(crate) mod observe;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
+use domain::app::spec::secret::SecretMap;
 use domain::app::spec::{VolumeClass, key};
+use domain::moves::Unit;
 use domain::stack::observed::ObservedVolume;
 use domain::stack::step::{self, Step};
 use domain::stack::{self, StackSpec, admit};
+use domain::store::Fleet;
 use domain::store::entry::{Applied, Entry, Executor, Kind, RevisionName};
 use domain::store::rollout_record::RolloutRecord;
 use domain::value::issue::Issue;
@@ -36,6 +40,7 @@ use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
 use crate::error::Error;
 use crate::observe::snapshot;
+use crate::protection::lifecycle;
 use crate::store;
 
 pub use destroy::{Destroy, Destroyed, destroy};
@@ -44,6 +49,8 @@ pub use destroy::{Destroy, Destroyed, destroy};
 #[derive(Debug, Clone)]
 pub struct Wanted {
     pub spec: StackSpec,
+    /// The values of `backup_secrets_wo`.
+    pub backup_secrets: SecretMap,
     /// The random id of the configuration that owns the stack.
     pub owner: String,
     /// Whether this is a create rather than an update.
@@ -109,7 +116,16 @@ pub async fn apply(context: &Context, wanted: &Wanted) -> Result<Published, Box<
             () = deadline.expired() => return Err(StackError::Ended),
             prepared = prepared => prepared,
         };
-        let (spec, entry) = prepared?;
+        let (spec, entry, fleet) = prepared?;
+        let unit = Unit::Stack(spec.name.clone());
+        lifecycle::before_publish(
+            cluster,
+            &unit,
+            &spec.protection,
+            &wanted.backup_secrets,
+            &fleet,
+        )
+        .await?;
         store::publish(cluster, &spec.name, &entry).await?;
         let revision = entry.revision;
         published = Some(Published {
@@ -117,6 +133,7 @@ pub async fn apply(context: &Context, wanted: &Wanted) -> Result<Published, Box<
             revision,
         });
         drop(guard);
+        lifecycle::after_publish(context, &unit, &spec.protection, &fleet).await;
         let name = revision_name(&spec.name, revision);
         retry_transient(|| sync_volumes(context, &spec, &name)).await?;
         let applied = Applied {
@@ -136,7 +153,7 @@ pub async fn apply(context: &Context, wanted: &Wanted) -> Result<Published, Box<
 async fn prepare(
     cluster: &Cluster,
     wanted: &Wanted,
-) -> Result<(StackSpec, Entry<StackSpec>), StackError> {
+) -> Result<(StackSpec, Entry<StackSpec>, Arc<Fleet>), StackError> {
     let (declared, name) = (&wanted.spec, &wanted.spec.name);
     cluster.server().await?;
     let read = || async {
@@ -169,6 +186,16 @@ async fn prepare(
         }
     }
     issues.extend(admit::check_change(&spec, published, &observed));
+    issues.extend(
+        Box::pin(lifecycle::prepare(
+            cluster,
+            &Unit::Stack(name.clone()),
+            &mut spec.protection,
+            &wanted.backup_secrets,
+            (&snapshot, &facts),
+        ))
+        .await?,
+    );
     if !issues.is_empty() {
         return Err(StackError::Refused(issues));
     }
@@ -185,7 +212,7 @@ async fn prepare(
         deleted: None,
         resume_info: None,
     };
-    Ok((spec, entry))
+    Ok((spec, entry, Arc::clone(&snapshot.fleet)))
 }
 
 /// Creates and updates the shared volumes. It reads them first, so it is safe to retry after a lost response.
@@ -230,6 +257,7 @@ async fn execute(context: &Context, spec: &StackSpec, step: &Step) -> Result<(),
                 name: &stack::volume_name(&spec.name, volume),
                 member: member.filter(|_| declared.class == VolumeClass::Local),
             };
+            Box::pin(lifecycle::check_no_copy(cluster, at.name)).await?;
             let create = request::create(at.pool, at.name, &config).project(&cluster.project);
             fence.send(at.aim(create)).await
         }

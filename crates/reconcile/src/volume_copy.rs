@@ -1,44 +1,73 @@
-//! Executes the rounds of a `domain::volume_copy::VolumeCopy`, and clones its last snapshots.
+//! Takes, copies, clones and deletes the snapshots of custom volumes, and changes the roles of volumes.
 
-use crate::context::fence::Fence;
-use crate::error::Error;
-use domain::volume_copy::{Role, Source, VolumeCopy};
-use futures_util::future::try_join_all;
+use std::collections::BTreeMap;
+
+use domain::moves::{PoolSpace, Rename, Site};
+use domain::volume_copy::{Role, Source, StoredVolume, VolumeCopy, is_copy_on_write};
+use futures_util::future::{join_all, try_join_all};
+use incus::Request;
 use incus::storage::copy::{self, CopySource};
 use incus::storage::volume;
 
-/// Takes the snapshots of the next round, and refreshes the copies. The snapshots of several volumes show the same
-/// moment only if the caller has stopped or frozen the workloads.
+use crate::app::rollout::execute;
+use crate::app::volume::{Location, configure};
+use crate::cluster::Cluster;
+use crate::context::fence::Fence;
+use crate::error::Error;
+
+/// Targets a request at `member`, unless that is empty.
+pub(crate) fn on<T>(request: Request<T>, member: &str) -> Request<T> {
+    if member.is_empty() {
+        request
+    } else {
+        request.target(member)
+    }
+}
+
+pub(crate) fn location(volume: &StoredVolume) -> Location<'_> {
+    Location {
+        pool: &volume.pool,
+        name: &volume.name,
+        member: Some(volume.member.as_str()).filter(|member| !member.is_empty()),
+    }
+}
+
+/// Takes the snapshots of a move's next round, and refreshes the copies. The snapshots of several volumes show the
+/// same moment only if the caller has stopped the workloads.
 pub(crate) async fn run_round(fence: &Fence<'_>, job: &VolumeCopy) -> Result<(), Error> {
     let (project, snapshot) = (&fence.cluster().project, &job.snapshot(job.rounds + 1));
-    let copy_one = |(index, source): (usize, _)| async move {
-        let source: &Source = source;
+    let copy_one = |index: usize| async move {
+        let source = &job.volumes[index];
         fence
             .finish(copy::snapshot(project, &source.pool, &source.name, snapshot).target(&job.from))
             .await?;
-        let from = CopySource {
-            name: &source.name,
-            member: &job.from,
-            refresh: true,
-        };
-        create(fence, job, (Role::Copy, index), from).await
+        refresh(fence, job, Role::Copy, index).await
     };
-    try_join_all(
-        job.volumes
-            .iter()
-            .enumerate()
-            .map(copy_one)
-            .collect::<Vec<_>>(),
-    )
-    .await
-    .map(drop)
+    try_join_all((0..job.volumes.len()).map(copy_one))
+        .await
+        .map(drop)
 }
 
-/// Clones the snapshots of `round` on the new member.
+/// Creates or updates the copy of `job.volumes[index]`, with all its snapshots.
+pub(crate) async fn refresh(
+    fence: &Fence<'_>,
+    job: &VolumeCopy,
+    role: Role,
+    index: usize,
+) -> Result<(), Error> {
+    let from = CopySource {
+        name: &job.volumes[index].name,
+        member: &job.from,
+        refresh: true,
+    };
+    copy_with_live_config(fence, job, (role, index), from).await
+}
+
+/// Clones the snapshots of a move's `round` on the new member.
 pub(crate) async fn clone(fence: &Fence<'_>, job: &VolumeCopy, round: u32) -> Result<(), Error> {
     let clone_one = |index| async move {
         let name = format!("{}/{}", job.name(Role::Copy, index), job.snapshot(round));
-        create(
+        copy_with_live_config(
             fence,
             job,
             (Role::Clone, index),
@@ -55,7 +84,7 @@ pub(crate) async fn clone(fence: &Fence<'_>, job: &VolumeCopy, round: u32) -> Re
         .map(drop)
 }
 
-async fn create(
+async fn copy_with_live_config(
     fence: &Fence<'_>,
     job: &VolumeCopy,
     (role, index): (Role, usize),
@@ -75,4 +104,151 @@ async fn create(
         from,
     );
     fence.finish(request.target(&job.to)).await.map(drop)
+}
+
+/// Clones `holder`, or one of its snapshots, on its own member. The clone gets the name of `job.volumes[index]` in `role`.
+pub(crate) async fn clone_in_place(
+    fence: &Fence<'_>,
+    job: &VolumeCopy,
+    (role, index): (Role, usize),
+    holder: &StoredVolume,
+    snapshot: Option<&str>,
+) -> Result<(), Error> {
+    let Cluster {
+        client, project, ..
+    } = fence.cluster();
+    let (source, mut config, mut name): (&Source, _, _) = (
+        &job.volumes[index],
+        holder.config.clone(),
+        holder.name.clone(),
+    );
+    if let Some(snapshot) = snapshot {
+        // The files have the owners of that time.
+        let then = client
+            .send(on(
+                copy::get_snapshot(project, &holder.pool, &holder.name, snapshot),
+                &holder.member,
+            ))
+            .await?;
+        config.extend(
+            then.config
+                .into_iter()
+                .filter(|(key, _)| key.starts_with("volatile.idmap.")),
+        );
+        name = format!("{name}/{snapshot}");
+    }
+    let from = CopySource {
+        name: &name,
+        member: &holder.member,
+        refresh: false,
+    };
+    let request = copy::copy(
+        project,
+        &holder.pool,
+        &job.name(role, index),
+        &job.config(role, source, config),
+        from,
+    );
+    fence.finish(on(request, &holder.member)).await.map(drop)
+}
+
+/// Lists the names of a volume's snapshots, oldest first.
+pub(crate) async fn snapshots(cluster: &Cluster, at: Location<'_>) -> Result<Vec<String>, Error> {
+    Ok(cluster
+        .client
+        .send(at.aim(copy::snapshots(&cluster.project, at.pool, at.name)))
+        .await?)
+}
+
+/// Deletes a snapshot. Treats 404 as success.
+pub(crate) async fn delete_snapshot(
+    fence: &Fence<'_>,
+    at: Location<'_>,
+    snapshot: &str,
+) -> Result<(), Error> {
+    match fence
+        .finish(at.aim(copy::delete_snapshot(
+            &fence.cluster().project,
+            at.pool,
+            at.name,
+            snapshot,
+        )))
+        .await
+    {
+        Err(Error::Incus(error)) if error.is_not_found() => Ok(()),
+        result => result.map(drop),
+    }
+}
+
+pub(crate) async fn delete(fence: &Fence<'_>, volume: &StoredVolume) -> Result<(), Error> {
+    let at = location(volume);
+    execute::delete_volume(fence, at.pool, at.name, at.member).await
+}
+
+pub(crate) async fn rename(
+    fence: &Fence<'_>,
+    Rename { volume, keys, name }: &Rename,
+) -> Result<(), Error> {
+    let at = location(volume);
+    configure(fence, at, keys).await?;
+    fence
+        .send(at.aim(copy::rename(
+            &fence.cluster().project,
+            at.pool,
+            at.name,
+            name,
+        )))
+        .await
+}
+
+/// Returns the space on `member` in each pool of `volumes` for which Incus reports it. Without `is_full_copy`, reads the
+/// size of the data only where a snapshot copies it.
+pub(crate) async fn spaces(
+    cluster: &Cluster,
+    site: &Site,
+    volumes: &[StoredVolume],
+    member: &str,
+    is_full_copy: bool,
+) -> Vec<PoolSpace> {
+    let mut pools: BTreeMap<&String, Vec<&StoredVolume>> = BTreeMap::new();
+    volumes
+        .iter()
+        .for_each(|volume| pools.entry(&volume.pool).or_default().push(volume));
+    let read = |(pool, volumes): (&String, Vec<&StoredVolume>)| {
+        let (pool, volumes) = (pool.clone(), Vec::from_iter(volumes.into_iter().cloned()));
+        async move {
+            let driver = site.facts.pools.get(&pool)?.driver.clone();
+            let space = cluster
+                .client
+                .send(on(copy::pool_space(&pool), member))
+                .await
+                .ok()
+                .filter(|space| space.total > 0)?;
+            let mut data = 0;
+            for volume in volumes
+                .iter()
+                .filter(|_| is_full_copy || !is_copy_on_write(&driver))
+            {
+                let used = cluster
+                    .client
+                    .send(on(
+                        copy::volume_space(&cluster.project, &pool, &volume.name),
+                        &volume.member,
+                    ))
+                    .await;
+                data += used.map_or(0, |space| space.used.max(0).unsigned_abs());
+            }
+            Some(PoolSpace {
+                pool,
+                driver,
+                free: (space.total - space.used).max(0).unsigned_abs(),
+                data,
+            })
+        }
+    };
+    join_all(Vec::from_iter(pools.into_iter().map(read)))
+        .await
+        .into_iter()
+        .flatten()
+        .collect()
 }

@@ -84,9 +84,14 @@ impl Resource for App {
             .check_plan(&self.session, &self.planned, config, prior);
         let of_change = plan_checks::check(&self.session, spec.as_ref(), prior);
         let of_stack = self.session.stacks.check_in_cluster(&self.session, config);
+        let of_data = super::protection::check_app_plan(
+            &self.session,
+            spec.as_ref(),
+            model::declared(prior).spec().ok(),
+        );
         let all = async {
-            <[Diagnostics; 5]>::from(tokio::join!(
-                of_new_app, of_service, of_bridge, of_change, of_stack
+            <[Diagnostics; 6]>::from(tokio::join!(
+                of_new_app, of_service, of_bridge, of_change, of_stack, of_data
             ))
         };
         tokio::select! {

@@ -71,6 +71,7 @@ impl Resource for ClusterMember {
     }
 
     fn plan(&self, plan: &mut Plan<'_>) {
+        self.session.planned_members.add(plan.config);
         plan::plan(plan);
         let warnings = self.outlook.warnings(plan);
         plan.diagnostics.extend(warnings);

@@ -4,6 +4,7 @@ mod app;
 mod cluster_member;
 mod instance;
 mod network;
+mod protection;
 mod seed;
 mod stack;
 
@@ -11,6 +12,7 @@ pub(crate) use app::App;
 pub(crate) use cluster_member::{ClusterMember, MemberPlanTracker};
 pub(crate) use instance::Instance;
 pub(crate) use network::Network;
+pub(crate) use protection::PlannedMembers;
 pub(crate) use seed::{Outputs, Seed};
 pub(crate) use stack::{PlannedStacks, Stack};
 

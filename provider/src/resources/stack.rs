@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use domain::app::spec::declared::SpecError;
+use domain::moves::Unit;
 use domain::stack::admit;
 use reconcile::cluster::Cluster;
 use reconcile::observe::snapshot::Snapshot;
@@ -76,6 +77,27 @@ impl Resource for Stack {
     fn plan(&self, plan: &mut Plan<'_>) {
         self.session.stacks.add_stack(plan.config);
         plan::plan(plan);
+    }
+
+    async fn check_plan(&self, config: &Value, prior: &Value, _call: &Call) -> Diagnostics {
+        let before = model::declared(prior).spec().ok();
+        match model::declared(config).spec() {
+            Ok(spec) if before.is_none_or(|before| before.protection != spec.protection) => {
+                let pools = spec
+                    .volumes
+                    .values()
+                    .map(|volume| volume.pool.clone())
+                    .collect();
+                super::protection::check_plan(
+                    &self.session,
+                    &Unit::Stack(spec.name.clone()),
+                    &spec.protection,
+                    pools,
+                )
+                .await
+            }
+            _ => Diagnostics::new(),
+        }
     }
 
     async fn create(&self, request: CreateRequest, call: &Call) -> Applied {

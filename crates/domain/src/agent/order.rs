@@ -69,9 +69,19 @@ pub enum Task {
         grace: Duration,
     },
     /// Repairs the hosts files of a stack.
-    SyncHosts { stack: String },
+    SyncHosts {
+        stack: String,
+    },
     /// Continues a move that its process has abandoned.
-    Move { unit: Unit },
+    Move {
+        unit: Unit,
+    },
+    /// Does a duty for the data of an app or a stack.
+    Protect {
+        unit: Unit,
+        duty: crate::protection::duty::Duty,
+    },
+    SetAutostart(Vec<crate::protection::autostart::Change>),
     /// Joins a machine once it is ready.
     Join(Box<PendingJoin>),
     /// Stores the record of a rolling reboot, if members need one.
@@ -93,7 +103,13 @@ impl Agent {
         self.schedule.retain(|key| match key {
             JobKey::App(app) => view.fleet.apps.contains_key(app),
             JobKey::Hosts(stack) => view.fleet.stacks.contains_key(stack),
-            JobKey::Move(unit) => view.fleet.moves.contains_key(unit),
+            JobKey::Move(unit) => {
+                view.fleet.moves.contains_key(unit) || view.fleet.data.contains_key(unit)
+            }
+            JobKey::Retire(unit) | JobKey::Thaw(unit) | JobKey::Copy(unit) => {
+                view.fleet.data.contains_key(unit) || view.fleet.protection(unit).is_some()
+            }
+            JobKey::Backup(_) | JobKey::Autostart => true,
             JobKey::Join(member) => view.fleet.members.contains_key(member),
             JobKey::Restart | JobKey::History | JobKey::Reboot | JobKey::Updates => true,
         });

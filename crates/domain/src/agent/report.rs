@@ -51,6 +51,8 @@ pub struct Report {
     pub acting: Option<String>,
     /// One sentence per app address, naming the workload that receives its traffic.
     pub addresses: Vec<String>,
+    /// One sentence per copy and backup, with its age.
+    pub data: Vec<String>,
 }
 
 /// Returns the report for the fleet, or for one app.

@@ -28,6 +28,23 @@ pub enum JobKey {
     History,
     /// The restarts of unhealthy workloads. They share one key, so the whole fleet has one restart at a time.
     Restart,
+    /// The hand-over of the autostart between Incus and the agent.
+    Autostart,
+    /// The clean-up on a member that has returned after a failover.
+    Retire(Unit),
+    /// The end of an abandoned freeze.
+    Thaw(Unit),
+    /// The standby copy of an app's or a stack's data.
+    Copy(Unit),
+    /// The backups to one repository.
+    Backup(String),
+}
+
+impl JobKey {
+    /// Whether the job can run for hours, and no app waits for it.
+    pub fn is_background(&self) -> bool {
+        matches!(self, Self::Copy(_) | Self::Backup(_))
+    }
 }
 
 /// The result of a job.

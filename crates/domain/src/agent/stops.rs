@@ -89,7 +89,11 @@ pub(super) fn presumed_crash(
 ) -> Option<Duration> {
     // Incus gives up after three attempts, for example if a folder is on a NAS that boots slowly.
     if seen.missed_autostart.contains(&workload.name) {
-        return Some(AUTORESTART_TIMEOUT);
+        return Some(if seen.started_by_agent.contains(&workload.name) {
+            STOP_EVENT_DELAY
+        } else {
+            AUTORESTART_TIMEOUT
+        });
     }
     // The agent's restart has stopped the workload, but has failed to start it.
     if work.is_restarting(workload) {

@@ -52,6 +52,8 @@ impl Agent {
                 Some(Task::Join(Box::new(join))),
             ));
         }
+        // A failover replaces the order of a move, because it comes later.
+        tasks.extend(self.protection_jobs(view));
         tasks.push((JobKey::Reboot, String::new(), self.reboot_task(view)));
         tasks.push((
             JobKey::Updates,

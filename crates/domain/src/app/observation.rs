@@ -227,6 +227,9 @@ pub struct Observation {
     /// The working folder of each OCI container, by instance name.
     #[serde(skip)]
     pub working_dirs: BTreeMap<String, String>,
+    /// The workloads that the agent starts after a boot, instead of Incus.
+    #[serde(skip)]
+    pub started_by_agent: BTreeSet<String>,
     /// The workloads that Incus deletes when they stop.
     #[serde(skip)]
     pub ephemeral: BTreeSet<String>,

@@ -64,6 +64,8 @@ pub struct RenderContext {
     /// The properties of the server, the project and the profiles.
     pub target: Target,
     pub stack: Option<crate::stack::StackSpec>,
+    /// Whether the fleet had an agent when the revision was published.
+    pub has_agent: bool,
 }
 
 /// The settings of one workload's Incus instance. `Debug` omits the values, because they may be secrets.
@@ -120,6 +122,15 @@ pub fn render(
     disks::volumes(&mut rendered, spec, volumes, &render_context.target);
     stop_on_evacuation(&mut rendered, spec);
     stack::render(&mut rendered, spec, render_context);
+    let protection = render_context
+        .stack
+        .as_ref()
+        .map_or(&spec.protection, |stack| &stack.protection);
+    if protection.standby.is_some() && render_context.has_agent {
+        rendered
+            .config
+            .extend(crate::protection::autostart::keys(spec));
+    }
     match spec.r#type {
         // Generic apps get only the environment variables that the user declared, with no defaults.
         AppType::GenericStateless | AppType::GenericExclusive => {

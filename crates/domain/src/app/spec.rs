@@ -29,6 +29,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::app::spec::place::Place;
 use crate::image::Image;
+use crate::protection::Protection;
 use crate::service::{Port, Service};
 
 pub use file::{File, FileSource};
@@ -156,6 +157,9 @@ pub struct AppSpec {
     /// `service.address`.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub has_own_bridge: bool,
+    /// The snapshots, copies and backups of the volumes.
+    #[serde(default, skip_serializing_if = "Protection::is_default")]
+    pub protection: Protection,
 }
 
 /// The restrictions on the members that run an app.
@@ -299,6 +303,7 @@ impl AppSpec {
             aliases: BTreeSet::new(),
             stack_volumes: BTreeMap::new(),
             has_own_bridge: false,
+            protection: Protection::default(),
         }
     }
 
@@ -354,6 +359,7 @@ impl AppSpec {
         spec.image.config = None;
         spec.adopts.clear();
         spec.has_own_bridge = false;
+        spec.protection.clear_resolved();
         spec
     }
 

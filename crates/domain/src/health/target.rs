@@ -93,6 +93,7 @@ pub fn on_member(view: &FleetView<'_>, member: &Option<String>) -> Vec<Target> {
             one.member == *member
                 && one.healthy_since.is_some()
                 && !record.work.is_pending_delete(one)
+                && !record.work.frozen.contains(&one.name)
         };
         for workload in seen.workloads.iter().filter(is_checked) {
             // An old generation keeps the check of its own spec.

@@ -254,6 +254,11 @@ fn volumes(plan: &Plan, site: &Site, found: &mut Found) {
         if let Some(twin) = site
             .volumes
             .iter()
+            .chain(
+                site.superseded
+                    .iter()
+                    .filter(|one| one.member == plan.request.to),
+            )
             .find(|one| one.pool == *pool && one.name == *name && one.member != *member)
         {
             found.push((format!("Members {} and {} both have a volume {name}", member.min(&twin.member), member.max(&twin.member)),

@@ -42,7 +42,13 @@ impl Entry<AppSpec> {
         Self {
             revision: self.revision + 1,
             executor: Executor::Provider,
-            spec: self.spec.clone().map(|spec| spec.moved_to(member)),
+            spec: self.spec.clone().map(|spec| {
+                if member.is_empty() {
+                    spec
+                } else {
+                    spec.moved_to(member)
+                }
+            }),
             resume_info: info.map(|info| {
                 Box::new(ResumeInfo {
                     run,
@@ -80,7 +86,13 @@ impl Entry<StackSpec> {
             applied.revision = next.revision;
             is_declared = applied.declaration["member"].is_string();
         }
-        next.spec = next.spec.map(|spec| spec.moved_to(member, is_declared));
+        next.spec = next.spec.map(|spec| {
+            if member.is_empty() {
+                spec
+            } else {
+                spec.moved_to(member, is_declared)
+            }
+        });
         next
     }
 }

@@ -35,8 +35,10 @@ pub struct Site {
     pub members: Vec<Member>,
     /// The unit's apps, in the order of [`Unit::apps`].
     pub apps: Vec<(String, Observation)>,
-    /// All custom volumes of the project.
+    /// All custom volumes of the project, except the superseded ones.
     pub volumes: Vec<StoredVolume>,
+    /// The volumes that a failover has replaced, and that still have the live name.
+    pub superseded: Vec<StoredVolume>,
     /// The names of the volumes that belong to a stack itself or to its destroyed apps.
     pub stack_volumes: BTreeSet<String>,
     /// The spec that an apply is about to publish, if its rollout makes the move.
@@ -131,7 +133,14 @@ impl Site {
         is_here.then_some(names)
     }
 
-    pub(super) fn stack(&self, unit: &Unit) -> Option<&StackSpec> {
+    /// Whether `member` is not listed as offline.
+    pub fn is_reachable(&self, member: &str) -> bool {
+        self.members.iter().all(|one| {
+            one.name != member || one.status != crate::app::observation::MemberStatus::Offline
+        })
+    }
+
+    pub(crate) fn stack(&self, unit: &Unit) -> Option<&StackSpec> {
         let Unit::Stack(name) = unit else { return None };
         self.fleet.stack(name)?.spec.as_ref()
     }
@@ -225,6 +234,7 @@ impl Plan {
             unit: unit.clone(),
             place,
             project: site.facts.project.clone(),
+            restore: None,
             phase: Phase::Copying,
             by: author.name.clone(),
             since: author.at,

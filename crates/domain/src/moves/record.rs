@@ -38,6 +38,8 @@ pub struct MoveRecord {
     /// The Incus project of the workloads.
     pub project: String,
     pub copy: VolumeCopy,
+    /// The point from which the data comes; `None` for the live volumes.
+    pub restore: Option<super::Restore>,
     pub phase: Phase,
     pub by: String,
     pub since: Moment,
@@ -104,13 +106,14 @@ impl MoveRecord {
         match (self.phase, outcome) {
             (Phase::Copying, Outcome::Done(took)) => {
                 self.copy.rounds += 1;
-                if took < SHORT_ROUND || self.copy.rounds >= MAX_ROUNDS {
+                if self.restore.is_some() || took < SHORT_ROUND || self.copy.rounds >= MAX_ROUNDS {
                     self.phase = Phase::Switching;
                 }
             }
             (Phase::Switching, Outcome::Done(_)) => {
                 self.copy.rounds += 1;
-                self.retired.insert(self.copy.id.clone());
+                self.retired
+                    .extend(self.restore.is_none().then(|| self.copy.id.clone()));
                 self.phase = Phase::Committed;
             }
             (
@@ -128,8 +131,13 @@ impl MoveRecord {
             }
             (Phase::Starting, Outcome::Failed(error)) if self.error.is_none() => {
                 self.error = Some(error);
-                core::mem::swap(&mut self.copy.from, &mut self.copy.to);
-                self.begin(Phase::Switching, now);
+                if !self.turn_back(now) {
+                    self.phase = Phase::CleaningUp;
+                } else if self.restore.is_some() {
+                    self.begin(Phase::Copying, now);
+                } else {
+                    self.begin(Phase::Switching, now);
+                }
             }
             (Phase::Starting | Phase::RollingBack, Outcome::Failed(_)) => {
                 self.phase = Phase::CleaningUp;
@@ -158,9 +166,10 @@ impl MoveRecord {
     /// A person's process only rolls it back, because it has a move of its own to make.
     pub fn take_over(&mut self, run: Option<String>) {
         if matches!(self.phase, Phase::Copying | Phase::Switching) {
+            let noun = self.noun();
             self.begins_again = self.error.is_none() && self.restarts < MAX_RESTARTS;
             self.error
-                .get_or_insert_with(|| "the move was interrupted".to_owned());
+                .get_or_insert_with(|| format!("the {noun} was interrupted"));
             self.phase = Phase::RollingBack;
         }
         self.begins_again &= run.is_none();
@@ -182,6 +191,9 @@ impl MoveRecord {
 
     /// Describes the current phase as a sentence without a full stop.
     pub fn activity(&self) -> String {
+        if let Some(restore) = &self.restore {
+            return restore.activity(self);
+        }
         let (
             unit,
             VolumeCopy {
@@ -224,7 +236,12 @@ impl MoveRecord {
 
     /// Returns the problem of an app that the move may have stopped.
     pub(crate) fn finding(&self, app: &str) -> Finding {
-        self.describe(format!("App {app} is being moved. {}", self.activity()))
+        let what = if self.restore.is_some() {
+            "gets other data"
+        } else {
+            "is being moved"
+        };
+        self.describe(format!("App {app} {what}. {}", self.activity()))
     }
 
     /// Returns the note about a move that doesn't affect its apps now.

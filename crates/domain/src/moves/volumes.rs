@@ -22,9 +22,12 @@ impl MoveRecord {
             .iter()
             .rev()
             .flat_map(|(app, seen)| seen.workloads.iter().map(move |one| (app.as_str(), one)));
-        all.filter(|(_, one)| {
-            one.member.as_ref() == Some(&self.copy.from)
-                && self.place.iter().all(|place| *place == one.place)
+        all.filter(|(_, one)| match &self.restore {
+            Some(_) => true,
+            None => {
+                one.member.as_ref() == Some(&self.copy.from)
+                    && self.place.iter().all(|place| *place == one.place)
+            }
         })
         .collect()
     }
@@ -85,14 +88,17 @@ impl MoveRecord {
         let find = |source: &Source, name: &str, member: &str| {
             site.volumes
                 .iter()
-                .find(|one| one.pool == source.pool && one.name == name && one.member == member)
+                .find(|one| one.pool == source.pool && one.name == name && one.is_on(member))
                 .cloned()
         };
         let sources = copy.volumes.iter().enumerate();
         let retired = sources.clone().filter_map(|(index, source)| {
+            // Once the clone has the live name, the old volume has given it up. A fenced member must return first.
+            find(source, &copy.name(Role::Clone, index), &copy.to).filter(|_| !self.abandons())?;
+            let volume = find(source, &source.name, &copy.from)?;
             Some(Rename {
-                volume: find(source, &source.name, &copy.from)?,
-                keys: copy.retirement(source),
+                keys: copy.retirement(&Source::from(&volume)),
+                volume,
                 name: copy.name(Role::Rescue, index),
             })
         });
@@ -110,7 +116,7 @@ impl MoveRecord {
     pub fn check_start(&self, site: &Site) -> Result<(), String> {
         let is_there = |source: &&Source| {
             site.volumes.iter().any(|one| {
-                one.pool == source.pool && one.name == source.name && one.member == self.copy.to
+                one.pool == source.pool && one.name == source.name && one.is_on(&self.copy.to)
             })
         };
         match self.copy.volumes.iter().find(|source| !is_there(source)) {
@@ -153,7 +159,7 @@ impl MoveRecord {
             .live_volumes(&self.unit)
             .into_iter()
             .map(|(_, volume)| volume);
-        live.filter(|volume| volume.member == self.copy.from)
+        live.filter(|volume| volume.member == self.copy.from && self.restore.is_none())
             .collect()
     }
 }

@@ -7,6 +7,8 @@ use crate::app::observation::{MemberStatus, Status, Workload};
 use crate::app::rollout::{Inputs, placement};
 use crate::app::spec::Strategy;
 use crate::member::{Voter, has_quorum};
+use crate::moves::Unit;
+use crate::protection::failover;
 use crate::store::AppRecord;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -25,6 +27,12 @@ pub enum Fate {
     StopsWithMember,
     Restarts(String),
     RestartsWhenFenced(String),
+    /// The workload restarts on `to`, from a copy of this `age`.
+    FailsOver {
+        to: String,
+        age: String,
+        is_confirmed: bool,
+    },
     /// The workload waits for its member, for this reason.
     Waits(String),
 }
@@ -39,6 +47,21 @@ impl fmt::Display for Fate {
                 formatter,
                 "restarts on {member} after `homelabctl fence-confirm`"
             ),
+            Self::FailsOver {
+                to,
+                age,
+                is_confirmed,
+            } => {
+                let condition = if *is_confirmed {
+                    ""
+                } else {
+                    " after `homelabctl fence-confirm`"
+                };
+                write!(
+                    formatter,
+                    "restarts on {to} from a copy that is {age} old{condition}, without the changes since"
+                )
+            }
             Self::Waits(reason) => write!(formatter, "waits: {reason}"),
         }
     }
@@ -118,7 +141,14 @@ fn fate(view: &FleetView<'_>, inputs: &Inputs<'_>, workload: &Workload) -> Fate 
         return Fate::StopsWithMember;
     }
     let is_stateless = spec.r#type.strategy() == Strategy::BlueGreen && spec.stack.is_none();
-    let destination = if is_stateless {
+    let unit = Unit::of(spec);
+    let copy = view
+        .fleet
+        .standby(&unit)
+        .map(|_| failover::copy(view, &unit, home));
+    let destination = if let Some(copy) = &copy {
+        copy.clone().map(|point| point.member.clone())
+    } else if is_stateless {
         let chosen = placement::choose(inputs, &workload.place).ok().flatten();
         chosen.ok_or_else(|| "its `placement` allows no other member that is online".to_owned())
     } else {
@@ -139,6 +169,11 @@ fn fate(view: &FleetView<'_>, inputs: &Inputs<'_>, workload: &Workload) -> Fate 
             waits("only the agent on that member may act")
         }
         Ok(_) if view.fleet.hold(&spec.name, view.now).is_some() => waits("the app is on hold"),
+        Ok(to) if let Some(Ok(point)) = copy => Fate::FailsOver {
+            to,
+            age: crate::agent::report::in_seconds(view.now, point.at),
+            is_confirmed: failover::confirmation(view, home).is_some(),
+        },
         Ok(to) if is_stateless || super::fence(view, home).is_some() => Fate::Restarts(to),
         Ok(to) => Fate::RestartsWhenFenced(to),
     }

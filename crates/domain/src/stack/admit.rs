@@ -88,6 +88,7 @@ pub fn with_published_defaults(declared: &StackSpec, published: Option<&StackSpe
         return spec;
     };
     spec = spec.with_member_of(published);
+    spec.protection = spec.protection.with_resolved_of(&published.protection);
     spec.member = spec.member.or_else(|| published.member.clone());
     for (name, volume) in &mut spec.volumes {
         let before = published

@@ -21,6 +21,7 @@ pub struct Declared {
     pub name: Given<String>,
     pub member: Given<String>,
     pub allow_stop: Given<bool>,
+    pub protection: crate::protection::declared::DeclaredProtection,
     pub volumes: Given<BTreeMap<String, Given<DeclaredVolume>>>,
 }
 
@@ -45,17 +46,29 @@ impl Declared {
             issues.extend(text.and_then(|text| name::issue(attribute(path), bearer, text)));
         }
         let volumes = self.read_volumes(&mut issues);
+        let protection = self.protection.read(self.member.known(), &mut issues);
+        let mut shared = volumes.iter().flatten();
+        if self.protection.standby.known().is_some()
+            && shared.any(|(_, volume)| volume.class == VolumeClass::Replicated)
+        {
+            issues.push(Issue::new(
+                attribute("standby"),
+                "A stack with replicated volumes can't have `standby`",
+                "A standby copies local volumes. Remove `standby`.",
+            ));
+        }
         if !issues.is_empty() {
             return Err(SpecError::Refused(issues));
         }
-        match (self.name.known(), volumes) {
-            (Some(name), Some(volumes))
+        match (self.name.known(), volumes, protection) {
+            (Some(name), Some(volumes), Some(protection))
                 if !self.member.is_unknown() && !self.allow_stop.is_unknown() =>
             {
                 Ok(StackSpec {
                     name: name.clone(),
                     member: self.member.known().cloned(),
                     moved_from: None,
+                    protection,
                     allow_stop: self.allow_stop.known() == Some(&true),
                     volumes,
                 })

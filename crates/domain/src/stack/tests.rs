@@ -33,6 +33,7 @@ fn stack(member: &str) -> StackSpec {
         mode: None,
     };
     StackSpec {
+        protection: Default::default(),
         allow_stop: false,
         moved_from: None,
         name: "media".to_owned(),
@@ -102,6 +103,7 @@ fn every_wrong_attribute_is_refused_at_once() {
         (&long, DeclaredVolume::default()),
     ];
     let declared = Declared {
+        protection: Default::default(),
         allow_stop: Given::Absent,
         name: known("Media-Library"),
         member: known("m 1"),

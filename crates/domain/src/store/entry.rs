@@ -49,6 +49,8 @@ pub enum Kind {
     Secret,
     /// The record of a move of data.
     Move,
+    /// The record of a unit's snapshots, copies and backups.
+    Data,
     /// The record of a rolling reboot.
     Reboot,
     /// The record that names the acting agent. A fleet has only one such record, so its profile is just `lead.r<N>`.
@@ -85,6 +87,7 @@ impl RevisionName {
             "work" => Kind::Work,
             "secret" => Kind::Secret,
             "move" => Kind::Move,
+            "data" => Kind::Data,
             "reboot" => Kind::Reboot,
             "lead" => Kind::Lead,
             _ => return None,
@@ -111,6 +114,7 @@ impl RevisionName {
             Kind::Member => format!("member {}", self.name),
             Kind::Stack => format!("stack {}", self.name),
             Kind::Move => format!("the move of {}", self.name.replacen('-', " ", 1)),
+            Kind::Data => format!("the data of {}", self.name.replacen('-', " ", 1)),
             Kind::Reboot => "the reboot of the members".to_owned(),
             Kind::Lead => "the role of the acting agent".to_owned(),
         }
@@ -126,6 +130,7 @@ impl fmt::Display for RevisionName {
             Kind::Work => "work",
             Kind::Secret => "secret",
             Kind::Move => "move",
+            Kind::Data => "data",
             Kind::Reboot => "reboot",
             Kind::Lead => return write!(formatter, "lead.r{}", self.revision),
         };

@@ -49,6 +49,9 @@ pub enum EventKind {
     Confirmation,
     Join,
     Reboot,
+    Restore,
+    /// A standby copy or a backup works again.
+    Backup,
     /// A kind that a later version has added.
     #[serde(other)]
     Other,

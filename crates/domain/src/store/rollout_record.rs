@@ -67,6 +67,12 @@ pub struct RolloutRecord {
     /// When the agent last moved each replica to spread the app.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub spread: BTreeMap<Place, Moment>,
+    /// The workloads that a failover has left on a fenced member. Copied from the `DataRecord` at each read.
+    #[serde(skip)]
+    pub abandoned: std::collections::BTreeSet<String>,
+    /// The workloads that are frozen for a snapshot. Copied from the `DataRecord` at each read.
+    #[serde(skip)]
+    pub frozen: std::collections::BTreeSet<String>,
 }
 
 /// The rollout state of one place.
@@ -214,8 +220,10 @@ impl RolloutRecord {
     }
 
     pub fn is_pending_delete(&self, workload: &Workload) -> bool {
-        self.workload_record(&workload.place, workload.generation)
-            .is_some_and(|made| made.pending_delete && made.name == workload.name)
+        self.abandoned.contains(&workload.name)
+            || self
+                .workload_record(&workload.place, workload.generation)
+                .is_some_and(|made| made.pending_delete && made.name == workload.name)
     }
 
     /// Whether the workload is recorded as the serving generation of its place.

@@ -57,6 +57,22 @@ pub fn snapshots(project: &str, pool: &str, name: &str) -> Request<Vec<String>> 
     Request::get(volume(pool, name, &["snapshots"]), doing, envelope::names).project(project)
 }
 
+/// Reads a snapshot, which has the config of its volume at that time.
+pub fn get_snapshot(
+    project: &str,
+    pool: &str,
+    name: &str,
+    snapshot: &str,
+) -> Request<super::volume::Volume> {
+    let doing = format!("reading snapshot {snapshot} of the custom volume {name} of pool {pool}");
+    Request::get(
+        volume(pool, name, &["snapshots", snapshot]),
+        doing,
+        envelope::metadata,
+    )
+    .project(project)
+}
+
 pub fn delete_snapshot(
     project: &str,
     pool: &str,

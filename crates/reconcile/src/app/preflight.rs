@@ -84,7 +84,7 @@ pub(crate) async fn facts(cluster: &Cluster) -> Result<Arc<Facts>, Error> {
 }
 
 /// Returns the cached `Facts`. Asks Incus only if the cache is empty or the last read has failed.
-pub(crate) async fn known_facts(cluster: &Cluster) -> Result<Arc<Facts>, Error> {
+pub async fn known_facts(cluster: &Cluster) -> Result<Arc<Facts>, Error> {
     cluster.reads.facts.last_or_read(read_facts(cluster)).await
 }
 

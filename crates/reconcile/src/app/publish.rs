@@ -13,6 +13,8 @@ use domain::app::rollout::relocation::Relocations;
 use domain::app::spec::secret::{self, PreviousRevision, ResolvedSecrets, Secrets};
 use domain::app::spec::{AppSpec, AppType, agent, file};
 use domain::image::ImageConfig;
+use domain::moves::Unit;
+use domain::protection::snapshot;
 use domain::store::entry::{self, Entry, Executor, Kind, ResumeInfo};
 use futures_util::future::BoxFuture;
 use futures_util::future::try_join;
@@ -26,6 +28,7 @@ use crate::context::retry::retry_transient;
 use crate::error::{Error, StoreError};
 use crate::image;
 use crate::observe::snapshot::{Snapshot, read_basic};
+use crate::protection::lifecycle;
 use crate::service::bridge;
 use crate::store::admission;
 use crate::store::{self, AppRecord, Fleet};
@@ -54,12 +57,17 @@ pub(super) async fn publish(
     context: &Context,
     wanted: &ApplyRequest,
 ) -> Result<(Arc<Fleet>, Published), Error> {
-    let Context {
-        cluster, deadline, ..
-    } = context;
+    let deadline = &context.deadline;
     let prepared = prepare_and_move(context, wanted).await?;
+    if snapshot::is_upgrade(&prepared.spec, &prepared.before, &prepared.fleet) && !wanted.is_new {
+        Box::pin(lifecycle::snapshot_before_upgrade(
+            context,
+            &Unit::of(&prepared.spec),
+        ))
+        .await?;
+    }
     let written = deadline
-        .run_step(Box::pin(write(cluster, wanted, *prepared)))
+        .run_step(Box::pin(write(context, wanted, *prepared)))
         .await;
     written.unwrap_or_else(|| Err(deadline.error(&wanted.spec.name, PHASE)))
 }
@@ -155,6 +163,17 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
         cluster,
         &wanted.agent_settings,
     ));
+    let unit = Unit::App(spec.name.clone());
+    issues.extend(
+        Box::pin(lifecycle::prepare(
+            cluster,
+            &unit,
+            &mut spec.protection,
+            &wanted.backup_secrets,
+            (&snapshot, &facts),
+        ))
+        .await?,
+    );
     refuse(&spec, issues)?;
     let resolved = secret::resolve(&spec, &wanted.secrets, predecessor);
     if let (None, Some(predecessor)) = (&spec.image.digest, predecessor)
@@ -171,6 +190,7 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
         &spec,
         resolved.secrets().unwrap_or(&Secrets::default()),
     ));
+    issues.extend(snapshot::check_image(&spec, fleet));
     let mut relocations = Relocations::new();
     if !wanted.is_new && issues.is_empty() {
         (relocations, issues) = Box::pin(moves::relocations(cluster, &spec, fleet)).await?;
@@ -297,10 +317,11 @@ fn predecessor(record: &AppRecord) -> Option<PreviousRevision<'_>> {
 
 /// Stores the secrets and publishes the revision.
 async fn write(
-    cluster: &Cluster,
+    context: &Context,
     wanted: &ApplyRequest,
     prepared: Prepared,
 ) -> Result<(Arc<Fleet>, Published), Error> {
+    let cluster = &context.cluster;
     let Prepared {
         fleet,
         before,
@@ -351,7 +372,17 @@ async fn write(
         project: Some(cluster.project.clone()),
         deleted: None,
     };
+    let unit = Unit::App(spec.name.clone());
+    lifecycle::before_publish(
+        cluster,
+        &unit,
+        &spec.protection,
+        &wanted.backup_secrets,
+        &fleet,
+    )
+    .await?;
     store::publish(cluster, &spec.name, &entry).await?;
+    lifecycle::after_publish(context, &unit, &spec.protection, &fleet).await;
     // Delete expired tombstones of other apps, and secrets that no revision refers to. If this fails, the next write
     // retries.
     let _ = store::sweep(cluster, &fleet, (Kind::App, &spec.name), clock::now()).await;

@@ -205,6 +205,10 @@ impl<'a> Rollout<'a> {
             forbids_volatile: project
                 .is_some_and(|project| forbids_volatile(project, self.spec.workload.kind)),
             root_disk: root_disk(self.spec, &of_profiles, pool),
+            has_agent: self
+                .found
+                .resume_info()
+                .is_some_and(|info| info.agent.is_some()),
             secrets: self.secrets.clone(),
             target: render::Target::new(self.spec, facts),
             stack: self.stack.clone(),

@@ -4,12 +4,16 @@
 use std::cell::Cell;
 
 use domain::value::moment::Moment;
+use std::sync::{Mutex, PoisonError};
+
 use jiff::Timestamp;
 use tokio::time::Instant;
 
 thread_local! {
     /// The time that a test has set for this thread, and the instant at which it did so.
     static MOCK_TIME: Cell<Option<(Moment, Instant)>> = const { Cell::new(None) };
+    /// The last result of [`unique`] under that time.
+    static LAST_MOCKED: Cell<Moment> = const { Cell::new(Moment(0)) };
 }
 
 pub fn now() -> Moment {
@@ -19,9 +23,23 @@ pub fn now() -> Moment {
     }
 }
 
+/// Returns the time, but never the same one twice. Names that contain it don't collide.
+pub(crate) fn unique() -> Moment {
+    static LAST: Mutex<Moment> = Mutex::new(Moment(0));
+    let after = |last: Moment| now().max(Moment(last.0 + 1));
+    if MOCK_TIME.get().is_some() {
+        LAST_MOCKED.set(after(LAST_MOCKED.get()));
+        return LAST_MOCKED.get();
+    }
+    let mut last = LAST.lock().unwrap_or_else(PoisonError::into_inner);
+    *last = after(*last);
+    *last
+}
+
 /// Sets the clock of this thread, for tests. From then on the time advances with Tokio's clock, which tests can pause.
 pub fn set(now: Moment) {
     MOCK_TIME.set(Some((now, Instant::now())));
+    LAST_MOCKED.set(Moment(0));
 }
 
 /// Returns a unique token, built from the process id and the time in nanoseconds.

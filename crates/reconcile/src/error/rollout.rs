@@ -49,12 +49,24 @@ pub enum RolloutError {
     Irreplaceable { app: String, workloads: Vec<String> },
     #[error("app {app} has not become healthy on {member} yet")]
     MoveWaits { app: String, member: String },
-    /// A check between two steps of a move has failed.
+    /// A check has refused the next step of a move, a copy, a backup or a restore.
     #[error("{0}")]
-    MoveRefused(String),
+    Refused(String),
     /// A move has failed, and was rolled back with all data.
     #[error("{unit} could not move, and keeps its member and its data: {error}")]
     MoveFailed { unit: String, error: String },
+    #[error("the {noun} of {unit} has failed: {error}")]
+    RestoreFailed {
+        noun: &'static str,
+        unit: String,
+        error: String,
+    },
+    #[error("`restic {command}` has ended with {code}: {output}")]
+    Restic {
+        command: String,
+        code: i64,
+        output: String,
+    },
     /// A move can't continue now, and its apps may be stopped.
     #[error(
         "the move of {unit} can't continue now: {obstacle}. The data is safe. The agent tries again, and so does the same command"

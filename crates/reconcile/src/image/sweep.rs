@@ -118,7 +118,19 @@ fn declared(fleet: &Fleet) -> Option<BTreeSet<&str>> {
         .values()
         .filter(|app| matches!(app.progress(), Progress::Failed(_)));
     let last_good = failed.map(|app| app.last_good()?.image.digest.as_deref());
-    Some(digests?.into_iter().chain(last_good).flatten().collect())
+    // A backup and its restore must not depend on the registry of restic's image.
+    let restic = fleet
+        .protected_units()
+        .into_iter()
+        .map(|unit| fleet.backup(&unit)?.image.digest.as_deref());
+    Some(
+        digests?
+            .into_iter()
+            .chain(last_good)
+            .chain(restic)
+            .flatten()
+            .collect(),
+    )
 }
 
 /// Returns the fingerprints in `ours` that no app declares and no instance was created from. `running` must hold the

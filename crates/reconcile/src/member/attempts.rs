@@ -268,7 +268,7 @@ mod tests {
             attempts
                 .record_failure(
                     &step,
-                    crate::error::RolloutError::MoveRefused(message.to_owned()).into(),
+                    crate::error::RolloutError::Refused(message.to_owned()).into(),
                 )
                 .is_ok()
         };

@@ -4,13 +4,13 @@ use core::time::Duration;
 
 use domain::store::history::EventKind;
 use domain::volume_copy::{DATA_OF, Role, StoredVolume, is_own_snapshot};
-use incus::storage::copy;
 
 use super::mover::Mover;
 use crate::app::rollout::execute;
 use crate::error::Error;
 use crate::observe;
 use crate::store::history;
+use crate::volume_copy;
 
 impl Mover<'_> {
     pub(super) async fn clean_up(&self) -> Result<(), Error> {
@@ -22,9 +22,7 @@ impl Mover<'_> {
                 .iter()
                 .filter(|name| is_own_snapshot(name))
             {
-                let request =
-                    copy::delete_snapshot(&cluster.project, &volume.pool, &volume.name, name);
-                fence.finish(request.target(&volume.member)).await?;
+                volume_copy::delete_snapshot(&fence, volume_copy::location(&volume), name).await?;
             }
         }
         for instance in &observe::list(cluster).await?.instances {
@@ -44,12 +42,11 @@ impl Mover<'_> {
                     .snapshots(volume)
                     .await?
                     .iter()
-                    .all(|name| is_own_snapshot(name))
+                    .all(|name| is_own_snapshot(name) || domain::protection::snapshot::is_own(name))
             {
                 kept.push(volume);
             } else {
-                execute::delete_volume(&fence, &volume.pool, &volume.name, Some(&volume.member))
-                    .await?;
+                volume_copy::delete(&fence, volume).await?;
             }
         }
         for StoredVolume {
@@ -75,8 +72,6 @@ impl Mover<'_> {
     }
 
     async fn snapshots(&self, volume: &StoredVolume) -> Result<Vec<String>, Error> {
-        let cluster = &self.context.cluster;
-        let request = copy::snapshots(&cluster.project, &volume.pool, &volume.name);
-        Ok(cluster.client.send(request.target(&volume.member)).await?)
+        volume_copy::snapshots(&self.context.cluster, volume_copy::location(volume)).await
     }
 }

@@ -63,7 +63,7 @@ impl<'a> Mover<'a> {
                 }
             };
             let phase = self.record.phase;
-            let next = self.record.advance(outcome, clock::now());
+            let next = self.record.advance(outcome, clock::unique());
             if phase != Phase::CleaningUp && self.record.phase == Phase::CleaningUp {
                 self.add_to_history().await;
             }
@@ -114,6 +114,17 @@ impl<'a> Mover<'a> {
             ..
         } = &self.record;
         let (kind, text) = match error {
+            None if self.record.abandons() => (
+                EventKind::Restore,
+                format!("has failed over from {} to {}", copy.from, copy.to),
+            ),
+            None if self.record.restore.is_some() => {
+                (EventKind::Restore, "was restored".to_owned())
+            }
+            Some(_) if self.record.restore.is_some() => (
+                EventKind::Failure,
+                format!("the {} has failed", self.record.noun()),
+            ),
             None => (
                 EventKind::Move,
                 format!("has moved from {} to {}", copy.from, copy.to),
@@ -145,6 +156,12 @@ impl<'a> Mover<'a> {
             (_, Some(obstacle)) if self.record.owns_apps() => Err(RolloutError::MovePaused {
                 unit,
                 obstacle: obstacle.clone(),
+            }
+            .into()),
+            (Some(error), _) if self.record.restore.is_some() => Err(RolloutError::RestoreFailed {
+                noun: self.record.noun(),
+                unit,
+                error: error.clone(),
             }
             .into()),
             (Some(error), _) => Err(RolloutError::MoveFailed {

@@ -4,9 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use domain::app::observation::MemberStatus;
 use domain::app::spec::{AppSpec, Placement};
-use domain::moves::{Method, Plan, PoolSpace, Request, Site, Unit, check_space};
-use domain::volume_copy::StoredVolume;
-use incus::storage::{copy, volume};
+use domain::moves::{Method, Plan, Request, Site, Unit, check_space};
 
 use crate::app::preflight;
 use crate::cluster::Cluster;
@@ -14,7 +12,7 @@ use crate::context::retry::retry_transient;
 use crate::error::Error;
 use crate::observe::{self, snapshot};
 
-pub(super) async fn site(cluster: &Cluster, unit: &Unit) -> Result<Site, Error> {
+pub(crate) async fn site(cluster: &Cluster, unit: &Unit) -> Result<Site, Error> {
     retry_transient(|| Box::pin(read(cluster, unit))).await
 }
 
@@ -22,16 +20,9 @@ async fn read(cluster: &Cluster, unit: &Unit) -> Result<Site, Error> {
     let (snapshot, facts, volumes) = tokio::try_join!(
         snapshot::read_basic(cluster),
         preflight::known_facts(cluster),
-        observe::custom_volumes(cluster)
+        observe::all_custom_volumes(cluster)
     )?;
-    let is_own = |one: &volume::Volume| {
-        !one.name.contains('/') && observe::other_project(&cluster.project, one).is_none()
-    };
-    let stored = volumes
-        .iter()
-        .filter(|(_, one)| is_own(one))
-        .map(|(pool, one)| stored(pool, one))
-        .collect();
+    let (volumes, superseded) = observe::stored::split_superseded(volumes);
     let snapshot = snapshot.with_listed_volumes(&cluster.project, volumes);
     let with_observation = |app: String| {
         let mut seen = snapshot.app(&app);
@@ -53,25 +44,11 @@ async fn read(cluster: &Cluster, unit: &Unit) -> Result<Site, Error> {
         members: snapshot.listing.members.clone(),
         fleet: snapshot.fleet,
         facts,
-        volumes: stored,
+        volumes: snapshot.stored_volumes,
+        superseded: observe::stored::of_project(&cluster.project, &superseded),
         stack_volumes,
         next: None,
     })
-}
-
-fn stored(pool: &str, volume: &volume::Volume) -> StoredVolume {
-    let users = volume.used_by.iter().filter_map(|url| {
-        url.strip_prefix("/1.0/instances/")?
-            .split(['?', '/'])
-            .next()
-    });
-    StoredVolume {
-        pool: pool.to_owned(),
-        name: volume.name.clone(),
-        member: volume.location.clone(),
-        config: volume.config.clone(),
-        users: users.map(str::to_owned).collect(),
-    }
 }
 
 /// Plans a move. Changes no workload and no volume.
@@ -109,49 +86,15 @@ pub(crate) async fn dry_run_of(
             plan.issues.extend(missing);
         }
         if plan.method == Method::Copy {
-            let spaces = spaces(cluster, &plan, &site).await;
+            let volumes = Vec::from_iter(plan.volumes.iter().map(|(_, volume)| volume.clone()));
+            let spaces =
+                crate::volume_copy::spaces(cluster, &site, &volumes, &request.to, true).await;
             plan.issues.extend(Vec::from_iter(
                 spaces.iter().filter_map(|space| check_space(&plan, space)),
             ));
         }
     }
     Ok((plan, site))
-}
-
-/// Returns the space in each pool for which Incus reports it. If a pool fills up anyway, the move is rolled back.
-async fn spaces(cluster: &Cluster, plan: &Plan, site: &Site) -> Vec<PoolSpace> {
-    let mut data: BTreeMap<&String, i64> = BTreeMap::new();
-    for (
-        _,
-        StoredVolume {
-            pool, name, member, ..
-        },
-    ) in &plan.volumes
-    {
-        let space = cluster
-            .client
-            .send(copy::volume_space(&cluster.project, pool, name).target(member))
-            .await;
-        *data.entry(pool).or_default() += space.map_or(0, |space| space.used.max(0));
-    }
-    let mut spaces = Vec::new();
-    for (pool, data) in data {
-        if let Ok(space) = cluster
-            .client
-            .send(copy::pool_space(pool).target(&plan.request.to))
-            .await
-            && let Some(facts) = site.facts.pools.get(pool).filter(|_| space.total > 0)
-        {
-            let free = (space.total - space.used).max(0).unsigned_abs();
-            spaces.push(PoolSpace {
-                pool: pool.clone(),
-                driver: facts.driver.clone(),
-                free,
-                data: data.unsigned_abs(),
-            });
-        }
-    }
-    spaces
 }
 
 /// Returns the units on `member` that have local data and allow a stop, each with the names of its volumes there.

@@ -1,6 +1,7 @@
 //! The phases of a move that unlock the entries, and roll the apps out on the member that has the live data.
 
 use domain::app::rollout::PROBE_INTERVAL;
+use domain::moves::Phase;
 use domain::moves::{MoveRecord, Unit};
 use domain::store::rollout_record::RolloutRecord;
 use futures_util::future::join_all;
@@ -55,11 +56,22 @@ impl Mover<'_> {
         let mut record = retry_transient(|| store::read_fleet(cluster))
             .await?
             .app(app);
+        // A failover that has failed can't wait for the old member, or no second one could begin.
+        let is_left_to_agent = self.record.abandons() && self.record.phase == Phase::RollingBack;
         if let Some(entry) = record.entry.as_mut().filter(|entry| entry.is_locked()) {
-            *entry = entry.settled_on(self.record.home(), self.record.run.clone());
+            if let Some(restore) = &self.record.restore {
+                *entry = restore.entry(app, entry, self.record.phase == Phase::Starting);
+            }
+            *entry = entry.settled_on(
+                self.record.home(),
+                self.record.run.clone().filter(|_| !is_left_to_agent),
+            );
             self.fence().check_now().await?;
             store::publish(cluster, app, entry).await?;
         } else if !MoveRecord::must_roll_out(&record) {
+            return Ok(());
+        }
+        if is_left_to_agent {
             return Ok(());
         }
         crate::app::resume(&self.context, app, &record).await?;

@@ -5,25 +5,22 @@ use core::time::Duration;
 use domain::app::observation::{BASE_IMAGE, Workload};
 use domain::app::rollout::grace::grace_period;
 use domain::app::rollout::step::Step;
-use domain::moves::{Rename, Site, Unit};
+use domain::moves::{Site, Unit};
 use domain::volume_copy::DATA_OF;
 use incus::instance::{self, InstancePost, Source};
-use incus::storage::copy;
 
 use super::mover::Mover;
 use crate::app::rollout::{Rollout, execute};
-use crate::app::volume::{self, Location};
 use crate::context::clock;
 use crate::context::retry::retry_transient;
-use crate::error::{Error, RolloutError};
+use crate::error::Error;
 use crate::{observe, store, volume_copy};
-
-fn refused(reason: String) -> Error {
-    RolloutError::MoveRefused(reason).into()
-}
 
 impl Mover<'_> {
     pub(super) async fn copy(&self) -> Result<(), Error> {
+        if let Some(restore) = &self.record.restore {
+            return Box::pin(self.fetch(restore)).await;
+        }
         if self.record.copy.rounds == 0 {
             self.unpack_images().await?;
         }
@@ -79,9 +76,12 @@ impl Mover<'_> {
     }
 
     pub(super) async fn switch(&self) -> Result<(), Error> {
+        if let Some(restore) = &self.record.restore {
+            return Box::pin(self.give_way(restore)).await;
+        }
         let (fence, copy) = (self.fence(), &self.record.copy);
         let site = self.site().await?;
-        self.record.check_lock(&site).map_err(refused)?;
+        self.record.check_lock(&site).map_err(Error::refused)?;
         self.lock(&site).await?;
         let locked = self.site().await?;
         for (app, workload) in self.record.old_workloads(&locked) {
@@ -91,10 +91,10 @@ impl Mover<'_> {
         volume_copy::clone(&fence, copy, copy.rounds + 1).await?;
         self.record
             .check_commit(&locked, &self.site().await?)
-            .map_err(refused)
+            .map_err(Error::refused)
     }
 
-    async fn lock(&self, site: &Site) -> Result<(), Error> {
+    pub(super) async fn lock(&self, site: &Site) -> Result<(), Error> {
         let cluster = &self.context.cluster;
         self.fence().check_now().await?;
         if let Unit::Stack(name) = &self.record.unit
@@ -112,7 +112,12 @@ impl Mover<'_> {
 
     /// Records the stop as the step of a rollout, so that the agent may undo it. Then stops the workload, and detaches its
     /// volumes, so that a start by hand writes nothing to them.
-    async fn stop(&self, site: &Site, app: &str, workload: &Workload) -> Result<(), Error> {
+    pub(super) async fn stop(
+        &self,
+        site: &Site,
+        app: &str,
+        workload: &Workload,
+    ) -> Result<(), Error> {
         let record = retry_transient(|| store::read_fleet(&self.context.cluster))
             .await?
             .app(app);
@@ -142,29 +147,28 @@ impl Mover<'_> {
         retry_transient(|| self.activate_once()).await?;
         self.record
             .check_start(&self.site().await?)
-            .map_err(refused)
+            .map_err(Error::refused)
     }
 
     async fn activate_once(&self) -> Result<(), Error> {
         let (fence, site) = (self.fence(), self.site().await?);
-        for (_, workload) in self.record.old_workloads(&site) {
+        if self.record.restore.is_some() {
+            fence.check_now().await?;
+            crate::protection::record::update(&self.context, &self.record.unit, |data| {
+                data.record_switch(&self.record, &site, clock::unique())
+            })
+            .await?;
+        }
+        for (_, workload) in self
+            .record
+            .old_workloads(&site)
+            .into_iter()
+            .filter(|_| !self.record.abandons())
+        {
             execute::delete(&fence, &workload.name, Duration::ZERO).await?;
         }
-        for Rename { volume, keys, name } in self.record.renames(&site) {
-            let at = Location {
-                pool: &volume.pool,
-                name: &volume.name,
-                member: Some(&volume.member),
-            };
-            volume::configure(&fence, at, &keys).await?;
-            fence
-                .send(at.aim(copy::rename(
-                    &fence.cluster().project,
-                    at.pool,
-                    at.name,
-                    &name,
-                )))
-                .await?;
+        for rename in self.record.renames(&site) {
+            volume_copy::rename(&fence, &rename).await?;
         }
         Ok(())
     }

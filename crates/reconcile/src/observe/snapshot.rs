@@ -13,6 +13,7 @@ use domain::app::spec::key;
 use domain::service::{Network, ServiceState, routes};
 use domain::store::rollout_record::RolloutRecord;
 use domain::value::moment::Moment;
+use domain::volume_copy::StoredVolume;
 use incus::KnownCluster;
 use incus::server::Server;
 
@@ -38,6 +39,8 @@ pub struct Snapshot {
     pub volumes: BTreeMap<String, Vec<ObservedVolume>>,
     /// The storage volumes of stacks.
     pub shared_volumes: SharedVolumes,
+    /// All custom volumes of the project.
+    pub stored_volumes: Vec<StoredVolume>,
     pub server: Arc<Server>,
     /// The bridges and network forwards by app name. Apps that can't have a forward are left out.
     pub service_states: BTreeMap<String, ServiceState>,
@@ -61,7 +64,10 @@ async fn read_once(cluster: &Cluster) -> Result<Snapshot, Error> {
     let snapshot = read_basic(cluster).await?.with_forwards(cluster).await?;
     let mut specs = snapshot.fleet.apps.values().filter_map(AppRecord::spec);
     // Most fleets have no volumes, and need no list of them.
-    if snapshot.fleet.stacks.is_empty() && specs.all(|spec| spec.volumes.is_empty()) {
+    if snapshot.fleet.stacks.is_empty()
+        && snapshot.fleet.data.is_empty()
+        && specs.all(|spec| spec.volumes.is_empty())
+    {
         return Ok(snapshot);
     }
     snapshot.with_volumes(cluster).await
@@ -79,6 +85,7 @@ pub async fn read_basic(cluster: &Cluster) -> Result<Snapshot, Error> {
         listing,
         volumes: BTreeMap::new(),
         shared_volumes: SharedVolumes::default(),
+        stored_volumes: Vec::new(),
         server,
         at: clock::now(),
         cluster: of,
@@ -133,6 +140,7 @@ impl Snapshot {
         all: Vec<(String, incus::storage::volume::Volume)>,
     ) -> Self {
         self.shared_volumes = SharedVolumes::of(project, &all);
+        self.stored_volumes = observe::stored::of_project(project, &all);
         self.volumes = observe::group_volumes(project, all).0;
         self
     }

@@ -1,5 +1,6 @@
 //! Destroys a stack. Publishes a tombstone first, so that no app joins the stack while its volumes are being deleted.
 
+use domain::moves::Unit;
 use domain::stack::observed::ObservedVolume;
 use domain::stack::{StackSpec, admit, step};
 use domain::store::entry::{Entry, Kind};
@@ -78,6 +79,19 @@ async fn run(context: &Context, destroy: &Destroy) -> Result<Destroyed, StackErr
     store::publish(cluster, name, &tombstone).await?;
     let left =
         retry_transient(|| remove_volumes(context, spec, destroy, tombstone.revision)).await?;
+    let deleted = Vec::from_iter(
+        spec.volumes
+            .keys()
+            .filter(|_| destroy.deletes_volumes)
+            .map(|volume| domain::stack::volume_name(name, volume)),
+    );
+    let unit = &Unit::Stack(name.to_owned());
+    retry_transient(|| {
+        Box::pin(crate::protection::lifecycle::after_destroy(
+            context, unit, true, &deleted,
+        ))
+    })
+    .await?;
     retry_transient(|| store::clear(cluster, Kind::Stack, name, tombstone.revision)).await?;
     // Delete expired tombstones. Errors are ignored, because a later apply or destroy tries again.
     let _ = store::sweep(cluster, &fleet, (Kind::Stack, name), clock::now()).await;

@@ -30,7 +30,7 @@ const MAX_SIZE: usize = 1 << 20;
 pub(crate) struct Locks(std::sync::Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<()>>>>);
 
 impl Locks {
-    pub(super) fn of(&self, stack: &str) -> Arc<tokio::sync::Mutex<()>> {
+    pub(crate) fn of(&self, stack: &str) -> Arc<tokio::sync::Mutex<()>> {
         let mut locks = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         Arc::clone(locks.entry(stack.to_owned()).or_default())
     }

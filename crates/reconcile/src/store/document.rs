@@ -7,6 +7,9 @@ use domain::app::spec::secret::Secrets;
 use domain::image::login::Logins;
 use domain::member::pending::JoinRecord;
 use domain::moves::MoveRecord;
+use domain::moves::Unit;
+use domain::protection::DataRecord;
+use domain::protection::backup::BackupSecrets;
 use domain::reboot::RebootRecord;
 use domain::recovery::FenceRecord;
 use domain::recovery::lease::LeaseRecord;
@@ -80,6 +83,10 @@ pub(super) fn fleet(profiles: &[Profile]) -> Fleet {
                     .moves
                     .extend(record.map(|record| (record.unit.clone(), (name.revision, record))));
             }
+            Kind::Data => {
+                let record = read(keys, DataRecord::KEY).map(|record| (name.revision, record));
+                fleet.data.extend(Unit::parse(&name.name).zip(record));
+            }
             Kind::Reboot => {
                 fleet.reboot = read(keys, RebootRecord::KEY).map(|record| (name.revision, record))
             }
@@ -113,6 +120,14 @@ pub(super) fn fleet(profiles: &[Profile]) -> Fleet {
             fleet
                 .leases
                 .extend(read(config, LeaseRecord::KEY).map(|leases| (member.to_owned(), leases)));
+        } else if let Some(unit) = BackupSecrets::unit_of(name) {
+            let values = config
+                .get(SECRET)
+                .and_then(|text| Secrets::from_stored(text));
+            let secrets = read(config, BackupSecrets::VERSION_KEY).zip(values);
+            fleet
+                .backup_secrets
+                .extend(secrets.map(|(version, values)| (unit, BackupSecrets { version, values })));
         } else if let Some(id) = run::id(name) {
             fleet
                 .runs
@@ -123,6 +138,7 @@ pub(super) fn fleet(profiles: &[Profile]) -> Fleet {
                 .extend(read(config, hold::KEY).map(|hold| (id.to_owned(), hold)));
         }
     }
+    fleet.mark_workloads();
     fleet
 }
 

@@ -1,5 +1,9 @@
 //! Notes: profiles of the fleet project that have no revisions. They are changed in place, and the last write wins.
 
+use std::collections::BTreeMap;
+
+use domain::moves::Unit;
+use domain::protection::backup::BackupSecrets;
 use domain::store::status::{self, AppStatus};
 use incus::profile::{self, ProfilePut};
 use serde::Serialize;
@@ -15,10 +19,32 @@ pub(crate) async fn write(
     key: &str,
     note: &impl Serialize,
 ) -> Result<(), Error> {
+    replace(cluster, name, document::write(key, note)?).await
+}
+
+pub(crate) async fn write_backup_secrets(
+    cluster: &Cluster,
+    unit: &Unit,
+    secrets: &BackupSecrets,
+) -> Result<(), Error> {
+    let mut keys = document::write_secrets(&secrets.values);
+    keys.extend(document::write(
+        BackupSecrets::VERSION_KEY,
+        &secrets.version,
+    )?);
+    super::create_project(cluster).await?;
+    replace(cluster, &BackupSecrets::profile_name(unit), keys).await
+}
+
+async fn replace(
+    cluster: &Cluster,
+    name: &str,
+    config: BTreeMap<String, String>,
+) -> Result<(), Error> {
     let (client, project) = (&cluster.client, &cluster.fleet_project);
     let put = ProfilePut {
         description: "A note of homelab.".to_owned(),
-        config: document::write(key, note)?,
+        config,
         ..ProfilePut::default()
     };
     match client.send(profile::replace(project, name, &put)).await {

@@ -24,7 +24,7 @@ async fn with_shared_db() -> Site {
 
 /// Confirms that a member is off. No machine answers the probe.
 async fn fence(site: &Site, member: &str) -> Result<(), FenceError> {
-    recovery::confirm(&site.person(), member, async |_| false).await
+    recovery::confirm(&site.person(), member, async |_| recovery::Answer::Nothing).await
 }
 
 async fn what_if(site: &Site, member: &str) -> Vec<String> {
@@ -53,7 +53,8 @@ async fn a_database_on_shared_storage_restarts_only_after_the_confirmation() {
     site.expect_quiet(900).await;
     site.expect_reported("run `homelabctl fence-confirm m3`, so that db can restart")
         .await;
-    let answering = recovery::confirm(&site.person(), "m3", async |_| true).await;
+    let answering =
+        recovery::confirm(&site.person(), "m3", async |_| recovery::Answer::Refused).await;
     assert!(matches!(answering, Err(FenceError::Answers { .. })));
 
     fence(&site, "m3").await.expect("a confirmation");

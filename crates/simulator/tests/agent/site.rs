@@ -141,6 +141,7 @@ impl Site {
         Box::pin(async move {
             let entry = store::read_fleet(&cluster).await?.app(&spec.name).entry;
             let wanted = ApplyRequest {
+                backup_secrets: Default::default(),
                 declaration: json!(spec.image.reference.as_str()),
                 spec,
                 secrets: Default::default(),

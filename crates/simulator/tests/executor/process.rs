@@ -40,6 +40,7 @@ pub(crate) fn ends() -> Deadline {
 
 pub(crate) fn wanted(spec: &AppSpec, is_new: bool) -> ApplyRequest {
     ApplyRequest {
+        backup_secrets: Default::default(),
         spec: spec.clone(),
         secrets: Default::default(),
         owner: OWNER.to_owned(),

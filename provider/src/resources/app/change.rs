@@ -10,6 +10,7 @@ use reconcile::app::{self, ApplyError, Destroyed};
 use reconcile::cluster::Cluster;
 use reconcile::context::Context;
 use reconcile::context::deadline::Deadline;
+use reconcile::error::RolloutError;
 use reconcile::error::{Error, StoreError};
 use tfplugin::{
     Applied, Call, CreateRequest, DeleteRequest, Diagnostic, Diagnostics, Timeouts, UpdateRequest,
@@ -91,10 +92,37 @@ pub(super) async fn update(
         Ok(app) => outcome::succeeded(cluster, request.planned, &app),
         // Keep the old state, so that the next plan shows the change again.
         Err(failed) => {
-            let diagnostics = error_diagnostics("Updating", &name, &failed.error);
+            let mut diagnostics = error_diagnostics("Updating", &name, &failed.error);
+            if let Some(advice) = way_back(cluster, &failed).await {
+                diagnostics = diagnostics
+                    .into_iter()
+                    .map(|one| Diagnostic {
+                        detail: format!("{}\n\n{advice}", one.detail),
+                        ..one
+                    })
+                    .collect();
+            }
             unchanged(request.prior, request.private, diagnostics)
         }
     }
+}
+
+/// Returns how to restore the data after a failed upgrade. The rollback has only started the old workload again.
+async fn way_back(cluster: &Cluster, failed: &ApplyError) -> Option<String> {
+    let has_failed = matches!(
+        failed.error,
+        Error::Rollout(RolloutError::RolloutFailed { .. } | RolloutError::AgentFailed { .. })
+    );
+    let spec = failed
+        .published
+        .as_ref()?
+        .spec
+        .as_ref()
+        .filter(|spec| has_failed && (spec.stack.is_some() || spec.protection.is_active()))?;
+    domain::protection::snapshot::way_back(
+        spec,
+        &*reconcile::store::read_fleet(cluster).await.ok()?,
+    )
 }
 
 pub(super) async fn delete(

@@ -70,6 +70,7 @@ pub(super) fn declared(object: &Value) -> Declared {
         mounts: given(object.attr("mounts"), |mounts| read_map(mounts, mount)),
         stack: text(object.attr("stack")),
         aliases: given(object.attr("aliases"), list),
+        protection: crate::resources::protection::declared(object),
     }
 }
 

@@ -144,6 +144,15 @@ impl App {
         read.state.set_attr("rollout_steps", schema::no_steps());
         read.state.set_attr("phase", phase.as_str());
         read.state.set_attr("revision", entry.revision);
+        // A restore can bring back an earlier image of the same name.
+        if let Some(published) = entry.spec.as_ref().filter(|_| entry.is_idle())
+            && model::declared(&read.state)
+                .spec()
+                .is_ok_and(|own| own.names_same_image(published))
+            && let Some(digest) = &published.image.digest
+        {
+            read.state.set_attr("image_digest", digest.as_str());
+        }
         if !entry.is_locked() {
             read.state.set_attr("executor", entry.executor.as_str());
         }

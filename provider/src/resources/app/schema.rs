@@ -50,7 +50,7 @@ fn inputs() -> Vec<Attribute> {
     .into_iter()
     .chain(container::stack())
     .chain(type_specific::secrets())
-    .chain(type_specific::builtin_type_attributes()).chain(agent::agent_attributes())
+    .chain(type_specific::builtin_type_attributes()).chain(agent::agent_attributes()).chain(crate::resources::protection::attributes("app"))
     .chain([
         health(),
         type_specific::placement(),

@@ -89,6 +89,7 @@ fn look(record: AppRecord, seen: Vec<ListedInstance>) -> Snapshot {
         ..Listing::default()
     };
     Snapshot {
+        stored_volumes: Vec::new(),
         shared_volumes: Default::default(),
         server: Arc::default(),
         service_states: BTreeMap::new(),

@@ -112,6 +112,7 @@ fn wanted(config: &Value, owner: String, is_new: bool) -> Result<Wanted, Diagnos
         })?;
     Ok(Wanted {
         spec,
+        backup_secrets: crate::resources::protection::secrets(config),
         owner,
         is_new,
         declaration: model::declaration(config),

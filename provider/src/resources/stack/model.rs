@@ -24,6 +24,7 @@ pub(super) fn declared(object: &Value) -> Declared {
         name: text(object.attr("name")),
         member: text(object.attr("member")),
         allow_stop: crate::given::flag(object.attr("allow_stop")),
+        protection: crate::resources::protection::declared(object),
         volumes: given(object.attr("volumes"), |volumes| {
             let elements = volumes.as_map().into_iter().flatten();
             // Skip null elements, so that a conditional expression can omit a volume.
@@ -44,16 +45,17 @@ pub(super) fn deletes_volumes(object: &Value) -> bool {
 
 /// Returns the configured attributes as JSON. The fleet project stores them for later imports.
 pub(super) fn declaration(config: &Value) -> Json {
+    let own = [
+        "name",
+        "member",
+        "allow_stop",
+        "volumes",
+        "on_destroy",
+        "timeouts",
+    ];
     attributes_json(
         config,
-        &[
-            "name",
-            "member",
-            "allow_stop",
-            "volumes",
-            "on_destroy",
-            "timeouts",
-        ],
+        &[&own[..], &crate::resources::protection::STORED].concat(),
     )
 }
 

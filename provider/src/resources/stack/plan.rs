@@ -40,6 +40,7 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
         (Some(_), None)
             if !["member", "allow_stop", "volumes"]
                 .iter()
+                .chain(&crate::resources::protection::STORED)
                 .any(|name| plan.attr_changed(name)) => {}
         _ => change(plan, Value::Unknown),
     }

@@ -41,6 +41,10 @@ impl PlannedStacks {
         }
     }
 
+    pub(crate) fn protection(&self, stack: &str) -> Option<domain::protection::Protection> {
+        Some(self.lock().stacks.get(stack)?.as_ref()?.protection.clone())
+    }
+
     /// Records an app, and returns its conflicts with the stacks and apps planned so far.
     pub(crate) fn add_app(&self, config: &Value) -> Diagnostics {
         let Some(part) = part(config) else {

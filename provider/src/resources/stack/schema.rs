@@ -44,6 +44,7 @@ pub(super) fn schema() -> Schema {
              empties the list.",
         ),
     ])
+    .attributes(crate::resources::protection::attributes("stack"))
 }
 
 fn volumes() -> Attribute {
@@ -63,6 +64,7 @@ fn volumes() -> Attribute {
              the user of the first non-root OCI container that mounts the volume for writing. Changing the owner of an \
              existing volume affects only its root folder, and doesn't work on Incus 6.0.4.",
         ),
+        crate::resources::protection::volume_attribute(),
         text("mode").same_meaning(|one, other| same(one, other, |text| text.parse::<Mode>().ok())).describe(
             "The permissions of the volume's root folder, such as `0775`; `0755` if unset. Set `owner` and `mode` if \
              apps with different users write to the volume.",

@@ -187,7 +187,11 @@ impl App<'_> {
                 next_attempt: retry_at(fleet, self.record).filter(|_| self.is_repaired_by_agent),
                 ..Finding::new(
                     format!("The rollout of app {name} has failed"),
-                    "Correct the declaration and run `tofu apply`.",
+                    ["Correct the declaration and run `tofu apply`.".to_owned()]
+                        .into_iter()
+                        .chain(crate::protection::snapshot::way_back(self.spec, fleet))
+                        .collect::<Vec<_>>()
+                        .join(" "),
                 )
                 .since(failed_attempt.at)
             },

@@ -25,10 +25,16 @@ pub(super) fn of_app(
         members: members.to_vec(),
         ..Observation::default()
     };
-    let recorded = work.index_by_name();
+    let mut recorded = work.index_by_name();
+    // A failover has replaced these workloads. They count only once their member answers, to be deleted.
+    recorded.retain(|name, _| !work.abandoned.contains(*name));
     for instance in seen {
         match workload(app, instance, members, &recorded) {
-            InstanceOwner::Ours(workload) => {
+            InstanceOwner::Ours(mut workload) => {
+                // A freeze for a snapshot must move no address and fail no check.
+                if workload.status == Status::Other && work.frozen.contains(&workload.name) {
+                    workload.status = Status::Running;
+                }
                 let value = |key: &str| instance.config.as_ref()?.get(key);
                 let stored = work.workload_record(&workload.place, workload.generation);
                 if let Err(dispute) = check_identity(&workload.name, value(UUID), stored) {
@@ -75,10 +81,15 @@ pub(super) fn of_app(
                 observation
                     .working_dirs
                     .extend(folder.map(|folder| (workload.name.clone(), folder)));
+                let is_started_by_agent = value(crate::protection::autostart::KEY).is_some();
+                if is_started_by_agent {
+                    observation.started_by_agent.insert(workload.name.clone());
+                }
                 if workload.status == Status::Stopped
                     && value(LAST_POWER).is_some_and(|power| power == "RUNNING")
-                    && value("boot.autostart")
-                        .is_none_or(|text| is_true(text) || text == "last-state")
+                    && (is_started_by_agent
+                        || value("boot.autostart")
+                            .is_none_or(|text| is_true(text) || text == "last-state"))
                 {
                     observation.missed_autostart.insert(workload.name.clone());
                 }

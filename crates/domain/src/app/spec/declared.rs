@@ -11,6 +11,7 @@ mod mount;
 pub(crate) mod parse;
 mod paths;
 mod process;
+mod protection;
 mod secrets;
 mod service;
 mod stack;
@@ -71,6 +72,7 @@ pub struct Declared {
     pub mounts: Given<BTreeMap<String, Given<DeclaredMount>>>,
     pub stack: Given<String>,
     pub aliases: Given<Vec<Given<String>>>,
+    pub protection: crate::protection::declared::DeclaredProtection,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -241,6 +243,7 @@ impl Declared {
         let stack = stack::read(self, r#type, replicas, &mut issues);
         let aliases = stack::read_aliases(self, r#type, &mut issues);
         let stack_volumes = stack::read_volumes(self, r#type, &mut issues);
+        let protection = protection::read(self, replicas, &mut issues);
         let agent_settings = self.agent_settings.read(&mut issues);
         let spec = || {
             agent_settings?;
@@ -268,6 +271,7 @@ impl Declared {
                 aliases: aliases?,
                 stack_volumes: stack_volumes?,
                 has_own_bridge: false,
+                protection: protection?,
             })
         };
         (spec(), issues)

@@ -42,6 +42,7 @@ impl AppSpec {
             aliases: _,
             secrets_revision: _,
             adopts: _,
+            protection: _,
         } = self;
         let required = (r#type, hashed_image(image), workload, hashed_health(health));
         let optional = Optional {

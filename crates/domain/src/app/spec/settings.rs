@@ -87,6 +87,16 @@ impl AppSpec {
             (self.member().is_some(), plain("placement.member")),
             (self.allows_stop(), plain("placement.allow_stop")),
             (self.stack.is_some(), plain("stack")),
+            (
+                self.protection.snapshot_before_upgrade,
+                plain("snapshot_before_upgrade"),
+            ),
+            (self.protection.standby.is_some(), plain("standby")),
+            (self.protection.backup.is_some(), plain("backup")),
+            (
+                !self.protection.excluded.is_empty(),
+                plain("volumes.*.backup"),
+            ),
             (!self.aliases.is_empty(), plain("aliases")),
             (self.has_own_bridge, plain("service.address")),
             (self.health.interval.is_some(), plain("health.interval")),

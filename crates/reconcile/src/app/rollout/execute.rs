@@ -26,6 +26,7 @@ use crate::context::fence::Fence;
 use crate::error::Error;
 use crate::{agent, service, stack};
 
+pub(crate) use files::write as write_files;
 use owners::Owners;
 use power::start;
 pub(crate) use power::{delete, stop};
@@ -264,6 +265,11 @@ impl Template<'_> {
         member: Option<&str>,
     ) -> Result<(), Error> {
         let pool = self.fence.cluster().pool_of(declared).unwrap_or_default();
+        Box::pin(crate::protection::lifecycle::check_no_copy(
+            self.fence.cluster(),
+            name,
+        ))
+        .await?;
         let mut config = self.spec.volume_keys(place, volume);
         config.insert(
             key::PROJECT.to_owned(),

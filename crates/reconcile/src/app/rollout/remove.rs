@@ -6,7 +6,9 @@ use domain::app::observation::{Observation, ObservedVolume};
 use domain::app::rollout::grace::Kill;
 use domain::app::rollout::phase::Phase;
 use domain::app::rollout::{Decision, Next, removal};
+use domain::app::spec::place::Place;
 use domain::app::spec::{AppType, Volume};
+use domain::moves::Unit;
 use domain::store::entry::Kind;
 use domain::store::rollout_record::RolloutRecord;
 
@@ -16,6 +18,7 @@ use super::{Rollout, busy_instances};
 use crate::cluster::Cluster;
 use crate::context::retry::retry_transient;
 use crate::error::{Error, RolloutError};
+use crate::protection;
 use crate::{image, observe, service, store};
 
 /// The results of a removal that are reported to the user.
@@ -52,6 +55,12 @@ impl Rollout<'_> {
         // Delete unused images before the removal as well as after it. If the second clean-up is interrupted, it never
         // runs again: the app is already gone, so OpenTofu doesn't repeat the destroy.
         self.deadline().run_step(image::sweep(self.cluster())).await;
+        let deleted = Vec::from_iter(
+            volumes
+                .iter()
+                .flat_map(BTreeMap::keys)
+                .map(|volume| self.spec.volume_name(&Place::FIRST, volume)),
+        );
         let mut removal = Removal {
             volumes,
             copies: Vec::new(),
@@ -60,6 +69,19 @@ impl Rollout<'_> {
         Passes::run(&mut self, Goal::Removed(&mut removal)).await?;
         if self.spec.r#type == AppType::Agent {
             retry_transient(|| store::lead::clear(self.cluster())).await?;
+            retry_transient(|| Box::pin(protection::autostart::restore(self.context))).await?;
+        }
+        if !self.spec.volumes.is_empty() {
+            let unit = &Unit::of(self.spec);
+            retry_transient(|| {
+                Box::pin(protection::lifecycle::after_destroy(
+                    self.context,
+                    unit,
+                    self.spec.stack.is_none(),
+                    &deleted,
+                ))
+            })
+            .await?;
         }
         if self.spec.r#type == AppType::Agent || self.spec.has_own_bridge {
             service::bridge::delete(self.cluster(), &self.spec.name).await;
@@ -87,6 +109,10 @@ impl Removal {
             observation.service_state = Some(service::of_app(network, &cluster.project, app));
         }
         observation.pending = removal::pending(&observation, busy);
+        // The agent deletes what a failover has left, once that member returns.
+        observation
+            .unclear
+            .retain(|name| !work.abandoned.contains(name));
         if let Some(declared) = &self.volumes {
             let pool_of = |volume: &str| cluster.pool_of(declared.get(volume)?).map(str::to_owned);
             let seen = observe::volumes(cluster, app).await?;

@@ -19,6 +19,7 @@ pub(super) fn for_create(
     Ok(ApplyRequest {
         spec: spec_of(&request.config)?,
         secrets: secrets(&request.config),
+        backup_secrets: crate::resources::protection::secrets(&request.config),
         owner: owner.to_owned(),
         is_new: true,
         imported: Vec::new(),
@@ -37,6 +38,7 @@ pub(super) fn for_update(request: &UpdateRequest) -> Result<ApplyRequest, Diagno
     Ok(ApplyRequest {
         spec,
         secrets: secrets(&request.config),
+        backup_secrets: crate::resources::protection::secrets(&request.config),
         owner: text(&request.prior, "owner").unwrap_or_default(),
         is_new: false,
         imported: import::imported_instances(&request.prior),

@@ -26,6 +26,7 @@ pub(super) fn volumes() -> Attribute {
             "The numeric user and group that own the volume's root folder, such as `472:473`. If unset, a new volume \
              for an OCI image belongs to the user that the process runs as, and an existing volume keeps its owner.",
         ),
+        crate::resources::protection::volume_attribute(),
         Attribute::string("from_stack").optional().describe(
             "Mounts the shared volume with this name from the app's stack. Set it instead of `class`, `pool`, `size` \
              and `owner`.",

@@ -281,6 +281,7 @@ fn reports_all_issues_at_once() {
 #[test]
 fn unknown_values_cause_no_issues() {
     let unknown = Declared {
+        protection: Default::default(),
         agent_settings: Default::default(),
         service: Given::Unknown,
         name: Given::Unknown,

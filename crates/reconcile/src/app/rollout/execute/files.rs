@@ -11,7 +11,7 @@ use crate::error::Error;
 const FOLDER_MODE: u32 = 0o755;
 
 /// Writes all files, and creates their missing parent folders.
-pub(super) async fn write(fence: &Fence<'_>, name: &str, files: &Files) -> Result<(), Error> {
+pub(crate) async fn write(fence: &Fence<'_>, name: &str, files: &Files) -> Result<(), Error> {
     for folder in files.folders() {
         create_folder(fence, name, folder, Owner::ROOT).await?;
     }

@@ -1,0 +1,106 @@
+//! Chooses the acting agent's jobs that protect data. None of them shares a key with the repairs of an app.
+
+use std::collections::BTreeMap;
+
+use super::order::Task;
+use super::schedule::JobKey;
+use super::{Agent, FleetView};
+use crate::moves::Unit;
+use crate::protection::duty::{self, Duty};
+use crate::protection::{failover, snapshot};
+use crate::value::moment::Moment;
+
+/// A job's key, its version, and the work to start.
+pub(super) type Job = (JobKey, String, Option<Task>);
+
+impl Agent {
+    pub(super) fn protection_jobs(&mut self, view: &FleetView<'_>) -> Vec<Job> {
+        let changes = duty::autostart_changes(view);
+        let mut jobs = vec![(
+            JobKey::Autostart,
+            String::new(),
+            (!changes.is_empty()).then_some(Task::SetAutostart(changes)),
+        )];
+        // One backup at a time in each repository. Two `restic init` would overwrite each other's keys.
+        let mut backups: BTreeMap<&String, Vec<(Moment, Unit)>> = BTreeMap::new();
+        for unit in view
+            .fleet
+            .protected_units()
+            .into_iter()
+            .filter(|unit| duty::is_own(view, unit))
+        {
+            let task = |duty| Task::Protect {
+                unit: unit.clone(),
+                duty,
+            };
+            if failover::due(view, &unit).is_some() {
+                if failover::is_first_attempt(view, &unit) {
+                    self.schedule.reset(&JobKey::Move(unit.clone()));
+                }
+                jobs.push((
+                    JobKey::Move(unit.clone()),
+                    String::new(),
+                    Some(task(Duty::FailOver)),
+                ));
+            }
+            let record = view.fleet.data_of(&unit);
+            let has_returned =
+                record.is_some_and(|record| record.returned(view.members).next().is_some());
+            let is_switching = view
+                .fleet
+                .moves
+                .get(&unit)
+                .is_some_and(|(_, moving)| moving.phase == crate::moves::Phase::Committed);
+            jobs.push((
+                JobKey::Retire(unit.clone()),
+                String::new(),
+                (has_returned && !is_switching).then(|| task(Duty::Retire)),
+            ));
+            let expired = record
+                .and_then(|record| record.freeze.clone())
+                .filter(|freeze| {
+                    self.timers.has_lasted(
+                        format!("the freeze {} is at {}", freeze.holder, freeze.counter),
+                        snapshot::FREEZE_TIMEOUT,
+                    )
+                });
+            jobs.push((
+                JobKey::Thaw(unit.clone()),
+                String::new(),
+                expired.map(|freeze| task(Duty::Thaw(freeze))),
+            ));
+            if view.fleet.standby(&unit).is_some() && duty::is_in_place(view, &unit) {
+                let is_due = duty::next_copy(view, &unit)
+                    .is_some_and(|at| self.timers.has_elapsed(at.since(view.now)));
+                // End a round whose target has failed. Incus would let it hang for minutes.
+                let state = record
+                    .and_then(|record| record.standby.as_ref())
+                    .filter(|state| state.is_refreshing);
+                let version = state
+                    .is_some_and(|state| duty::is_offline(view, &state.copy.to))
+                    .to_string();
+                jobs.push((
+                    JobKey::Copy(unit.clone()),
+                    version,
+                    is_due.then(|| task(Duty::Copy)),
+                ));
+            }
+            if let Some(backup) = view.fleet.backup(&unit) {
+                let due = duty::next_backup(view, &unit)
+                    .filter(|at| self.timers.has_elapsed(at.since(view.now)));
+                backups
+                    .entry(&backup.repository)
+                    .or_default()
+                    .extend(due.map(|at| (at, unit.clone())));
+            }
+        }
+        for (repository, due) in backups {
+            let task = due.into_iter().min().map(|(_, unit)| Task::Protect {
+                unit,
+                duty: Duty::Backup,
+            });
+            jobs.push((JobKey::Backup(repository.clone()), String::new(), task));
+        }
+        jobs
+    }
+}

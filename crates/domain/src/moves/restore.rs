@@ -1,0 +1,282 @@
+//! A move whose data comes from an earlier [`Point`] instead of the live volumes: a restore, or a failover.
+//!
+//! `Copying` clones the point, or fetches the backup, while the app runs. The replaced volumes become rescue volumes.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use super::{MoveRecord, Phase, Site, Unit};
+use crate::app::observation::MemberStatus;
+use crate::app::spec::AppSpec;
+use crate::image::Image;
+use crate::protection::{DataRecord, Images, Point, PointKind, Stale, Workloads};
+use crate::store::entry::{Entry, Executor};
+use crate::value::moment::Moment;
+use crate::volume_copy::{COUNTER, Source, counter};
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Restore {
+    pub point: Point,
+    /// The images with which the apps start. A failover keeps the current ones, and has none here.
+    pub images: Images,
+    /// The digest of the image that each app leaves.
+    pub left: BTreeMap<String, String>,
+    /// The apps whose last rollout has failed. They return to their last good declaration.
+    pub reverts: BTreeSet<String>,
+    /// The live volumes that become rescue volumes, and the images that ran on them.
+    pub replaced: (Vec<Source>, Images),
+    /// The outage in which the old member was fenced; `None` if that member answers.
+    pub outage: Option<String>,
+    pub is_failover: bool,
+}
+
+impl Restore {
+    /// Returns the entry that unlocks an app, before it gets its member. `is_committed` is false in a rollback.
+    pub fn entry(&self, app: &str, locked: &Entry, is_committed: bool) -> Entry {
+        let mut entry = locked.clone();
+        if let Some(info) = entry
+            .resume_info
+            .as_mut()
+            .filter(|info| self.reverts.contains(app) && info.last_good.is_some())
+        {
+            entry.spec.clone_from(&info.last_good);
+            entry
+                .applied
+                .iter()
+                .for_each(|applied| info.declaration = applied.declaration.clone());
+        }
+        if let Some((spec, image)) = entry
+            .spec
+            .as_mut()
+            .zip(self.images.get(app).filter(|_| is_committed))
+        {
+            spec.image = Image {
+                track: spec.image.track,
+                ..image.clone()
+            };
+        }
+        entry
+    }
+
+    /// Returns the spec with which an app starts.
+    pub fn spec(&self, app: &str, site: &Site) -> Option<AppSpec> {
+        self.entry(app, site.fleet.apps.get(app)?.entry.as_ref()?, true)
+            .spec
+    }
+
+    pub(super) fn activity(&self, record: &MoveRecord) -> String {
+        let (unit, Point { kind, id, .. }) = (&record.unit, &self.point);
+        match record.phase {
+            Phase::Copying => format!(
+                "Preparing new volumes for {unit} from {} {id}",
+                kind.as_str()
+            ),
+            Phase::Switching => format!("Stopping {unit}"),
+            Phase::Committed => format!("Switching {unit} to the new volumes"),
+            Phase::Starting => format!("Starting {unit}"),
+            Phase::RollingBack => format!(
+                "Keeping the data of {unit}, because its {} has failed",
+                record.noun()
+            ),
+            Phase::CleaningUp => format!("Deleting what the {} of {unit} has left", record.noun()),
+        }
+    }
+}
+
+/// Gives `volumes` a higher counter than any of `others` has.
+pub(super) fn count_above(volumes: &mut [Source], others: impl IntoIterator<Item = u64>) {
+    let next = others.into_iter().max().unwrap_or(0).saturating_add(1);
+    for source in volumes {
+        source.keys.insert(COUNTER.to_owned(), next.to_string());
+    }
+}
+
+impl MoveRecord {
+    /// Returns "move", "restore" or "failover".
+    pub fn noun(&self) -> &'static str {
+        match &self.restore {
+            None => "move",
+            Some(restore) if restore.is_failover => "failover",
+            Some(_) => "restore",
+        }
+    }
+
+    /// Whether the old member is fenced, so that its workloads and volumes can't be changed now.
+    pub fn abandons(&self) -> bool {
+        self.restore
+            .as_ref()
+            .is_some_and(|restore| restore.outage.is_some())
+    }
+
+    /// Returns the point of the data that this restore replaces.
+    fn rescue_point(&self, restore: &Restore, at: Moment) -> Point {
+        let (volumes, images) = restore.replaced.clone();
+        let id = self.copy.id.clone();
+        Point {
+            set: Some(id.clone()),
+            id,
+            kind: PointKind::Rescue,
+            at,
+            member: self.copy.from.clone(),
+            snapshot: None,
+            volumes,
+            images,
+            took_ms: None,
+        }
+    }
+
+    /// Turns the record into the way back, after the apps have failed on their new data. Returns false if there is none.
+    pub(super) fn turn_back(&mut self, now: Moment) -> bool {
+        if let Some(restore) = self.restore.clone() {
+            if restore.outage.is_some() || restore.replaced.0.is_empty() {
+                return false;
+            }
+            let point = self.rescue_point(&restore, now);
+            let failed = core::mem::replace(&mut self.copy.volumes, point.volumes.clone());
+            count_above(
+                &mut self.copy.volumes,
+                failed.iter().map(|source| counter(&source.keys)),
+            );
+            let (images, replaced) = (point.images.clone(), (failed, restore.images.clone()));
+            self.restore = Some(Restore {
+                point,
+                images,
+                replaced,
+                left: BTreeMap::new(),
+                reverts: BTreeSet::new(),
+                ..restore
+            });
+        }
+        core::mem::swap(&mut self.copy.from, &mut self.copy.to);
+        true
+    }
+
+    /// Returns why a restore must not go on: the cluster has changed since its plan. `outage` is that of the old member.
+    pub fn check_restore(
+        &self,
+        restore: &Restore,
+        site: &Site,
+        outage: Option<&String>,
+    ) -> Result<(), String> {
+        let (unit, from, to) = (&self.unit, &self.copy.from, &self.copy.to);
+        let live = site.data_volumes(unit);
+        let has_same_volumes = self.copy.volumes.iter().all(|new| {
+            let is_replaced = restore.replaced.0.iter().any(|old| old.name == new.name);
+            is_replaced
+                == live
+                    .iter()
+                    .any(|one| one.name == new.name && one.is_on(from))
+        });
+        if site.fleet.protection(unit).is_none()
+            || !has_same_volumes
+            || from != to && live.len() != restore.replaced.0.len()
+        {
+            Err(format!("{unit} or its volumes have changed meanwhile"))
+        } else if restore.outage.as_ref() != outage {
+            Err(format!(
+                "member {from} has {} meanwhile",
+                if outage.is_some() {
+                    "failed"
+                } else {
+                    "returned"
+                }
+            ))
+        } else if site
+            .members
+            .iter()
+            .any(|member| member.name == *to && member.status != MemberStatus::Online)
+        {
+            Err(format!("member {to} is no longer online"))
+        } else {
+            Ok(())
+        }
+    }
+}
+
+impl DataRecord {
+    /// Records that a restore replaces the live volumes. It may be called again.
+    pub fn record_switch(&mut self, moving: &MoveRecord, site: &Site, now: Moment) {
+        let Some(restore) = moving
+            .restore
+            .as_ref()
+            .filter(|_| self.switched_to.as_ref() != Some(&moving.copy.id))
+        else {
+            return;
+        };
+        let rescue = moving.rescue_point(restore, now);
+        let is_awaited = |point: &Point| {
+            self.stale
+                .iter()
+                .any(|stale| Some(&stale.id) == point.set.as_ref())
+        };
+        self.points = self
+            .points
+            .iter()
+            .filter(|point| point.exists(site) || is_awaited(point))
+            .cloned()
+            .collect();
+        // The snapshots of the live volumes stay with them.
+        self.points
+            .iter_mut()
+            .filter(|point| point.set.is_none())
+            .for_each(|point| point.set.clone_from(&rescue.set));
+        if moving.abandons() {
+            let mut workloads = Workloads::new();
+            for (app, workload) in moving.old_workloads(site) {
+                workloads
+                    .entry(app.to_owned())
+                    .or_default()
+                    .insert(workload.name.clone());
+            }
+            self.stale.push(Stale {
+                id: rescue.id.clone(),
+                member: rescue.member.clone(),
+                volumes: rescue.volumes.clone(),
+                workloads,
+            });
+        }
+        for (app, image) in &restore.images {
+            // A restore that returns to a refused image undoes an earlier restore.
+            if self
+                .refused_images
+                .get(app)
+                .is_some_and(|digest| Some(digest) == image.digest.as_ref())
+                || moving.error.is_some()
+            {
+                self.refused_images.remove(app);
+            } else if let Some(left) = restore
+                .left
+                .get(app)
+                .filter(|left| Some(*left) != image.digest.as_ref())
+            {
+                self.refused_images.insert(app.clone(), left.clone());
+            }
+        }
+        (self.switched_at, self.switched_to, self.freeze) =
+            (Some(now), Some(rescue.id.clone()), None);
+        self.points
+            .extend(Some(rescue).filter(|point| !point.volumes.is_empty()));
+    }
+}
+
+/// Whether a restore may lock an entry. A move that waits for a failed member may have locked it already.
+pub(super) fn may_lock(site: &Site, unit: &Unit) -> Result<(), String> {
+    for app in unit.apps(&site.fleet) {
+        let record = site.fleet.app(&app);
+        let is_locked = record
+            .entry
+            .as_ref()
+            .is_some_and(|entry| entry.executor == Executor::Move && entry.spec.is_some());
+        match record.admission_state(&app).check(&site.facts.project) {
+            Err(refusal) if !is_locked => {
+                return Err(format!("app {app} can't be changed: {refusal}"));
+            }
+            _ if record.is_destroyed() || record.resume_info().is_none() => {
+                return Err(format!("app {app} needs a `tofu apply` first"));
+            }
+            _ => {}
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,120 @@
+//! Decides whether a backup may be made, and remembers the state of the repository.
+
+use core::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::{Activity, DataRecord, Point, PointKind};
+use crate::app::spec::secret::Secrets;
+use crate::moves::Unit;
+use crate::value::moment::Moment;
+use crate::volume_copy::DATA_ID;
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(30 * 24 * 60 * 60);
+
+/// What is known about the declared repository.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct BackupState {
+    pub repository: String,
+    /// Whether the repository has been opened. If it is missing later, `restic init` would hide the loss.
+    pub is_initialized: bool,
+    pub last: Option<Point>,
+    pub checked_at: Option<Moment>,
+    /// The time of a person's request for a backup now.
+    pub request: Option<Moment>,
+    /// The last request that the agent has answered.
+    pub answered: Option<Moment>,
+    /// Whether a person has allowed the next backup to begin a new series.
+    pub starts_again: bool,
+}
+
+/// The profile `backup.<unit>`: the values of `backup_secrets_wo`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct BackupSecrets {
+    pub version: u64,
+    pub values: Secrets,
+}
+
+impl BackupSecrets {
+    pub const VERSION_KEY: &str = "user.homelab-ops.version";
+
+    pub fn profile_name(unit: &Unit) -> String {
+        format!("backup.{}", unit.key())
+    }
+
+    pub fn unit_of(profile: &str) -> Option<Unit> {
+        Unit::parse(profile.strip_prefix("backup.")?)
+    }
+}
+
+impl DataRecord {
+    /// Returns the state of `repository`, unless the record is about another one.
+    pub fn backup_in(&self, repository: &str) -> Option<&BackupState> {
+        Some(&self.backup).filter(|state| state.repository == repository)
+    }
+
+    /// Like [`backup_in`](Self::backup_in), but forgets another repository.
+    pub fn backup_mut(&mut self, repository: &str) -> &mut BackupState {
+        if self.backup.repository != repository {
+            self.backup = BackupState {
+                repository: repository.to_owned(),
+                ..BackupState::default()
+            };
+            self.failures.remove(&Activity::Maintenance);
+        }
+        &mut self.backup
+    }
+
+    pub fn add_backup(&mut self, repository: &str, point: Point) {
+        let state = self.backup_mut(repository);
+        (state.last, state.starts_again) = (Some(point), false);
+        self.failures.remove(&Activity::Backup);
+    }
+
+    /// Returns the point that `homelabctl restore` uses without an id. `backups` are those of the repository.
+    pub fn default_point<'a>(
+        &'a self,
+        backups: &'a [Point],
+        live: &[crate::volume_copy::StoredVolume],
+    ) -> Option<&'a Point> {
+        // A later upgrade snapshot may already show the damage of a failed upgrade, and a copy nearly always does.
+        let upgrade = self
+            .points
+            .iter()
+            .filter(|point| Some(&point.id) == self.before_upgrade.as_ref());
+        let is_lost = |source: &crate::volume_copy::Source| {
+            live.iter().all(|volume| volume.name != source.name)
+        };
+        let copy = self
+            .newest(PointKind::Copy)
+            .next()
+            .filter(|point| point.volumes.iter().any(is_lost));
+        copy.or_else(|| upgrade.chain(backups).max_by_key(|point| point.at))
+    }
+}
+
+impl BackupState {
+    pub fn is_check_due(&self, now: Moment) -> bool {
+        self.checked_at
+            .is_none_or(|at| now.since(at) >= CHECK_INTERVAL)
+    }
+
+    /// Returns why the data with the id `data_id` gets no backup: an empty app must not hide the backups of its data.
+    pub fn check_series(&self, unit: &Unit, data_id: &str, stored: &[Point]) -> Result<(), String> {
+        let is_own = |point: &Point| {
+            point
+                .volumes
+                .iter()
+                .any(|source| source.keys.get(DATA_ID).is_some_and(|id| id == data_id))
+        };
+        if stored.is_empty() || self.starts_again || stored.iter().any(is_own) {
+            return Ok(());
+        }
+        let name = unit.argument();
+        Err(format!(
+            "the repository has only backups of other data of {unit}. To bring that data back, run `homelabctl restore {name}`. \
+             To back up the current data instead, run `homelabctl backup {name} --start-again`"
+        ))
+    }
+}

@@ -1,0 +1,253 @@
+//! Validates `snapshot_before_upgrade`, `standby` and `backup`, which apps and stacks share.
+
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{Backup, Protection, Standby};
+use crate::app::spec::declared::parse;
+use crate::image::Image;
+use crate::value::given::Given;
+use crate::value::issue::{Issue, Step, attribute, element};
+use crate::value::{duration, name};
+
+const MIN_INTERVAL: Duration = Duration::from_secs(60);
+const DEFAULT_IMAGE: &str = "restic/restic:0.18.0";
+const DEFAULT_KEEP: [(&str, u64); 3] = [("daily", 7), ("weekly", 4), ("monthly", 6)];
+/// The attributes of `backup.keep`.
+pub const KEEP_RULES: [&str; 6] = ["last", "hourly", "daily", "weekly", "monthly", "yearly"];
+/// The prefixes of restic's remote repositories.
+const BACKENDS: [&str; 8] = ["s3", "rest", "sftp", "b2", "azure", "gs", "swift", "rclone"];
+const SECRETS: &str = "backup_secrets_wo";
+const VERSION: &str = "backup_secrets_wo_version";
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct DeclaredProtection {
+    pub snapshot_before_upgrade: Given<bool>,
+    pub standby: Given<DeclaredStandby>,
+    pub backup: Given<DeclaredBackup>,
+    /// The names in `backup_secrets_wo`.
+    pub secrets: Given<BTreeSet<String>>,
+    pub secrets_version: Given<u64>,
+    /// The attribute `backup` of each volume that sets it.
+    pub volumes: BTreeMap<String, Given<bool>>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct DeclaredStandby {
+    pub every: Given<String>,
+    pub member: Given<String>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct DeclaredBackup {
+    pub repository: Given<String>,
+    pub every: Given<String>,
+    /// The rules that are set.
+    pub keep: Given<BTreeMap<String, Given<u64>>>,
+    /// The attribute `image.reference`.
+    pub image: Given<String>,
+}
+
+impl DeclaredProtection {
+    /// Returns `None` if a value is unknown or invalid. `home` is the declared member of the app or the stack.
+    pub(crate) fn read(
+        &self,
+        home: Option<&String>,
+        issues: &mut Vec<Issue>,
+    ) -> Option<Protection> {
+        let standby = self.standby.optional(|standby| standby.read(home, issues));
+        let backup = self
+            .backup
+            .optional(|backup| self.read_backup(backup, issues));
+        if !self.backup.is_set() && self.secrets.known().is_some() {
+            issues.push(Issue::new(
+                attribute(SECRETS),
+                "Backup secrets have no backup",
+                "Add `backup`, or remove `backup_secrets_wo`.",
+            ));
+        }
+        let excluded = self
+            .volumes
+            .iter()
+            .filter(|(_, flag)| flag.known() == Some(&false));
+        let protection = Protection {
+            snapshot_before_upgrade: parse::flag(&self.snapshot_before_upgrade)?,
+            standby: standby?,
+            backup: backup?,
+            excluded: excluded.map(|(name, _)| name.clone()).collect(),
+            has_stale_twin: false,
+        };
+        (!self.volumes.values().any(Given::is_unknown)).then_some(protection)
+    }
+
+    /// Returns the attributes that are known to ask for snapshots, copies or backups.
+    pub(crate) fn active(&self) -> impl Iterator<Item = &'static str> {
+        let all = [
+            (
+                "snapshot_before_upgrade",
+                self.snapshot_before_upgrade.known() == Some(&true),
+            ),
+            ("standby", self.standby.known().is_some()),
+            ("backup", self.backup.known().is_some()),
+        ];
+        all.into_iter()
+            .filter_map(|(name, is_set)| is_set.then_some(name))
+    }
+
+    fn read_backup(&self, backup: &DeclaredBackup, issues: &mut Vec<Issue>) -> Option<Backup> {
+        let repository = backup
+            .repository
+            .known()
+            .and_then(|text| repository(text, issues));
+        let every = interval("backup", &backup.every, issues);
+        let keep = keep(&backup.keep, issues);
+        let image = parse::parsed::<Image>(
+            &backup.image,
+            "The image reference",
+            at("backup", "image"),
+            issues,
+        );
+        self.check_secrets(issues);
+        Some(Backup {
+            repository: repository?,
+            every_seconds: every?,
+            keep: keep?,
+            image: image?.or_else(|| DEFAULT_IMAGE.parse().ok())?,
+            secrets_version: *self.secrets_version.known()?,
+        })
+    }
+
+    /// The state has no write-only values, so only a missing version shows that the secrets are missing.
+    fn check_secrets(&self, issues: &mut Vec<Issue>) {
+        if !self.secrets_version.is_set() {
+            let detail = format!(
+                "Set `{SECRETS} = {{ RESTIC_PASSWORD = … }}` and `{VERSION} = 1`. Raise the version whenever you change a secret."
+            );
+            issues.push(Issue::new(
+                attribute(VERSION),
+                "The backup has no version of its secrets",
+                detail,
+            ));
+        }
+        let Some(names) = self.secrets.known() else {
+            return;
+        };
+        if !names.iter().any(|name| name.starts_with("RESTIC_PASSWORD")) {
+            issues.push(missing_password());
+        }
+        for name in names {
+            let is_variable = !name.is_empty()
+                && name
+                    .chars()
+                    .all(|letter| letter.is_ascii_alphanumeric() || letter == '_');
+            if name.starts_with('/') {
+                parse::absolute_path(name, element(SECRETS, name), issues);
+            } else if !is_variable || name.starts_with("RESTIC_REPOSITORY") {
+                let detail = "Expected an environment variable of restic other than its repository, or the absolute path of a file.";
+                issues.push(Issue::new(
+                    element(SECRETS, name),
+                    "The name of a backup secret is not valid",
+                    detail,
+                ));
+            }
+        }
+    }
+}
+
+pub fn missing_password() -> Issue {
+    let detail = format!(
+        "Set RESTIC_PASSWORD in `{SECRETS}`. Keep that password outside the cluster too: no backup opens without it."
+    );
+    Issue::new(attribute(SECRETS), "The backup has no password", detail)
+}
+
+impl DeclaredStandby {
+    fn read(&self, home: Option<&String>, issues: &mut Vec<Issue>) -> Option<Standby> {
+        let every = interval("standby", &self.every, issues);
+        if let Some(member) = self.member.known() {
+            issues.extend(name::issue(at("standby", "member"), "member", member));
+            if Some(member) == home {
+                let detail = format!(
+                    "The data is on {member} already. Choose another member, or leave `standby.member` out."
+                );
+                issues.push(Issue::new(
+                    at("standby", "member"),
+                    "The standby needs a second member",
+                    detail,
+                ));
+            }
+        }
+        Some(Standby {
+            every_seconds: every?,
+            member: self.member.optional(|member| Some(member.clone()))?,
+        })
+    }
+}
+
+fn at(object: &'static str, name: &'static str) -> Vec<Step> {
+    vec![Step::Attribute(object), Step::Attribute(name)]
+}
+
+fn interval(object: &'static str, given: &Given<String>, issues: &mut Vec<Issue>) -> Option<u64> {
+    let text = given.known()?;
+    let every = duration::parse_at(at(object, "every"), text)
+        .map_err(|issue| issues.push(issue))
+        .ok()?;
+    if every < MIN_INTERVAL {
+        issues.push(Issue::new(
+            at(object, "every"),
+            "The interval is too short",
+            format!("It is {text:?}. Expected at least \"1m\"."),
+        ));
+    }
+    Some(every.as_secs())
+}
+
+/// The issues never quote the repository, which may contain a password.
+fn repository(text: &str, issues: &mut Vec<Issue>) -> Option<String> {
+    let location = text
+        .split_once(':')
+        .filter(|(backend, rest)| BACKENDS.contains(backend) && !rest.is_empty());
+    let has_password = |rest: &str| {
+        let rest = rest.split_once("//").map_or(rest, |(_, after)| after);
+        rest.split_once('@')
+            .is_some_and(|(user, _)| user.contains(':') && !user.contains(":/"))
+    };
+    let (summary, detail) = match location {
+        None => (
+            "The repository is not remote",
+            format!("A local path would vanish with restic's container. Expected a repository that begins with one of {} and a colon, such as \"s3:https://s3.example.net/homelab\".", BACKENDS.join(", ")),
+        ),
+        Some((_, rest)) if has_password(rest) => (
+            "The repository contains a password",
+            format!("Plans and the state show `repository`. Put the login into `{SECRETS}`, for example as RESTIC_REST_USERNAME and RESTIC_REST_PASSWORD."),
+        ),
+        Some(_) if text.contains(char::is_control) => ("The repository is not valid", "It contains a line break or another control character. Remove that, for example with `trimspace`.".to_owned()),
+        Some(_) => return Some(text.to_owned()),
+    };
+    issues.push(Issue::new(at("backup", "repository"), summary, detail));
+    None
+}
+
+fn keep(
+    given: &Given<BTreeMap<String, Given<u64>>>,
+    issues: &mut Vec<Issue>,
+) -> Option<BTreeMap<String, u64>> {
+    if !given.is_set() {
+        return Some(
+            DEFAULT_KEEP
+                .map(|(rule, count)| (rule.to_owned(), count))
+                .into(),
+        );
+    }
+    let mut rules = parse::read_each(given, |_, count| Some(*count))?;
+    rules.retain(|_, count| *count > 0);
+    if rules.is_empty() {
+        issues.push(Issue::new(
+            at("backup", "keep"),
+            "The retention keeps no backup",
+            "Set at least one count above 0, such as `daily = 7`, or leave `keep` out.",
+        ));
+    }
+    Some(rules)
+}

@@ -1,0 +1,199 @@
+//! Reports the age of each copy and backup, and the problems of the protection.
+//!
+//! These problems stop no reboot and no apply, so they are not part of `agent::report`.
+
+use core::time::Duration;
+
+use super::{Activity, DataRecord, Point, PointKind, duty, failover};
+use crate::agent::FleetView;
+use crate::agent::report::{Finding, Report, in_seconds};
+use crate::moves::Unit;
+use crate::store::Fleet;
+use crate::value::moment::Moment;
+use crate::volume_copy::{DATA_OF, Role, StoredVolume};
+
+/// A copy or a backup is overdue after its interval and this time, or after two intervals if that is less.
+const MAX_DELAY: Duration = Duration::from_secs(6 * 60 * 60);
+/// The time that a short round may take in addition.
+const GRACE: Duration = Duration::from_secs(60);
+
+fn last_copy<'a>(fleet: &'a Fleet, unit: &Unit) -> Option<&'a Point> {
+    let record = fleet.data_of(unit)?;
+    record
+        .newest(PointKind::Copy)
+        .next()
+        .filter(|point| Some(point.at) > record.switched_at)
+}
+
+fn last_backup<'a>(fleet: &'a Fleet, unit: &Unit) -> Option<&'a Point> {
+    fleet
+        .data_of(unit)?
+        .backup_in(&fleet.backup(unit)?.repository)?
+        .last
+        .as_ref()
+}
+
+/// Returns one sentence for each copy and each backup of `units`: its age, and so what a failure now would lose.
+pub fn ages<'a>(
+    fleet: &Fleet,
+    units: impl IntoIterator<Item = &'a Unit>,
+    now: Moment,
+) -> Vec<String> {
+    let mut lines = Vec::new();
+    for unit in units {
+        lines.extend(fleet.standby(unit).map(|_| match last_copy(fleet, unit) {
+            Some(Point { member, at, .. }) => format!("The copy of {unit} on {member} is {} old. A failover now would lose the changes since.", in_seconds(now, *at)),
+            None => format!("The {unit} has no good copy yet, so it can't fail over."),
+        }));
+        lines.extend(fleet.backup(unit).map(|_| match last_backup(fleet, unit) {
+            Some(point) => format!("The backup of {unit} is {} old. Losing the cluster now would lose the changes since.", in_seconds(now, point.at)),
+            None => format!("The {unit} has no backup yet."),
+        }));
+    }
+    lines
+}
+
+/// Adds the ages, problems and notes of the fleet, or of one unit. `volumes` are the custom volumes of the project.
+pub fn add(
+    report: &mut Report,
+    view: &FleetView<'_>,
+    volumes: &[StoredVolume],
+    only: Option<&Unit>,
+) {
+    let is_wanted = |unit: &Unit| only.is_none_or(|only| only == unit);
+    let units: Vec<Unit> = view
+        .fleet
+        .protected_units()
+        .into_iter()
+        .filter(|unit| is_wanted(unit) && duty::is_own(view, unit))
+        .collect();
+    report.data = ages(view.fleet, &units, view.now);
+    for unit in &units {
+        let record = view.fleet.data_of(unit).cloned().unwrap_or_default();
+        report.problems.extend(problems(view, unit, &record));
+        report.notes.extend(notes(unit, &record));
+    }
+    for volume @ StoredVolume {
+        pool, name, member, ..
+    } in volumes
+    {
+        let Some(unit) = volume
+            .config
+            .get(DATA_OF)
+            .and_then(|key| Unit::parse(key))
+            .filter(is_wanted)
+        else {
+            continue;
+        };
+        let target = if member.is_empty() {
+            String::new()
+        } else {
+            format!(" --target {member}")
+        };
+        let delete = format!("`incus storage volume delete {pool} {name}{target}`");
+        let look = format!("`homelabctl snapshots {}`", unit.argument());
+        if Role::Rescue.set_of(volume).is_some() && !view.fleet.moves.contains_key(&unit) {
+            let help = format!(
+                "It holds data that is no longer in use; see {look}. When you no longer need it, run {delete}."
+            );
+            report.problems.push(Finding::new(
+                format!("The {unit} has a rescue volume, {pool}/{name}"),
+                help,
+            ));
+        } else if Role::Standby.set_of(volume).is_some() && view.fleet.standby(&unit).is_none() {
+            report.notes.push(Finding::new(
+                format!("Nothing updates the copy {pool}/{name} of {unit}"),
+                format!("If you no longer need it, run {delete}."),
+            ));
+        }
+    }
+}
+
+fn problems(view: &FleetView<'_>, unit: &Unit, record: &DataRecord) -> Vec<Finding> {
+    let fleet = view.fleet;
+    let failed = |activity: Activity, help: &str| {
+        let failure = record.failures.get(&activity)?;
+        let next_attempt = match activity {
+            Activity::Copy => duty::next_copy(view, unit),
+            Activity::Backup | Activity::Maintenance => duty::next_backup(view, unit),
+            Activity::Failover => None,
+        };
+        let finding = Finding::new(
+            format!("The {} of {unit} has failed", activity.as_str()),
+            help,
+        )
+        .since(failure.since);
+        Some(Finding {
+            reason: Some(failure.error.clone()),
+            next_attempt,
+            ..finding
+        })
+    };
+    let overdue = |activity: Activity, last: Option<&Point>, every: Duration| {
+        let what = activity.as_str();
+        if fleet.agent().is_none() {
+            return Some(Finding::new(
+                format!("Nothing makes the {what} of {unit}"),
+                "Add a `homelab_app` with `type = \"agent\"` and `replicas = \"per-node\"`.",
+            ));
+        }
+        let due = last
+            .map(|point| point.at)
+            .or(record.switched_at)
+            .or_else(|| created(fleet, unit))?
+            .plus(every);
+        let help = "The agent waits while the member is offline, and during a rollout or a move. A first copy or backup may also take this long.";
+        (view.now.since(due) > every.min(MAX_DELAY) + GRACE)
+            .then(|| Finding::new(format!("The {what} of {unit} is overdue"), help).since(due))
+    };
+    let mut found = Vec::new();
+    if let Some(standby) = fleet.standby(unit) {
+        let help = "Earlier copies are kept. Correct the cause, and the agent tries again.";
+        found.extend(
+            failed(Activity::Copy, help)
+                .or_else(|| overdue(Activity::Copy, last_copy(fleet, unit), standby.every())),
+        );
+        let help = format!(
+            "The agent tries again. To use another copy, run `homelabctl restore {} ID`.",
+            unit.argument()
+        );
+        found.extend(
+            failed(Activity::Failover, &help).filter(|_| failover::due(view, unit).is_some()),
+        );
+    }
+    if let Some(backup) = fleet.backup(unit) {
+        let help = format!(
+            "Earlier backups are kept. Correct the cause, and run `homelabctl backup {}`.",
+            unit.argument()
+        );
+        found.extend(
+            failed(Activity::Backup, &help)
+                .or_else(|| overdue(Activity::Backup, last_backup(fleet, unit), backup.every())),
+        );
+        found.extend(failed(Activity::Maintenance, "The agent tries again after the next backup. If the repository is damaged, restic's manual describes `restic repair`."));
+    }
+    found
+}
+
+fn created(fleet: &Fleet, unit: &Unit) -> Option<Moment> {
+    unit.apps(fleet)
+        .iter()
+        .filter_map(|app| fleet.apps.get(app)?.entry.as_ref()?.created)
+        .max()
+}
+
+fn notes(unit: &Unit, record: &DataRecord) -> Vec<Finding> {
+    let stale = record.stale.iter().map(|stale| {
+        Finding::new(
+            format!("Member {} still has the data of {unit} from before the failover", stale.member),
+            "When the member returns, the agent deletes the old workloads there, and keeps the data as a rescue volume.",
+        )
+    });
+    let refused = record.refused_images.keys().map(|app| {
+        Finding::new(
+            format!("Applies refuse the image that the restore of app {app} has left"),
+            format!("To try that image again, run `homelabctl allow-image {app}`."),
+        )
+    });
+    stale.chain(refused).collect()
+}

@@ -1,0 +1,277 @@
+//! Decides how a snapshot of all volumes of a unit is taken, and which snapshots stay.
+
+use core::time::Duration;
+
+use super::{DataRecord, Freeze, Point, PointKind, Workloads};
+use crate::app::observation::{ListedInstance, Observation, Power, Status};
+use crate::app::spec::{AppSpec, key};
+use crate::moves::{PoolSpace, Site, Unit};
+use crate::store::{AppRecord, Fleet, Progress};
+use crate::value::issue::{Issue, attribute};
+use crate::value::moment::Moment;
+use crate::volume_copy::{DATA_ID, Source, StoredVolume, counter, is_copy_on_write};
+
+/// How often the holder of a freeze shows that it is alive.
+pub const FREEZE_HEARTBEAT: Duration = Duration::from_secs(5);
+/// After this time without a heartbeat, another process thaws the workloads.
+pub const FREEZE_TIMEOUT: Duration = Duration::from_secs(20);
+const MAX_FREEZE: Duration = Duration::from_secs(30);
+/// How long scheduled snapshots pause after a longer freeze.
+const LONG_FREEZE_PAUSE: Duration = Duration::from_secs(24 * 60 * 60);
+const KEPT_UPGRADES: usize = 3;
+/// The space that a snapshot or a copy must leave in a pool, in bytes.
+const RESERVE: u64 = 256 << 20;
+
+/// Returns the point that a new snapshot of `volumes` gives. `at` must be unique.
+pub fn new_point(
+    site: &Site,
+    unit: &Unit,
+    kind: PointKind,
+    volumes: &[StoredVolume],
+    at: Moment,
+) -> Point {
+    Point {
+        id: at.0.to_string(),
+        kind,
+        at,
+        member: site.home(unit),
+        set: None,
+        snapshot: Some(format!("{}{}", prefix(kind), at.0)),
+        volumes: volumes.iter().map(Source::from).collect(),
+        images: site.fleet.images_of(unit),
+        took_ms: None,
+    }
+}
+
+fn prefix(kind: PointKind) -> &'static str {
+    match kind {
+        PointKind::Upgrade => "homelab-upgrade-",
+        PointKind::Copy | PointKind::Rescue => "homelab-standby-",
+        PointKind::Backup => "homelab-backup-",
+    }
+}
+
+/// Whether this module has named a snapshot.
+pub fn is_own(name: &str) -> bool {
+    [PointKind::Upgrade, PointKind::Copy, PointKind::Backup]
+        .into_iter()
+        .any(|kind| name.starts_with(prefix(kind)))
+}
+
+/// Returns the apps that mount a volume.
+fn with_volumes(site: &Site) -> impl Iterator<Item = &(String, Observation)> {
+    site.apps.iter().filter(|(app, _)| {
+        let mut specs = site
+            .fleet
+            .apps
+            .get(app)
+            .into_iter()
+            .flat_map(|record| record.spec().into_iter().chain(record.last_good()));
+        specs.any(|spec| !spec.volumes.is_empty() || !spec.stack_volumes.is_empty())
+    })
+}
+
+/// Whether the snapshots show one moment only if nothing writes.
+pub fn needs_freeze(site: &Site, volumes: &[StoredVolume]) -> bool {
+    let is_atomic = |volume: &StoredVolume| {
+        site.facts
+            .pools
+            .get(&volume.pool)
+            .is_some_and(|pool| is_copy_on_write(&pool.driver))
+    };
+    volumes.len() > 1 || !volumes.iter().all(is_atomic)
+}
+
+/// Returns the running workloads that mount a volume.
+pub fn writers(site: &Site) -> Workloads {
+    let running = |(app, seen): &(String, Observation)| {
+        let running = seen
+            .workloads
+            .iter()
+            .filter(|one| one.status == Status::Running);
+        (app.clone(), running.map(|one| one.name.clone()).collect())
+    };
+    with_volumes(site).map(running).collect()
+}
+
+/// Returns why the snapshots may be torn: a workload has started or was thawed while they were taken.
+pub fn check_frozen(writers: &Workloads, instances: &[ListedInstance]) -> Result<(), String> {
+    let writes = |one: &&ListedInstance| {
+        one.power == Power::Running
+            && one
+                .config
+                .as_ref()
+                .and_then(|config| config.get(key::APP))
+                .is_some_and(|app| writers.contains_key(app))
+    };
+    instances.iter().find(writes).map_or(Ok(()), |one| {
+        Err(format!("workload {} has run during the snapshot", one.name))
+    })
+}
+
+/// Returns why a pool on `member` has no room for a snapshot, or for `copies` full copies of the data.
+pub fn check_space(space: &PoolSpace, member: &str, copies: u64) -> Result<(), String> {
+    let needed = space
+        .data
+        .saturating_mul(copies + u64::from(!is_copy_on_write(&space.driver)))
+        .saturating_add(RESERVE);
+    let on = if member.is_empty() {
+        String::new()
+    } else {
+        format!(" on {member}")
+    };
+    if needed > space.free {
+        return Err(format!(
+            "the pool {}{on} is too full: {} MiB are free, and {} MiB are needed",
+            space.pool,
+            space.free >> 20,
+            needed >> 20
+        ));
+    }
+    Ok(())
+}
+
+impl DataRecord {
+    /// Returns the id that all `volumes` must have. The data counts as new, and gets the id `fresh`, if a volume has
+    /// lost its id: it was deleted and created again.
+    pub fn data_id(&self, volumes: &[StoredVolume], fresh: &str) -> String {
+        let is_recreated = |volume: &StoredVolume| {
+            !volume.config.contains_key(DATA_ID) && self.identified.contains(&volume.name)
+        };
+        // A restore from a backup has given the id of that data only to the volumes in the backup.
+        let identified = volumes
+            .iter()
+            .filter_map(|volume| Some((counter(&volume.config), volume.config.get(DATA_ID)?)));
+        let id = identified
+            .max()
+            .filter(|_| !volumes.iter().any(is_recreated));
+        id.map_or(fresh, |(_, id)| id).to_owned()
+    }
+
+    /// Takes the freeze for `holder`. Returns false if another process has it, unless that is still at `expired`.
+    pub fn lock(
+        &mut self,
+        holder: &str,
+        mut workloads: Workloads,
+        expired: Option<&Freeze>,
+    ) -> bool {
+        match &self.freeze {
+            Some(other) if other.holder == holder || Some(other) == expired => {
+                for (app, names) in &other.workloads {
+                    workloads
+                        .entry(app.clone())
+                        .or_default()
+                        .extend(names.iter().cloned());
+                }
+            }
+            Some(_) => return false,
+            None => {}
+        }
+        self.freeze = Some(Freeze {
+            holder: holder.to_owned(),
+            counter: 0,
+            workloads,
+        });
+        true
+    }
+
+    /// Ends the freeze of `holder`. Returns false if another process has taken it, and so may have thawed too early.
+    pub fn unlock(&mut self, holder: &str) -> bool {
+        self.freeze
+            .take_if(|freeze| freeze.holder == holder)
+            .is_some()
+    }
+
+    pub fn record_freeze_time(&mut self, took: Duration, now: Moment) {
+        self.long_freeze = (took > MAX_FREEZE).then_some((now, took.as_secs()));
+    }
+
+    /// Returns why a scheduled snapshot is skipped.
+    pub fn check_schedule(&self, now: Moment) -> Result<(), String> {
+        match self.long_freeze {
+            Some((at, seconds)) if now.since(at) < LONG_FREEZE_PAUSE => Err(format!(
+                "the last snapshot has paused the workloads for {seconds} s, so the agent skips scheduled snapshots for a day. A ZFS or btrfs pool needs no such pause"
+            )),
+            _ => Ok(()),
+        }
+    }
+
+    /// Adds the snapshot of the apply `run`. The one before a failed upgrade stays until an upgrade succeeds.
+    pub fn add_upgrade(&mut self, point: Point, run: &str, fleet: &Fleet, unit: &Unit) {
+        let is_settled = unit.apps(fleet).iter().all(|app| {
+            fleet
+                .apps
+                .get(app)
+                .is_none_or(|record| record.progress() == Progress::Done)
+        });
+        if is_settled || self.before_upgrade.is_none() {
+            self.before_upgrade = Some(point.id.clone());
+        }
+        self.upgrade_run = Some(run.to_owned());
+        self.add_point(point, KEPT_UPGRADES);
+    }
+
+    /// Whether a snapshot of a live volume is ours, and no longer needed.
+    pub fn is_obsolete(&self, snapshot: &str) -> bool {
+        let points = self
+            .points
+            .iter()
+            .filter(|point| point.kind != PointKind::Copy || self.standby.is_some());
+        let mut needed = points
+            .flat_map(|point| &point.snapshot)
+            .chain(self.pending.values());
+        is_own(snapshot) && needed.all(|name| name != snapshot)
+    }
+}
+
+/// Whether an apply must take a snapshot before it publishes `spec`.
+pub fn is_upgrade(spec: &AppSpec, before: &AppRecord, fleet: &Fleet) -> bool {
+    let protection = if spec.stack.is_some() {
+        fleet.protection(&Unit::of(spec))
+    } else {
+        Some(&spec.protection)
+    };
+    protection.is_some_and(|protection| protection.snapshot_before_upgrade)
+        && !before.is_destroyed()
+        && before
+            .last_good()
+            .is_some_and(|old| old.unsized_hash() != spec.unsized_hash())
+}
+
+/// Refuses the image that a restore has left.
+pub fn check_image(spec: &AppSpec, fleet: &Fleet) -> Option<Issue> {
+    let refused = fleet
+        .data_of(&Unit::of(spec))?
+        .refused_images
+        .get(&spec.name)?;
+    let running = fleet
+        .apps
+        .get(&spec.name)
+        .and_then(AppRecord::spec)
+        .map(|spec| spec.image.reference.as_str());
+    (spec.image.digest.as_ref() == Some(refused)).then(|| {
+        Issue::new(
+            attribute("image"),
+            format!("A restore has taken app {} back from this image", spec.name),
+            format!(
+                "The image would change the restored data again. Declare {}, or run `homelabctl allow-image {}` to try the upgrade again.",
+                running.map_or("another image".to_owned(), |image| format!("the image {image:?}")),
+                spec.name
+            ),
+        )
+    })
+}
+
+/// Returns the sentence that tells how to undo what a failed upgrade has done to the data.
+pub fn way_back(spec: &AppSpec, fleet: &Fleet) -> Option<String> {
+    let unit = Unit::of(spec);
+    let id = fleet.data_of(&unit)?.before_upgrade.as_ref().filter(|_| {
+        fleet
+            .protection(&unit)
+            .is_some_and(|one| one.snapshot_before_upgrade)
+    })?;
+    Some(format!(
+        "If the upgrade has damaged the data, run `homelabctl restore {} {id}`.",
+        unit.argument()
+    ))
+}

@@ -1,0 +1,150 @@
+//! The declared protection of an app or a stack. No change of it starts a rollout.
+
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::app::spec::AppSpec;
+use crate::image::Image;
+use crate::moves::Unit;
+use crate::store::Fleet;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct Protection {
+    /// Whether an apply takes a snapshot of the volumes before it starts a new generation.
+    #[serde(skip_serializing_if = "core::ops::Not::not")]
+    pub snapshot_before_upgrade: bool,
+    /// The scheduled copy to a second member.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub standby: Option<Standby>,
+    /// The scheduled backup.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub backup: Option<Backup>,
+    /// The volumes that backups leave out, by their key in `volumes`.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub excluded: BTreeSet<String>,
+    /// Whether a failed member still has an outdated volume with the live name. Older releases can't read this field,
+    /// and so never start the app on that volume.
+    #[serde(skip_serializing_if = "core::ops::Not::not")]
+    pub has_stale_twin: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Standby {
+    /// The time between two copies.
+    pub every_seconds: u64,
+    /// The member that gets the copies. If absent, the agent chooses one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub member: Option<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Backup {
+    /// A remote repository of restic.
+    pub repository: String,
+    /// The time between two backups.
+    pub every_seconds: u64,
+    /// How many backups to keep, by the suffix of restic's `--keep-*` option.
+    pub keep: BTreeMap<String, u64>,
+    /// The image that has restic.
+    pub image: Image,
+    /// The value of `backup_secrets_wo_version`.
+    pub secrets_version: u64,
+}
+
+impl Standby {
+    pub fn every(&self) -> Duration {
+        Duration::from_secs(self.every_seconds)
+    }
+}
+
+impl Backup {
+    pub fn every(&self) -> Duration {
+        Duration::from_secs(self.every_seconds)
+    }
+}
+
+impl Protection {
+    pub fn is_default(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// Whether the declaration asks for snapshots, copies or backups.
+    pub fn is_active(&self) -> bool {
+        self.snapshot_before_upgrade || self.standby.is_some() || self.backup.is_some()
+    }
+
+    /// Takes the values that the user doesn't declare from `published`. So restic's image keeps its digest.
+    #[must_use]
+    pub fn with_resolved_of(mut self, published: &Self) -> Self {
+        self.has_stale_twin = published.has_stale_twin;
+        if let (Some(own), Some(theirs)) = (&mut self.backup, &published.backup)
+            && own.image.has_same_name(&theirs.image)
+        {
+            own.image.digest.clone_from(&theirs.image.digest);
+        }
+        self
+    }
+
+    /// Removes the values that the user doesn't declare.
+    pub(crate) fn clear_resolved(&mut self) {
+        self.has_stale_twin = false;
+        if let Some(backup) = &mut self.backup {
+            backup.image.digest = None;
+        }
+    }
+}
+
+impl Fleet {
+    /// Returns the protection of an app or a stack, unless that is destroyed or unreadable.
+    pub fn protection(&self, unit: &Unit) -> Option<&Protection> {
+        match unit {
+            Unit::App(name) => {
+                let record = self
+                    .apps
+                    .get(name)
+                    .filter(|record| !record.is_destroyed())?;
+                record
+                    .spec()
+                    .filter(|spec| spec.stack.is_none())
+                    .map(|spec| &spec.protection)
+            }
+            Unit::Stack(name) => self.stack(name)?.spec.as_ref().map(|spec| &spec.protection),
+        }
+    }
+
+    pub fn standby(&self, unit: &Unit) -> Option<&Standby> {
+        self.protection(unit)?.standby.as_ref()
+    }
+
+    pub fn backup(&self, unit: &Unit) -> Option<&Backup> {
+        self.protection(unit)?.backup.as_ref()
+    }
+
+    /// Returns the units that declare a protection, or still have a record of one.
+    pub fn protected_units(&self) -> BTreeSet<Unit> {
+        let apps = self.apps.iter().filter(|(_, record)| {
+            record
+                .spec()
+                .is_some_and(|spec| spec.protection.is_active())
+        });
+        let apps = apps.map(|(name, _)| Unit::App(name.clone()));
+        let stacks = self.stacks.keys().cloned().map(Unit::Stack);
+        let declared = apps
+            .chain(stacks)
+            .filter(|unit| self.protection(unit).is_some_and(Protection::is_active));
+        declared.chain(self.data.keys().cloned()).collect()
+    }
+
+    /// Returns the published specs of a unit's apps.
+    pub fn specs_of<'a>(&'a self, unit: &Unit) -> impl Iterator<Item = &'a AppSpec> + use<'a> {
+        unit.apps(self)
+            .into_iter()
+            .filter_map(|app| self.apps.get(&app)?.spec())
+    }
+}

@@ -1,0 +1,297 @@
+//! Decides the rounds of a standby copy.
+//!
+//! A refresh may destroy its target, so a round continues a set of copies only if that is known to be safe. Otherwise
+//! it begins a new set. The old set stays until the new one has two good snapshots.
+
+use serde::{Deserialize, Serialize};
+
+use super::{Activity, DataRecord, Point, PointKind, Standby};
+use crate::app::observation::{Member, MemberStatus};
+use crate::app::rollout::placement::supports_architecture;
+use crate::moves::{Site, Unit};
+use crate::volume_copy::{DATA_ID, DATA_OF, Role, Source, StoredVolume, VolumeCopy};
+
+/// Incus doesn't sync a copy to disk, so a power cut can damage the newest snapshot.
+const KEPT_COPIES: usize = 2;
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StandbyState {
+    pub copy: VolumeCopy,
+    /// Whether a refresh may be running. A refresh that hangs can resume minutes later.
+    pub is_refreshing: bool,
+}
+
+/// The names of the snapshots of a live volume and of its copy, oldest first.
+#[derive(Debug, Clone, Default)]
+pub struct SnapshotLists {
+    pub live: Vec<String>,
+    pub copy: Vec<String>,
+}
+
+impl SnapshotLists {
+    /// Returns the snapshots to delete on the copy. If the oldest snapshots differ, a refresh on ZFS deletes all.
+    pub fn only_on_copy(&self) -> impl Iterator<Item = &String> {
+        self.copy.iter().filter(|name| !self.live.contains(name))
+    }
+
+    fn begin_alike(&self) -> bool {
+        self.copy.iter().find(|name| self.live.contains(name)) == self.live.first()
+    }
+}
+
+/// Returns the member that gets the copies, or why there is none.
+pub fn target(
+    site: &Site,
+    unit: &Unit,
+    standby: &Standby,
+    record: &DataRecord,
+) -> Result<String, String> {
+    let home = site.home(unit);
+    let member = |name: &String| {
+        site.members
+            .iter()
+            .find(|member| member.name == *name && member.name != home)
+    };
+    let is_suitable = |one: &&Member| {
+        let source = site.members.iter().find(|member| member.name == home);
+        source.is_none_or(|source| supports_architecture(&one.architecture, &source.architecture))
+            && site.specs().all(|(spec, seen)| {
+                !seen.forbidden.contains(&one.name)
+                    && spec
+                        .group()
+                        .is_none_or(|group| one.groups.iter().any(|one| one == group))
+            })
+    };
+    let last = record.standby.as_ref().map(|state| &state.copy);
+    let chosen = match &standby.member {
+        Some(name) if *name != home => {
+            Some(member(name).ok_or_else(|| format!("the cluster has no member {name}"))?)
+        }
+        // The data has moved to the standby, so the two members swap roles.
+        Some(_) => last.and_then(|copy| member(&copy.to).or_else(|| member(&copy.from))),
+        None => last.and_then(|copy| member(&copy.to)).filter(is_suitable),
+    };
+    let load = |name: &String| {
+        site.fleet
+            .data
+            .values()
+            .filter_map(|(_, other)| other.standby.as_ref())
+            .filter(|state| state.copy.to == *name)
+            .count()
+    };
+    let others = site
+        .members
+        .iter()
+        .filter(|one| one.name != home && one.status == MemberStatus::Online)
+        .filter(is_suitable);
+    match chosen.or_else(|| others.min_by_key(|one| (!one.schedulable, load(&one.name), &one.name)))
+    {
+        None => Err("no second member is online that could run it".to_owned()),
+        Some(one) if one.status == MemberStatus::Offline => {
+            Err(format!("the standby {} is offline", one.name))
+        }
+        Some(one) if !is_suitable(&one) => Err(format!(
+            "the standby {} has another architecture, or is not in an allowed cluster group",
+            one.name
+        )),
+        Some(one) => Ok(one.name.clone()),
+    }
+}
+
+/// Returns why `volumes` can't be copied.
+pub fn check_volumes(site: &Site, unit: &Unit, volumes: &[StoredVolume]) -> Result<(), String> {
+    let home = site.home(unit);
+    let is_twice = |one: &&StoredVolume| {
+        volumes
+            .iter()
+            .filter(|other| other.name == one.name)
+            .count()
+            > 1
+    };
+    if let Some(one) = volumes.iter().find(is_twice) {
+        return Err(format!("there are several volumes {}", one.name));
+    }
+    match volumes.iter().find(|volume| volume.member != home) {
+        Some(one) => Err(format!(
+            "volume {} is not a local volume of {home}",
+            one.name
+        )),
+        None => Ok(()),
+    }
+}
+
+impl DataRecord {
+    /// Returns the set of copies that a round from `from` to `to` could continue, as far as the record knows.
+    pub fn current_copy(
+        &self,
+        from: &str,
+        to: &str,
+        volumes: &[StoredVolume],
+    ) -> Option<&VolumeCopy> {
+        let copy = &self.standby.as_ref()?.copy;
+        let names = copy
+            .volumes
+            .iter()
+            .map(|source| (&source.pool, &source.name));
+        (copy.from == from
+            && copy.to == to
+            && names.eq(volumes.iter().map(|one| (&one.pool, &one.name))))
+        .then_some(copy)
+    }
+
+    /// Records the start of a round, and returns its set. `point` is the round's snapshot. `lists` has an element for
+    /// each volume of the [`current_copy`](Self::current_copy), or is empty if there is none.
+    pub fn begin_round(
+        &mut self,
+        unit: &Unit,
+        point: &Point,
+        to: &str,
+        lists: &[SnapshotLists],
+    ) -> VolumeCopy {
+        let state = self.standby.take();
+        let set = state.as_ref().map(|state| state.copy.id.clone());
+        let has = |list: &[String], point: &Point| {
+            point
+                .snapshot
+                .as_ref()
+                .is_some_and(|name| list.contains(name))
+        };
+        // A refresh would bring a deleted snapshot back, and Incus lists it before its data arrives.
+        self.points.retain(|one| {
+            one.kind != PointKind::Copy
+                || one.set != set
+                || lists.iter().all(|list| has(&list.copy, one))
+        });
+        let base = self
+            .newest(PointKind::Copy)
+            .find(|one| one.set == set && Some(one.at) > self.switched_at);
+        let has_base = base.is_some_and(|base| lists.iter().all(|list| has(&list.live, base)));
+        let is_other_data = |old: &Point| {
+            data_id(&old.volumes)
+                .zip(data_id(&point.volumes))
+                .is_some_and(|(old, new)| old != new)
+        };
+        if base.is_some_and(|base| !has_base || is_other_data(base)) {
+            // The live volumes are new, or have lost their snapshots. The copies may be all that is left of the data.
+            let old = self
+                .points
+                .iter_mut()
+                .filter(|one| one.kind == PointKind::Copy && one.set == set);
+            old.for_each(|one| one.kind = PointKind::Rescue);
+        }
+        let is_safe = |state: &StandbyState| {
+            has_base
+                && !state.is_refreshing
+                && (state.copy.from == point.member
+                    && state.copy.to == to
+                    && lists.len() == point.volumes.len())
+                && lists.iter().all(SnapshotLists::begin_alike)
+                && self.newest(PointKind::Copy).any(|one| one.set == set)
+        };
+        let id = state
+            .filter(is_safe)
+            .map_or(point.id.clone(), |state| state.copy.id);
+        // The last set has never been complete, so it may go before the new one is.
+        self.incomplete_set = set.filter(|set| {
+            *set != id && self.points.iter().all(|one| one.set.as_ref() != Some(set))
+        });
+        let copy = VolumeCopy {
+            id,
+            owner: unit.key(),
+            from: point.member.clone(),
+            to: to.to_owned(),
+            volumes: point.volumes.clone(),
+            rounds: 0,
+        };
+        self.standby = Some(StandbyState {
+            copy: copy.clone(),
+            is_refreshing: true,
+        });
+        self.pending
+            .extend(point.snapshot.clone().map(|name| (PointKind::Copy, name)));
+        copy
+    }
+
+    pub fn is_last_good_copy(&self, snapshot: &str) -> bool {
+        self.newest(PointKind::Copy)
+            .next()
+            .is_some_and(|point| point.snapshot.as_deref() == Some(snapshot))
+    }
+
+    /// Records that all refreshes of the round with the snapshot `point` have ended. `took_ms` is `None` if one failed.
+    pub fn end_round(&mut self, point: &Point, took_ms: Option<u64>) {
+        let is_current = self.pending.get(&PointKind::Copy) == point.snapshot.as_ref();
+        let Some(state) = self.standby.as_mut().filter(|_| is_current) else {
+            return;
+        };
+        state.is_refreshing = false;
+        let good = Point {
+            member: state.copy.to.clone(),
+            set: Some(state.copy.id.clone()),
+            took_ms,
+            ..point.clone()
+        };
+        self.pending.remove(&PointKind::Copy);
+        if took_ms.is_some() {
+            self.failures.remove(&Activity::Copy);
+            self.add_point(good, KEPT_COPIES);
+        }
+    }
+
+    /// Returns the unit's copies that the next round doesn't use, each with whether it must become a rescue volume.
+    /// Omits those that still hold a good copy.
+    pub fn unused_copies<'a>(&self, unit: &Unit, site: &'a Site) -> Vec<(&'a StoredVolume, bool)> {
+        let own = site
+            .volumes
+            .iter()
+            .filter(|volume| volume.config.get(DATA_OF) == Some(&unit.key()));
+        let judge = |volume: &'a StoredVolume| {
+            let set = Role::Standby.set_of(volume)?;
+            let holds = |kind| {
+                self.newest(kind)
+                    .any(|point| point.set.as_deref() == Some(set))
+            };
+            let is_used = holds(PointKind::Copy)
+                || self
+                    .standby
+                    .as_ref()
+                    .is_some_and(|state| state.copy.id == set);
+            (!is_used && site.is_reachable(&volume.member))
+                .then(|| (volume, holds(PointKind::Rescue)))
+        };
+        // Without a good copy on record, the record may have been lost, and an unknown copy may be the only one.
+        let may_delete = self.newest(PointKind::Copy).next().is_some();
+        let is_known =
+            |volume: &StoredVolume| Role::Standby.set_of(volume) == self.incomplete_set.as_deref();
+        own.filter_map(judge)
+            .filter(|(volume, is_rescue)| *is_rescue || may_delete || is_known(volume))
+            .collect()
+    }
+}
+
+fn data_id(volumes: &[Source]) -> Option<&String> {
+    volumes.iter().find_map(|source| source.keys.get(DATA_ID))
+}
+
+/// Returns why the live volume `name` must not be created empty: a copy still has its data.
+pub fn check_no_copy(name: &str, volumes: &[StoredVolume]) -> Result<(), String> {
+    let is_copy = |one: &&StoredVolume| {
+        Role::Standby.set_of(one).is_some()
+            && one
+                .config
+                .get(crate::volume_copy::ORIGIN)
+                .is_some_and(|origin| origin == name)
+    };
+    match volumes.iter().find(is_copy) {
+        None => Ok(()),
+        Some(StoredVolume {
+            pool,
+            name: copy,
+            member,
+            ..
+        }) => Err(format!(
+            "volume {name} is gone, but {member} has a copy of it. `homelabctl restore` brings the data back. To start empty \
+             instead, run `incus storage volume delete {pool} {copy} --target {member}`"
+        )),
+    }
+}

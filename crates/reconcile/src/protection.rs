@@ -1,0 +1,51 @@
+//! Takes snapshots, and makes standby copies and backups. `domain::protection` makes the decisions, and `moves`
+//! executes restores and failovers.
+//!
+//! Each call may be interrupted at any request. The `DataRecord` tells the next call what is complete.
+
+pub(crate) mod autostart;
+pub mod backup;
+mod freeze;
+pub(crate) mod lifecycle;
+pub(crate) mod record;
+mod restic;
+pub mod restore;
+mod retire;
+mod snapshot;
+mod standby;
+
+use domain::moves::Unit;
+use domain::protection::Activity;
+use domain::protection::duty::Duty;
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+
+use crate::context::Context;
+use crate::error::Error;
+
+/// Does one duty of the agent. Records the failure of a copy, a backup or a failover for `homelabctl status`.
+pub fn run<'a>(
+    context: &'a Context,
+    unit: &'a Unit,
+    duty: &'a Duty,
+) -> BoxFuture<'a, Result<(), Error>> {
+    match duty {
+        Duty::FailOver => record::attempt(
+            context,
+            unit,
+            Activity::Failover,
+            restore::fail_over(context, unit).boxed(),
+        )
+        .boxed(),
+        Duty::Thaw(expired) => freeze::take_over(context, unit, expired).boxed(),
+        Duty::Retire => retire::run(context, unit).boxed(),
+        Duty::Copy => record::attempt(
+            context,
+            unit,
+            Activity::Copy,
+            standby::run(context, unit).boxed(),
+        )
+        .boxed(),
+        Duty::Backup => backup::run(context, unit).boxed(),
+    }
+}

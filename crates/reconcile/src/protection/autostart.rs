@@ -1,0 +1,42 @@
+//! Hands the autostart of workloads with a standby to the agent, and back to Incus.
+
+use domain::protection::autostart::Change;
+use domain::protection::duty;
+use incus::instance;
+
+use crate::context::Context;
+use crate::context::fence::Fence;
+use crate::error::Error;
+use crate::observe::snapshot;
+
+/// Makes all changes, and returns the last error.
+pub(crate) async fn set(context: &Context, changes: &[Change]) -> Result<(), Error> {
+    let (fence, mut result) = (Fence::new(context), Ok(()));
+    for Change {
+        workload,
+        description,
+        keys,
+    } in changes
+    {
+        result = fence
+            .send(instance::patch_config(
+                &context.cluster.project,
+                workload,
+                keys,
+                description,
+            ))
+            .await
+            .and(result);
+    }
+    result
+}
+
+/// Gives the autostart back to Incus, after the agent was destroyed.
+pub(crate) async fn restore(context: &Context) -> Result<(), Error> {
+    let snapshot = snapshot::read_basic(&context.cluster).await?;
+    set(
+        context,
+        &duty::autostart_changes(&snapshot.view(&context.cluster.project)),
+    )
+    .await
+}

@@ -1,0 +1,161 @@
+//! Freezes a unit's workloads for a snapshot. The freeze is recorded first, so that another process can end it.
+
+use core::time::Duration;
+
+use domain::moves::Unit;
+use domain::protection::snapshot::{FREEZE_HEARTBEAT, FREEZE_TIMEOUT, check_frozen};
+use domain::protection::{Freeze, Workloads};
+use futures_util::future::{BoxFuture, join_all};
+use incus::instance::{self, Action};
+use tokio::time::{Instant, sleep};
+
+use super::record;
+use crate::context::fence::Fence;
+use crate::context::retry::retry_transient;
+use crate::context::{Context, clock};
+use crate::error::Error;
+use crate::observe;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Runs `work` while `writers` are frozen. Fails if a workload may have written meanwhile.
+pub(super) async fn around(
+    context: &Context,
+    unit: &Unit,
+    holder: &str,
+    writers: &Workloads,
+    work: BoxFuture<'_, Result<(), Error>>,
+) -> Result<(), Error> {
+    let frozen = lock(context, unit, holder, writers).await?;
+    let began = Instant::now();
+    let paused = async {
+        set_all(context, writers, Action::Freeze).await?;
+        work.await?;
+        check_frozen(writers, &observe::list(&context.cluster).await?.instances)
+            .map_err(Error::refused)
+    };
+    let result = tokio::select! {
+        biased;
+        result = paused => result,
+        () = heartbeat(context, unit, holder) => unreachable!("the heartbeat never ends"),
+    };
+    let took = began.elapsed();
+    let thawed = retry_transient(|| set_all(context, &frozen, Action::Unfreeze)).await;
+    let Ok(()) = thawed else {
+        return result.and(thawed);
+    };
+    let was_held = record::update(context, unit, |record| {
+        record.record_freeze_time(took, clock::now());
+        record.unlock(holder)
+    });
+    match was_held.await? {
+        false if result.is_ok() => Err(Error::refused(
+            "another process has ended the freeze".to_owned(),
+        )),
+        _ => result,
+    }
+}
+
+/// Thaws the workloads of a freeze whose holder has ended.
+pub(super) async fn take_over(
+    context: &Context,
+    unit: &Unit,
+    expired: &Freeze,
+) -> Result<(), Error> {
+    let holder = &clock::writer();
+    if record::update(context, unit, |record| {
+        record.lock(holder, Workloads::new(), Some(expired))
+    })
+    .await?
+    {
+        set_all(context, &expired.workloads, Action::Unfreeze).await?;
+        record::update(context, unit, |record| record.unlock(holder)).await?;
+    }
+    Ok(())
+}
+
+/// Waits for the lock. Returns the workloads to thaw, which include those of a holder that has ended.
+async fn lock(
+    context: &Context,
+    unit: &Unit,
+    holder: &str,
+    writers: &Workloads,
+) -> Result<Workloads, Error> {
+    let (mut other, mut since) = (None, Instant::now());
+    loop {
+        let expired = other.as_ref().filter(|_| since.elapsed() >= FREEZE_TIMEOUT);
+        match record::update(context, unit, |record| {
+            (
+                record.lock(holder, writers.clone(), expired),
+                record.freeze.clone(),
+            )
+        })
+        .await?
+        {
+            (true, own) => return Ok(own.map(|freeze| freeze.workloads).unwrap_or_default()),
+            (false, seen) if seen != other => (other, since) = (seen, Instant::now()),
+            (false, _) => {}
+        }
+        context
+            .deadline
+            .wait_for(
+                unit.name(),
+                "waiting for another snapshot",
+                sleep(POLL_INTERVAL),
+            )
+            .await?;
+    }
+}
+
+async fn heartbeat(context: &Context, unit: &Unit, holder: &str) {
+    loop {
+        sleep(FREEZE_HEARTBEAT).await;
+        let count = record::update(context, unit, |record| {
+            record
+                .freeze
+                .iter_mut()
+                .filter(|freeze| freeze.holder == holder)
+                .for_each(|freeze| freeze.counter += 1)
+        });
+        // If the writes keep failing, another process thaws, and `unlock` shows that.
+        let _ = count.await;
+    }
+}
+
+/// Freezes or thaws workloads. Treats a workload that has stopped, or is in that state already, as success.
+async fn set_all(context: &Context, workloads: &Workloads, action: Action) -> Result<(), Error> {
+    let (fence, cluster) = (&Fence::new(context), &context.cluster);
+    let unwanted = if action == Action::Freeze {
+        "Running"
+    } else {
+        "Frozen"
+    };
+    let set = |name: String| async move {
+        let Err(error) = fence
+            .finish(instance::set_state(
+                &cluster.project,
+                &name,
+                action,
+                Duration::ZERO,
+                false,
+            ))
+            .await
+        else {
+            return Ok(());
+        };
+        match cluster
+            .client
+            .send(instance::state(&cluster.project, &name))
+            .await
+        {
+            Ok(state) if state.status != unwanted => Ok(()),
+            Err(gone) if gone.is_not_found() => Ok(()),
+            _ => Err(error),
+        }
+    };
+    let names: Vec<String> = workloads.values().flatten().cloned().collect();
+    join_all(names.into_iter().map(set))
+        .await
+        .into_iter()
+        .collect()
+}

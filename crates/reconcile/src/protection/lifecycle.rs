@@ -1,0 +1,218 @@
+//! What an apply and a destroy of an app or a stack do for its protection.
+
+use std::collections::BTreeSet;
+
+use domain::app::preflight::Facts;
+use domain::app::spec::secret::{SecretMap, Secrets};
+use domain::app::spec::{AppSpec, AppType, Replicas};
+use domain::moves::Unit;
+use domain::protection::backup::BackupSecrets;
+use domain::protection::{PointKind, Protection, advice, declared, standby};
+use domain::store::Fleet;
+use domain::value::issue::Issue;
+use domain::volume_copy::{ORIGIN, Role, StoredVolume};
+
+use super::record;
+use super::snapshot::{self, Subject, log_leftover};
+use crate::cluster::Cluster;
+use crate::context::Context;
+use crate::context::fence::Fence;
+use crate::context::retry::retry_transient;
+use crate::error::Error;
+use crate::observe::snapshot::Snapshot;
+use crate::store::{self, note};
+use crate::{image, moves, observe, volume_copy};
+
+/// Completes a declared protection for the next revision. Returns the reasons against it. Changes nothing.
+pub(crate) async fn prepare(
+    cluster: &Cluster,
+    unit: &Unit,
+    protection: &mut Protection,
+    secrets: &SecretMap,
+    (snapshot, facts): (&Snapshot, &Facts),
+) -> Result<Vec<Issue>, Error> {
+    let fleet = &snapshot.fleet;
+    if let Some(published) = fleet.protection(unit) {
+        *protection = protection.clone().with_resolved_of(published);
+    }
+    protection.has_stale_twin = fleet
+        .data_of(unit)
+        .is_some_and(|record| !record.stale.is_empty());
+    let members: BTreeSet<String> = snapshot
+        .listing
+        .members
+        .iter()
+        .map(|member| member.name.clone())
+        .collect();
+    let mut issues = advice::check(protection, &members, facts);
+    if secrets.is_empty() && new_secrets_version(fleet, unit, protection).is_some() {
+        issues.push(declared::missing_password());
+    }
+    if let Some(backup) = protection
+        .backup
+        .as_mut()
+        .filter(|backup| backup.image.digest.is_none() && issues.is_empty())
+    {
+        let restic = AppSpec::new(
+            unit.name(),
+            AppType::GenericExclusive,
+            Replicas::Count(1),
+            backup.image.clone(),
+        );
+        backup.image.digest = Some(retry_transient(|| image::resolve(cluster, &restic)).await?);
+    }
+    Ok(issues)
+}
+
+/// Returns the version under which the secrets must be stored, unless they are stored already.
+fn new_secrets_version(fleet: &Fleet, unit: &Unit, protection: &Protection) -> Option<u64> {
+    let stored = fleet
+        .backup_secrets
+        .get(unit)
+        .filter(|_| fleet.backup(unit).is_some())
+        .map(|secrets| secrets.version);
+    protection
+        .backup
+        .as_ref()
+        .map(|backup| backup.secrets_version)
+        .filter(|version| Some(*version) != stored)
+}
+
+/// Stores the secrets of the backup, before the revision that needs them. `fleet` is the state before.
+pub(crate) async fn before_publish(
+    cluster: &Cluster,
+    unit: &Unit,
+    protection: &Protection,
+    secrets: &SecretMap,
+    fleet: &Fleet,
+) -> Result<(), Error> {
+    let Some(version) = new_secrets_version(fleet, unit, protection) else {
+        return Ok(());
+    };
+    let secrets = BackupSecrets {
+        version,
+        values: Secrets {
+            shared: secrets.clone(),
+            ..Secrets::default()
+        },
+    };
+    retry_transient(|| note::write_backup_secrets(cluster, unit, &secrets)).await
+}
+
+/// Deletes the secrets of a removed backup, and the local snapshots of a removed standby. The next apply repeats a failure.
+pub(crate) async fn after_publish(
+    context: &Context,
+    unit: &Unit,
+    protection: &Protection,
+    fleet: &Fleet,
+) {
+    if protection.backup.is_none() && fleet.backup_secrets.contains_key(unit) {
+        log_leftover(
+            unit,
+            note::delete(&context.cluster, &BackupSecrets::profile_name(unit)).await,
+        );
+    }
+    if protection.standby.is_none()
+        && fleet
+            .data_of(unit)
+            .is_some_and(|record| record.standby.is_some())
+    {
+        let prune = async {
+            record::update(context, unit, |record| {
+                (
+                    record.standby.take(),
+                    record.pending.remove(&PointKind::Copy),
+                )
+            })
+            .await?;
+            snapshot::prune(
+                context,
+                unit,
+                &moves::site(&context.cluster, unit)
+                    .await?
+                    .data_volumes(unit),
+            )
+            .await
+        };
+        log_leftover(unit, Box::pin(prune).await);
+    }
+}
+
+/// Takes the snapshot before an upgrade. The apps of a stack share one for each apply.
+pub(crate) async fn snapshot_before_upgrade(context: &Context, unit: &Unit) -> Result<(), Error> {
+    let run = &context.cluster.run.id;
+    let subject = Subject::read(context, unit).await?;
+    if subject.volumes.is_empty() || subject.record.upgrade_run.as_ref() == Some(run) {
+        return Ok(());
+    }
+    let point = subject.point(unit, PointKind::Upgrade);
+    record::update(context, unit, |record| {
+        record.pending.extend(
+            point
+                .snapshot
+                .clone()
+                .map(|name| (PointKind::Upgrade, name)),
+        )
+    })
+    .await?;
+    let taken = subject.take(context, unit, &point).await;
+    record::update(context, unit, |record| match taken {
+        Ok(()) => record.add_upgrade(point.clone(), run, &subject.site.fleet, unit),
+        Err(_) => drop(record.pending.remove(&PointKind::Upgrade)),
+    })
+    .await?;
+    log_leftover(unit, snapshot::prune(context, unit, &subject.volumes).await);
+    taken.map_err(|error| {
+        Error::refused(format!(
+            "the snapshot of {unit} before the upgrade has failed, so nothing was changed: {}",
+            error.describe()
+        ))
+    })
+}
+
+/// Fails if a standby has the data of the live volume `name`, which is about to be created empty.
+pub(crate) async fn check_no_copy(cluster: &Cluster, name: &str) -> Result<(), Error> {
+    standby::check_no_copy(name, &volumes(cluster).await?).map_err(Error::refused)
+}
+
+async fn volumes(cluster: &Cluster) -> Result<Vec<StoredVolume>, Error> {
+    Ok(observe::stored::of_project(
+        &cluster.project,
+        &observe::custom_volumes(cluster).await?,
+    ))
+}
+
+/// Deletes the copies of the `deleted` live volumes. If the destroy has ended the whole unit, also deletes the secrets
+/// of its backup. Rescue volumes and backups stay.
+pub(crate) async fn after_destroy(
+    context: &Context,
+    unit: &Unit,
+    is_whole_unit: bool,
+    deleted: &[String],
+) -> Result<(), Error> {
+    let (cluster, fence) = (&context.cluster, &Fence::new(context));
+    let fleet = store::read_fleet(cluster).await?;
+    if is_whole_unit && fleet.backup_secrets.contains_key(unit) {
+        note::delete(cluster, &BackupSecrets::profile_name(unit)).await?;
+    }
+    if fleet.data_of(unit).is_none() {
+        return Ok(());
+    }
+    let mut has_data = deleted.is_empty();
+    for volume in &volumes(cluster).await? {
+        if Role::Standby.set_of(volume).is_some()
+            && volume.config.get(domain::volume_copy::DATA_OF) == Some(&unit.key())
+        {
+            let is_deleted = volume
+                .config
+                .get(ORIGIN)
+                .is_some_and(|origin| deleted.contains(origin));
+            // A copy on an offline member stays, and `status` names it.
+            has_data |= !is_deleted || volume_copy::delete(fence, volume).await.is_err();
+        }
+    }
+    if is_whole_unit {
+        record::update(context, unit, |record| record.after_destroy(has_data)).await?;
+    }
+    Ok(())
+}

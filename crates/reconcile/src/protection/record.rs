@@ -1,0 +1,85 @@
+//! Changes the `DataRecord` of a unit.
+
+use domain::moves::Unit;
+use domain::protection::{Activity, DataRecord};
+use domain::store::entry::Kind;
+use domain::store::history::EventKind;
+use futures_util::future::BoxFuture;
+
+use crate::context::retry::retry_transient;
+use crate::context::{Context, clock};
+use crate::error::Error;
+use crate::store::{self, history, task};
+
+/// Copies, backups, applies and people all write the record, each for a moment.
+const ATTEMPTS: usize = 10;
+
+/// Applies `change` to the latest record, and stores the result. `change` runs again if another process was faster.
+pub(crate) async fn update<T>(
+    context: &Context,
+    unit: &Unit,
+    change: impl Fn(&mut DataRecord) -> T,
+) -> Result<T, Error> {
+    let mut attempts = 1;
+    loop {
+        let fleet = retry_transient(|| store::read_fleet(&context.cluster)).await?;
+        // A record that this version can't read has a higher number than 1, so the write fails.
+        let (number, before) = fleet.data.get(unit).cloned().unwrap_or_default();
+        let mut record = before.clone();
+        let result = change(&mut record);
+        let mut latest = task::latest(Kind::Data, &unit.key(), Some(number));
+        let written = if record == before {
+            Ok(())
+        } else if record == DataRecord::default() {
+            task::end(context, &latest).await
+        } else {
+            task::write(context, &mut latest, DataRecord::KEY, &record).await
+        };
+        match written {
+            Err(error) if error.is_overtaken() && attempts < ATTEMPTS => attempts += 1,
+            written => return written.map(|()| result),
+        }
+    }
+}
+
+/// Runs `work`, and records whether it has failed. The history gets the first failure in a row, and its end.
+pub(super) async fn attempt(
+    context: &Context,
+    unit: &Unit,
+    activity: Activity,
+    work: BoxFuture<'_, Result<(), Error>>,
+) -> Result<(), Error> {
+    let fleet = retry_transient(|| store::read_fleet(&context.cluster)).await?;
+    let has_failed = fleet
+        .data_of(unit)
+        .is_some_and(|record| record.failures.contains_key(&activity));
+    let result = work.await;
+    let event = |kind, text| {
+        context.author().event(
+            kind,
+            unit.to_string(),
+            format!("the {} {text}", activity.as_str()),
+        )
+    };
+    let event = match &result {
+        Err(Error::Stopped { .. }) => None,
+        Err(error) => {
+            let text = error.describe();
+            update(context, unit, |record| {
+                record.record_failure(activity, &text, fleet.revision_of(unit), clock::now())
+            })
+            .await?;
+            (!has_failed).then(|| event(EventKind::Failure, "has failed").because(&text))
+        }
+        Ok(()) if has_failed => {
+            update(context, unit, |record| record.failures.remove(&activity)).await?;
+            Some(event(EventKind::Backup, "works again"))
+        }
+        Ok(()) => None,
+    };
+    // A failover writes its own events.
+    if let Some(event) = event.filter(|_| activity != Activity::Failover) {
+        history::add(&context.cluster, event).await;
+    }
+    result
+}

@@ -1,0 +1,74 @@
+//! Cleans up on a member that has returned after a failover: deletes the old workloads, and keeps their data.
+
+use core::time::Duration;
+
+use domain::app::observation::Power;
+use domain::moves::Unit;
+use domain::store::history::EventKind;
+
+use super::record;
+use crate::app::rollout::execute;
+use crate::context::Context;
+use crate::context::fence::Fence;
+use crate::error::Error;
+use crate::store::history;
+use crate::{moves, observe, volume_copy};
+
+pub(super) async fn run(context: &Context, unit: &Unit) -> Result<(), Error> {
+    let (cluster, fence) = (&context.cluster, &Fence::new(context));
+    let site = moves::site(cluster, unit).await?;
+    let returned = site
+        .fleet
+        .data_of(unit)
+        .map(|record| Vec::from_iter(record.returned(&site.members).cloned()));
+    for stale in returned.unwrap_or_default() {
+        let event = |kind, text: String| context.author().event(kind, unit.to_string(), text);
+        for instance in &observe::list(cluster).await?.instances {
+            if !stale
+                .workloads
+                .values()
+                .any(|names| names.contains(&instance.name))
+            {
+                continue;
+            }
+            if instance.power == Power::Running {
+                let text = format!(
+                    "its old workload {} was running on {} after the failover",
+                    instance.name, stale.member
+                );
+                history::add(
+                    cluster,
+                    event(EventKind::Failure, text)
+                        .because("what it has written is only in the rescue volume"),
+                )
+                .await;
+            }
+            execute::delete(fence, &instance.name, Duration::ZERO).await?;
+        }
+        // A delete whose answer was lost counts as done.
+        if observe::has_any(
+            cluster,
+            &Vec::from_iter(stale.workloads.values().flatten().cloned()),
+        )
+        .await?
+        {
+            return Err(Error::refused(format!(
+                "an old workload still exists on {}",
+                stale.member
+            )));
+        }
+        for rename in stale.renames(unit, &site) {
+            volume_copy::rename(fence, &rename).await?;
+            let text = format!(
+                "keeps its old data as {}/{} on {}",
+                rename.volume.pool, rename.name, stale.member
+            );
+            history::add(cluster, event(EventKind::Restore, text)).await;
+        }
+        record::update(context, unit, |record| {
+            record.stale.retain(|other| other.id != stale.id)
+        })
+        .await?;
+    }
+    Ok(())
+}

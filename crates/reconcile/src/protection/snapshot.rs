@@ -1,0 +1,192 @@
+//! Takes a snapshot of all volumes of a unit at one moment, and deletes the snapshots that are no longer needed.
+
+use std::hash::{BuildHasher as _, RandomState};
+
+use domain::moves::{Site, Unit};
+use domain::protection::{DataRecord, Point, PointKind, snapshot};
+use domain::volume_copy::{DATA_ID, StoredVolume};
+use futures_util::FutureExt as _;
+use futures_util::future::{join_all, try_join_all};
+use incus::storage::copy;
+use tokio::sync::OwnedMutexGuard;
+
+use super::{freeze, record};
+use crate::app::volume::configure;
+use crate::context::fence::Fence;
+use crate::context::{Context, clock};
+use crate::error::Error;
+use crate::volume_copy::{self, location, on};
+use crate::{moves, store};
+
+/// A unit's live volumes, each with the id of its data. A process holds this for one snapshot of a unit at a time.
+pub(super) struct Subject {
+    pub(super) site: Site,
+    pub(super) volumes: Vec<StoredVolume>,
+    pub(super) record: DataRecord,
+    pub(super) data_id: String,
+    turn: Option<OwnedMutexGuard<()>>,
+}
+
+impl Subject {
+    pub(super) async fn read(context: &Context, unit: &Unit) -> Result<Self, Error> {
+        let turn = context
+            .cluster
+            .reads
+            .stacks
+            .of(&format!("snapshot of {unit}"))
+            .lock_owned()
+            .await;
+        let site = moves::site(&context.cluster, unit).await?;
+        let (mut volumes, excluded) = (site.data_volumes(unit), site.excluded_volumes(unit));
+        let record = site.fleet.data_of(unit).cloned().unwrap_or_default();
+        let mut kept: Vec<&mut StoredVolume> = volumes
+            .iter_mut()
+            .filter(|volume| !excluded.contains(&volume.name))
+            .collect();
+        let fresh = format!("{:016x}", RandomState::new().hash_one(clock::writer()));
+        let data_id = record.data_id(
+            &Vec::from_iter(kept.iter().map(|volume| (**volume).clone())),
+            &fresh,
+        );
+        // A new volume gets its id last, so that an interruption leaves the sign that the data is new.
+        kept.sort_by_key(|volume| !volume.config.contains_key(DATA_ID));
+        for volume in kept
+            .iter_mut()
+            .filter(|volume| volume.config.get(DATA_ID) != Some(&data_id))
+        {
+            configure(
+                &Fence::new(context),
+                location(volume),
+                &[(DATA_ID.to_owned(), data_id.clone())].into(),
+            )
+            .await?;
+            volume.config.insert(DATA_ID.to_owned(), data_id.clone());
+        }
+        let names: Vec<String> = kept.iter().map(|volume| volume.name.clone()).collect();
+        if !names.iter().all(|name| record.identified.contains(name)) {
+            record::update(context, unit, |record| {
+                record.identified.extend(names.iter().cloned())
+            })
+            .await?;
+        }
+        Ok(Self {
+            site,
+            volumes,
+            record,
+            data_id,
+            turn: Some(turn),
+        })
+    }
+
+    pub(super) fn point(&self, unit: &Unit, kind: PointKind) -> Point {
+        snapshot::new_point(&self.site, unit, kind, &self.volumes, clock::unique())
+    }
+
+    /// Fails unless the pools on `member` have room for a snapshot, and for `copies` full copies of the data.
+    pub(super) async fn check_space(
+        &self,
+        context: &Context,
+        member: &str,
+        copies: u64,
+    ) -> Result<(), Error> {
+        let spaces = volume_copy::spaces(
+            &context.cluster,
+            &self.site,
+            &self.volumes,
+            member,
+            copies > 0,
+        )
+        .await;
+        spaces
+            .iter()
+            .try_for_each(|space| snapshot::check_space(space, member, copies))
+            .map_err(Error::refused)
+    }
+
+    /// Takes the snapshot of `point`. The record must list it as pending, or another process would delete it.
+    pub(super) async fn take(
+        &self,
+        context: &Context,
+        unit: &Unit,
+        point: &Point,
+    ) -> Result<(), Error> {
+        self.check_space(context, &point.member, 0).await?;
+        let (fence, name) = (
+            &Fence::new(context),
+            point.snapshot.as_deref().unwrap_or_default(),
+        );
+        let take_one = |index: usize| {
+            let volume = &self.volumes[index];
+            fence.finish(on(
+                copy::snapshot(&context.cluster.project, &volume.pool, &volume.name, name),
+                &volume.member,
+            ))
+        };
+        let take_all = async {
+            join_all((0..self.volumes.len()).map(take_one))
+                .await
+                .into_iter()
+                .try_for_each(|result| result.map(drop))
+        }
+        .boxed();
+        if snapshot::needs_freeze(&self.site, &self.volumes) {
+            freeze::around(
+                context,
+                unit,
+                name,
+                &snapshot::writers(&self.site),
+                take_all,
+            )
+            .await
+        } else {
+            take_all.await
+        }
+    }
+
+    /// Lets the next snapshot of the unit begin.
+    pub(super) fn release(&mut self) {
+        self.turn = None;
+    }
+}
+
+/// Deletes our snapshots of `volumes` that the record no longer needs. Leaves that to a running copy, which would fail
+/// without a snapshot that it has listed.
+pub(super) async fn prune(
+    context: &Context,
+    unit: &Unit,
+    volumes: &[StoredVolume],
+) -> Result<(), Error> {
+    let (cluster, fence) = (&context.cluster, &Fence::new(context));
+    // List the snapshots first. Each one is on record before it is taken.
+    let lists = try_join_all(
+        (0..volumes.len()).map(|index| volume_copy::snapshots(cluster, location(&volumes[index]))),
+    )
+    .await?;
+    let fleet = store::read_fleet(cluster).await?;
+    let Some(record) = fleet.data_of(unit).filter(|record| {
+        record
+            .standby
+            .as_ref()
+            .is_none_or(|state| !state.is_refreshing)
+    }) else {
+        return Ok(());
+    };
+    for (volume, names) in volumes.iter().zip(&lists) {
+        for name in names {
+            if record.is_obsolete(name) {
+                volume_copy::delete_snapshot(fence, location(volume), name).await?;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Logs the failure of a clean-up, which the next run repeats.
+pub(super) fn log_leftover(unit: &Unit, result: Result<(), Error>) {
+    if let Err(error) = result {
+        tracing::warn!(
+            "could not clean up the data of {unit}: {}",
+            error.describe()
+        );
+    }
+}

@@ -1,0 +1,202 @@
+//! Runs one round of a standby copy: takes a snapshot, refreshes the copies, and records the snapshot as good.
+
+use domain::moves::{Rename, Unit};
+use domain::protection::standby::{self, SnapshotLists};
+use domain::protection::{Point, PointKind};
+use domain::volume_copy::{ROLE, Role, VolumeCopy};
+use futures_util::future::{join_all, try_join_all};
+use tokio::time::Instant;
+
+use super::record;
+use super::snapshot::{self, Subject, log_leftover};
+use crate::app::volume::Location;
+use crate::cluster::Cluster;
+use crate::context::fence::Fence;
+use crate::context::{Context, clock};
+use crate::error::Error;
+use crate::{store, volume_copy};
+
+pub(super) async fn run(context: &Context, unit: &Unit) -> Result<(), Error> {
+    let began = Instant::now();
+    let mut subject = Subject::read(context, unit).await?;
+    let Subject {
+        site,
+        volumes,
+        record,
+        ..
+    } = &subject;
+    let Some(declared) = site.fleet.standby(unit) else {
+        return Ok(());
+    };
+    let checked = record
+        .check_schedule(clock::now())
+        .and_then(|()| standby::check_volumes(site, unit, volumes));
+    let to = checked
+        .and_then(|()| standby::target(site, unit, declared, record))
+        .map_err(Error::refused)?;
+    let point = subject.point(unit, PointKind::Copy);
+    let lists = match record.current_copy(&point.member, &to, volumes) {
+        Some(copy) => snapshot_lists(&context.cluster, copy).await?,
+        None => Vec::new(),
+    };
+    let copy = record::update(context, unit, |record| {
+        record.begin_round(unit, &point, &to, &lists)
+    })
+    .await?;
+    let prepared = prepare(context, unit, &subject, &point, &copy).await;
+    subject.release();
+    let result = match prepared {
+        Ok(()) => refresh(context, unit, &copy).await?,
+        failed => failed,
+    };
+    let took = result
+        .is_ok()
+        .then(|| u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX));
+    record::update(context, unit, |record| record.end_round(&point, took)).await?;
+    log_leftover(unit, clean_up(context, unit, &subject, &copy).await);
+    result
+}
+
+async fn prepare(
+    context: &Context,
+    unit: &Unit,
+    subject: &Subject,
+    point: &Point,
+    copy: &VolumeCopy,
+) -> Result<(), Error> {
+    let is_new = copy.id == point.id;
+    if is_new {
+        log_leftover(unit, drop_unused(context, unit, subject).await);
+    }
+    subject
+        .check_space(context, &copy.to, u64::from(is_new))
+        .await?;
+    subject.take(context, unit, point).await?;
+    match_snapshots(context, copy).await
+}
+
+/// Refreshes all copies. The outer error means that a refresh may still be running.
+async fn refresh(
+    context: &Context,
+    unit: &Unit,
+    copy: &VolumeCopy,
+) -> Result<Result<(), Error>, Error> {
+    let fence = &Fence::new(context);
+    let all = join_all(
+        (0..copy.volumes.len())
+            .map(|index| volume_copy::refresh(fence, copy, Role::Standby, index)),
+    );
+    let mut outcome = Ok(());
+    for result in context
+        .deadline
+        .wait_for(unit.name(), "being copied", all)
+        .await?
+    {
+        match result {
+            Err(Error::Incus(incus::Error::OperationFailed { .. })) => outcome = result,
+            result => result?,
+        }
+    }
+    Ok(outcome)
+}
+
+async fn clean_up(
+    context: &Context,
+    unit: &Unit,
+    subject: &Subject,
+    copy: &VolumeCopy,
+) -> Result<(), Error> {
+    snapshot::prune(context, unit, &subject.volumes).await?;
+    match_snapshots(context, copy).await?;
+    drop_unused(context, unit, subject).await
+}
+
+async fn snapshot_lists(cluster: &Cluster, copy: &VolumeCopy) -> Result<Vec<SnapshotLists>, Error> {
+    let read = |index: usize| async move {
+        let (source, name) = (&copy.volumes[index], &copy.name(Role::Standby, index));
+        let (live, copied) = tokio::join!(
+            volume_copy::snapshots(
+                cluster,
+                Location {
+                    pool: &source.pool,
+                    name: &source.name,
+                    member: Some(&copy.from)
+                }
+            ),
+            volume_copy::snapshots(
+                cluster,
+                Location {
+                    pool: &source.pool,
+                    name,
+                    member: Some(&copy.to)
+                }
+            )
+        );
+        let copied = match copied {
+            Err(Error::Incus(error)) if error.is_not_found() => Vec::new(),
+            copied => copied?,
+        };
+        Ok(SnapshotLists {
+            live: live?,
+            copy: copied,
+        })
+    };
+    try_join_all((0..copy.volumes.len()).map(read)).await
+}
+
+/// Deletes the snapshots of the copies that the live volumes no longer have.
+async fn match_snapshots(context: &Context, copy: &VolumeCopy) -> Result<(), Error> {
+    let lists = snapshot_lists(&context.cluster, copy).await?;
+    if lists
+        .iter()
+        .all(|list| list.only_on_copy().next().is_none())
+    {
+        return Ok(());
+    }
+    let fleet = store::read_fleet(&context.cluster).await?;
+    let record = Unit::parse(&copy.owner).and_then(|unit| fleet.data_of(&unit));
+    for (index, list) in lists.iter().enumerate() {
+        let name = &copy.name(Role::Standby, index);
+        for snapshot in list.only_on_copy() {
+            if record.is_none_or(|record| record.is_last_good_copy(snapshot)) {
+                return Err(Error::refused(format!(
+                    "volume {} has lost its snapshot {snapshot}",
+                    copy.volumes[index].name
+                )));
+            }
+            let at = Location {
+                pool: &copy.volumes[index].pool,
+                name,
+                member: Some(&copy.to),
+            };
+            volume_copy::delete_snapshot(&Fence::new(context), at, snapshot).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Deletes the sets of copies that hold no good snapshot, and renames those that have become rescue volumes.
+async fn drop_unused(context: &Context, unit: &Unit, subject: &Subject) -> Result<(), Error> {
+    let (fence, fleet) = (
+        &Fence::new(context),
+        store::read_fleet(&context.cluster).await?,
+    );
+    let unused = fleet
+        .data_of(unit)
+        .map(|record| record.unused_copies(unit, &subject.site))
+        .unwrap_or_default();
+    for (volume, is_rescue) in unused {
+        if is_rescue {
+            let (old, new) = (Role::Standby.as_str(), Role::Rescue.as_str());
+            let rename = Rename {
+                volume: volume.clone(),
+                keys: [(ROLE.to_owned(), new.to_owned())].into(),
+                name: volume.name.replacen(old, new, 1),
+            };
+            volume_copy::rename(fence, &rename).await?;
+        } else {
+            volume_copy::delete(fence, volume).await?;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,231 @@
+//! The attributes that protect data, which `homelab_app` and `homelab_stack` share, and their checks in a plan.
+
+use core::time::Duration;
+use std::collections::BTreeSet;
+use std::sync::{Mutex, PoisonError};
+
+use domain::app::spec::secret::{Secret, SecretMap};
+use domain::app::spec::{AppSpec, Volume};
+use domain::moves::Unit;
+use domain::protection::declared::{
+    DeclaredBackup, DeclaredProtection, DeclaredStandby, KEEP_RULES,
+};
+use domain::protection::{Protection, advice};
+use domain::value::given::Given;
+use reconcile::app::preflight;
+use tfplugin::{Attribute, Diagnostics, Type, Value, same_duration};
+use tokio::time::timeout;
+
+use crate::diagnose;
+use crate::given::{flag, given, text, validate_no_nulls, validate_whole, whole};
+use crate::session::Session;
+
+/// The attributes that the state keeps.
+pub(super) const STORED: [&str; 4] = [
+    "snapshot_before_upgrade",
+    "standby",
+    "backup",
+    "backup_secrets_wo_version",
+];
+/// After this time the checks are left to the apply.
+const TIME_LIMIT: Duration = Duration::from_secs(15);
+
+/// `subject` is "app" or "stack".
+pub(super) fn attributes(subject: &str) -> [Attribute; 5] {
+    let every = |what: &str| {
+        Attribute::string("every")
+            .required()
+            .same_meaning(same_duration)
+            .describe(format!("The time between two {what}; at least `1m`."))
+    };
+    let keep = KEEP_RULES.map(|rule| {
+        Attribute::number(rule)
+            .optional()
+            .validate(validate_whole)
+            .describe(format!("The value of restic's `--keep-{rule}`."))
+    });
+    [
+        Attribute::bool("snapshot_before_upgrade").optional().describe(format!(
+            "Whether an apply takes a snapshot of the {subject}'s volumes before it starts a new generation. The last three are \
+             kept. `homelabctl restore` brings back the data and the image."
+        )),
+        Attribute::single("standby", [
+            every("copies, and so what a failover can lose"),
+            Attribute::string("member").optional().describe("The member that gets the copies. If unset, the agent chooses one. After a failover or a move to this member, the old member gets them."),
+        ]).optional().describe(format!(
+            "Lets the agent copy the {subject}'s volumes to a second member. After `homelabctl fence-confirm`, the {subject} runs \
+             there from its copy. The agent, not Incus, then starts its workloads after a boot."
+        )),
+        Attribute::single("backup", [
+            Attribute::string("repository").required().describe("A remote repository of restic, such as `s3:https://s3.example.net/homelab`. The agent creates it if it is missing."),
+            every("backups"),
+            Attribute::single("keep", keep).optional().describe("How many backups to keep; 7 daily, 4 weekly and 6 monthly ones if unset."),
+            Attribute::single("image", [Attribute::string("reference").required().describe("A public OCI image with the programs `restic` (0.17 or later), `sleep` and `timeout`.")])
+                .optional().describe("The image that runs restic; `restic/restic:0.18.0` if unset."),
+        ]).optional().describe(format!("Lets the agent make encrypted, incremental backups of the {subject}'s volumes with restic. Needs `backup_secrets_wo`.")),
+        Attribute::map("backup_secrets_wo", Type::String).optional().write_only().validate(validate_no_nulls).describe(
+            "The environment of restic: `RESTIC_PASSWORD`, and the login for the repository, such as `AWS_ACCESS_KEY_ID`. A name that is an \
+             absolute path becomes a file, such as `/root/.ssh/id_ed25519`. The provider stores the values in the fleet project.",
+        ),
+        Attribute::number("backup_secrets_wo_version").optional().validate(validate_whole).describe("Raise this number whenever you change `backup_secrets_wo`. That starts no rollout."),
+    ]
+}
+
+/// The attribute `volumes.*.backup`.
+pub(super) fn volume_attribute() -> Attribute {
+    Attribute::bool("backup").optional().describe("Set `false` to leave the volume out of backups, for example a cache. Snapshots and standby copies still cover it.")
+}
+
+pub(super) fn declared(object: &Value) -> DeclaredProtection {
+    let keep = |keep: &Value| {
+        KEEP_RULES
+            .iter()
+            .map(|rule| ((*rule).to_owned(), whole(keep.attr(rule))))
+            .filter(|(_, count)| count.is_set())
+            .collect()
+    };
+    let volumes = object.attr("volumes").as_map().into_iter().flatten();
+    DeclaredProtection {
+        snapshot_before_upgrade: flag(object.attr("snapshot_before_upgrade")),
+        standby: given(object.attr("standby"), |standby| DeclaredStandby {
+            every: text(standby.attr("every")),
+            member: text(standby.attr("member")),
+        }),
+        backup: given(object.attr("backup"), |backup| DeclaredBackup {
+            repository: text(backup.attr("repository")),
+            every: text(backup.attr("every")),
+            keep: given(backup.attr("keep"), keep),
+            image: if backup.attr("image").is_unknown() {
+                Given::Unknown
+            } else {
+                text(backup.attr("image").attr("reference"))
+            },
+        }),
+        secrets: given(object.attr("backup_secrets_wo"), |map| {
+            map.as_map()
+                .into_iter()
+                .flatten()
+                .map(|(name, _)| name.clone())
+                .collect()
+        }),
+        secrets_version: whole(object.attr("backup_secrets_wo_version")),
+        volumes: volumes
+            .map(|(name, volume)| (name.clone(), flag(volume.attr("backup"))))
+            .filter(|(_, flag)| flag.is_set())
+            .collect(),
+    }
+}
+
+/// Returns the values of `backup_secrets_wo`. They must never reach the state or a log.
+pub(super) fn secrets(config: &Value) -> SecretMap {
+    let values = config
+        .attr("backup_secrets_wo")
+        .as_map()
+        .into_iter()
+        .flatten();
+    values
+        .filter_map(|(name, value)| Some((name.clone(), Secret::new(value.as_str()?))))
+        .collect()
+}
+
+/// The names of the `homelab_cluster_member` resources that this process has planned. They count as members.
+#[derive(Default)]
+pub(crate) struct PlannedMembers(Mutex<BTreeSet<String>>);
+
+impl PlannedMembers {
+    pub(super) fn add(&self, config: &Value) {
+        self.0
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .extend(config.attr("name").as_str().map(str::to_owned));
+    }
+}
+
+/// Checks a new or changed protection against the cluster. `pools` has the declared pool of each volume.
+pub(super) async fn check_plan(
+    session: &Session,
+    unit: &Unit,
+    protection: &Protection,
+    pools: Vec<Option<String>>,
+) -> Diagnostics {
+    let check = async {
+        let cluster = session
+            .cluster()
+            .ok()
+            .filter(|_| protection.is_active() && !session.first_plan.has_ended())?;
+        let (look, facts) = (
+            session.look(&cluster).await.ok()?,
+            preflight::known_facts(&cluster).await.ok()?,
+        );
+        let mut members = session
+            .planned_members
+            .0
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone();
+        members.extend(
+            look.listing
+                .members
+                .iter()
+                .map(|member| member.name.clone())
+                .chain(look.listing.standalone.clone()),
+        );
+        let mut diagnostics = diagnose::issues(&advice::check(protection, &members, &facts));
+        let pools = pools
+            .iter()
+            .map(|pool| pool.as_deref().unwrap_or(&facts.storage_pool));
+        diagnostics
+            .extend(advice::slow_pools(unit, protection, pools, &facts).map(diagnose::warning));
+        Some(diagnostics)
+    };
+    timeout(TIME_LIMIT, Box::pin(check))
+        .await
+        .ok()
+        .flatten()
+        .unwrap_or_default()
+}
+
+/// Like [`check_plan`], for an app. `before` is its prior spec. Warns only when the protection or the disks change.
+pub(super) async fn check_app_plan(
+    session: &Session,
+    spec: Option<&AppSpec>,
+    before: Option<AppSpec>,
+) -> Diagnostics {
+    let disks = |spec: &AppSpec| {
+        (
+            spec.protection.clone(),
+            spec.mounts.clone(),
+            spec.workload.devices.clone(),
+            spec.stack.clone(),
+        )
+    };
+    let Some(spec) = spec.filter(|spec| before.is_none_or(|before| disks(&before) != disks(spec)))
+    else {
+        return Diagnostics::new();
+    };
+    let unit = Unit::of(spec);
+    let protection = spec
+        .stack
+        .as_ref()
+        .map_or(Some(spec.protection.clone()), |stack| {
+            session.stacks.protection(stack)
+        })
+        .unwrap_or_default();
+    let pools = spec
+        .volumes
+        .values()
+        .map(|volume: &Volume| volume.pool.clone())
+        .collect();
+    // The stack's own plan has checked its standby and its backup.
+    let own = if spec.stack.is_some() {
+        Protection {
+            snapshot_before_upgrade: protection.is_active(),
+            ..Protection::default()
+        }
+    } else {
+        protection.clone()
+    };
+    let mut diagnostics = check_plan(session, &unit, &own, pools).await;
+    diagnostics.extend(advice::uncovered(spec, &protection).map(diagnose::warning));
+    diagnostics
+}

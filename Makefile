@@ -33,8 +33,8 @@ fuzz: ## Fuzz the decoders of the plugin protocol [FUZZ_INPUTS=10000000] [FUZZ_S
 # invariant. The first run compiles some crates again, with optimisation.
 SEEDS ?= 0..10000
 SIM_OPTIMISED = domain incus reconcile simulator serde_json
-sim: ## Run random rollouts, member changes and moves on the simulated Incus [SEEDS=0..10000]
-	@EXECUTOR_SEEDS=$(SEEDS) EXECUTOR_CUTS=1 MEMBERS_THOROUGH=1 MOVES_THOROUGH=1 nice cargo test \
+sim: ## Run random rollouts, member changes, moves and failovers on the simulated Incus [SEEDS=0..10000]
+	@EXECUTOR_SEEDS=$(SEEDS) EXECUTOR_CUTS=1 MEMBERS_THOROUGH=1 MOVES_THOROUGH=1 DATA_SEEDS=$(SEEDS) nice cargo test \
 		$(SIM_OPTIMISED:%=--config profile.dev.package.%.opt-level=3) \
 		--package simulator --test executor --test members --test agent --quiet
 

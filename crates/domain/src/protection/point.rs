@@ -132,6 +132,38 @@ impl Site {
         volumes
     }
 
+    /// Returns why a snapshot would be incomplete: a declared volume doesn't exist.
+    pub fn check_complete(&self, unit: &Unit) -> Result<(), String> {
+        let live = self.data_volumes(unit);
+        let of_apps = self.specs().flat_map(|(spec, _)| {
+            spec.volumes
+                .keys()
+                .map(|volume| spec.volume_name(&Place::FIRST, volume))
+        });
+        let shared = self
+            .stack(unit)
+            .into_iter()
+            .flat_map(|stack| stack.volumes.keys())
+            .map(|volume| crate::stack::volume_name(unit.name(), volume));
+        // An app that once had several replicas keeps the name with an ordinal.
+        let of_first = |name: &String| {
+            self.apps
+                .iter()
+                .flat_map(|(app, seen)| seen.volumes.iter().map(move |one| (app, one)))
+                .any(|(app, one)| {
+                    one.place == Place::FIRST
+                        && *name == crate::app::spec::volume_name(app, None, &one.volume)
+                })
+        };
+        match of_apps
+            .chain(shared)
+            .find(|name| live.iter().all(|volume| volume.name != *name) && !of_first(name))
+        {
+            Some(name) => Err(format!("volume {name} doesn't exist")),
+            None => Ok(()),
+        }
+    }
+
     /// Returns the member that has the unit's live data. Empty in a shared pool and on a standalone server.
     pub fn home(&self, unit: &Unit) -> String {
         let of_volumes = self

@@ -100,6 +100,8 @@ pub fn target(
 
 /// Returns why `volumes` can't be copied.
 pub fn check_volumes(site: &Site, unit: &Unit, volumes: &[StoredVolume]) -> Result<(), String> {
+    // Copies without a lost volume would displace the last one with its data.
+    site.check_complete(unit)?;
     let home = site.home(unit);
     let is_twice = |one: &&StoredVolume| {
         volumes

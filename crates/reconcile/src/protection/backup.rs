@@ -97,6 +97,7 @@ impl Job<'_> {
         let stored = restic.end(stored).await?;
 
         let mut subject = Subject::read(context, unit).await?;
+        subject.site.check_complete(unit).map_err(Error::refused)?;
         let excluded = subject.site.excluded_volumes(unit);
         subject
             .volumes

@@ -6,6 +6,8 @@ mod archive;
 #[path = "../executor/fixtures.rs"]
 mod fixtures;
 mod machines;
+#[path = "../executor/random.rs"]
+mod random;
 mod site;
 
 mod applies;
@@ -14,6 +16,7 @@ mod images;
 mod members;
 mod moves;
 mod people;
+mod protection;
 mod reads;
 mod reboots;
 mod recovery;

@@ -20,7 +20,7 @@ use reconcile::observe::snapshot;
 use reconcile::store::hold;
 use reconcile::store::{self, Fleet};
 use serde_json::{Value, json};
-use simulator::server::{Control, Fate, Options, Server};
+use simulator::server::{Control, Driver, Fate, Options, Server};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 use tracing_subscriber::fmt::format::Writer;
@@ -73,6 +73,10 @@ impl Site {
     }
 
     pub(crate) async fn bare(members: usize) -> Self {
+        Self::on_driver(members, Driver::Dir).await
+    }
+
+    pub(crate) async fn on_driver(members: usize, driver: Driver) -> Self {
         if std::env::var_os("AGENT_LOG").is_some() {
             let now: fn(&mut Writer<'_>) -> core::fmt::Result =
                 |writer| writer.write_str(&clock::rfc3339(clock::now()));
@@ -87,6 +91,7 @@ impl Site {
         let options = Options {
             members,
             latency: Duration::from_millis(20),
+            driver,
             shared_pool: Some("shared".to_owned()),
             ..Options::default()
         };

@@ -41,9 +41,10 @@ pub(super) async fn around(
     };
     let took = began.elapsed();
     let thawed = retry_transient(|| set_all(context, &frozen, Action::Unfreeze)).await;
-    let Ok(()) = thawed else {
+    // Keep the lock if a freeze may still arrive. The agent then thaws again.
+    if thawed.is_err() || result.as_ref().is_err_and(Error::is_unanswered) {
         return result.and(thawed);
-    };
+    }
     let was_held = record::update(context, unit, |record| {
         record.record_freeze_time(took, clock::now());
         record.unlock(holder)

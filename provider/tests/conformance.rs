@@ -20,7 +20,8 @@ fn conformance(folder: &tempfile::TempDir) -> Conformance {
     let endpoints = Value::List(vec![nobody.as_str().into()]);
     let run = Conformance::new(launch).configured(Value::object([("endpoints", endpoints)]));
     let run = run.hint("provider", "endpoints.*", [nobody.as_str(), other.as_str()]);
-    stack(app(member(seed(instance(network(run)), folder))))
+    let run = stack(app(member(seed(instance(network(run)), folder))));
+    protection(protection(run, "homelab_app", false), "homelab_stack", true)
 }
 
 fn network(run: Conformance) -> Conformance {
@@ -348,4 +349,26 @@ async fn exclusive_apps_with_volumes_keep_to_every_rule() {
     let report = run.await.expect("a running provider");
     let apps = report.tally("homelab_app").expect("apps");
     assert!(report.is_sound() && apps.updated > cases() / 16, "{report}");
+}
+
+/// Sets valid values for the attributes that protect data, or leaves them out.
+fn protection(run: Conformance, name: &str, is_allowed: bool) -> Conformance {
+    let run = run.hint(name, "backup_secrets_wo", [Value::Null]).hint(name, "backup_secrets_wo_version", [1_u64, 2]);
+    if !is_allowed {
+        let attributes = ["snapshot_before_upgrade", "standby", "backup"];
+        return attributes.into_iter().fold(run, |run, attribute| {
+            run.hint(name, attribute, [Value::Null])
+        });
+    }
+    run.hint(name, "standby.every", ["5m", "300s", "1h"])
+        .hint(name, "standby.member", ["m3"])
+        .hint(
+            name,
+            "backup.repository",
+            ["s3:https://s3.example.net/a", "b2:bucket"],
+        )
+        .hint(name, "backup.every", ["24h", "1440m", "1h"])
+        .hint(name, "backup.keep", [Value::Null])
+        .hint(name, "backup.image.reference", ["restic/restic:0.18.1"])
+        .always(name, ["backup_secrets_wo_version"])
 }

@@ -187,7 +187,8 @@ pub(super) fn no_failback(context: &Context) -> Result<()> {
         &db,
         &format!("restore db {} --yes", newest(&db, "rescue")?.id),
     )?;
-    expect_rows(&db, STANDBY, &confirmed)
+    // A restore runs the app on the member that has the data.
+    expect_rows(&db, HOME, &confirmed)
 }
 
 pub(super) fn created_again(context: &Context) -> Result<()> {
@@ -204,6 +205,17 @@ pub(super) fn created_again(context: &Context) -> Result<()> {
         expect_rows(&db, STANDBY, &rows)
     };
     create_again().context("while the old member is off")?;
+    // The third member gets a copy, although two members have a volume with the live name.
+
+    let third = db.site.lab.first().name().to_owned();
+    db.site.deploy(&hcl(
+        &db,
+        "17",
+        &format!("standby = {{ every = \"1m\", member = {third:?} }}"),
+    ))?;
+    db.site.until("the third member has a copy", || {
+        Ok(newest(&db, "copy")?.member.as_ref() == Some(&third))
+    })?;
     bring_back(&db, HOME)?;
     create_again().context("after the old member has returned")
 }

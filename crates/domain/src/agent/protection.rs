@@ -85,6 +85,15 @@ impl Agent {
                     is_due.then(|| task(Duty::Copy)),
                 ));
             }
+            // The end of an apply sends no event, and the first copy should not wait for the next resync.
+            if view
+                .fleet
+                .protection(&unit)
+                .is_some_and(|one| one.standby.is_some() || one.backup.is_some())
+                && duty::is_being_applied(view, &unit)
+            {
+                self.timers.wake_in(super::RETRY_INTERVAL);
+            }
             if let Some(backup) = view.fleet.backup(&unit) {
                 let due = duty::next_backup(view, &unit)
                     .filter(|at| self.timers.has_elapsed(at.since(view.now)));

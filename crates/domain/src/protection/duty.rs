@@ -67,6 +67,13 @@ fn is_quiet(view: &FleetView<'_>, unit: &Unit) -> bool {
         && progress.all(|one| matches!(one, Progress::Done | Progress::Failed(_)))
 }
 
+pub(crate) fn is_being_applied(view: &FleetView<'_>, unit: &Unit) -> bool {
+    unit.apps(view.fleet)
+        .iter()
+        .filter_map(|app| view.fleet.apps.get(app))
+        .any(|record| matches!(record.progress(), Progress::WithApply(_)))
+}
+
 /// Returns the changes of the autostart for all apps.
 pub fn autostart_changes(view: &FleetView<'_>) -> Vec<autostart::Change> {
     let apps = view

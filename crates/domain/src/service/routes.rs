@@ -217,7 +217,7 @@ fn is_reachable(observation: &Observation, ForwardKey { member, .. }: &ForwardKe
 
 /// Returns the changes that remove a destroyed app's ports from all forwards. Skips members that may be unreachable,
 /// as long as the app still has workloads.
-pub(crate) fn removals(observation: &Observation) -> Vec<Route> {
+pub fn removals(observation: &Observation) -> Vec<Route> {
     let shares = observation
         .service_state
         .iter()

@@ -49,12 +49,12 @@ pub(super) async fn around(
         record.record_freeze_time(took, clock::now());
         record.unlock(holder)
     });
-    match was_held.await? {
-        false if result.is_ok() => Err(Error::refused(
+    if !was_held.await? && result.is_ok() {
+        return Err(Error::refused(
             "another process has ended the freeze".to_owned(),
-        )),
-        _ => result,
+        ));
     }
+    result
 }
 
 /// Thaws the workloads of a freeze whose holder has ended.

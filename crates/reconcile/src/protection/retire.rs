@@ -2,8 +2,10 @@
 
 use core::time::Duration;
 
-use domain::app::observation::Power;
+use domain::app::observation::{Observation, Power};
 use domain::moves::Unit;
+use domain::service::routes;
+use domain::store::Progress;
 use domain::store::history::EventKind;
 
 use super::record;
@@ -12,7 +14,7 @@ use crate::context::Context;
 use crate::context::fence::Fence;
 use crate::error::Error;
 use crate::store::history;
-use crate::{moves, observe, volume_copy};
+use crate::{moves, observe, service, volume_copy};
 
 pub(super) async fn run(context: &Context, unit: &Unit) -> Result<(), Error> {
     let (cluster, fence) = (&context.cluster, &Fence::new(context));
@@ -57,6 +59,11 @@ pub(super) async fn run(context: &Context, unit: &Unit) -> Result<(), Error> {
                 stale.member
             )));
         }
+        for app in stale.workloads.keys() {
+            if site.fleet.app(app).progress() == Progress::Gone {
+                delete_service(fence, app).await?;
+            }
+        }
         for rename in stale.renames(unit, &site) {
             volume_copy::rename(fence, &rename).await?;
             let text = format!(
@@ -70,5 +77,18 @@ pub(super) async fn run(context: &Context, unit: &Unit) -> Result<(), Error> {
         })
         .await?;
     }
+    Ok(())
+}
+
+/// Deletes the forwards and the bridge of an app that was destroyed while the member was off.
+async fn delete_service(fence: &Fence<'_>, app: &str) -> Result<(), Error> {
+    let cluster = fence.cluster();
+    let network = service::network(cluster, &*observe::list(cluster).await?).await?;
+    let seen = Observation {
+        service_state: Some(service::of_app(network, &cluster.project, app)),
+        ..Observation::default()
+    };
+    service::forward(fence, app, &routes::removals(&seen)).await?;
+    service::bridge::delete(cluster, app).await;
     Ok(())
 }

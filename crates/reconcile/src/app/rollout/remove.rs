@@ -1,6 +1,7 @@
 //! Removes a destroyed app: runs passes until the app's workloads are gone, and then deletes the app's records.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use domain::app::observation::{Observation, ObservedVolume};
 use domain::app::rollout::grace::Kill;
@@ -105,7 +106,17 @@ impl Removal {
         let listing = observe::list(cluster).await?;
         let mut observation = listing.of_app(app, work);
         if service::concerns(rollout.spec, work) {
-            let network = service::network(cluster, &listing).await?;
+            let mut network = service::network(cluster, &listing).await?;
+            // The agent deletes the forwards that a failover has left, once that member returns.
+            for left in listing
+                .instances
+                .iter()
+                .filter(|one| one.config.is_none() && work.abandoned.contains(&one.name))
+            {
+                Arc::make_mut(&mut network)
+                    .forwards
+                    .retain(|listen, _| listen.member != left.member);
+            }
             observation.service_state = Some(service::of_app(network, &cluster.project, app));
         }
         observation.pending = removal::pending(&observation, busy);

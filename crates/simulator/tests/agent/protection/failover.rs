@@ -211,3 +211,33 @@ async fn what_if_names_the_age_of_the_copy_or_why_there_is_no_failover() {
         fate().await
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_forward_of_an_app_that_was_destroyed_after_a_failover_goes_when_the_member_returns() {
+    let site = Site::with(&[]).await;
+    let mut declared = protected("v1");
+    declared.workload.devices = app("db", GenericExclusive, "v1").workload.devices;
+    declared.service = Some(domain::service::Service {
+        ports: vec!["53/udp".parse().expect("a port")],
+        drain: seconds(1),
+        address: None,
+    });
+    site.apply(&declared).await.expect("an app");
+    sleep(seconds(10)).await;
+    assert_eq!(
+        site.points(&db(), PointKind::Copy).await.len(),
+        1,
+        "the first copy begins at once"
+    );
+    site.control.power_off("m1");
+    site.fence("m1").await;
+    sleep(seconds(30)).await;
+    site.destroy("db").await.expect("a destroy");
+    assert_eq!(site.control.forwards().as_array().map(Vec::len), Some(1));
+    site.control.bring_back("m1");
+    sleep(seconds(60)).await;
+    assert_eq!(
+        (site.control.forwards(), site.describe("db")),
+        (json!([]), Vec::new())
+    );
+}

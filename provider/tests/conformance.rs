@@ -353,7 +353,11 @@ async fn exclusive_apps_with_volumes_keep_to_every_rule() {
 
 /// Sets valid values for the attributes that protect data, or leaves them out.
 fn protection(run: Conformance, name: &str, is_allowed: bool) -> Conformance {
-    let run = run.hint(name, "backup_secrets_wo", [Value::Null]).hint(name, "backup_secrets_wo_version", [1_u64, 2]);
+    let run = run.hint(name, "backup_secrets_wo", [Value::Null]).hint(
+        name,
+        "backup_secrets_wo_version",
+        [1_u64, 2],
+    );
     if !is_allowed {
         let attributes = ["snapshot_before_upgrade", "standby", "backup"];
         return attributes.into_iter().fold(run, |run, attribute| {

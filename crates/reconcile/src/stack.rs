@@ -169,9 +169,10 @@ async fn prepare(
         .fleet
         .stack(name)
         .and_then(|entry| entry.spec.as_ref());
-    let declared = &published.map_or(declared.clone(), |published| {
-        declared.clone().with_member_of(published)
-    });
+    let declared = &published.map_or_else(
+        || declared.clone().with_member_of_data(&snapshot.fleet),
+        |published| declared.clone().with_member_of(published),
+    );
     let observed = snapshot.stack(name);
     let mut members = snapshot.listing.of_app(name, &RolloutRecord::default());
     facts.forbid_members(&mut members);

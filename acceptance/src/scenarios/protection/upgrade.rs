@@ -15,6 +15,12 @@ pub(super) fn and_power_cut(context: &Context) -> Result<()> {
     let db = site::up(context, "data", "btrfs")?;
     let s3 = db.site.lab.s3(&context.file("data.s3"))?;
     db.create(&hcl(&db, "17.5", SNAPSHOTS))?;
+    let unknown = "standby = { every = \"5m\", member = \"m9\" }";
+    db.site
+        .declare(&hcl(&db, "17.5", unknown))?
+        .plan()?
+        .failed()?
+        .says("The member m9 does not exist")?;
     restore_and_undo(&db)?;
 
     let settings = SNAPSHOTS.to_owned() + &backup("24h", PASSWORD, 1);

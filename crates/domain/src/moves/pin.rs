@@ -5,6 +5,7 @@
 use super::Unit;
 use crate::app::spec::AppSpec;
 use crate::stack::StackSpec;
+use crate::store::Fleet;
 use crate::value::issue::{Issue, attribute};
 
 /// Returns the published `member` and `moved_from` after a move to `to`.
@@ -15,7 +16,22 @@ fn moved(declared: Option<String>, to: &str) -> (Option<String>, Option<String>)
     )
 }
 
+/// Returns the member of a unit that is created again, if a failover has taken its data away from the `declared` one.
+fn after_failover<'a>(fleet: &'a Fleet, unit: &Unit, declared: Option<&str>) -> Option<&'a str> {
+    let (former, home) = fleet.data_of(unit)?.relocated.as_ref()?;
+    former.contains(declared?).then_some(home)
+}
+
 impl AppSpec {
+    /// Returns the spec of a create, on the member to which a failover has taken the app's data.
+    #[must_use]
+    pub fn with_member_of_data(self, fleet: &Fleet) -> Self {
+        match after_failover(fleet, &Unit::of(&self), self.member()) {
+            Some(home) => self.moved_to(home),
+            None => self,
+        }
+    }
+
     pub fn allows_stop(&self) -> bool {
         self.placement
             .as_ref()
@@ -49,6 +65,19 @@ impl AppSpec {
 }
 
 impl StackSpec {
+    /// Like [`AppSpec::with_member_of_data`].
+    #[must_use]
+    pub fn with_member_of_data(self, fleet: &Fleet) -> Self {
+        match after_failover(
+            fleet,
+            &Unit::Stack(self.name.clone()),
+            self.member.as_deref(),
+        ) {
+            Some(home) => self.moved_to(home, true),
+            None => self,
+        }
+    }
+
     /// Returns the spec after a move. `is_declared` says whether the user, and not the provider, chose the member.
     pub(super) fn moved_to(mut self, to: &str, is_declared: bool) -> Self {
         let declared = self.moved_from.take().or(self.member.take());

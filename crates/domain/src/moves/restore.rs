@@ -236,6 +236,11 @@ impl DataRecord {
                 workloads,
             });
         }
+        if moving.copy.from != moving.copy.to {
+            let (former, home) = self.relocated.get_or_insert_default();
+            former.insert(moving.copy.from.clone());
+            home.clone_from(&moving.copy.to);
+        }
         for (app, image) in &restore.images {
             // A restore that returns to a refused image undoes an earlier restore.
             if self

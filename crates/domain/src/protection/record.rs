@@ -43,6 +43,8 @@ pub struct DataRecord {
     pub switched_at: Option<Moment>,
     /// The id of that restore or failover.
     pub switched_to: Option<String>,
+    /// The members that restores and failovers have taken the data from, and the member that the last one has taken it to.
+    pub relocated: Option<(BTreeSet<String>, String)>,
     pub backup: BackupState,
     pub failures: BTreeMap<Activity, Failure>,
     pub stale: Vec<Stale>,

@@ -154,6 +154,8 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
     if let Some(published) = before.last_good().filter(|_| !wanted.is_new) {
         spec = spec.with_member_of(published);
     }
+    if wanted.is_new || before.is_destroyed() { spec = spec.with_member_of_data(fleet);
+    }
     if let Some(published) = live_spec(fleet, &spec.name) {
         spec = spec.with_bridge_of(published);
     }

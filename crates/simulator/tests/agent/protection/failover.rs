@@ -12,7 +12,7 @@ use tokio::time::sleep;
 
 use super::{db, protected, standby, with_copy};
 use crate::fixtures::stacks::{app, apply_protected_stack};
-use crate::site::{Site, seconds, spec};
+use crate::site::{Site, seconds};
 
 /// Record 1 is in the copy, and record 2 only on m1.
 async fn failed_over() -> Site {
@@ -68,7 +68,12 @@ async fn an_app_that_is_created_again_after_a_failover_takes_the_newest_volume()
     let site = failed_over().await;
     site.write(3);
     site.destroy("db").await.expect("a destroy");
-    site.apply(&spec("db", "v1")).await.expect("an app");
+    site.apply(&AppSpec {
+        protection: Default::default(),
+        ..protected("v1")
+    })
+    .await
+    .expect("an app");
     assert!(
         site.fleet()
             .await

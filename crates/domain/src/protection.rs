@@ -18,6 +18,7 @@ mod spec;
 pub mod standby;
 #[cfg(test)]
 mod tests;
+pub mod upgrade;
 
 pub use point::{Images, Point, PointKind};
 pub use record::{Activity, DataRecord, Failure, Freeze, Stale, Workloads};

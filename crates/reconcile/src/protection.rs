@@ -46,6 +46,6 @@ pub fn run<'a>(
             standby::run(context, unit).boxed(),
         )
         .boxed(),
-        Duty::Backup => backup::run(context, unit).boxed(),
+        Duty::Backup => backup::job::run(context, unit).boxed(),
     }
 }

@@ -164,6 +164,9 @@ impl DataRecord {
             revision,
         };
         self.failures.insert(activity, failure);
+        // A round that has failed no longer keeps others from deleting snapshots.
+        self.pending
+            .retain(|kind, _| activity != Activity::Copy || *kind != PointKind::Copy);
     }
 }
 

@@ -14,7 +14,7 @@ use domain::app::spec::secret::{self, PreviousRevision, ResolvedSecrets, Secrets
 use domain::app::spec::{AppSpec, AppType, agent, file};
 use domain::image::ImageConfig;
 use domain::moves::Unit;
-use domain::protection::snapshot;
+use domain::protection::upgrade;
 use domain::store::entry::{self, Entry, Executor, Kind, ResumeInfo};
 use futures_util::future::BoxFuture;
 use futures_util::future::try_join;
@@ -59,7 +59,7 @@ pub(super) async fn publish(
 ) -> Result<(Arc<Fleet>, Published), Error> {
     let deadline = &context.deadline;
     let prepared = prepare_and_move(context, wanted).await?;
-    if snapshot::is_upgrade(&prepared.spec, &prepared.before, &prepared.fleet) && !wanted.is_new {
+    if upgrade::is_upgrade(&prepared.spec, &prepared.before, &prepared.fleet) && !wanted.is_new {
         Box::pin(lifecycle::snapshot_before_upgrade(
             context,
             &Unit::of(&prepared.spec),
@@ -154,7 +154,8 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
     if let Some(published) = before.last_good().filter(|_| !wanted.is_new) {
         spec = spec.with_member_of(published);
     }
-    if wanted.is_new || before.is_destroyed() { spec = spec.with_member_of_data(fleet);
+    if wanted.is_new || before.is_destroyed() {
+        spec = spec.with_member_of_data(fleet);
     }
     if let Some(published) = live_spec(fleet, &spec.name) {
         spec = spec.with_bridge_of(published);
@@ -192,7 +193,7 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
         &spec,
         resolved.secrets().unwrap_or(&Secrets::default()),
     ));
-    issues.extend(snapshot::check_image(&spec, fleet));
+    issues.extend(upgrade::check_image(&spec, fleet));
     let mut relocations = Relocations::new();
     if !wanted.is_new && issues.is_empty() {
         (relocations, issues) = Box::pin(moves::relocations(cluster, &spec, fleet)).await?;

@@ -163,12 +163,10 @@ pub(super) async fn prune(
     )
     .await?;
     let fleet = store::read_fleet(cluster).await?;
-    let Some(record) = fleet.data_of(unit).filter(|record| {
-        record
-            .standby
-            .as_ref()
-            .is_none_or(|state| !state.is_refreshing)
-    }) else {
+    let Some(record) = fleet
+        .data_of(unit)
+        .filter(|record| !record.pending.contains_key(&PointKind::Copy))
+    else {
         return Ok(());
     };
     for (volume, names) in volumes.iter().zip(&lists) {

@@ -119,10 +119,7 @@ async fn way_back(cluster: &Cluster, failed: &ApplyError) -> Option<String> {
         .spec
         .as_ref()
         .filter(|spec| has_failed && (spec.stack.is_some() || spec.protection.is_active()))?;
-    domain::protection::snapshot::way_back(
-        spec,
-        &*reconcile::store::read_fleet(cluster).await.ok()?,
-    )
+    domain::protection::upgrade::way_back(spec, &*reconcile::store::read_fleet(cluster).await.ok()?)
 }
 
 pub(super) async fn delete(

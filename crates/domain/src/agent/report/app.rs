@@ -12,6 +12,7 @@ use crate::app::rollout::phase::{self, Phase};
 use crate::app::rollout::placement;
 use crate::app::rollout::slot::{self, Slot};
 use crate::app::spec::AppSpec;
+use crate::protection::upgrade;
 use crate::recovery;
 use crate::store::hold::Hold;
 use crate::store::rollout_record::StopCause;
@@ -187,11 +188,12 @@ impl App<'_> {
                 next_attempt: retry_at(fleet, self.record).filter(|_| self.is_repaired_by_agent),
                 ..Finding::new(
                     format!("The rollout of app {name} has failed"),
-                    ["Correct the declaration and run `tofu apply`.".to_owned()]
-                        .into_iter()
-                        .chain(crate::protection::snapshot::way_back(self.spec, fleet))
-                        .collect::<Vec<_>>()
-                        .join(" "),
+                    match upgrade::way_back(self.spec, fleet) {
+                        Some(way_back) => {
+                            format!("Correct the declaration and run `tofu apply`. {way_back}")
+                        }
+                        None => "Correct the declaration and run `tofu apply`.".to_owned(),
+                    },
                 )
                 .since(failed_attempt.at)
             },

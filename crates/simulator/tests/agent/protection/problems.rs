@@ -91,3 +91,34 @@ async fn an_apply_refuses_a_standby_without_a_second_member() {
         "{error}"
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn old_snapshots_are_deleted_while_a_standby_that_died_during_a_copy_stays_off() {
+    let site = with_copy(Driver::Btrfs).await;
+    while site
+        .fleet()
+        .await
+        .data_of(&db())
+        .is_none_or(|record| record.pending.is_empty())
+    {
+        sleep(seconds(1) / 5).await;
+    }
+    site.control.power_off("m2");
+    sleep(seconds(120)).await;
+    for image in ["v2", "v3", "v1", "v2", "v3"] {
+        site.apply(&protected(image)).await.expect("an upgrade");
+    }
+    let live = site
+        .control
+        .stored_volumes()
+        .into_iter()
+        .find(|one| one.name == "db-data")
+        .expect("a volume");
+    assert_eq!(
+        live.snapshots
+            .iter()
+            .filter(|one| one.name.contains("upgrade"))
+            .count(),
+        3
+    );
+}

@@ -64,6 +64,7 @@ impl Agent {
                         snapshot::FREEZE_TIMEOUT,
                     )
                 });
+            let expired = expired.or_else(|| record?.late_freeze(view).cloned());
             jobs.push((
                 JobKey::Thaw(unit.clone()),
                 String::new(),

@@ -28,6 +28,8 @@ pub struct DataRecord {
     /// The snapshots that are being taken, copied or cloned.
     pub pending: BTreeMap<PointKind, String>,
     pub freeze: Option<Freeze>,
+    /// The last freeze that another process has had to end, and when. Its requests may still arrive.
+    pub abandoned_freeze: Option<(Freeze, Moment)>,
     /// When the last freeze has ended, and its length in seconds, if it was too long.
     pub long_freeze: Option<(Moment, u64)>,
     /// The names of the volumes that have been given a data id.

@@ -1,8 +1,10 @@
 //! Decides how a snapshot of all volumes of a unit is taken, and which snapshots stay.
 
 use core::time::Duration;
+use std::collections::BTreeSet;
 
 use super::{DataRecord, Freeze, Point, PointKind, Workloads};
+use crate::agent::FleetView;
 use crate::app::observation::{ListedInstance, Observation, Power, Status};
 use crate::app::spec::key;
 use crate::moves::{PoolSpace, Site, Unit};
@@ -13,6 +15,8 @@ use crate::volume_copy::{DATA_ID, Source, StoredVolume, counter, is_copy_on_writ
 pub const FREEZE_HEARTBEAT: Duration = Duration::from_secs(5);
 /// After this time without a heartbeat, another process thaws the workloads.
 pub const FREEZE_TIMEOUT: Duration = Duration::from_secs(20);
+/// How long a request to freeze may be under way to a member that is cut off.
+const MAX_REQUEST_DELAY: Duration = Duration::from_secs(20 * 60);
 const MAX_FREEZE: Duration = Duration::from_secs(30);
 /// How long scheduled snapshots pause after a longer freeze.
 const LONG_FREEZE_PAUSE: Duration = Duration::from_secs(24 * 60 * 60);
@@ -151,9 +155,13 @@ impl DataRecord {
         holder: &str,
         mut workloads: Workloads,
         expired: Option<&Freeze>,
+        now: Moment,
     ) -> bool {
         match &self.freeze {
             Some(other) if other.holder == holder || Some(other) == expired => {
+                if other.holder != holder {
+                    self.abandoned_freeze = Some((other.clone(), now));
+                }
                 for (app, names) in &other.workloads {
                     workloads
                         .entry(app.clone())
@@ -170,6 +178,24 @@ impl DataRecord {
             workloads,
         });
         true
+    }
+
+    /// Returns the abandoned freeze, if one of its requests has arrived after the thaw.
+    pub fn late_freeze(&self, view: &FleetView<'_>) -> Option<&Freeze> {
+        let (freeze, at) = self
+            .abandoned_freeze
+            .as_ref()
+            .filter(|_| self.freeze.is_none())?;
+        let is_frozen = |(app, names): (&String, &BTreeSet<String>)| {
+            let mut workloads = view
+                .apps
+                .get(app.as_str())
+                .into_iter()
+                .flat_map(|seen| &seen.workloads);
+            workloads.any(|one| one.status == Status::Other && names.contains(&one.name))
+        };
+        (view.now.since(*at) < MAX_REQUEST_DELAY && freeze.workloads.iter().any(is_frozen))
+            .then_some(freeze)
     }
 
     /// Ends the freeze of `holder`. Returns false if another process has taken it, and so may have thawed too early.

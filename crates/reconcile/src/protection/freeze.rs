@@ -65,7 +65,12 @@ pub(super) async fn take_over(
 ) -> Result<(), Error> {
     let holder = &clock::writer();
     if record::update(context, unit, |record| {
-        record.lock(holder, Workloads::new(), Some(expired))
+        record.lock(
+            holder,
+            expired.workloads.clone(),
+            Some(expired),
+            clock::now(),
+        )
     })
     .await?
     {
@@ -87,7 +92,7 @@ async fn lock(
         let expired = other.as_ref().filter(|_| since.elapsed() >= FREEZE_TIMEOUT);
         match record::update(context, unit, |record| {
             (
-                record.lock(holder, writers.clone(), expired),
+                record.lock(holder, writers.clone(), expired, clock::now()),
                 record.freeze.clone(),
             )
         })

@@ -132,13 +132,17 @@ impl Story {
             }
         }
         sleep(seconds(5)).await;
-        if let Some(freeze) = site
-            .fleet()
+        let look = reconcile::observe::snapshot::read_basic(&site.cluster)
             .await
-            .data_of(&db())
-            .and_then(|record| record.freeze.clone())
-        {
-            self.duty(Duty::Thaw(freeze)).await.expect("a thaw");
+            .expect("a look");
+        let record = look.fleet.data_of(&db());
+        if let Some(freeze) = record.and_then(|record| {
+            record
+                .freeze
+                .as_ref()
+                .or(record.late_freeze(&look.view("default")))
+        }) {
+            self.duty(Duty::Thaw(freeze.clone())).await.expect("a thaw");
         }
         moves::settle(&site.person(), &db(), &|_| {})
             .await
@@ -346,4 +350,9 @@ fn no_story_has_two_writers_or_loses_the_last_complete_data() {
         .take(10)
         .collect();
     assert_eq!(failed, [0; 0], "repeat a story with DATA_SEEDS=N..N+1");
+}
+
+#[test]
+fn a_freeze_that_arrives_after_its_thaw_is_ended_too() {
+    play(Box::pin(story(463)));
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 
-use super::failover::{bring_back, cut_power, fail_over, power_on};
+use super::failover::{LONGEST_FAILOVER, bring_back, cut_power, fail_over, power_on};
 use super::site::{self, HOME, STANDBY, hcl, next_copy, standby};
 use crate::process::wait_until;
 use crate::scenario::Context;
@@ -92,7 +92,7 @@ fn story(
         })?;
         cut()
     })?;
-    let copied_at = fail_over(db, source, target, &inserts)?;
+    let copied_at = fail_over(db, source, target, &inserts, LONGEST_FAILOVER)?;
     ballast.context("no file was written")?.check(db, copied_at)
 }
 

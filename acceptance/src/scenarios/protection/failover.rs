@@ -19,7 +19,7 @@ use crate::scenarios::agent::site::AGENT_TIMEOUT;
 use crate::scenarios::moves::database::{Database, Inserts, now};
 
 /// The longest time from the start of `fence-confirm` to the database's first answer.
-const LONGEST_FAILOVER: Duration = Duration::from_secs(30);
+pub(super) const LONGEST_FAILOVER: Duration = Duration::from_secs(30);
 
 /// Cuts the power of a member. The cable goes too, because the kernel would still answer in its namespace.
 pub(super) fn cut_power(db: &Database, name: &str) -> Result<()> {
@@ -35,13 +35,14 @@ pub(super) fn power_on(db: &Database, name: &str) -> Result<()> {
     member.wait_listed(&db.site.observer, "Online")
 }
 
-/// Confirms that `from` is off. Checks that the database answers on `to` in time, with every insert that was confirmed
+/// Confirms that `from` is off. Checks that the database answers on `to` within `limit`, with every insert that was confirmed
 /// before the last good copy. Returns the time of that copy.
 pub(super) fn fail_over(
     db: &Database,
     from: &str,
     to: &str,
     inserts: &Inserts,
+    limit: Duration,
 ) -> Result<Duration> {
     db.site
         .lab
@@ -62,7 +63,7 @@ pub(super) fn fail_over(
     eprintln!("db answers on {to} {took:.1?} after the start of fence-confirm");
     expect_rows(db, to, &inserts.before(copy.at))?;
     ensure!(
-        took <= LONGEST_FAILOVER,
+        took <= limit,
         "the failover took {took:.1?}\n{}",
         db.site.logs()
     );
@@ -71,7 +72,7 @@ pub(super) fn fail_over(
 
 /// Applies `text`, which adds the standby, under a stream of inserts. Cuts the power of [`HOME`] soon after the first
 /// copy, and fails over. Returns the rows that were confirmed before the cut.
-pub(super) fn lose_home(db: &Database, text: &str) -> Result<BTreeSet<u32>> {
+pub(super) fn lose_home(db: &Database, text: &str, limit: Duration) -> Result<BTreeSet<u32>> {
     let owners = db.owners()?;
     let inserts = db.record(|| {
         let since = now();
@@ -86,7 +87,7 @@ pub(super) fn lose_home(db: &Database, text: &str) -> Result<BTreeSet<u32>> {
         thread::sleep(Duration::from_secs(1));
         cut_power(db, HOME)
     })?;
-    fail_over(db, HOME, STANDBY, &inserts)?;
+    fail_over(db, HOME, STANDBY, &inserts, limit)?;
     ensure!(
         db.owners()? == owners,
         "the owners {owners} have changed to {}",
@@ -156,7 +157,7 @@ fn apply_moves_nothing(db: &Database, text: &str) -> Result<()> {
 
 pub(super) fn no_failback(context: &Context) -> Result<()> {
     let (db, text) = up(context, "data-failover")?;
-    let confirmed = lose_home(&db, &text)?;
+    let confirmed = lose_home(&db, &text, LONGEST_FAILOVER)?;
     ensure!(
         !confirmed.is_subset(&db.rows()?),
         "the copy has every insert, so the rescue volume would show nothing"
@@ -193,7 +194,7 @@ pub(super) fn no_failback(context: &Context) -> Result<()> {
 
 pub(super) fn created_again(context: &Context) -> Result<()> {
     let (db, text) = up(context, "data-again")?;
-    lose_home(&db, &text)?;
+    lose_home(&db, &text, LONGEST_FAILOVER)?;
     let create_again = || {
         let rows = db.add_rows()?;
         db.site

@@ -7,6 +7,7 @@ use anyhow::{Result, ensure};
 use super::failover::{bring_back, lose_home};
 use super::site::{self, HOME, PASSWORD, STANDBY, backup, ctl, hcl, newest, standby};
 use crate::scenario::Context;
+use crate::scenarios::agent::site::AGENT_TIMEOUT;
 use crate::scenarios::moves::database::Database;
 
 const SNAPSHOTS: &str = "snapshot_before_upgrade = true\n";
@@ -34,7 +35,12 @@ pub(super) fn and_power_cut(context: &Context) -> Result<()> {
         "the backup lacks the database: {files}"
     );
 
-    lose_home(&db, &hcl(&db, "17.6", &(settings + &standby())))?;
+    // Many labs share the machine here, so only the long scenarios check the time of a failover.
+    lose_home(
+        &db,
+        &hcl(&db, "17.6", &(settings + &standby())),
+        AGENT_TIMEOUT,
+    )?;
     let rows = db.add_rows()?;
     bring_back(&db, HOME)?;
     site::expect_rows(&db, STANDBY, &rows)

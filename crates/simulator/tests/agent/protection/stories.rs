@@ -326,6 +326,9 @@ async fn story(seed: u64) {
     for _ in 0..CHAPTERS {
         story.chapter().await;
     }
+    // Incus lists all members as offline for some seconds after an election.
+    sleep(seconds(30)).await;
+    story.heal().await;
     story.write();
     story.duty(Duty::Copy).await.expect("a last copy");
     assert_eq!(story.check().await, Some(story.site.records()));

@@ -112,6 +112,8 @@ fn fail(error: &(dyn StdError + 'static)) -> ExitCode {
 fn run(serving: impl Future<Output = Result<(), Error>>) -> Result<(), Error> {
     // Handlers mostly wait for I/O, so two threads suffice: while one is busy, the other can handle a stop request.
     let runtime = tokio::runtime::Builder::new_multi_thread()
+        // A move nests a rollout in an apply, which fills the default of 2 MiB in a debug build.
+        .thread_stack_size(8 << 20)
         .worker_threads(2)
         .thread_name("provider")
         .enable_all()

@@ -1,7 +1,7 @@
 //! Decides who starts a workload after its member boots.
 //!
-//! A member that returns after a failover must not start its old workload, and nobody can tell it so in time. So Incus
-//! never starts a workload that has a standby. The agent does.
+//! A member that returns after a failover must not start its old workload. Incus starts workloads before it accepts a
+//! request to stop them. So a workload with a standby has its autostart off, and the agent starts it.
 
 use std::collections::BTreeMap;
 

@@ -5,13 +5,7 @@ use domain::value::moment::Moment;
 
 /// Formats a report. `only` names the app or the stack that the report is about, such as "App web".
 pub(super) fn text(report: &Report, only: Option<&str>, now: Moment) -> String {
-    let subject = only.unwrap_or("The fleet");
-    let mut lines = vec![match (report.problems.len(), only) {
-        (0, None) => "Everything is as declared.".to_owned(),
-        (0, Some(_)) => format!("{subject} is as declared."),
-        (1, _) => format!("{subject} has 1 problem."),
-        (count, _) => format!("{subject} has {count} problems."),
-    }];
+    let mut lines = vec![report.summary(only)];
     lines.extend(
         report
             .acting
@@ -64,6 +58,7 @@ mod tests {
     #[test]
     fn a_problem_is_shown_with_its_times_and_without_control_characters() {
         let problem = Finding {
+            object: Default::default(),
             summary: "The rollout of app web has failed".to_owned(),
             reason: Some("web-g1 ended\n\u{1b}[2Jno config".to_owned()),
             since: Some(Moment(0)),

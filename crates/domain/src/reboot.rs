@@ -207,7 +207,7 @@ impl RebootRecord {
         matches!(self.phase, Phase::Failed(_)) && now.since(self.since) < FAILURE_RETENTION
     }
 
-    pub(crate) fn note(&self) -> Finding {
+    pub fn note(&self) -> Finding {
         let finding = match &self.phase {
             Phase::Failed(error) => Finding {
                 reason: Some(error.clone()),

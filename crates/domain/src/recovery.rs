@@ -109,24 +109,27 @@ pub(crate) fn destination(inputs: &Inputs<'_>, workload: &Workload) -> Result<St
         .ok_or_else(|| "no other member can take it".to_owned())
 }
 
+/// Returns the apps that can restart on another member only once `member` is fenced.
+pub fn waiting_apps(view: &FleetView<'_>, member: &str) -> Vec<String> {
+    let waiting = Outlook::of(view, member)
+        .workloads
+        .into_iter()
+        .filter(|(.., fate)| {
+            matches!(
+                fate,
+                Fate::RestartsWhenFenced(_)
+                    | Fate::FailsOver {
+                        is_confirmed: false,
+                        ..
+                    }
+            )
+        });
+    Vec::from_iter(waiting.map(|(app, ..)| app).collect::<BTreeSet<_>>())
+}
+
 /// Returns what a person should do about a member that is not online.
 pub fn next_step(view: &FleetView<'_>, member: &str) -> String {
-    let outlook = Outlook::of(view, member);
-    let waiting = outlook.workloads.iter().filter(|(.., fate)| {
-        matches!(
-            fate,
-            Fate::RestartsWhenFenced(_)
-                | Fate::FailsOver {
-                    is_confirmed: false,
-                    ..
-                }
-        )
-    });
-    let apps = Vec::from_iter(
-        waiting
-            .map(|(app, ..)| app.as_str())
-            .collect::<BTreeSet<_>>(),
-    );
+    let apps = waiting_apps(view, member);
     match fence(view, member).filter(|_| apps.is_empty()) { Some(fence) => format!("{} has confirmed that the member is off. Repair it, and switch it on again.", fence.by),
         None if apps.is_empty() => "Check the member's power and network. `incus cluster list` shows why the member is not online.".to_owned(),
         None => format!(

@@ -92,6 +92,17 @@ impl Fleet {
         })
     }
 
+    /// Whether a rollout, a destroy or a move of `app` is running.
+    pub fn is_changing(&self, app: &str) -> bool {
+        self.switching_move(app).is_some()
+            || self.apps.get(app).is_some_and(|record| {
+                matches!(
+                    record.progress(),
+                    Progress::WithApply(_) | Progress::WithAgent
+                )
+            })
+    }
+
     /// Returns the hold that keeps the agent from changing `app`, if any.
     pub fn hold(&self, app: &str, now: Moment) -> Option<&Hold> {
         hold::find_active(self.holds.values(), app, now)

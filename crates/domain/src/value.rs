@@ -9,4 +9,5 @@ pub mod line;
 pub mod mac;
 pub mod moment;
 pub mod name;
+pub mod output;
 pub mod token;

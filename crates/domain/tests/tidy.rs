@@ -12,19 +12,20 @@ use std::path::{Path, PathBuf};
 const MAX_LINES: usize = 500;
 
 /// Each crate's folder, and the crates of this workspace that its product code may import.
-const CRATES: [(&str, &[&str]); 10] = [
+const CRATES: [(&str, &[&str]); 11] = [
     ("crates/domain", &[]),
     ("crates/incus", &[]),
     ("crates/media", &[]),
     ("crates/tfplugin", &[]),
     ("crates/reconcile", &["domain", "incus"]),
     ("crates/simulator", &["domain"]),
+    ("crates/status", &["domain"]),
     (
         "provider",
         &["domain", "incus", "media", "reconcile", "tfplugin"],
     ),
-    ("agent", &["domain", "incus", "reconcile"]),
-    ("cli", &["domain", "incus", "media", "reconcile"]),
+    ("agent", &["domain", "incus", "reconcile", "status"]),
+    ("cli", &["domain", "incus", "media", "reconcile", "status"]),
     // Acceptance tests parse raw HTTP and JSON. If they used the product's types, bugs in those types would go
     // unnoticed.
     ("acceptance", &[]),

@@ -3,6 +3,9 @@
 
 mod app;
 pub mod health;
+mod object;
+
+pub use object::Object;
 
 use super::role::Agents;
 use super::{FleetView, RESYNC_INTERVAL};
@@ -16,6 +19,7 @@ use crate::value::moment::Moment;
 /// A problem or a note in a report.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Finding {
+    pub object: Object,
     /// The summary: one sentence without a full stop.
     pub summary: String,
     /// The cause, as reported by Incus or the workload.
@@ -36,6 +40,11 @@ impl Finding {
         }
     }
 
+    pub(crate) fn about(mut self, object: Object) -> Self {
+        self.object = object;
+        self
+    }
+
     pub(crate) fn since(mut self, since: Moment) -> Self {
         self.since = Some(since);
         self
@@ -53,6 +62,38 @@ pub struct Report {
     pub addresses: Vec<String>,
     /// One sentence per copy and backup, with its age.
     pub data: Vec<String>,
+}
+
+impl Report {
+    /// Returns the first sentence of the status. `only` names what the report is about, such as "App web".
+    pub fn summary(&self, only: Option<&str>) -> String {
+        let subject = only.unwrap_or("The fleet");
+        match (self.problems.len(), only) {
+            (0, None) => "Everything is as declared.".to_owned(),
+            (0, Some(_)) => format!("{subject} is as declared."),
+            (1, _) => format!("{subject} has 1 problem."),
+            (count, _) => format!("{subject} has {count} problems."),
+        }
+    }
+
+    /// Adds the findings of `find`, and marks them as being about `object`.
+    pub(crate) fn add_about(&mut self, object: &Object, find: impl FnOnce(&mut Self)) {
+        let (problems, notes) = (self.problems.len(), self.notes.len());
+        find(self);
+        for finding in self.problems[problems..]
+            .iter_mut()
+            .chain(&mut self.notes[notes..])
+        {
+            finding.object = object.clone();
+        }
+    }
+}
+
+/// Returns all that `homelabctl status` says about the fleet. `volumes` are the custom volumes of the project.
+pub fn complete(view: &FleetView<'_>, volumes: &[crate::volume_copy::StoredVolume]) -> Report {
+    let mut report = for_fleet(view, None);
+    crate::protection::report::add(&mut report, view, volumes, None);
+    report
 }
 
 /// Returns the report for the fleet, or for one app.
@@ -82,14 +123,16 @@ pub fn for_apps(view: &FleetView<'_>, only: Option<&[&str]>) -> Report {
         .filter(|(name, _)| only.is_none_or(|only| only.contains(&name.as_str())))
     {
         if let Some(seen) = view.apps.get(name.as_str()) {
-            app::report(view, name, record, seen, &mut report);
-            if let Some(address) = record
-                .spec()
-                .filter(|_| !record.is_destroyed())
-                .and_then(AppSpec::address)
-            {
-                report_address(view, name, address, &mut report);
-            }
+            report.add_about(&Object::App(name.clone()), |report| {
+                app::report(view, name, record, seen, report);
+                if let Some(address) = record
+                    .spec()
+                    .filter(|_| !record.is_destroyed())
+                    .and_then(AppSpec::address)
+                {
+                    report_address(view, name, address, report);
+                }
+            });
         }
     }
     report
@@ -189,7 +232,7 @@ fn report_address(
 fn report_cluster(view: &FleetView<'_>, report: &mut Report) {
     for member in view.members {
         let name = &member.name;
-        match member.status {
+        report.add_about(&Object::Member(name.clone()), |report| match member.status {
             MemberStatus::Online if view.blocked.contains(name) => report.notes.push(Finding::new(
                 format!("Member {name} runs an older Incus than another member"),
                 format!("Incus lists the member as Blocked, but its apps keep running. Upgrade Incus on {name}."),
@@ -206,9 +249,8 @@ fn report_cluster(view: &FleetView<'_>, report: &mut Report) {
             MemberStatus::Offline if view.fleet.rebooting() == Some(name) => report.problems.push(Finding::new(format!("Member {name} is rebooting"), "Wait until it is back.")),
 MemberStatus::Offline | MemberStatus::Other => report.problems.push(Finding::new(
                 format!("Member {name} is not online"),
-                crate::recovery::next_step(view, name),
-            )),
-        }
+                crate::recovery::next_step(view, name))),
+ });
     }
     report.notes.extend(
         view.fleet
@@ -227,6 +269,7 @@ MemberStatus::Offline | MemberStatus::Other => report.problems.push(Finding::new
                 format!("Agent {} can't answer for the addresses of apps", one.agent),
                 "Correct the network of its member. The agent tries again every few seconds.",
             )
+            .about(Object::Agent(one.agent.clone()))
         });
     }
     if let Some(lead) = view

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::decision::Waiting;
 use super::document::MemberEntry;
 use super::spec::{Address, MemberSpec};
-use crate::agent::report::Finding;
+use crate::agent::report::{Finding, Object};
 use crate::store::Fleet;
 use crate::value::moment::Moment;
 
@@ -151,20 +151,20 @@ impl Fleet {
             .agent_settings()
             .is_some_and(|settings| settings.joiner.is_some());
         self.pending_members().map(move |(name, entry)| {
-            let summary = format!("Member {name} has not joined yet");
+            let (summary, object) = (format!("Member {name} has not joined yet"), Object::Join(name.clone()));
             let Some(record) = entry.current(self.joins.get(name)).filter(|_| has_joiner) else {
                 return Finding::new(summary, if has_joiner {
                     "The acting agent joins it when its machine is ready."
                 } else {
                     "Declare an agent app with `joiner_certificate` and `joiner_key_wo`, or set `wait = true` on the member. Then run `tofu apply`."
-                });
+                }).about(object);
             };
             let help = match record.state.as_str() {
                 WAITING_FOR_HOST => format!("Install the machine and switch it on. The agent expects it at {}.", record.declared),
                 _ if record.is_refusal() => "The agent changes nothing, and looks again every 30 seconds.".to_owned(),
                 _ => "The agent continues by itself.".to_owned(),
             };
-            Finding { reason: Some(record.why.clone()), ..Finding::new(format!("{summary}: {}", record.state), help).since(record.since) }
+            Finding { reason: Some(record.why.clone()), ..Finding::new(format!("{summary}: {}", record.state), help).about(object).since(record.since) }
         })
     }
 }

@@ -6,7 +6,7 @@ use core::time::Duration;
 
 use super::{Activity, DataRecord, Point, PointKind, duty, failover};
 use crate::agent::FleetView;
-use crate::agent::report::{Finding, Report, in_seconds};
+use crate::agent::report::{Finding, Object, Report, in_seconds};
 use crate::moves::Unit;
 use crate::store::Fleet;
 use crate::value::moment::Moment;
@@ -17,7 +17,7 @@ const MAX_DELAY: Duration = Duration::from_secs(6 * 60 * 60);
 /// The time that a short round may take in addition.
 const GRACE: Duration = Duration::from_secs(60);
 
-fn last_copy<'a>(fleet: &'a Fleet, unit: &Unit) -> Option<&'a Point> {
+pub fn last_copy<'a>(fleet: &'a Fleet, unit: &Unit) -> Option<&'a Point> {
     let record = fleet.data_of(unit)?;
     record
         .newest(PointKind::Copy)
@@ -25,7 +25,7 @@ fn last_copy<'a>(fleet: &'a Fleet, unit: &Unit) -> Option<&'a Point> {
         .filter(|point| Some(point.at) > record.switched_at)
 }
 
-fn last_backup<'a>(fleet: &'a Fleet, unit: &Unit) -> Option<&'a Point> {
+pub fn last_backup<'a>(fleet: &'a Fleet, unit: &Unit) -> Option<&'a Point> {
     fleet
         .data_of(unit)?
         .backup_in(&fleet.backup(unit)?.repository)?
@@ -96,10 +96,13 @@ pub fn add(
             let help = format!(
                 "It holds data that is no longer in use; see {look}. When you no longer need it, run {delete}."
             );
-            report.problems.push(Finding::new(
-                format!("The {unit} has a rescue volume, {pool}/{name}"),
-                help,
-            ));
+            report.problems.push(
+                Finding::new(
+                    format!("The {unit} has a rescue volume, {pool}/{name}"),
+                    help,
+                )
+                .about(Object::Volume(format!("{pool}/{name}"))),
+            );
         } else if Role::Standby.set_of(volume).is_some() && view.fleet.standby(&unit).is_none() {
             report.notes.push(Finding::new(
                 format!("Nothing updates the copy {pool}/{name} of {unit}"),
@@ -122,6 +125,7 @@ fn problems(view: &FleetView<'_>, unit: &Unit, record: &DataRecord) -> Vec<Findi
             format!("The {} of {unit} has failed", activity.as_str()),
             help,
         )
+        .about(Object::Data(unit.clone(), activity))
         .since(failure.since);
         Some(Finding {
             reason: Some(failure.error.clone()),
@@ -130,21 +134,23 @@ fn problems(view: &FleetView<'_>, unit: &Unit, record: &DataRecord) -> Vec<Findi
         })
     };
     let overdue = |activity: Activity, last: Option<&Point>, every: Duration| {
-        let what = activity.as_str();
+        let (what, object) = (activity.as_str(), Object::Data(unit.clone(), activity));
         if fleet.agent().is_none() {
-            return Some(Finding::new(
-                format!("Nothing makes the {what} of {unit}"),
-                "Add a `homelab_app` with `type = \"agent\"` and `replicas = \"per-node\"`.",
-            ));
+            return Some(
+                Finding::new(
+                    format!("Nothing makes the {what} of {unit}"),
+                    "Add a `homelab_app` with `type = \"agent\"` and `replicas = \"per-node\"`.",
+                )
+                .about(object),
+            );
         }
-        let due = last
-            .map(|point| point.at)
-            .or(record.switched_at)
-            .or_else(|| created(fleet, unit))?
-            .plus(every);
         let help = "The agent waits while the member is offline, and during a rollout or a move. A first copy or backup may also take this long.";
-        (view.now.since(due) > every.min(MAX_DELAY) + GRACE)
-            .then(|| Finding::new(format!("The {what} of {unit} is overdue"), help).since(due))
+        let due = overdue_since(view, unit, last, every)?;
+        Some(
+            Finding::new(format!("The {what} of {unit} is overdue"), help)
+                .about(object)
+                .since(due),
+        )
     };
     let mut found = Vec::new();
     if let Some(standby) = fleet.standby(unit) {
@@ -173,6 +179,22 @@ fn problems(view: &FleetView<'_>, unit: &Unit, record: &DataRecord) -> Vec<Findi
         found.extend(failed(Activity::Maintenance, "The agent tries again after the next backup. If the repository is damaged, restic's manual describes `restic repair`."));
     }
     found
+}
+
+/// Returns when the copy or backup after `last` was due, if it is overdue.
+pub fn overdue_since(
+    view: &FleetView<'_>,
+    unit: &Unit,
+    last: Option<&Point>,
+    every: Duration,
+) -> Option<Moment> {
+    let switched_at = || view.fleet.data_of(unit)?.switched_at;
+    let due = last
+        .map(|point| point.at)
+        .or_else(switched_at)
+        .or_else(|| created(view.fleet, unit))?
+        .plus(every);
+    (view.now.since(due) > every.min(MAX_DELAY) + GRACE).then_some(due)
 }
 
 fn created(fleet: &Fleet, unit: &Unit) -> Option<Moment> {

@@ -50,6 +50,9 @@ pub enum EventKind {
     Join,
     Reboot,
     Restore,
+    Failover,
+    /// An automatic update has ended, or was taken back.
+    Update,
     /// A standby copy or a backup works again.
     Backup,
     /// A kind that a later version has added.

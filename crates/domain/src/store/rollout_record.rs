@@ -233,7 +233,7 @@ impl RolloutRecord {
     }
 
     /// Whether the workload has begun a health trial and not yet passed it. False for a workload without a record.
-    pub(crate) fn is_on_trial(&self, workload: &Workload) -> bool {
+    pub fn is_on_trial(&self, workload: &Workload) -> bool {
         let made = self.workload_record(&workload.place, workload.generation);
         made.is_some_and(|made| made.trial.is_some()) && !self.serves(workload)
     }

@@ -115,7 +115,7 @@ impl<'a> Mover<'a> {
         } = &self.record;
         let (kind, text) = match error {
             None if self.record.abandons() => (
-                EventKind::Restore,
+                EventKind::Failover,
                 format!("has failed over from {} to {}", copy.from, copy.to),
             ),
             None if self.record.restore.is_some() => {

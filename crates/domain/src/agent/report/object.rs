@@ -1,0 +1,40 @@
+//! The object of a finding. It stays the same while the words of the finding change.
+
+use core::fmt;
+
+use crate::moves::Unit;
+use crate::protection::Activity;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub enum Object {
+    #[default]
+    Fleet,
+    Member(String),
+    /// A machine that has not joined yet.
+    Join(String),
+    /// An agent, by its instance name.
+    Agent(String),
+    App(String),
+    /// The copies, backups or failovers of an app or a stack.
+    Data(Unit, Activity),
+    /// A storage volume, as `pool/name`.
+    Volume(String),
+    /// An image that the agent looks up.
+    Image(String),
+}
+
+/// The fleet project stores these texts as the keys of sent notifications.
+impl fmt::Display for Object {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Fleet => write!(formatter, "fleet"),
+            Self::Member(name) => write!(formatter, "member {name}"),
+            Self::Join(name) => write!(formatter, "join of {name}"),
+            Self::Agent(name) => write!(formatter, "agent {name}"),
+            Self::App(name) => write!(formatter, "app {name}"),
+            Self::Data(unit, activity) => write!(formatter, "{} of {unit}", activity.as_str()),
+            Self::Volume(name) => write!(formatter, "volume {name}"),
+            Self::Image(name) => write!(formatter, "image {name}"),
+        }
+    }
+}

@@ -1,0 +1,55 @@
+//! Removes the output of apps and of restic from a reason. The status page has no login, and notifications leave the
+//! site, so neither may show what a program has printed.
+
+/// The phrases after which a reason quotes a program. The quote begins at the next colon.
+const INTRODUCTIONS: [&str; 3] = ["the health command ", " answered ", "` has ended with "];
+
+/// Returns the first line of `reason`, up to its first quote.
+pub fn without_output(reason: &str) -> &str {
+    let line = reason.lines().next().unwrap_or_default();
+    let quotes = INTRODUCTIONS.iter().filter_map(|phrase| {
+        let start = line.find(phrase)?;
+        Some(start + line[start..].find(':')?)
+    });
+    &line[..quotes
+        .chain(line.find("; its last output"))
+        .min()
+        .unwrap_or(line.len())]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn output_of_programs_is_removed_and_our_words_stay() {
+        for (reason, rest) in [
+            (
+                "web-g1: it has ended; its last output:\npassword=1",
+                "web-g1: it has ended",
+            ),
+            (
+                "the health command ended with 1: password=1",
+                "the health command ended with 1",
+            ),
+            (
+                "the health command did not end within 5s: password=1; its last output:",
+                "the health command did not end within 5s",
+            ),
+            (
+                "GET http://10.0.0.2:80/ of web-g1 answered 500: password=1",
+                "GET http://10.0.0.2:80/ of web-g1 answered 500",
+            ),
+            (
+                "`restic backup` has ended with 1: password=1",
+                "`restic backup` has ended with 1",
+            ),
+            (
+                "starting web-g1: no space left",
+                "starting web-g1: no space left",
+            ),
+        ] {
+            assert_eq!(without_output(reason), rest);
+        }
+    }
+}

@@ -1,0 +1,160 @@
+//! Builds the status of one app.
+
+use std::collections::BTreeSet;
+
+use domain::agent::FleetView;
+use domain::app::observation::{Observation, Status, Workload};
+use domain::app::rollout::{Inputs, phase};
+use domain::app::spec::{AppSpec, Check};
+use domain::service::{Transport, routes};
+use domain::store::{self, AppRecord};
+
+use super::time;
+use crate::model::{self, AppState, Change, Endpoint, Progress};
+
+pub(super) struct App<'a> {
+    view: &'a FleetView<'a>,
+    pub(super) spec: &'a AppSpec,
+    record: &'a AppRecord,
+    seen: &'a Observation,
+}
+
+impl<'a> App<'a> {
+    /// Returns `None` if the app is gone, or this version can't read it.
+    pub(super) fn find(view: &'a FleetView<'a>, name: &str) -> Option<Self> {
+        let record = view
+            .fleet
+            .apps
+            .get(name)
+            .filter(|record| record.progress() != store::Progress::Gone)?;
+        Some(Self {
+            view,
+            spec: record.spec()?,
+            record,
+            seen: view.apps.get(name)?,
+        })
+    }
+
+    pub(super) fn status(&self, has_problem: bool) -> model::App {
+        let (spec, fleet) = (self.spec, self.view.fleet);
+        let healthy_replicas = self.count_replicas(|workload| self.is_healthy(workload));
+        let state = if fleet.hold(&spec.name, self.view.now).is_some() {
+            AppState::Held
+        } else if fleet.is_changing(&spec.name) {
+            AppState::Changing
+        } else if !has_problem {
+            AppState::Healthy
+        } else if healthy_replicas == 0 {
+            AppState::Down
+        } else {
+            AppState::Degraded
+        };
+        let phase = if self.record.is_destroyed() {
+            phase::Phase::Deleting
+        } else {
+            phase::of(&Inputs::new(
+                spec,
+                self.seen,
+                &self.record.current_work(),
+                self.view.now,
+            ))
+        };
+        let workload = |one: &Workload| model::Workload {
+            name: one.name.clone(),
+            member: one.member.clone(),
+            status: one.status.word().to_owned(),
+            is_healthy: self.is_healthy(one),
+        };
+        model::App {
+            name: spec.name.clone(),
+            r#type: spec.r#type.name().to_owned(),
+            stack: spec.stack.clone(),
+            state,
+            phase: phase.as_str().to_owned(),
+            image: spec.image.reference.as_str().to_owned(),
+            image_digest: spec.image.digest.clone(),
+            replicas: self.seen.places(spec.replicas).count(),
+            healthy_replicas,
+            workloads: self.seen.workloads.iter().map(workload).collect(),
+            endpoints: self.endpoints(),
+        }
+    }
+
+    /// Returns the running rollout or destroy.
+    pub(super) fn rollout(&self) -> Option<Change> {
+        let run = match self.record.progress() {
+            store::Progress::WithApply(run) => Some(self.view.fleet.runs.get(run)),
+            store::Progress::WithAgent => None,
+            _ => return None,
+        };
+        let (name, hash) = (&self.spec.name, self.spec.hash());
+        let progress = Progress {
+            done: self.count_replicas(|one| {
+                one.spec == hash && self.is_healthy(one) && !self.record.work.is_on_trial(one)
+            }),
+            total: self.seen.places(self.spec.replicas).count(),
+        };
+        Some(Change {
+            object: format!("app {name}"),
+            activity: if self.record.is_destroyed() {
+                format!("Destroying app {name}")
+            } else {
+                format!(
+                    "Rolling out {} for app {name}",
+                    self.spec.image.reference.as_str()
+                )
+            },
+            by: run
+                .map_or("the agent", |run| run.map_or("an apply", |run| &run.by))
+                .to_owned(),
+            since: run.flatten().map(|run| time(run.since)),
+            progress: (!self.record.is_destroyed()).then_some(progress),
+        })
+    }
+
+    fn is_healthy(&self, workload: &Workload) -> bool {
+        workload.status == Status::Running
+            && workload.healthy_since.is_some()
+            && self.seen.health.failure(&workload.name).is_none()
+    }
+
+    /// Counts the declared replicas that have a workload for which `matches` holds.
+    fn count_replicas(&self, matches: impl Fn(&Workload) -> bool) -> usize {
+        let workloads = self
+            .seen
+            .workloads
+            .iter()
+            .filter(|one| self.seen.has_place(&one.place, self.spec.replicas) && matches(one));
+        workloads
+            .map(|one| &one.place)
+            .collect::<BTreeSet<_>>()
+            .len()
+    }
+
+    fn endpoints(&self) -> Vec<Endpoint> {
+        let ports = self.spec.ports();
+        let addresses = match self.spec.address() {
+            Some(address) => ports
+                .iter()
+                .map(|port| format!("{address}:{port}"))
+                .collect(),
+            None => routes::endpoints(self.seen),
+        };
+        let endpoint = |address: String| {
+            let port = ports.iter().find(|port| {
+                port.protocol == Transport::Tcp && address.ends_with(&format!(":{port}"))
+            });
+            let scheme = port.and_then(|port| match (port.listen, &self.spec.health.check) {
+                (443 | 8443, _) => Some("https"),
+                (80 | 8080, _) => Some("http"),
+                (_, Check::Http { port: checked, .. }) if *checked == port.target => Some("http"),
+                _ => None,
+            });
+            Endpoint {
+                url: scheme.map(|scheme| format!("{scheme}://{address}/")),
+                address,
+            }
+        };
+        addresses.into_iter().map(endpoint).collect()
+    }
+}

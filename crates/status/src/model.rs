@@ -1,0 +1,201 @@
+//! The documents that `/status.json` and `homelabctl status --json` print. Scripts read them, so fields are only added.
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+/// What one agent knows.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AgentStatus {
+    /// The instance name of the agent.
+    pub agent: String,
+    /// `None` on a standalone server.
+    pub member: Option<String>,
+    pub version: String,
+    pub is_acting: bool,
+    /// The number of complete passes since the agent has started.
+    pub passes: u64,
+    pub failed_passes: u64,
+    /// Why the last pass has failed. If set, `fleet` is outdated.
+    pub read_error: Option<String>,
+    /// The result of the last complete pass.
+    pub fleet: Option<FleetStatus>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FleetStatus {
+    /// The first sentence of `homelabctl status`.
+    pub summary: String,
+    pub read_at: Timestamp,
+    /// The name and member of the acting agent; `None` if no agent acts.
+    pub acting_agent: Option<String>,
+    pub problems: Vec<Finding>,
+    pub notes: Vec<Finding>,
+    /// Empty on a standalone server.
+    pub members: Vec<Member>,
+    /// The machines that have not joined yet.
+    pub joins: Vec<Join>,
+    pub apps: Vec<App>,
+    /// The rollouts, moves, restores and reboots that are running.
+    pub changes: Vec<Change>,
+    pub copies: Vec<DataCopy>,
+    pub backups: Vec<DataCopy>,
+    /// The latest changes, newest first.
+    pub history: Vec<Event>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Finding {
+    /// Such as `app web` or `member m2`.
+    pub object: String,
+    /// One sentence without a full stop.
+    pub summary: String,
+    pub reason: Option<String>,
+    pub since: Option<Timestamp>,
+    pub next_attempt: Option<Timestamp>,
+    /// Advice, with commands between backticks.
+    pub help: String,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Member {
+    pub name: String,
+    pub state: MemberState,
+    /// The last heartbeat of an offline member.
+    pub offline_since: Option<Timestamp>,
+    /// Who has confirmed that the member is off: a person, or `sanlock`.
+    pub fenced_by: Option<String>,
+    /// The apps that can restart on another member only once this failed member is fenced.
+    pub waiting_apps: Vec<String>,
+    /// The number of workloads, without agents.
+    pub workloads: usize,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum MemberState {
+    Online,
+    Offline,
+    /// A rolling reboot has taken the member down.
+    Rebooting,
+    Evacuated,
+    Unknown,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Join {
+    pub member: String,
+    /// A keyword such as `waiting-for-host`, `joining` or `suspect`.
+    pub state: String,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct App {
+    pub name: String,
+    pub r#type: String,
+    pub stack: Option<String>,
+    pub state: AppState,
+    /// The `phase` of the resource.
+    pub phase: String,
+    /// The image as the user wrote it.
+    pub image: String,
+    pub image_digest: Option<String>,
+    /// The declared number of replicas.
+    pub replicas: usize,
+    /// The number of replicas that have a healthy workload.
+    pub healthy_replicas: usize,
+    pub workloads: Vec<Workload>,
+    pub endpoints: Vec<Endpoint>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum AppState {
+    Healthy,
+    /// A rollout, a move or a destroy is running.
+    Changing,
+    /// The app has a problem, and at least one healthy replica.
+    Degraded,
+    /// The app has a problem, and no healthy replica.
+    Down,
+    /// A person has put the app on hold.
+    Held,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Workload {
+    pub name: String,
+    pub member: Option<String>,
+    /// As in `workloads` of the resource, such as `running` or `lost`.
+    pub status: String,
+    /// Whether the workload runs, has passed its check, and has not failed it since.
+    pub is_healthy: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Endpoint {
+    /// Such as `192.168.1.220:80` or `192.168.1.220:53/udp`.
+    pub address: String,
+    /// Set if the port or the app's health check shows that the endpoint speaks HTTP.
+    pub url: Option<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Change {
+    /// Such as `app web`, `stack wiki` or `fleet`.
+    pub object: String,
+    /// One sentence without a full stop.
+    pub activity: String,
+    /// A person as `user@host`, or `the agent`.
+    pub by: String,
+    pub since: Option<Timestamp>,
+    /// The finished and all replicas of a rollout.
+    pub progress: Option<Progress>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Progress {
+    pub done: usize,
+    pub total: usize,
+}
+
+/// The standby copy or the backup of an app or a stack.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DataCopy {
+    /// Such as `app db` or `stack wiki`.
+    pub object: String,
+    pub every_seconds: u64,
+    /// The time that the last good copy shows.
+    pub last: Option<Timestamp>,
+    /// The member that has a standby copy.
+    pub member: Option<String>,
+    pub is_overdue: bool,
+    /// Whether the last attempt has failed.
+    pub has_failed: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Event {
+    pub time: Timestamp,
+    pub kind: domain::store::history::EventKind,
+    pub subject: String,
+    pub text: String,
+    pub reason: Option<String>,
+    pub by: String,
+}
+
+impl FleetStatus {
+    /// Removes what apps and restic have printed, for readers who have no access to Incus.
+    #[must_use]
+    pub fn without_output(mut self) -> Self {
+        let of_findings = self
+            .problems
+            .iter_mut()
+            .chain(&mut self.notes)
+            .map(|finding| &mut finding.reason);
+        let of_events = self.history.iter_mut().map(|event| &mut event.reason);
+        for reason in of_findings.chain(of_events).flatten() {
+            reason.truncate(domain::value::output::without_output(reason).len());
+        }
+        self
+    }
+}

@@ -75,8 +75,13 @@ fn only_incus_imports_an_http_client() {
         "tokio-tungstenite",
         "ureq",
     ];
-    // The simulator and tfplugin may import HTTP crates too, because they implement servers.
-    let allowed = ["crates/incus", "crates/simulator", "crates/tfplugin"];
+    // The other three may import HTTP crates too, because they implement servers.
+    let allowed = [
+        "crates/incus",
+        "crates/simulator",
+        "crates/status",
+        "crates/tfplugin",
+    ];
     assert_none(
         "send requests through the crate incus instead of these crates:",
         &imports_outside(&allowed, &http),

@@ -2,5 +2,7 @@
 
 mod collect;
 pub mod model;
+mod server;
 
 pub use model::{AgentStatus, FleetStatus};
+pub use server::Server;

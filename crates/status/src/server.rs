@@ -1,6 +1,8 @@
 //! Serves HTTP on connections that the caller has accepted, and limits what one visitor can use.
 
 mod routes;
+#[cfg(test)]
+mod tests;
 
 use std::collections::VecDeque;
 use std::convert::Infallible;

@@ -1,22 +1,147 @@
-//! Answers one request.
+//! Answers one request, from the binary or from a cache of rendered documents.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
 
 use bytes::Bytes;
-use http::{Method, Response};
+use http::header::{self, HeaderName};
+use http::{HeaderValue, Method, Response, StatusCode};
 use http_body_util::Full;
+use jiff::Timestamp;
+use tokio::time::Instant;
 
-use crate::AgentStatus;
+use crate::{AgentStatus, metrics, page};
 
-#[derive(Default)]
+/// The time for which a rendered document is served again.
+const CACHE_TIME: Duration = Duration::from_secs(1);
+
+const TEXT: &str = "text/plain; charset=utf-8";
+
+/// The headers of every answer.
+const HEADERS: [(HeaderName, &str); 4] = [
+    (
+        header::CONTENT_SECURITY_POLICY,
+        "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; \
+         base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
+    ),
+    (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+    (header::CACHE_CONTROL, "no-store"),
+    (header::REFERRER_POLICY, "no-referrer"),
+];
+
+/// What is rendered from the status.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Document {
+    Page,
+    Json,
+    Metrics,
+}
+
+impl Document {
+    fn content_type(self) -> &'static str {
+        match self {
+            Self::Page => "text/html; charset=utf-8",
+            Self::Json => "application/json",
+            Self::Metrics => "application/openmetrics-text; version=1.0.0; charset=utf-8",
+        }
+    }
+
+    fn render(self, status: &AgentStatus, now: Timestamp) -> Option<String> {
+        match self {
+            Self::Page => page::render(status, now).ok(),
+            Self::Json => serde_json::to_string(status).ok(),
+            Self::Metrics => metrics::render(status, now).ok(),
+        }
+    }
+}
+
 pub(super) struct Routes {
-    status: Option<AgentStatus>,
+    status: AgentStatus,
+    cache: BTreeMap<Document, (Instant, Bytes)>,
+}
+
+impl Default for Routes {
+    fn default() -> Self {
+        Self {
+            status: AgentStatus {
+                version: env!("CARGO_PKG_VERSION").to_owned(),
+                ..AgentStatus::default()
+            },
+            cache: BTreeMap::new(),
+        }
+    }
 }
 
 impl Routes {
     pub(super) fn update(&mut self, status: AgentStatus) {
-        self.status = Some(status);
+        self.status = status;
     }
 
-    pub(super) fn respond(&mut self, _method: &Method, _path: &str) -> Response<Full<Bytes>> {
-        Response::new(serde_json::to_vec(&self.status).unwrap_or_default().into())
+    /// Answers `HEAD` like `GET`, because hyper omits the body.
+    pub(super) fn respond(&mut self, method: &Method, path: &str) -> Response<Full<Bytes>> {
+        if !matches!(*method, Method::GET | Method::HEAD) {
+            let mut refusal = response(
+                StatusCode::METHOD_NOT_ALLOWED,
+                TEXT,
+                "The status is read-only.\n",
+            );
+            refusal
+                .headers_mut()
+                .insert(header::ALLOW, HeaderValue::from_static("GET, HEAD"));
+            return refusal;
+        }
+        match (path, page::asset(path)) {
+            ("/", _) => self.document(Document::Page),
+            ("/status.json", _) => self.document(Document::Json),
+            ("/metrics", _) => self.document(Document::Metrics),
+            (_, Some((content_type, body))) => response(StatusCode::OK, content_type, body),
+            (_, None) => response(
+                StatusCode::NOT_FOUND,
+                TEXT,
+                "Not found. Try /, /status.json or /metrics.\n",
+            ),
+        }
     }
+
+    fn document(&mut self, document: Document) -> Response<Full<Bytes>> {
+        match self.cached_or_rendered(document) {
+            Some(body) => response(StatusCode::OK, document.content_type(), body),
+            None => response(
+                StatusCode::INTERNAL_SERVER_ERROR,
+                TEXT,
+                "Rendering the status has failed.\n",
+            ),
+        }
+    }
+
+    fn cached_or_rendered(&mut self, document: Document) -> Option<Bytes> {
+        if let Some((rendered_at, body)) = self.cache.get(&document)
+            && rendered_at.elapsed() < CACHE_TIME
+        {
+            return Some(body.clone());
+        }
+        let text = document.render(&self.status, Timestamp::now())?;
+        // Slow visitors keep earlier versions in memory, so the spare capacity is freed.
+        let body = Bytes::from(text.into_bytes().into_boxed_slice());
+        self.cache.insert(document, (Instant::now(), body.clone()));
+        Some(body)
+    }
+}
+
+fn response(
+    status: StatusCode,
+    content_type: &'static str,
+    body: impl Into<Bytes>,
+) -> Response<Full<Bytes>> {
+    let mut response = Response::new(Full::new(body.into()));
+    *response.status_mut() = status;
+    for (name, value) in HEADERS
+        .into_iter()
+        .chain([(header::CONTENT_TYPE, content_type)])
+    {
+        response
+            .headers_mut()
+            .insert(name, HeaderValue::from_static(value));
+    }
+    response
 }

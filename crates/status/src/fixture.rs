@@ -1,0 +1,41 @@
+//! A status for tests, with one of everything.
+
+use jiff::{SignedDuration, Timestamp};
+use serde_json::json;
+
+use crate::AgentStatus;
+
+const READ_AT: &str = "2027-01-01T12:00:00Z";
+
+/// Returns the time that is `seconds` after the read of [`status`].
+pub(crate) fn after_read(seconds: i64) -> Timestamp {
+    READ_AT.parse::<Timestamp>().expect("a time") + SignedDuration::from_secs(seconds)
+}
+
+/// Returns a status in which every name, reason and sentence is `text`.
+pub(crate) fn status(text: &str) -> AgentStatus {
+    let finding = json!({ "object": text, "summary": text, "reason": text, "help": text });
+    let copy = json!({
+        "object": text, "every_seconds": 900, "last": READ_AT, "member": text, "is_overdue": true, "has_failed": false,
+    });
+    let member = json!({ "name": text, "state": "offline", "fenced_by": text, "waiting_apps": [text], "workloads": 2 });
+    let app = json!({
+        "name": text, "type": text, "stack": text, "state": "degraded", "phase": text,
+        "image": text, "image_digest": text, "replicas": 3, "healthy_replicas": 2,
+        "workloads": [{ "name": text, "member": text, "status": text, "is_healthy": true }],
+        "endpoints": [{ "address": text, "url": format!("http://{text}") }],
+    });
+    let fleet = json!({
+        "summary": text, "read_at": READ_AT, "acting_agent": text,
+        "problems": [finding], "notes": [finding], "members": [member], "apps": [app],
+        "joins": [{ "member": text, "state": text }],
+        "changes": [{ "object": text, "activity": text, "by": text }],
+        "copies": [copy], "backups": [copy],
+        "history": [{ "time": READ_AT, "kind": "failover", "subject": text, "text": text, "reason": text, "by": text }],
+    });
+    let status = json!({
+        "agent": text, "member": text, "version": text, "is_acting": true,
+        "passes": 7, "failed_passes": 1, "fleet": fleet,
+    });
+    serde_json::from_value(status).expect("a status")
+}

@@ -1,0 +1,122 @@
+//! Renders the status page. The templates are in `templates/`, and escape every value.
+
+#[cfg(test)]
+mod tests;
+mod text;
+mod tone;
+
+use askama::Template;
+use jiff::Timestamp;
+
+use self::tone::Tone;
+use crate::model::{App, AppState, MemberState};
+use crate::{AgentStatus, FleetStatus};
+
+/// With more apps than this, the page folds the healthy ones away, and offers a filter.
+const MAX_UNFOLDED_APPS: usize = 24;
+
+pub(crate) fn render(status: &AgentStatus, now: Timestamp) -> askama::Result<String> {
+    let current = status.current_fleet(now);
+    Page {
+        status,
+        now,
+        is_current: current.is_some(),
+        tone: current.map_or(Tone::Unknown, Tone::of_fleet),
+    }
+    .render()
+}
+
+/// Returns the content type and the content of a file that the page loads.
+pub(crate) fn asset(path: &str) -> Option<(&'static str, &'static str)> {
+    const SVG: &str = "image/svg+xml";
+    Some(match path {
+        "/page.css" => (
+            "text/css; charset=utf-8",
+            include_str!("../assets/page.css"),
+        ),
+        "/page.js" => (
+            "text/javascript; charset=utf-8",
+            include_str!("../assets/page.js"),
+        ),
+        "/good.svg" => (SVG, include_str!("../assets/good.svg")),
+        "/busy.svg" => (SVG, include_str!("../assets/busy.svg")),
+        "/warning.svg" => (SVG, include_str!("../assets/warning.svg")),
+        "/bad.svg" => (SVG, include_str!("../assets/bad.svg")),
+        "/paused.svg" => (SVG, include_str!("../assets/paused.svg")),
+        "/unknown.svg" => (SVG, include_str!("../assets/unknown.svg")),
+        _ => return None,
+    })
+}
+
+#[derive(Template)]
+#[template(path = "page.html", whitespace = "minimize")]
+struct Page<'a> {
+    status: &'a AgentStatus,
+    now: Timestamp,
+    is_current: bool,
+    tone: Tone,
+}
+
+impl Page<'_> {
+    /// Returns the first sentence. The summary of outdated data would mislead, so it gives way.
+    fn headline(&self) -> String {
+        match (&self.status.fleet, &self.status.read_error) {
+            (_, Some(_)) => format!("{} can't read the cluster.", self.source()),
+            (None, None) => "The agent is starting.".to_owned(),
+            (Some(fleet), None) if self.is_current => fleet.summary.clone(),
+            (Some(_), None) => "The agent has stopped reading the cluster.".to_owned(),
+        }
+    }
+
+    /// Names the machine that serves the page, as the subject of a sentence.
+    fn source(&self) -> String {
+        let member = self.status.member.as_ref();
+        member.map_or_else(
+            || "The server".to_owned(),
+            |member| format!("Member {member}"),
+        )
+    }
+
+    fn age(&self, time: &Timestamp) -> i64 {
+        self.now.duration_since(*time).as_secs().max(0)
+    }
+
+    fn ago(&self, time: &Timestamp) -> String {
+        format!("{} ago", text::duration(self.age(time)))
+    }
+
+    fn until(&self, time: &Timestamp) -> String {
+        match time.duration_since(self.now).as_secs() {
+            ..=0 => "now".to_owned(),
+            seconds => format!("in {}", text::duration(seconds)),
+        }
+    }
+}
+
+impl FleetStatus {
+    fn healthy_apps(&self) -> usize {
+        self.apps
+            .iter()
+            .filter(|app| app.state == AppState::Healthy)
+            .count()
+    }
+
+    fn online_members(&self) -> usize {
+        self.members
+            .iter()
+            .filter(|member| member.state == MemberState::Online)
+            .count()
+    }
+
+    fn has_many_apps(&self) -> bool {
+        self.apps.len() > MAX_UNFOLDED_APPS
+    }
+
+    /// Returns the apps that are always visible, worst first, and those that are folded away.
+    fn sorted_apps(&self) -> (Vec<&App>, Vec<&App>) {
+        let mut apps = Vec::from_iter(&self.apps);
+        apps.sort_by_key(|app| app.tone());
+        apps.into_iter()
+            .partition(|app| !self.has_many_apps() || app.state != AppState::Healthy)
+    }
+}

@@ -33,6 +33,8 @@ pub enum Need {
     Images,
     /// SeaweedFS, an S3 server. `acceptance/prerequisites` installs it with micromamba.
     S3,
+    /// ntfy, a server for notifications. `acceptance/prerequisites` installs it with micromamba.
+    Ntfy,
     /// wireguard-go, and a kernel with TUN devices.
     WireGuard,
     /// A kernel with loop devices.
@@ -54,6 +56,7 @@ impl Need {
             Need::Registry => "registry",
             Need::Images => "images",
             Need::S3 => "seaweedfs",
+            Need::Ntfy => "ntfy",
             Need::WireGuard => "wireguard",
             Need::LoopDevices => "loop-devices",
             Need::X86 => "x86-64",
@@ -70,6 +73,7 @@ impl Need {
             Need::Registry => Registry::check().is_ok(),
             Need::Images => Mirror::check().is_ok(),
             Need::S3 => S3::check().is_ok(),
+            Need::Ntfy => crate::lab::Ntfy::program().exists(),
             Need::WireGuard => Tunnel::check().is_ok(),
             Need::LoopDevices => Path::new("/dev/loop-control").exists(),
             Need::X86 => cfg!(target_arch = "x86_64"),

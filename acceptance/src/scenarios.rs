@@ -25,6 +25,7 @@ mod members;
 pub(crate) mod moves;
 mod network;
 mod newcomer;
+pub(crate) mod operation;
 mod overtaken;
 mod ownership;
 mod packaging;
@@ -88,6 +89,7 @@ pub fn all() -> Vec<Scenario> {
         moves::SCENARIOS,
         protection::SCENARIOS,
         reboots::SCENARIOS,
+        operation::SCENARIOS,
         restricted::SCENARIOS,
         exclusive::SCENARIOS,
         containers::SCENARIOS,

@@ -1,4 +1,4 @@
-//! Connects the agent to the agents' own bridge, through which it checks workloads and endpoints. The acting agent
+//! Connects the agent to the agents' own bridge, through which it reaches workloads and servers. The acting agent
 //! creates the bridge when the first app needs it. The agent listens on nothing there.
 //!
 //! Nothing else waits for this: without the bridge, the agent repairs apps as usual, and their health is unknown.
@@ -10,7 +10,7 @@ use std::time::Duration;
 use domain::agent::RESYNC_INTERVAL;
 use domain::app::observation::MemberStatus;
 use domain::app::spec::agent::BRIDGE_NIC;
-use domain::service::bridge::{AgentAddress, agent_config};
+use domain::service::bridge::{AgentAddress, agent_config, missing_dns};
 use reconcile::agent::{Nic, devices};
 use reconcile::service::bridge;
 use tokio::sync::watch;
@@ -24,6 +24,10 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(60);
 /// The pause after the first failure. It doubles up to [`RESYNC_INTERVAL`].
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 
+const RESOLV_CONF: &str = "/etc/resolv.conf";
+
+const HEADER: &str = "# Written by homelab-agent.\n";
+
 /// Checks the NIC after each pass, and connects it if necessary.
 pub(crate) async fn keep_connected(
     nic: Arc<Nic>,
@@ -34,12 +38,15 @@ pub(crate) async fn keep_connected(
         updates.changed().await.ok()?;
         let observed = updates.borrow_and_update().clone()?;
         let is_broken = nic.error().is_none() && !is_working();
+        if observed.needs_dns && !nic.has_dns() && nic.error().is_none() && !is_broken {
+            set_up_dns(&nic, &observed).await;
+        }
         if !observed.needs_network || nic.error().is_none() && !is_broken {
             continue;
         }
         let connected = timeout(CONNECT_TIMEOUT, Box::pin(connect(&observed, is_broken))).await;
         match connected.unwrap_or_else(|elapsed| Err(elapsed.into())) {
-            Ok(true) => nic.set_error(None),
+            Ok(true) => { nic.set_error(None); if observed.needs_dns { set_up_dns(&nic, &observed).await; } }
             Ok(false) => nic.set_error(Some("the agents have no bridge yet; Incus creates one only while all members are online".to_owned())),
             Err(error) => {
                 if pause == FIRST_PAUSE {
@@ -53,6 +60,43 @@ pub(crate) async fn keep_connected(
             }
         }
         pause = FIRST_PAUSE;
+    }
+}
+
+/// Makes the bridge's DNS server the agent's resolver. The next pass repeats a failure.
+async fn set_up_dns(nic: &Nic, observed: &Observed) {
+    let Observed {
+        cluster, own, app, ..
+    } = observed;
+    let setting_up = async {
+        let bridge = bridge::get(cluster, app)
+            .await?
+            .ok_or("the bridge is gone")?;
+        let change = missing_dns(&bridge.config);
+        if let Some(change) = change.as_ref().filter(|_| observed.is_acting) {
+            bridge::patch(cluster, &bridge, change).await?;
+        }
+        let gateway = AgentAddress::new(&bridge.config, own.generation)
+            .ok_or("the bridge has no IPv4 subnet")?
+            .gateway;
+        let text = format!("nameserver {gateway}\n");
+        // A file that the user has declared in `files` stays.
+        let current = fs::read_to_string(RESOLV_CONF).unwrap_or_default();
+        if current.is_empty() || current.starts_with(HEADER) && !current.ends_with(&text) {
+            fs::create_dir_all("/etc")?;
+            fs::write(RESOLV_CONF, format!("{HEADER}{text}"))?;
+        }
+        Ok::<_, BoxError>(change.is_none() || observed.is_acting)
+    };
+    match timeout(CONNECT_TIMEOUT, Box::pin(setting_up))
+        .await
+        .unwrap_or_else(|elapsed| Err(elapsed.into()))
+    {
+        Ok(true) => nic.set_has_dns(),
+        Ok(false) => {}
+        Err(error) => {
+            tracing::warn!("could not set up DNS on the agents' bridge, retrying: {error}")
+        }
     }
 }
 

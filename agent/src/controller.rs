@@ -23,6 +23,7 @@ use crate::events::Events;
 use crate::health::Monitor;
 use crate::jobs::Jobs;
 use crate::leases::Leases;
+use crate::reporter::Reporter;
 
 /// After an event, the agent waits this long, so that a burst of events triggers only one pass.
 const DEBOUNCE: Duration = Duration::from_millis(200);
@@ -45,6 +46,7 @@ struct Controller<'a> {
     agent: Agent,
     jobs: Jobs,
     monitor: Monitor,
+    reporter: Reporter,
     addresses: &'a Addresses,
     leases: Leases,
     started_at: Instant,
@@ -58,13 +60,20 @@ struct Controller<'a> {
 }
 
 /// Runs passes for ever.
-pub(crate) async fn run(config: Config, jobs: Jobs, monitor: Monitor, addresses: &Addresses) {
+pub(crate) async fn run(
+    config: Config,
+    jobs: Jobs,
+    monitor: Monitor,
+    reporter: Reporter,
+    addresses: &Addresses,
+) {
     let mut events = Events::listen(config.clone(), Arc::clone(&addresses.lan));
     let mut this = Controller {
         cluster: config.cluster(),
         agent: Agent::new(&config.instance),
         jobs,
         monitor,
+        reporter,
         addresses,
         leases: Leases::start(),
         started_at: Instant::now(),
@@ -98,6 +107,7 @@ pub(crate) async fn run(config: Config, jobs: Jobs, monitor: Monitor, addresses:
                 this.agent.reset_timers();
                 this.network = None;
                 this.addresses.on_read_failure();
+                this.reporter.on_failure(&error.to_string());
                 // Build a new client, because the certificate or version of Incus may have changed.
                 this.cluster = this.config.cluster();
                 match error {
@@ -125,6 +135,7 @@ impl Controller<'_> {
         self.addresses.update(cluster, &view, &pass);
         self.monitor.update(cluster, &view, &pass);
         self.leases.update(cluster, &view, &pass);
+        let refresh = self.reporter.update(cluster, &view, &pass);
         self.network = snapshot.network();
         self.member.clone_from(&pass.own.member);
         self.prefix = format!("{}-", pass.app);
@@ -163,7 +174,7 @@ impl Controller<'_> {
             }
         }
         self.jobs.clean_up(cluster, &pass.own).await;
-        Ok(pass.wait)
+        Ok(pass.wait.min(refresh))
     }
 
     /// Reads the fleet. A standby agent needs the network forwards only for its checks, and so reads them only after a

@@ -43,7 +43,9 @@ pub(crate) enum AgentEvent {
         instance: String,
         member: String,
     },
-    /// A declaration or a hold has changed, or an instance was renamed or restored.
+    /// An app has a new revision.
+    Published(String),
+    /// Another declaration or a hold has changed, or an instance was renamed or restored.
     Changed,
     /// A cluster member has changed, or the lead record, which names the acting agent, has changed.
     Role,
@@ -137,10 +139,10 @@ fn classify(event: &Event, settings: &Settings) -> Option<AgentEvent> {
         ("profile", action) if event.project == settings.fleet_project => {
             match (action, RevisionName::parse(&name).map(|name| name.kind)) {
                 ("created", Some(Kind::Lead)) => AgentEvent::Role,
-                (
-                    "created",
-                    Some(Kind::App | Kind::Member | Kind::Reboot | Kind::Stack | Kind::Data),
-                )
+                ("created", Some(Kind::App)) => {
+                    AgentEvent::Published(RevisionName::parse(&name)?.name)
+                }
+                ("created", Some(Kind::Member | Kind::Reboot | Kind::Stack | Kind::Data))
                 | ("deleted", Some(Kind::Move)) => AgentEvent::Changed,
                 ("created" | "updated", _) if FenceRecord::member_of(&name).is_some() => {
                     AgentEvent::Changed

@@ -38,6 +38,7 @@ pub(crate) struct Observed {
     pub(crate) members: Vec<Member>,
     pub(crate) is_acting: bool,
     pub(crate) needs_network: bool,
+    pub(crate) needs_dns: bool,
     /// This agent's report as Incus has it.
     published: String,
 }
@@ -119,6 +120,7 @@ impl Monitor {
             members: view.members.to_vec(),
             is_acting: matches!(pass.role, Role::Act(_)),
             needs_network: target::needs_network(view.fleet),
+            needs_dns: target::needs_dns(view.fleet),
             published: published.map(HealthReport::encode).unwrap_or_default(),
         }));
     }

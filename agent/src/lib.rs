@@ -1,4 +1,5 @@
-//! The agent. `controller` repairs apps, `address` answers for their addresses, and `health` checks them.
+//! The agent. `controller` repairs apps, `address` answers for their addresses, `health` checks them, and
+//! `reporter` tells people about them.
 
 mod address;
 mod bridge;
@@ -8,6 +9,9 @@ mod health;
 mod jobs;
 mod leases;
 mod netlink;
+mod notify;
+mod page;
+mod reporter;
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -21,6 +25,9 @@ use address::Addresses;
 pub use address::hand_over;
 use health::Monitor;
 use jobs::Jobs;
+pub use notify::send_test;
+pub use page::{STATUS_PAGE, serve_page};
+use reporter::Reporter;
 
 /// How many apps change workloads at the same time. Apps that wait for a health check do not count.
 const APPS_AT_A_TIME: usize = 4;
@@ -53,6 +60,7 @@ pub async fn run(config: Config, stop: impl Future<Output = ()>) {
     let report = watch::Sender::new(HealthReport::default());
     let addresses = Addresses::start(report.clone());
     let jobs = Jobs::default();
+    let reporter = Reporter::start(&config, Arc::clone(&jobs.nic), report.clone());
     let monitor = Monitor::start(config.cluster(), Arc::clone(&jobs.nic), report);
     let tunnels = Arc::clone(&jobs.tunnels);
     // Cancelling a pass is safe, because the agent records each decision before it acts.
@@ -61,7 +69,7 @@ pub async fn run(config: Config, stop: impl Future<Output = ()>) {
         () = stop => {}
         // The health checks of a rollout may need the agent's proxy devices. If those break, the container must restart.
         () = tunnels.broken() => tracing::warn!("Incus has lost the devices of this container; the agent exits, so that Incus restarts it"),
-        () = controller::run(config, jobs, monitor, &addresses) => {}
+        () = controller::run(config, jobs, monitor, reporter, &addresses) => {}
     }
     addresses.shut_down().await;
 }

@@ -7,7 +7,8 @@ use std::process::ExitCode;
 
 use domain::address::HAND_OVER;
 use domain::app::spec::agent::{INSTANCE_VARIABLE, OWN_SOCKETS, VERSION};
-use homelab_agent::Config;
+use domain::notify::NOTIFY_TEST;
+use homelab_agent::{Config, STATUS_PAGE};
 use reconcile::cluster::Settings;
 use rustix::process::Signal;
 use tokio::signal::unix::{SignalKind, signal};
@@ -20,11 +21,14 @@ async fn main() -> io::Result<ExitCode> {
     let level = variable("log").and_then(|level| level.parse().ok());
     init_log(level.unwrap_or(LevelFilter::INFO));
     let mut arguments = std::env::args();
-    if arguments
-        .next()
-        .is_some_and(|program| Path::new(HAND_OVER).ends_with(program))
-    {
+    let program = arguments.next().unwrap_or_default();
+    if Path::new(HAND_OVER).ends_with(&program) {
         return Ok(hand_over(arguments.next()).await);
+    }
+    if program == STATUS_PAGE {
+        return homelab_agent::serve_page()
+            .await
+            .map(|()| ExitCode::SUCCESS);
     }
     let Ok(instance) = std::env::var(INSTANCE_VARIABLE) else {
         tracing::error!(
@@ -32,12 +36,16 @@ async fn main() -> io::Result<ExitCode> {
         );
         return Ok(ExitCode::FAILURE);
     };
-    tracing::info!("homelab-agent {VERSION} has started in {instance}");
+    incus::roots::add_bundled(webpki_root_certs::TLS_SERVER_ROOT_CERTS);
     let config = Config {
         instance,
         sockets: OWN_SOCKETS.map(Into::into).into(),
         settings: Settings::read(variable),
     };
+    if Path::new(NOTIFY_TEST).ends_with(&program) {
+        return Ok(notify_test(&config).await);
+    }
+    tracing::info!("homelab-agent {VERSION} has started in {}", config.instance);
     // `incus stop` sends SIGPWR.
     let mut power = signal(SignalKind::from_raw(Signal::POWER.as_raw()))?;
     let mut terminate = signal(SignalKind::terminate())?;
@@ -49,6 +57,17 @@ async fn main() -> io::Result<ExitCode> {
     };
     homelab_agent::run(config, stop).await;
     Ok(ExitCode::SUCCESS)
+}
+
+/// The command `notify-test`. `homelabctl` shows what it prints.
+async fn notify_test(config: &Config) -> ExitCode {
+    match homelab_agent::send_test(config).await {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            eprintln!("{error}");
+            ExitCode::FAILURE
+        }
+    }
 }
 
 /// The command `hand-over [ADDRESS]`.

@@ -7,6 +7,7 @@ mod failure;
 mod history;
 mod logs;
 mod moves;
+mod notify;
 mod reboot;
 mod replica;
 mod stack;
@@ -99,7 +100,7 @@ pub(crate) enum Command {
     /// The command first prints what it will do. The data that it replaces stays as rescue volumes, so a second restore
     /// undoes it.
     Restore(data::Restore),
-    /// Let applies use the image again that a restore has left
+    /// Allow the images again that a restore has left, or whose automatic update has failed
     AllowImage(data::AllowImage),
     /// Show what happens to each app and to the quorum if a member fails now
     WhatIf(failure::WhatIf),
@@ -112,6 +113,8 @@ pub(crate) enum Command {
     /// Before each reboot, all members must be online and all apps healthy. The command moves the addresses of apps off
     /// the member first. The first failure stops it. On other systems than IncusOS it waits while you reboot the member.
     Reboot(reboot::Reboot),
+    /// Let the acting agent send one message to the receiver in `notify_wo`
+    NotifyTest(Connection),
     /// Manage the agents
     #[command(subcommand)]
     Agent(Agent),
@@ -180,6 +183,7 @@ pub(crate) fn run(command: Command) -> Result<ExitCode> {
             Command::AllowImage(args) => Box::pin(data::allow_image(args)).await?,
             Command::WhatIf(args) => failure::what_if(args).await?,
             Command::FenceConfirm(args) => failure::confirm(args).await?,
+            Command::NotifyTest(connection) => notify::test(&connection.cluster()?).await?,
             Command::Agent(Agent::Deploy(connection)) => deploy(&connection.cluster()?).await?,
         };
         writeln!(io::stdout(), "{text}")?;

@@ -17,8 +17,13 @@ use super::{Lab, enter};
 use crate::process::{self, Missing, spawn_logged, wait_until};
 use crate::tofu::repository;
 
-/// The host names that resolve to the mirror.
-const NAMES: [&str; 3] = ["docker.io", "registry-1.docker.io", "ghcr.io"];
+/// The host names that resolve to the helper servers.
+const NAMES: [&str; 4] = [
+    "docker.io",
+    "registry-1.docker.io",
+    "ghcr.io",
+    super::ntfy::HOST,
+];
 
 /// The lab's OCI registry, which imitates official images such as `postgres:17`. Dropping this stops the registry.
 #[derive(Debug)]

@@ -50,6 +50,8 @@ pub enum Kind {
     On(u16),
     /// Records the Alloy files that exist at its start, then serves like [`Kind::App`].
     Collector,
+    /// Prints a line and exits.
+    Broken,
 }
 
 /// An image for this machine's architecture.
@@ -70,6 +72,7 @@ impl Image {
         let init = match kind {
             Kind::App | Kind::On(_) => image::INIT,
             Kind::Collector => image::COLLECTOR_INIT,
+            Kind::Broken => "#!/bin/sh\necho broken on purpose\nsleep 1\nexit 1\n",
         };
         image::lay_out(&root, version, init)?;
         image::pack(&root, &["."], &archive)?;

@@ -156,8 +156,19 @@ impl Registry {
 
     /// Pushes an image under the tag `version`, and returns its digest. The image's workload prints `version`.
     pub fn push_kind(&self, repository: &str, kind: Kind, version: &str) -> Result<String> {
+        self.push_as(repository, version, kind, version)
+    }
+
+    /// Like [`Registry::push_kind`], under another tag.
+    pub fn push_as(
+        &self,
+        repository: &str,
+        tag: &str,
+        kind: Kind,
+        version: &str,
+    ) -> Result<String> {
         let image = self.upload(repository, kind, version, version)?;
-        self.put_manifest(repository, version, MANIFEST, &image.manifest)
+        self.put_manifest(repository, tag, MANIFEST, &image.manifest)
     }
 
     /// Like [`Registry::push`], but wraps the image in a multi-architecture index. Returns the digest of the index.

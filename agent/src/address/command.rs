@@ -36,7 +36,13 @@ pub(super) async fn serve(lan: Arc<Lan>) -> io::Result<()> {
     let listener = UnixListener::bind(SOCKET)?;
     loop {
         let (caller, _) = listener.accept().await?;
-        tokio::spawn(answer(Arc::clone(&lan), caller));
+        // The process of the status page runs as another user, and must not move addresses.
+        if caller
+            .peer_cred()
+            .is_ok_and(|peer| peer.uid() == rustix::process::getuid().as_raw())
+        {
+            tokio::spawn(answer(Arc::clone(&lan), caller));
+        }
     }
 }
 

@@ -46,10 +46,10 @@ impl Controller<'_> {
     }
 
     /// Handles an event. Returns whether it needs a pass at once. Standby agents ignore most events about apps, unless
-    /// an address may have to move.
+    /// an address may have to move, or they serve the status page.
     fn handle(&mut self, event: AgentEvent) -> bool {
         let has_addresses = self.addresses.are_used();
-        let is_concerned = self.is_acting || has_addresses;
+        let is_concerned = self.is_acting || has_addresses || self.reporter.has_page();
         match event {
             AgentEvent::Stopped { instance, by } => {
                 self.agent.stops.record_stop(&instance, by, clock::now());
@@ -68,6 +68,10 @@ impl Controller<'_> {
                 is_concerned && instance.starts_with(&self.prefix)
             }
             AgentEvent::Changed => is_concerned,
+            // The agent app has the settings that every agent needs.
+            AgentEvent::Published(app) => {
+                is_concerned || self.prefix.strip_suffix('-') == Some(&app)
+            }
             AgentEvent::Role | AgentEvent::Network => {
                 self.network = None;
                 true

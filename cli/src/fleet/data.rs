@@ -232,20 +232,20 @@ async fn choose(context: &Context, unit: &Unit, id: Option<&str>) -> Result<Poin
 }
 
 pub(super) async fn allow_image(args: AllowImage) -> Result<String> {
-    let cluster = args.connection.cluster()?;
-    check_known(
-        &cluster,
-        &*store::read_fleet(&cluster).await?,
-        Some(&args.app),
-    )?;
-    Ok(
-        if restore::allow_image(&interruptible(&cluster, moves::TIMEOUT), &args.app).await? {
-            format!(
-                "The next apply may upgrade app {} to the image that the restore has left.",
-                args.app
-            )
-        } else {
-            format!("Applies refuse no image of app {}.", args.app)
-        },
-    )
+    let (cluster, app) = (args.connection.cluster()?, &args.app);
+    check_known(&cluster, &*store::read_fleet(&cluster).await?, Some(app))?;
+    let context = interruptible(&cluster, moves::TIMEOUT);
+    let allowed = (
+        restore::allow_image(&context, app).await?,
+        reconcile::update::allow_rejected(&context, app).await?,
+    );
+    Ok(match allowed {
+        (true, _) => format!(
+            "The next apply or automatic update may upgrade app {app} to the image that the restore has left."
+        ),
+        (false, true) => {
+            format!("The agent may try the images of app {app} again whose updates have failed.")
+        }
+        (false, false) => format!("No image of app {app} is refused."),
+    })
 }

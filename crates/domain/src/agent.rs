@@ -15,12 +15,14 @@ mod spread;
 pub mod stops;
 pub mod tasks;
 mod timers;
+mod updates;
 
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::app::observation::{Member, MemberStatus, Observation, Status, Workload};
 use crate::health::HealthReport;
+use crate::notify::NotifyRecord;
 use crate::recovery::FenceRecord;
 use crate::recovery::lease::LeaseRecord;
 use crate::store::Fleet;
@@ -80,6 +82,12 @@ impl FleetView<'_> {
         })
     }
 
+    /// Whether the agent's `maintenance` is open; `None` without a window.
+    pub(crate) fn is_in_maintenance(&self) -> Option<bool> {
+        let window = self.fleet.agent_settings()?.maintenance.as_ref()?;
+        Some(self.local_time.is_some_and(|time| window.is_open(time)))
+    }
+
     /// Whether an evacuated member doesn't answer. Incus lists it as Evacuated even if it is switched off, for example
     /// after `cluster.healing_threshold` has evacuated a dead member.
     fn is_evacuated_and_silent(&self, member: &Member) -> bool {
@@ -136,7 +144,7 @@ pub struct Pass {
     pub role: Role,
     /// The jobs that may run. The agent cancels all other jobs.
     pub orders: BTreeMap<JobKey, Order>,
-    /// The names of the profiles that store an expired hold, heartbeat of an apply, confirmation or join.
+    /// The names of the profiles that are no longer needed, such as an expired hold.
     pub expired: Vec<String>,
     /// The longest time until the next pass.
     pub wait: Duration,
@@ -241,6 +249,15 @@ impl Agent {
             .filter(|(_, hold)| hold.is_expired(view.now));
         let mut expired: Vec<String> = holds.map(|(id, _)| hold::profile_name(id)).collect();
         expired.extend(view.fleet.expired_joins());
+        expired.extend(view.fleet.expired_update_records());
+        let is_silent = view
+            .fleet
+            .agent_settings()
+            .is_none_or(|settings| settings.notify.is_none());
+        expired.extend(
+            (is_silent && view.fleet.notifications.is_some())
+                .then(|| NotifyRecord::PROFILE.to_owned()),
+        );
         let removed = view
             .fleet
             .leases

@@ -162,6 +162,9 @@ pub struct HealthReport {
     /// Why the agent can't answer for the addresses of apps.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lan_error: Option<String>,
+    /// Why the agent can't serve the status page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub page_error: Option<String>,
 }
 
 impl HealthReport {
@@ -185,7 +188,10 @@ impl HealthReport {
 
     /// Returns the value for [`REPORT_KEY`]. It is empty, which removes the key, if there are no findings.
     pub fn encode(&self) -> String {
-        if self.conditions == Conditions::default() && self.lan_error.is_none() {
+        if self.conditions == Conditions::default()
+            && self.lan_error.is_none()
+            && self.page_error.is_none()
+        {
             return String::new();
         }
         serde_json::to_string(self).unwrap_or_default()

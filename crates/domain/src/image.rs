@@ -40,11 +40,14 @@ pub struct Image {
     /// Whether the app follows the alias when it points to a new image.
     #[serde(default, skip_serializing_if = "Track::is_pinned")]
     pub track: Track,
+    /// How long the agent must have seen a new digest before it rolls it out; `track = "auto"` only.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub min_age_seconds: Option<u64>,
     /// The full fingerprint, or the OCI manifest digest `sha256:…`, that the reference resolved to. Absent until the
     /// declaration is published.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub digest: Option<String>,
-    /// The OCI configuration of the image `digest`. The provider stores it because the agent can't query a registry.
+    /// The OCI configuration of the image `digest`. It is stored, so that a repair needs no registry.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub config: Option<ImageConfig>,
 }
@@ -77,6 +80,8 @@ pub enum Track {
     Pinned,
     /// Show the new image in the next plan, and roll it out in the apply.
     Follow,
+    /// The agent rolls the new image out.
+    Auto,
 }
 
 impl Track {
@@ -92,6 +97,7 @@ impl Image {
             reference,
             server: None,
             track: Track::default(),
+            min_age_seconds: None,
             digest: None,
             config: None,
         }

@@ -58,6 +58,12 @@ pub struct Fleet {
     pub joins: BTreeMap<String, JoinRecord>,
     /// The rolling reboot, with the number of its record.
     pub reboot: Option<(u64, RebootRecord)>,
+    /// What the receiver of notifications has been told.
+    pub notifications: Option<crate::notify::NotifyRecord>,
+    /// The lookups of the images with `track = "auto"`.
+    pub lookups: crate::update::LookupRecord,
+    /// The automatic updates, by app name.
+    pub updates: BTreeMap<String, crate::update::UpdateRecord>,
 }
 
 impl Fleet {

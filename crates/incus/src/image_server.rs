@@ -2,7 +2,7 @@
 //! Supports OCI registries, simplestreams servers and public Incus servers. Only registries get credentials.
 
 mod credentials;
-mod fetch;
+pub(crate) mod fetch;
 
 pub mod oci;
 pub mod public;

@@ -33,10 +33,11 @@ pub mod trust;
 
 mod envelope;
 mod lenient;
-mod roots;
+pub mod roots;
 mod sftp;
 mod tls;
 mod transport;
+pub mod webhook;
 
 pub use certificate::{Fingerprint, ValidityError};
 pub use client::{Client, Limits, Outcome};

@@ -15,6 +15,7 @@ pub mod forward;
 #[serde(default)]
 pub struct Network {
     pub name: String,
+    pub description: String,
     /// `bridge`, `physical`, `ovn`, …
     pub r#type: String,
     /// Whether Incus manages the network. Incus also lists the host's own interfaces.
@@ -130,6 +131,23 @@ pub fn create_bridge(
     Request::post(
         path(&["networks"]),
         format!("creating network {name}"),
+        envelope::nothing,
+    )
+    .project(project)
+    .json(body)
+}
+
+/// Sets config keys of a network, and keeps the others. Incus takes the description from the request.
+pub fn patch(
+    project: &str,
+    name: &str,
+    description: &str,
+    config: &BTreeMap<String, String>,
+) -> Request<()> {
+    let body = serde_json::json!({ "description": description, "config": config });
+    Request::patch(
+        path(&["networks", name]),
+        format!("changing network {name}"),
         envelope::nothing,
     )
     .project(project)

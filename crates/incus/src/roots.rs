@@ -16,11 +16,24 @@ use tokio_rustls::client::TlsStream;
 use crate::error::TransportError;
 use crate::tls::crypto;
 
+static BUNDLED: OnceLock<&[CertificateDer<'static>]> = OnceLock::new();
+
+/// Trusts these root certificates too, for a program whose machine has none. Call it before the first request.
+pub fn add_bundled(roots: &'static [CertificateDer<'static>]) {
+    BUNDLED.get_or_init(|| roots);
+}
+
 /// Returns the root certificates, or `None` if this machine has none.
 fn authorities() -> Option<Arc<RootCertStore>> {
     // Load the root certificates once and on demand, because parsing hundreds of them takes milliseconds.
     static LOADED: OnceLock<Option<Arc<RootCertStore>>> = OnceLock::new();
-    LOADED.get_or_init(|| parse_roots(load())).clone()
+    LOADED
+        .get_or_init(|| {
+            let mut roots = load();
+            roots.extend_from_slice(BUNDLED.get().copied().unwrap_or_default());
+            parse_roots(roots)
+        })
+        .clone()
 }
 
 #[cfg(not(target_os = "macos"))]

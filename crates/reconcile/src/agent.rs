@@ -146,6 +146,22 @@ pub async fn run_job(
             }
             Action::Requeue(domain::agent::RETRY_INTERVAL)
         }
+        Task::LookUp(lookups) => {
+            if let Err(error) = Box::pin(crate::update::look_up(&context(None), &lookups)).await {
+                tracing::warn!("looking up images: {}", error.describe());
+                return Action::Requeue(backoff);
+            }
+            Action::Requeue(Duration::from_secs(1))
+        }
+        Task::Update { record, step } => {
+            if let Err(error) =
+                Box::pin(crate::update::run(&context(Some(&record)), &record, step)).await
+            {
+                tracing::warn!("updating an app: {}", error.describe());
+                return Action::Requeue(domain::agent::RETRY_INTERVAL);
+            }
+            Action::Requeue(Duration::from_secs(1))
+        }
         Task::Log { events } => {
             let cluster = context(None).cluster;
             for event in events {

@@ -55,6 +55,12 @@ pub enum Error {
     },
 }
 
+/// Returns the message of an error and all its causes in one line.
+pub(crate) fn describe(error: &dyn std::error::Error) -> String {
+    let causes = core::iter::successors(Some(error), |error| error.source());
+    Vec::from_iter(causes.map(ToString::to_string)).join(": ")
+}
+
 fn summaries(issues: &[Issue]) -> String {
     let summaries: Vec<&str> = issues.iter().map(|issue| issue.summary.as_str()).collect();
     summaries.join("; ")
@@ -76,13 +82,7 @@ impl Error {
 
     /// Returns the message and all its causes in one line.
     pub fn describe(&self) -> String {
-        let mut message = self.to_string();
-        let mut cause = std::error::Error::source(self);
-        while let Some(error) = cause {
-            message = format!("{message}: {error}");
-            cause = error.source();
-        }
-        message
+        describe(self)
     }
 
     fn cause(&self) -> Option<&incus::Error> {

@@ -5,7 +5,7 @@ mod instances;
 pub mod inventory;
 mod members;
 pub mod snapshot;
-pub(crate) mod stored;
+pub mod stored;
 
 pub(crate) use members::{apis, members};
 

@@ -52,3 +52,9 @@ pub(crate) fn conflicting_restart_setting(app: &str, key: &str) -> Diagnostic {
          `{key}` from `workload.config` to leave restarts to the agent."
     ))
 }
+
+pub(crate) fn open_status_page() -> Diagnostic {
+    Diagnostic::warning("The status page has no login").detail(
+        "Everyone who reaches the port on a member can read the names, images, addresses and problems of your apps. \
+         The page shows no secrets and no output of apps. Don't open the port to the internet.").at("status_page")
+}

@@ -88,6 +88,13 @@ pub enum Task {
     BeginReboot,
     /// Continues a rolling reboot that no other process works on.
     ContinueReboot,
+    /// Looks up the digests of images.
+    LookUp(Vec<crate::update::Lookup>),
+    /// Takes one step of an automatic update.
+    Update {
+        record: Box<AppRecord>,
+        step: crate::update::Step,
+    },
     /// Adds events to the history.
     Log {
         events: Vec<crate::store::history::Event>,
@@ -109,9 +116,10 @@ impl Agent {
             JobKey::Retire(unit) | JobKey::Thaw(unit) | JobKey::Copy(unit) => {
                 view.fleet.data.contains_key(unit) || view.fleet.protection(unit).is_some()
             }
-            JobKey::Backup(_) | JobKey::Autostart => true,
+            JobKey::Backup(_) | JobKey::Autostart | JobKey::Lookups => true,
+            JobKey::Update(unit) => !unit.apps(view.fleet).is_empty(),
             JobKey::Join(member) => view.fleet.members.contains_key(member),
-            JobKey::Restart | JobKey::History | JobKey::Reboot | JobKey::Updates => true,
+            JobKey::Restart | JobKey::History | JobKey::Reboot | JobKey::RebootCheck => true,
         });
         let mut orders = BTreeMap::new();
         for (app, seen) in &view.apps {
@@ -352,13 +360,14 @@ impl Assessment {
 }
 
 /// Returns when the agent retries a failed rollout. It never retries exclusive apps or the agent app. Nor does it retry
-/// apps in a stack with volumes, where each try might migrate the stack's database.
+/// apps in a stack with volumes, where each try might migrate the stack's database, nor automatic updates.
 pub(super) fn retry_at(fleet: &Fleet, record: &AppRecord) -> Option<Moment> {
     let Progress::Failed(failed_attempt) = record.progress() else {
         return None;
     };
     let spec = record.spec()?;
     let is_harmless = spec.r#type.strategy() == Strategy::BlueGreen
+        && !fleet.is_updating(&spec.name)
         && spec.r#type != AppType::Agent
         && !spec
             .stack

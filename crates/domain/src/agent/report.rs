@@ -272,6 +272,23 @@ MemberStatus::Offline | MemberStatus::Other => report.problems.push(Finding::new
             .about(Object::Agent(one.agent.clone()))
         });
     }
+    for one in view.reports.iter().filter(|one| one.page_error.is_some()) {
+        report.problems.push(Finding {
+            reason: one.page_error.clone(),
+            ..Finding::new(
+                format!("Agent {} can't serve the status page", one.agent),
+                "If another program uses the port, change `status_page.port`.",
+            )
+            .about(Object::Agent(one.agent.clone()))
+        });
+    }
+    report.notes.extend(
+        view.fleet
+            .notifications
+            .iter()
+            .filter_map(crate::notify::NotifyRecord::finding),
+    );
+    crate::update::report_lookups(view, report);
     if let Some(lead) = view
         .fleet
         .lead

@@ -23,7 +23,11 @@ pub enum JobKey {
     /// The rolling reboot.
     Reboot,
     /// The check whether members need a reboot.
-    Updates,
+    RebootCheck,
+    /// The lookups of the images with `track = "auto"`.
+    Lookups,
+    /// The automatic update of an app, or of one app in a stack.
+    Update(Unit),
     /// The history of members' failures and returns.
     History,
     /// The restarts of unhealthy workloads. They share one key, so the whole fleet has one restart at a time.

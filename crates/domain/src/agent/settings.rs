@@ -1,13 +1,21 @@
 //! The attributes of the agent app that say what the agent may do by itself. A change starts no rollout.
 
+use core::time::Duration;
+
 use serde::{Deserialize, Serialize};
 
 use crate::app::spec::secret::Secret;
 use crate::member::certificate::Certificate;
+use crate::notify::{DeclaredReceiver, Receiver};
 use crate::reboot::window::{DeclaredWindow, Window};
 use crate::store::Fleet;
 use crate::value::given::Given;
 use crate::value::issue::{Issue, attribute};
+use crate::value::{duration, issue::Step};
+
+const DEFAULT_STATUS_PORT: u16 = 9440;
+
+const MIN_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -17,8 +25,24 @@ pub struct AgentSettings {
     pub joiner: Option<Joiner>,
     /// Whether the agent searches its subnet for a machine that doesn't answer at its declared address.
     pub discover: bool,
-    /// The times at which the agent reboots the members that need it. `None` means never.
-    pub reboot_window: Option<Window>,
+    /// The times at which the agent may reboot members and update images.
+    pub maintenance: Option<Window>,
+    /// Whether the agent reboots the members that need it, during `maintenance`.
+    pub reboot_members: bool,
+    pub notify: Option<Notify>,
+    /// The port at which each member serves the status page.
+    pub status_port: Option<u16>,
+    /// The time between two lookups of an image with `track = "auto"`, if it is not the default.
+    pub image_check_interval: Option<Duration>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Notify {
+    /// The value of `notify_wo_version`.
+    pub version: u64,
+    /// The revision's profile stores this under a config key of its own, so it never reaches an OpenTofu state.
+    #[serde(skip)]
+    pub receiver: Option<Receiver>,
 }
 
 /// The client certificate with which the agent talks to machines that have not joined yet.
@@ -44,6 +68,18 @@ impl AgentSettings {
         self
     }
 
+    #[must_use]
+    pub fn with_receiver(mut self, receiver: Option<Receiver>) -> Self {
+        if let Some(notify) = &mut self.notify {
+            notify.receiver = receiver;
+        }
+        self
+    }
+
+    pub fn receiver(&self) -> Option<&Receiver> {
+        self.notify.as_ref()?.receiver.as_ref()
+    }
+
     pub fn joiner_key(&self) -> Option<&Secret> {
         self.joiner.as_ref()?.key.as_ref()
     }
@@ -67,6 +103,11 @@ pub struct DeclaredAgentSettings {
     pub discover: Given<bool>,
     pub maintenance: Given<DeclaredWindow>,
     pub reboot_members: Given<bool>,
+    pub notify: Given<DeclaredReceiver>,
+    pub notify_version: Given<u64>,
+    /// The attribute `status_page.port`, if `status_page` is set.
+    pub status_page: Given<Given<u64>>,
+    pub image_check_interval: Given<String>,
 }
 
 impl DeclaredAgentSettings {
@@ -80,12 +121,16 @@ impl DeclaredAgentSettings {
             ("discover", self.discover.is_set()),
             ("maintenance", self.maintenance.is_set()),
             ("reboot_members", self.reboot_members.is_set()),
+            ("notify_wo", self.notify.is_set()),
+            ("notify_wo_version", self.notify_version.is_set()),
+            ("status_page", self.status_page.is_set()),
+            ("image_check_interval", self.image_check_interval.is_set()),
         ];
         all.into_iter()
             .filter_map(|(name, is_set)| is_set.then_some(name))
     }
 
-    /// Returns the settings without the joiner key, or `None` if one of them is unknown or invalid.
+    /// Returns the settings without their secrets, or `None` if one of them is unknown or invalid.
     pub fn read(&self, issues: &mut Vec<Issue>) -> Option<AgentSettings> {
         let is_on = |given: &Given<bool>| given.known() == Some(&true);
         let flag = |given: &Given<bool>| (!given.is_unknown()).then_some(is_on(given));
@@ -122,12 +167,28 @@ impl DeclaredAgentSettings {
             .joiner_certificate
             .optional(|text| self.read_joiner(text, issues));
         let window = self.maintenance.optional(|window| window.read(issues));
-        let reboots = flag(&self.reboot_members)?;
+        if let Some(receiver) = self.notify.known() {
+            receiver.read(issues);
+        }
+        let status_port = self.status_page.optional(|port| read_port(port, issues));
+        let interval = self
+            .image_check_interval
+            .optional(|text| read_interval(text, issues));
+        let version = self.notify_version.optional(|version| Some(*version))?;
         Some(AgentSettings {
             rebalance: flag(&self.rebalance)?,
             joiner: joiner?,
             discover: flag(&self.discover)?,
-            reboot_window: window?.filter(|_| reboots),
+            maintenance: window?,
+            reboot_members: flag(&self.reboot_members)?,
+            notify: version
+                .filter(|_| self.notify.is_set())
+                .map(|version| Notify {
+                    version,
+                    receiver: None,
+                }),
+            status_port: status_port?,
+            image_check_interval: interval?,
         })
     }
 
@@ -145,4 +206,35 @@ impl DeclaredAgentSettings {
             key: None,
         })
     }
+}
+
+fn read_port(given: &Given<u64>, issues: &mut Vec<Issue>) -> Option<u16> {
+    let number = given
+        .optional(|number| Some(*number))?
+        .unwrap_or(DEFAULT_STATUS_PORT.into());
+    let port = u16::try_from(number)
+        .ok()
+        .filter(|port| ![0, 22, 8443].contains(port));
+    if port.is_none() {
+        issues.push(Issue::new([Step::Attribute("status_page"), Step::Attribute("port")], "The port of the status page is not valid",
+   format!("It is {number}. Expected a port from 1 to 65535, other than those of SSH (22) and Incus (8443).")));
+    }
+    port
+}
+
+fn read_interval(text: &str, issues: &mut Vec<Issue>) -> Option<Duration> {
+    let interval = duration::parse_at(attribute("image_check_interval"), text)
+        .map_err(|issue| issues.push(issue))
+        .ok()?;
+    if interval < MIN_CHECK_INTERVAL {
+        issues.push(Issue::new(
+            attribute("image_check_interval"),
+            "`image_check_interval` is too short",
+            format!(
+                "It is {text:?}. Expected at least {}.",
+                duration::format(MIN_CHECK_INTERVAL)
+            ),
+        ));
+    }
+    Some(interval)
 }

@@ -54,9 +54,10 @@ impl Agent {
         }
         // A failover replaces the order of a move, because it comes later.
         tasks.extend(self.protection_jobs(view));
+        tasks.extend(self.update_jobs(view));
         tasks.push((JobKey::Reboot, String::new(), self.reboot_task(view)));
         tasks.push((
-            JobKey::Updates,
+            JobKey::RebootCheck,
             String::new(),
             (view.fleet.reboot.is_none() && may_begin_by_itself(view)).then_some(Task::BeginReboot),
         ));

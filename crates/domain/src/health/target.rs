@@ -60,10 +60,12 @@ impl Target {
     }
 }
 
-/// Whether any app has a check or an endpoint that the agents reach over the network, or a machine waits to join.
+/// Whether any app has a check or an endpoint that the agents reach over the network, a machine waits to join, or
+/// [`needs_dns`] holds.
 pub fn needs_network(fleet: &Fleet) -> bool {
     let records = fleet.apps.values().filter(|record| !record.is_destroyed());
     fleet.pending_members().next().is_some()
+        || needs_dns(fleet)
         || records.filter_map(AppRecord::spec).any(|spec| {
             let has_tcp = spec
                 .ports()
@@ -71,6 +73,16 @@ pub fn needs_network(fleet: &Fleet) -> bool {
                 .any(|port| port.protocol == Transport::Tcp);
             has_tcp || spec.health.check.port().is_some()
         })
+}
+
+/// Whether the agents send notifications, or look images up on a server.
+pub fn needs_dns(fleet: &Fleet) -> bool {
+    fleet
+        .agent_settings()
+        .is_some_and(|settings| settings.notify.is_some())
+        || fleet
+            .auto_updated()
+            .any(|(spec, _)| spec.image.server.is_some())
 }
 
 /// Returns the checks of all workloads on `member`. A workload is checked once its trial has seen it healthy.

@@ -49,7 +49,7 @@ impl Image {
     }
 
     /// Returns the canonical name of an OCI image, in which the repository begins with the registry's URL.
-    pub(super) fn full_name(&self) -> Option<OciName> {
+    pub(crate) fn full_name(&self) -> Option<OciName> {
         let server = self.server.as_ref()?;
         let (registry, mut name) = (
             registry_of(server)?,

@@ -53,6 +53,7 @@ impl Restore {
         {
             spec.image = Image {
                 track: spec.image.track,
+                min_age_seconds: spec.image.min_age_seconds,
                 ..image.clone()
             };
         }

@@ -1,19 +1,18 @@
 //! Decides whether the fleet allows a reboot now.
 
 use crate::agent::FleetView;
-use crate::agent::report::{self, Finding};
+use crate::agent::report::{self, Object};
 use crate::app::observation::MemberStatus;
 use crate::store::Progress;
 
 /// Returns every reason why no member may reboot now, each as a sentence without a full stop.
 pub fn obstacles(view: &FleetView<'_>) -> Vec<String> {
     let fleet = view.fleet;
-    // A machine that has not joined yet runs nothing.
-    let joins: Vec<Finding> = fleet.join_findings().collect();
+    // A machine that has not joined yet runs nothing, and apps run without their registries.
     let problems = report::for_fleet(view, None)
         .problems
         .into_iter()
-        .filter(|problem| !joins.contains(problem));
+        .filter(|problem| !matches!(problem.object, Object::Join(_) | Object::Image(_)));
     let mut found: Vec<String> = problems.map(|problem| problem.summary).collect();
     found.extend(
         view.members
@@ -56,13 +55,10 @@ pub fn obstacles(view: &FleetView<'_>) -> Vec<String> {
 
 /// Whether the maintenance window is open, and no person has put an app on hold.
 pub(super) fn is_allowed(view: &FleetView<'_>) -> bool {
-    let window = view
-        .fleet
+    view.fleet
         .agent_settings()
-        .and_then(|settings| settings.reboot_window.as_ref());
-    window
-        .zip(view.local_time)
-        .is_some_and(|(window, time)| window.is_open(time))
+        .is_some_and(|settings| settings.reboot_members)
+        && view.is_in_maintenance() == Some(true)
         && view
             .fleet
             .holds

@@ -141,6 +141,15 @@ pub fn agent_config() -> BTreeMap<String, String> {
     ])
 }
 
+/// Returns the change that gives the agents' bridge a DNS server, unless `bridge` has one. The server starts only on
+/// demand, because it can collide with one on the member.
+pub fn missing_dns(bridge: &BTreeMap<String, String>) -> Option<BTreeMap<String, String>> {
+    bridge
+        .get("dns.mode")
+        .is_some_and(|mode| mode == "none")
+        .then(|| BTreeMap::from([("dns.mode".to_owned(), "managed".to_owned())]))
+}
+
 fn config(more: &[(&str, &str)]) -> BTreeMap<String, String> {
     let all = [("ipv4.address", "auto"), ("ipv4.nat", "true")]
         .iter()

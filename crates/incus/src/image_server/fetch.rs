@@ -1,4 +1,4 @@
-//! A small HTTP client for image servers. Each request uses a new connection, through a proxy if the environment names
+//! A small HTTP client for image servers and webhooks. Each request uses a new connection, through a proxy if the environment names
 //! one.
 //! It limits the time, the response size and the number of redirects.
 
@@ -7,6 +7,7 @@ mod proxy;
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use http::header::{
     AUTHORIZATION, HOST, LOCATION, PROXY_AUTHORIZATION, USER_AGENT, WWW_AUTHENTICATE,
 };
@@ -26,28 +27,30 @@ const ANSWER_LIMIT: Duration = Duration::from_secs(30);
 /// The maximum number of redirects, which is enough for registries and mirrors.
 const REDIRECTS: usize = 5;
 
-/// An HTTP request to an image server.
-pub(super) struct FetchRequest<'a> {
-    pub(super) method: Method,
-    pub(super) url: &'a str,
-    pub(super) headers: HeaderMap,
+/// An HTTP request.
+pub(crate) struct FetchRequest<'a> {
+    pub(crate) method: Method,
+    pub(crate) url: &'a str,
+    pub(crate) headers: HeaderMap,
+    pub(crate) body: Bytes,
     /// The maximum body size in bytes. A longer body is cut, and `Reply::truncated` is set.
-    pub(super) max_size: usize,
+    pub(crate) max_size: usize,
 }
 
 impl<'a> FetchRequest<'a> {
-    pub(super) fn get(url: &'a str, most: usize) -> Self {
+    pub(crate) fn get(url: &'a str, most: usize) -> Self {
         Self {
             method: Method::GET,
             url,
             headers: HeaderMap::new(),
+            body: Bytes::new(),
             max_size: most,
         }
     }
 }
 
 /// Sends a request and follows redirects. An error status is returned as `Ok`.
-pub(super) async fn fetch_url(question: &FetchRequest<'_>) -> Result<Reply, Error> {
+pub(crate) async fn fetch_url(question: &FetchRequest<'_>) -> Result<Reply, Error> {
     let until = Instant::now() + ANSWER_LIMIT;
     let redirected = || Error::Redirected {
         url: question.url.to_owned(),
@@ -127,7 +130,7 @@ async fn fetch_once(
         }
     }
     let answering = async {
-        let (response, _driver) = connect::send(stream, request).await?;
+        let (response, _driver) = connect::send(stream, request, question.body.clone()).await?;
         collect(response, question.max_size).await
     };
     let reply = timeout_at(until, answering)

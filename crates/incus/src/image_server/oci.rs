@@ -89,6 +89,7 @@ impl Repository {
     /// Sends a request. After a 401, authenticates and retries once.
     async fn send(&mut self, method: Method, url: &str) -> Result<Reply, Error> {
         let mut question = FetchRequest {
+            body: bytes::Bytes::new(),
             method,
             url,
             headers: self.headers.clone(),

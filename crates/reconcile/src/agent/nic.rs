@@ -22,10 +22,15 @@ const FIREWALL_TTL: [Duration; 2] = [Duration::from_secs(2), Duration::from_secs
 /// How long a rollout uses a tunnel for an address that the NIC has not reached.
 const DETOUR_TTL: Duration = Duration::from_secs(60);
 
+/// The time in which the agents normally create their bridge and connect to it.
+const SETUP_TIME: Duration = Duration::from_secs(20);
+
 #[derive(Debug)]
 pub struct Nic {
     /// Why the NIC can't be used; `None` while it is up.
     error: watch::Sender<Option<String>>,
+    /// Whether the agent can resolve names.
+    has_dns: watch::Sender<bool>,
     /// For each /24 network: whether a firewall rejects connections to it, and until when that answer is valid.
     rejections: Mutex<BTreeMap<Ipv4Addr, (bool, Instant)>>,
     /// The addresses that the NIC has not reached, each with the time of the next attempt.
@@ -36,6 +41,7 @@ impl Default for Nic {
     fn default() -> Self {
         Self {
             error: watch::Sender::new(Some("the agent has no network yet".to_owned())),
+            has_dns: watch::Sender::new(false),
             rejections: Mutex::default(),
             detours: Mutex::default(),
         }
@@ -50,6 +56,24 @@ impl Nic {
 
     pub fn error(&self) -> Option<String> {
         self.error.borrow().clone()
+    }
+
+    pub fn set_has_dns(&self) {
+        self.has_dns.send_replace(true);
+    }
+
+    pub fn has_dns(&self) -> bool {
+        *self.has_dns.borrow()
+    }
+
+    /// Waits until the agent has set up its network and DNS, so that the first request to a server doesn't fail for that
+    /// reason. Gives up after a while, so that a lasting lack shows as the error of the request.
+    pub async fn wait_for_dns(&self) {
+        let _ = tokio::time::timeout(
+            SETUP_TIME,
+            self.has_dns.subscribe().wait_for(|has_dns| *has_dns),
+        )
+        .await;
     }
 
     /// Whether a rollout should try the NIC for this address, before it falls back to a tunnel.

@@ -63,6 +63,7 @@ pub(super) async fn publish(
         Box::pin(lifecycle::snapshot_before_upgrade(
             context,
             &Unit::of(&prepared.spec),
+            &context.cluster.run.id,
         ))
         .await?;
     }
@@ -162,6 +163,7 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
     }
     let mut issues = secret::check_new_names(&spec, &wanted.secrets, predecessor);
     issues.extend(agent::check_only_agent(&spec, published(fleet)));
+    issues.extend(domain::update::check_snapshot(&spec, fleet));
     issues.extend(crate::member::joiner::check(
         cluster,
         &wanted.agent_settings,
@@ -180,7 +182,9 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
     refuse(&spec, issues)?;
     let resolved = secret::resolve(&spec, &wanted.secrets, predecessor);
     if let (None, Some(predecessor)) = (&spec.image.digest, predecessor)
-        && let Some(digest) = entry::previous_digest(Some(predecessor.spec), &before.work, &spec)
+        && let Some(digest) = before
+            .auto_digest(&spec)
+            .or_else(|| entry::previous_digest(Some(predecessor.spec), &before.work, &spec))
     {
         spec.image.digest = Some(image::renew(cluster, &spec, digest).await?);
     }

@@ -171,7 +171,7 @@ impl Snapshot {
             project,
             now: self.at,
             local_time: self.fleet.agent_settings().and_then(|settings| {
-                clock::in_zone(self.at, &settings.reboot_window.as_ref()?.timezone)
+                clock::in_zone(self.at, &settings.maintenance.as_ref()?.timezone)
             }),
         }
     }

@@ -24,6 +24,16 @@ pub(crate) fn split_superseded(all: Listed) -> (Listed, Listed) {
     })
 }
 
+/// Lists the custom volumes of the cluster's project.
+pub async fn read(
+    cluster: &crate::cluster::Cluster,
+) -> Result<Vec<StoredVolume>, crate::error::Error> {
+    Ok(of_project(
+        &cluster.project,
+        &super::custom_volumes(cluster).await?,
+    ))
+}
+
 /// Converts the volumes of `project`.
 pub(crate) fn of_project(project: &str, volumes: &[(String, Volume)]) -> Vec<StoredVolume> {
     let own = volumes

@@ -10,7 +10,7 @@ use domain::protection::backup::BackupSecrets;
 use domain::protection::{PointKind, Protection, advice, declared, standby};
 use domain::store::Fleet;
 use domain::value::issue::Issue;
-use domain::volume_copy::{ORIGIN, Role, StoredVolume};
+use domain::volume_copy::{ORIGIN, Role};
 
 use super::record;
 use super::snapshot::{self, Subject, log_leftover};
@@ -138,11 +138,14 @@ pub(crate) async fn after_publish(
     }
 }
 
-/// Takes the snapshot before an upgrade. The apps of a stack share one for each apply.
-pub(crate) async fn snapshot_before_upgrade(context: &Context, unit: &Unit) -> Result<(), Error> {
-    let run = &context.cluster.run.id;
+/// Takes the snapshot before an upgrade. The apps of a stack share one for each `run`.
+pub(crate) async fn snapshot_before_upgrade(
+    context: &Context,
+    unit: &Unit,
+    run: &str,
+) -> Result<(), Error> {
     let subject = Subject::read(context, unit).await?;
-    if subject.volumes.is_empty() || subject.record.upgrade_run.as_ref() == Some(run) {
+    if subject.volumes.is_empty() || subject.record.upgrade_run.as_deref() == Some(run) {
         return Ok(());
     }
     let point = subject.point(unit, PointKind::Upgrade);
@@ -172,14 +175,7 @@ pub(crate) async fn snapshot_before_upgrade(context: &Context, unit: &Unit) -> R
 
 /// Fails if a standby has the data of the live volume `name`, which is about to be created empty.
 pub(crate) async fn check_no_copy(cluster: &Cluster, name: &str) -> Result<(), Error> {
-    standby::check_no_copy(name, &volumes(cluster).await?).map_err(Error::refused)
-}
-
-async fn volumes(cluster: &Cluster) -> Result<Vec<StoredVolume>, Error> {
-    Ok(observe::stored::of_project(
-        &cluster.project,
-        &observe::custom_volumes(cluster).await?,
-    ))
+    standby::check_no_copy(name, &observe::stored::read(cluster).await?).map_err(Error::refused)
 }
 
 /// Deletes the copies of the `deleted` live volumes. If the destroy has ended the whole unit, also deletes the secrets
@@ -199,7 +195,7 @@ pub(crate) async fn after_destroy(
         return Ok(());
     }
     let mut has_data = deleted.is_empty();
-    for volume in &volumes(cluster).await? {
+    for volume in &observe::stored::read(cluster).await? {
         if Role::Standby.set_of(volume).is_some()
             && volume.config.get(domain::volume_copy::DATA_OF) == Some(&unit.key())
         {

@@ -150,6 +150,23 @@ pub async fn create(
     Ok(())
 }
 
+/// Sets config keys of one of our bridges.
+pub async fn patch(
+    cluster: &Cluster,
+    bridge: &Network,
+    config: &BTreeMap<String, String>,
+) -> Result<(), Error> {
+    Ok(cluster
+        .client
+        .send(network::patch(
+            PROJECT,
+            &bridge.name,
+            &bridge.description,
+            config,
+        ))
+        .await?)
+}
+
 /// Deletes the bridge of `app`. Only logs a failure, because an unused bridge does no harm.
 pub(crate) async fn delete(cluster: &Cluster, app: &str) {
     let name = name(cluster, app);

@@ -8,6 +8,7 @@ use domain::image::login::Logins;
 use domain::member::pending::JoinRecord;
 use domain::moves::MoveRecord;
 use domain::moves::Unit;
+use domain::notify::{NotifyRecord, Receiver};
 use domain::protection::DataRecord;
 use domain::protection::backup::BackupSecrets;
 use domain::reboot::RebootRecord;
@@ -18,6 +19,7 @@ use domain::store::entry::{Applied, Document, Entry, Executor, Kind, ResumeInfo,
 use domain::store::lead;
 use domain::store::rollout_record::RolloutRecord;
 use domain::store::{hold, run, status};
+use domain::update::{LookupRecord, UpdateRecord};
 use domain::value::moment::Moment;
 use incus::profile::Profile;
 use serde::Serialize;
@@ -36,6 +38,7 @@ const DELETED: &str = "user.homelab-ops.deleted";
 const HANDOVER: &str = "user.homelab-ops.handover";
 const LOGINS: &str = "user.homelab-ops.logins";
 const JOINER_KEY: &str = "user.homelab-ops.joiner-key";
+const RECEIVER: &str = "user.homelab-ops.receiver";
 const WORK: &str = "user.homelab-ops.work";
 const SECRET: &str = "user.homelab-ops.secret";
 
@@ -108,6 +111,14 @@ pub(super) fn fleet(profiles: &[Profile]) -> Fleet {
                 .keys()
                 .filter_map(|key| Some((key.clone(), read(config, key)?)))
                 .collect();
+        } else if name == NotifyRecord::PROFILE {
+            fleet.notifications = read(config, NotifyRecord::KEY);
+        } else if name == LookupRecord::PROFILE {
+            fleet.lookups = read(config, LookupRecord::KEY).unwrap_or_default();
+        } else if let Some(app) = UpdateRecord::app_of(name) {
+            fleet
+                .updates
+                .extend(read(config, UpdateRecord::KEY).map(|update| (app.to_owned(), update)));
         } else if let Some(member) = FenceRecord::member_of(name) {
             fleet
                 .fences
@@ -187,7 +198,10 @@ fn read_entry<D: Document>(revision: u64, keys: &Keys) -> Entry<D> {
             let logins = text(LOGINS).map(Logins::from_stored).unwrap_or_default();
             Box::new(ResumeInfo {
                 logins,
-                agent_settings: resume_info.agent_settings.with_joiner_key(text(JOINER_KEY)),
+                agent_settings: resume_info
+                    .agent_settings
+                    .with_joiner_key(text(JOINER_KEY))
+                    .with_receiver(text(RECEIVER).and_then(Receiver::from_stored)),
                 ..resume_info
             })
         }),
@@ -207,6 +221,12 @@ pub(super) fn write_entry<D: Document>(entry: &Entry<D>) -> Result<Keys, Error> 
         keys.extend(write(HANDOVER, resume_info)?);
         let logins = resume_info.logins.to_stored();
         keys.extend(logins.map(|text| (LOGINS.to_owned(), text)));
+        keys.extend(
+            resume_info
+                .agent_settings
+                .receiver()
+                .map(|receiver| (RECEIVER.to_owned(), receiver.to_stored())),
+        );
         let joiner_key = resume_info.agent_settings.joiner_key();
         keys.extend(joiner_key.map(|key| (JOINER_KEY.to_owned(), key.expose().to_owned())));
     }

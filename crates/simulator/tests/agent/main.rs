@@ -22,5 +22,6 @@ mod reboots;
 mod recovery;
 mod spreading;
 mod stacks;
+mod updates;
 mod upgrades;
 mod versions;

@@ -39,7 +39,7 @@ pub(super) fn warn(
 }
 
 /// Whether the agent is rolling out the latest revision, or waiting for a repaired workload to become healthy.
-pub(super) fn is_at_work(record: &AppRecord, phase: Phase) -> bool {
+pub(super) fn is_at_work(record: &AppRecord, phase: Phase, is_updating: bool) -> bool {
     let repairs = matches!(phase, Phase::Starting | Phase::Soaking | Phase::Promoting);
     // If the agent has stored a status for this revision, it may be stuck. Return false, so an apply shows the cause.
     let is_stuck = record
@@ -47,6 +47,8 @@ pub(super) fn is_at_work(record: &AppRecord, phase: Phase) -> bool {
         .as_ref()
         .is_some_and(|status| status.revision == record.revision());
     let works = match record.progress() {
+        // The agent takes a failed automatic update back by itself.
+        Progress::Failed(_) => return is_updating,
         Progress::WithAgent => !record.is_destroyed(),
         Progress::Done => record.work.by_agent && repairs,
         _ => false,

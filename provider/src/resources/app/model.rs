@@ -10,6 +10,7 @@ use domain::app::spec::declared::{
     DeclaredWorkload,
 };
 use domain::app::spec::secret::{Secret, SecretMap, Secrets};
+use domain::notify::DeclaredReceiver;
 use domain::reboot::window::DeclaredWindow;
 use domain::value::given::Given;
 use tfplugin::Value;
@@ -28,6 +29,7 @@ pub(super) fn declared(object: &Value) -> Declared {
             alias: text(image.attr("alias")),
             fingerprint: text(image.attr("fingerprint")),
             track: text(image.attr("track")),
+            min_age: text(image.attr("min_age")),
         }),
         workload: given(object.attr("workload"), workload),
         health: given(object.attr("health"), |health| DeclaredHealth {
@@ -88,6 +90,24 @@ fn declared_agent_settings(object: &Value) -> DeclaredAgentSettings {
             timezone: text(window.attr("timezone")),
         }),
         reboot_members: flag(object.attr("reboot_members")),
+        notify: given(object.attr("notify_wo"), declared_receiver),
+        notify_version: whole(object.attr("notify_wo_version")),
+        status_page: given(object.attr("status_page"), |page| whole(page.attr("port"))),
+        image_check_interval: text(object.attr("image_check_interval")),
+    }
+}
+
+pub(super) fn declared_receiver(notify: &Value) -> DeclaredReceiver {
+    let secret = |name| {
+        given(notify.attr(name), |value| {
+            Secret::new(value.as_str().unwrap_or_default())
+        })
+    };
+    DeclaredReceiver {
+        url: secret("url"),
+        format: text(notify.attr("format")),
+        token: secret("token"),
+        heartbeat_url: secret("heartbeat_url"),
     }
 }
 

@@ -63,6 +63,9 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
     if !empty.is_empty() {
         plan.diagnostics.push(diagnose::empty_variables(&empty));
     }
+    if !plan.config.attr("status_page").is_null() && plan.prior.attr("status_page").is_null() {
+        plan.diagnostics.push(diagnose::open_status_page());
+    }
     if plan.is_create() {
         plan_create(plan, spec.as_ref());
     } else {
@@ -206,7 +209,10 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>) {
     plan.diagnostics
         .extend(outage.map(|outage| diagnose::outage(&spec, outage)));
     match digest {
-        Some(digest) if !new_image => plan.set("image_digest", digest),
+        // The agent may update the image before the apply, which then keeps that image.
+        Some(digest) if !new_image && spec.image.track != Track::Auto => {
+            plan.set("image_digest", digest)
+        }
         _ => plan.set_unknown("image_digest"),
     }
 }

@@ -178,7 +178,7 @@ impl App {
         }
         let acts = agent::warn(&self.session, cluster, look, name, &mut read.diagnostics);
         let private = Private {
-            with_agent: acts && agent::is_at_work(record, phase),
+            with_agent: acts && agent::is_at_work(record, phase, look.fleet.is_updating(name)),
             failed_image: looked_up.failed,
             followed: looked_up.followed,
             remade: looked_up.remade,

@@ -95,8 +95,10 @@ fn image() -> Attribute {
         Attribute::string("track").optional().describe(
             "Whether to upgrade when the tag or alias points to a newer image. `pinned` (the default) keeps the image until you declare \
              another one. With `follow`, every plan checks the alias and shows a change of `image_digest`, and the apply rolls \
-             out exactly that image.",
+             out exactly that image. With `auto`, the agent checks the alias and rolls a new image out, and plans show no change. \
+             An app with volumes, or in a stack with volumes, needs `snapshot_before_upgrade` for `auto`.",
         ),
+        Attribute::string("min_age").optional().describe("How long the agent must have seen the same new image before it rolls it out, such as `72h`; `track = \"auto\"` only."),
     ])
     .optional()
     .describe(

@@ -78,6 +78,7 @@ format!("Evacuate and restore {origin} again, or run `incus config unset {worklo
     report
         .notes
         .extend(kills.map(|kill| Finding::new(kill.summary(), Kill::ADVICE).since(kill.at)));
+    report.notes.extend(crate::update::note(view, spec, record));
     let mut problems = Vec::from_iter(app.unfinished_change());
     if !record.is_destroyed() {
         problems.extend(app.workload_problems());
@@ -189,6 +190,9 @@ impl App<'_> {
                 ..Finding::new(
                     format!("The rollout of app {name} has failed"),
                     match upgrade::way_back(self.spec, fleet) {
+                        _ if fleet.is_updating(name) => {
+                            self.help("The agent returns to the last image.")
+                        }
                         Some(way_back) => {
                             format!("Correct the declaration and run `tofu apply`. {way_back}")
                         }

@@ -19,7 +19,7 @@ pub enum Object {
     Data(Unit, Activity),
     /// A storage volume, as `pool/name`.
     Volume(String),
-    /// An image that the agent looks up.
+    /// An image that the agent looks up, or its server.
     Image(String),
 }
 

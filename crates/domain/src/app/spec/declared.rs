@@ -15,6 +15,7 @@ mod protection;
 mod secrets;
 mod service;
 mod stack;
+mod track;
 mod type_specific;
 mod volume;
 mod workload;
@@ -52,7 +53,7 @@ pub struct Declared {
     pub volumes: Given<BTreeMap<String, Given<DeclaredVolume>>>,
     pub placement: Given<DeclaredPlacement>,
     pub live_migration: Given<bool>,
-    /// The names in `secrets_wo`. This struct never holds secret values.
+    /// The names in `secrets_wo`. The values stay out of this struct.
     pub secrets: Given<BTreeSet<String>>,
     /// The attribute `secrets_wo_version`.
     pub secrets_version: Given<u64>,
@@ -123,6 +124,7 @@ pub struct DeclaredImage {
     pub alias: Given<String>,
     pub fingerprint: Given<String>,
     pub track: Given<String>,
+    pub min_age: Given<String>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -218,6 +220,7 @@ impl Declared {
         let r#type = kind::read_type(&self.r#type, &mut issues);
         let replicas = kind::read_replicas(self, r#type, &mut issues);
         let image = image::read(&self.image, r#type, &mut issues);
+        let image = track::read(self, r#type, image, &mut issues);
         let workload = workload::read(self, &mut issues);
         let workload =
             workload.map(|one| type_specific::default_agent_profiles(one, image.as_ref()));

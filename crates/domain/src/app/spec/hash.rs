@@ -120,6 +120,7 @@ fn hashed_image(image: &Image) -> Image {
         server,
         digest,
         track: _,
+        min_age_seconds: _,
         config: _,
     } = image;
     Image {

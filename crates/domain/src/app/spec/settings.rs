@@ -88,6 +88,10 @@ impl AppSpec {
             (self.allows_stop(), plain("placement.allow_stop")),
             (self.stack.is_some(), plain("stack")),
             (
+                self.image.track == crate::image::Track::Auto,
+                plain("image.track"),
+            ),
+            (
                 self.protection.snapshot_before_upgrade,
                 plain("snapshot_before_upgrade"),
             ),

@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::header::{HOST, PROXY_AUTHORIZATION};
 use http::{Request, Response, Uri};
-use http_body_util::Empty;
+use http_body_util::Full;
 use hyper::body::Incoming;
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
@@ -98,7 +98,7 @@ async fn connect_via_proxy(proxy: &Proxy, target: &Uri) -> Result<Stream, ProxyE
     if let Some(authorization) = &proxy.authorization {
         request = request.header(PROXY_AUTHORIZATION, authorization);
     }
-    let (response, _driver) = with_timeout(send(stream, request))
+    let (response, _driver) = with_timeout(send(stream, request, Bytes::new()))
         .await
         .map_err(unreachable)?;
     if !response.status().is_success() {
@@ -112,12 +112,13 @@ async fn connect_via_proxy(proxy: &Proxy, target: &Uri) -> Result<Stream, ProxyE
     Ok(Box::new(TokioIo::new(tunnel)))
 }
 
-/// Sends a request without a body. Dropping the returned task closes the connection.
+/// Sends a request. Dropping the returned task closes the connection.
 pub(super) async fn send(
     stream: Stream,
     request: http::request::Builder,
+    body: Bytes,
 ) -> Result<(Response<Incoming>, JoinSet<hyper::Result<()>>), TransportError> {
-    let request = request.body(Empty::<Bytes>::new());
+    let request = request.body(Full::new(body));
     let request = request.map_err(TransportError::Unwritable)?;
     let handshake = http1::handshake(TokioIo::new(stream)).await;
     let (mut sender, connection) = handshake.map_err(TransportError::Broken)?;

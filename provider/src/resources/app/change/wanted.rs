@@ -80,4 +80,7 @@ fn spec_of(config: &Value) -> Result<AppSpec, Diagnostics> {
 fn agent_settings(config: &Value) -> AgentSettings {
     super::super::model::agent_settings(config)
         .with_joiner_key(config.attr("joiner_key_wo").as_str())
+        .with_receiver(
+            super::super::model::declared_receiver(config.attr("notify_wo")).read(&mut Vec::new()),
+        )
 }

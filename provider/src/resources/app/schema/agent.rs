@@ -4,7 +4,7 @@ use tfplugin::{Attribute, Type};
 
 use crate::given::validate_whole;
 
-pub(super) fn agent_attributes() -> [Attribute; 7] {
+pub(super) fn agent_attributes() -> [Attribute; 11] {
     [
         Attribute::bool("rebalance").optional().describe(
             "Whether the agent spreads the replicas of stateless apps that share a member; type `agent` only. It moves \
@@ -30,11 +30,19 @@ pub(super) fn agent_attributes() -> [Attribute; 7] {
         ),
         Attribute::single("maintenance", window_attributes())
             .optional()
-            .describe("The times at which `reboot_members` may begin a reboot; type `agent` only."),
+            .describe("The times at which the agent may begin an automatic update of an app, or a reboot for `reboot_members`; type \
+             `agent` only. Without it, updates begin at any time."),
         Attribute::bool("reboot_members").optional().describe(
             "Whether the agent reboots the IncusOS members that have installed an update, one at a time and during \
              `maintenance`; type `agent` only.",
         ),
+Attribute::string("image_check_interval").optional().describe("The time between two lookups of each image with `track = \"auto\"`; type `agent` only. `1h` if unset, and at least `10s`."),
+Attribute::single("notify_wo", receiver_attributes()).optional().write_only().describe("Where the agent sends notifications and its heartbeat; type `agent` only. `homelabctl notify-test` sends one message."),
+Attribute::number("notify_wo_version").optional().validate(validate_whole).describe("The version of `notify_wo`: raise this number when one of its values changes."),
+Attribute::single("status_page", [Attribute::number("port").optional().validate(validate_whole).describe("The port on every address of each member; `9440` if unset.")]).optional().describe(
+            "Makes every member serve a status page, `/status.json` and `/metrics`; type `agent` only. Everyone who \
+             reaches the port can read them, without a login."),
+
     ]
 }
 
@@ -49,4 +57,13 @@ fn window_attributes() -> [Attribute; 4] {
         ),
         Attribute::string("timezone").optional().describe("A time zone such as `Europe/Vienna`; `UTC` if unset."),
     ]
+}
+
+fn receiver_attributes() -> [Attribute; 4] {
+    [("url", "The webhook that gets the messages, such as `https://ntfy.sh/TOPIC`."),
+  ("format", "`json`, `ntfy` or `slack`, which Discord and Mattermost also take. If unset, it is `ntfy` for a host named \
+             `ntfy.…`, `slack` for `hooks.slack.com` and `discord.com`, and else `json`."),
+  ("token", "A bearer token for `url`."),
+  ("heartbeat_url", "A URL that the acting agent requests every minute, so that a service outside notices a dead site."),
+ ].map(|(name, description)| Attribute::string(name).optional().write_only().describe(description))
 }

@@ -3,8 +3,8 @@
 use super::DeclaredImage;
 use crate::app::spec::agent;
 use crate::app::spec::{AppType, Kind, Template};
-use crate::image::{Image, ImageReference, ImageServer, Protocol, Track};
-use crate::image::{OciName, Version};
+use crate::image::OciName;
+use crate::image::{Image, ImageReference, ImageServer, Protocol};
 use crate::value::given::Given;
 use crate::value::issue::{Issue, Step, attribute};
 
@@ -29,24 +29,19 @@ pub(super) fn read(
     }
     let protocol = read_protocol(&image.protocol, issues);
     let server = read_server(image, protocol, issues);
-    let track = read_track(&image.track, issues);
+
     let reference = read_reference(image, issues);
     if protocol == Some(Protocol::Oci) {
         check_oci(image, issues);
     }
-    if track == Some(Track::Follow) {
-        check_follow(image, protocol, issues);
-    }
     Some(Image {
         server: server?,
-        track: track?,
         ..Image::local(reference?)
     })
 }
 
 /// Reads an image that is named by `reference`.
 fn read_docker_reference(image: &DeclaredImage, issues: &mut Vec<Issue>) -> Option<Image> {
-    let track = read_track(&image.track, issues);
     let text = image.reference.known()?;
     let others = [
         ("server", &image.server),
@@ -72,14 +67,8 @@ fn read_docker_reference(image: &DeclaredImage, issues: &mut Vec<Issue>) -> Opti
         .parse()
         .map_err(|error| issues.push(refuse(error)))
         .ok()?;
-    if track == Some(Track::Follow) && has_digest(parsed.reference.as_str()) {
-        issues.push(cannot_follow("the reference holds a digest"));
-    }
     let is_known = others.iter().all(|(_, value)| !value.is_unknown());
-    is_known.then_some(Image {
-        track: track?,
-        ..parsed
-    })
+    is_known.then_some(parsed)
 }
 
 fn missing() -> Issue {
@@ -107,7 +96,7 @@ pub(super) fn check_kind(
     }
 }
 
-fn at(name: &'static str) -> Vec<Step> {
+pub(super) fn at(name: &'static str) -> Vec<Step> {
     vec![Step::Attribute("image"), Step::Attribute(name)]
 }
 
@@ -178,28 +167,6 @@ fn refuse_protocol_alone(protocol: Option<Protocol>, issues: &mut Vec<Issue>) {
     }
 }
 
-fn read_track(given: &Given<String>, issues: &mut Vec<Issue>) -> Option<Track> {
-    match given {
-        Given::Absent => Some(Track::Pinned),
-        Given::Unknown => None,
-        Given::Known(word) => match word.as_str() {
-            "pinned" => Some(Track::Pinned),
-            "follow" => Some(Track::Follow),
-            other => {
-                issues.push(Issue::new(
-                    at("track"),
-                    "Unknown value of `image.track`",
-                    format!(
-                        "`track` is {other:?}. Expected \"pinned\" to keep the image until you declare another one, or \"follow\" \
-                         to check the alias for a newer image in every plan."
-                    ),
-                ));
-                None
-            }
-        },
-    }
-}
-
 fn read_reference(image: &DeclaredImage, issues: &mut Vec<Issue>) -> Option<ImageReference> {
     match (&image.alias, &image.fingerprint) {
         (Given::Unknown, _) | (_, Given::Unknown) => None,
@@ -265,31 +232,4 @@ fn check_oci(image: &DeclaredImage, issues: &mut Vec<Issue>) {
             ),
         ));
     }
-}
-
-/// Refuses `track = "follow"` for a fingerprint or a digest, which never changes.
-fn check_follow(image: &DeclaredImage, protocol: Option<Protocol>, issues: &mut Vec<Issue>) {
-    let is_oci = protocol == Some(Protocol::Oci);
-    let is_digest = image.alias.known().is_some_and(|alias| has_digest(alias));
-    let seen = match is_oci {
-        true if is_digest => "the alias holds a digest",
-        false if image.fingerprint.is_set() => "the image is named by its `fingerprint`",
-        // `check_oci` already refuses a `fingerprint` on an OCI image.
-        _ => return,
-    };
-    issues.push(cannot_follow(seen));
-}
-
-fn has_digest(name: &str) -> bool {
-    OciName::parse(name).is_some_and(|name| matches!(name.version, Version::Digest(_)))
-}
-
-fn cannot_follow(seen: &str) -> Issue {
-    Issue::new(
-        at("track"),
-        "The provider can't follow a fingerprint or a digest",
-        format!(
-            "`track` is \"follow\" and {seen}, which never changes. Use an alias or a tag, or remove `track`."
-        ),
-    )
 }

@@ -154,7 +154,7 @@ fn read_destination(
         ("prometheus_url", &one.prometheus_url),
     ] {
         if let Given::Known(url) = url
-            && let Some(fault) = url_error(url)
+            && let Some(fault) = crate::value::url::error(url)
         {
             let detail = format!(
                 "{fault}. Expected an address that starts with http:// or https://. If the server needs a login, \
@@ -208,27 +208,7 @@ fn read_destination(
     })
 }
 
-/// Returns why a URL is invalid. The message omits the URL, which may hold a password.
-fn url_error(url: &str) -> Option<&'static str> {
-    let rest = url
-        .strip_prefix("https://")
-        .or_else(|| url.strip_prefix("http://"));
-    let Some(rest) = rest else {
-        return Some("The URL begins with neither http:// nor https://");
-    };
-    let plain = |c: char| c.is_ascii_graphic() && !matches!(c, '"' | '\\');
-    if rest.contains('@') {
-        Some("The URL contains an @, which marks a login")
-    } else if rest.is_empty() || rest.starts_with('/') {
-        Some("The URL names no host")
-    } else if !rest.chars().all(plain) {
-        Some("The URL contains a space, a quote, a backslash or another forbidden character")
-    } else {
-        None
-    }
-}
-
-/// Reads `primary`, and validates `joiner_key_wo` and `joiner_key_wo_version`.
+/// Reads `primary`, and checks that only an agent app has its settings, and that their secrets have versions.
 pub(super) fn read_primary(
     declared: &Declared,
     r#type: Option<AppType>,
@@ -243,6 +223,13 @@ pub(super) fn read_primary(
         "joiner_key_wo_version",
         issues,
     );
+    let of_receiver = secrets::version(
+        settings.notify.is_set(),
+        &settings.notify_version,
+        "notify_wo",
+        "notify_wo_version",
+        issues,
+    );
     if r#type.is_some() && !is_agent {
         let primary = declared.primary.is_set().then_some("primary");
         issues.extend(
@@ -252,7 +239,7 @@ pub(super) fn read_primary(
                 .map(|name| wrong_app_type(name, AppType::Agent)),
         );
     }
-    of_key?;
+    of_key.and(of_receiver)?;
     match &declared.primary {
         Given::Unknown => None,
         Given::Absent => Some(None),

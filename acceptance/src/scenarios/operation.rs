@@ -1,0 +1,37 @@
+//! Tests daily operation: notifications and automatic updates.
+
+mod notifications;
+mod updates;
+
+use crate::scenario::{Need, Scenario};
+
+pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
+    name: "the_agent_updates_an_app_and_tells_ntfy",
+    proves: "Under load, a tag moves to a good image, to a broken one and back. No connection is lost, the broken image is \
+             tried once, every plan is empty, and ntfy gets a test and both results.",
+    group: "operation",
+    needs: &[Need::Incus7, Need::Registry, Need::Ntfy],
+    seconds: 120,
+    run: updates::moving_tag,
+}];
+
+/// The slow scenarios. `make soak` runs them.
+pub(crate) const LONG: &[Scenario] = &[
+    Scenario {
+        name: "a_power_cut_with_ten_apps_is_one_message",
+        proves: "The member with the acting agent and ten apps loses power. ntfy gets one message, and one when all is well.",
+        group: "operation",
+        needs: &[Need::Incus7, Need::Ntfy],
+        seconds: 480,
+        run: notifications::power_cut,
+    },
+    Scenario {
+        name: "a_silent_receiver_delays_no_repair_and_gets_the_current_problems",
+        proves: "The agent repairs an app while its receiver is down, reports the lasting problem once it is back, and calls \
+             the heartbeat every minute.",
+        group: "operation",
+        needs: &[Need::Incus7, Need::Ntfy],
+        seconds: 300,
+        run: notifications::silent_receiver,
+    },
+];

@@ -1,0 +1,137 @@
+//! Builds the fleet's report after each pass, for the status page and for notifications. It waits for neither of them.
+
+use core::time::Duration;
+use std::sync::Arc;
+
+use domain::agent::role::Role;
+use domain::agent::{FleetView, Pass, report};
+use domain::app::spec::agent::VERSION;
+use domain::health::HealthReport;
+use domain::value::output::without_output;
+use domain::volume_copy::StoredVolume;
+use reconcile::agent::Nic;
+use reconcile::cluster::Cluster;
+use reconcile::observe::stored;
+use status::{AgentStatus, FleetStatus};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+
+use crate::Config;
+use crate::notify::Notifier;
+use crate::page::Page;
+
+/// The time between two passes while the page shows a running change. Most steps of a rollout start no pass.
+const CHANGE_REFRESH: Duration = Duration::from_secs(5);
+
+/// The time between two reads of the volumes, which the report needs only to name unused ones.
+const VOLUME_REFRESH: Duration = Duration::from_secs(120);
+
+pub(crate) struct Reporter {
+    status: AgentStatus,
+    page: Page,
+    notifier: Notifier,
+    /// The cluster whose volumes are needed.
+    wants_volumes: watch::Sender<Option<Cluster>>,
+    volumes: watch::Receiver<Vec<StoredVolume>>,
+    _task: JoinSet<Option<()>>,
+}
+
+impl Reporter {
+    /// The agent lists the errors of its page in `health`.
+    pub(crate) fn start(
+        config: &Config,
+        nic: Arc<Nic>,
+        health: watch::Sender<HealthReport>,
+    ) -> Self {
+        let ((wants_volumes, wanted), (found, volumes)) =
+            (watch::channel(None), watch::channel(Vec::new()));
+        let mut task = JoinSet::new();
+        task.spawn(read_volumes(wanted, found));
+        let status = AgentStatus {
+            agent: config.instance.clone(),
+            member: None,
+            version: VERSION.to_owned(),
+            is_acting: false,
+            passes: 0,
+            failed_passes: 0,
+            read_error: None,
+            fleet: None,
+        };
+        Self {
+            status,
+            page: Page::start(health),
+            notifier: Notifier::start(config.instance.clone(), nic),
+            wants_volumes,
+            volumes,
+            _task: task,
+        }
+    }
+
+    pub(crate) fn has_page(&self) -> bool {
+        self.status.fleet.is_some()
+    }
+
+    /// Passes on the result of a complete pass. Returns the longest time until the page needs the next one.
+    pub(crate) fn update(
+        &mut self,
+        cluster: &Cluster,
+        view: &FleetView<'_>,
+        pass: &Pass,
+    ) -> Duration {
+        let settings = view.fleet.agent_settings();
+        let port = settings.and_then(|settings| settings.status_port);
+        let is_acting = matches!(pass.role, Role::Act(_));
+        let is_needed = port.is_some()
+            || is_acting && settings.is_some_and(|settings| settings.notify.is_some());
+        self.wants_volumes
+            .send_replace((is_needed && !view.fleet.data.is_empty()).then(|| cluster.clone()));
+        let report = is_needed.then(|| report::complete(view, &self.volumes.borrow()));
+        self.notifier
+            .update(cluster, view, report.as_ref().filter(|_| is_acting));
+
+        let fleet = report.filter(|_| port.is_some()).map(|report| {
+            FleetStatus::new(view, &report, report.summary(None), None).without_output()
+        });
+        let is_changing = fleet
+            .as_ref()
+            .is_some_and(|fleet| !fleet.changes.is_empty());
+        let status = &mut self.status;
+        (status.member, status.is_acting, status.passes) =
+            (pass.own.member.clone(), is_acting, status.passes + 1);
+        (status.read_error, status.fleet) = (None, fleet);
+        self.page.configure(cluster, view, pass, port);
+        self.page.show(&self.status);
+        if is_changing {
+            CHANGE_REFRESH
+        } else {
+            Duration::MAX
+        }
+    }
+
+    /// Passes on that a pass has failed.
+    pub(crate) fn on_failure(&mut self, error: &str) {
+        let status = &mut self.status;
+        (status.is_acting, status.failed_passes) = (false, status.failed_passes + 1);
+        status.read_error = Some(without_output(error).to_owned());
+        self.page.show(&self.status);
+        self.notifier.on_failure(error);
+    }
+}
+
+/// Keeps the last list if a read fails, as it can while a member is offline.
+async fn read_volumes(
+    mut wanted: watch::Receiver<Option<Cluster>>,
+    found: watch::Sender<Vec<StoredVolume>>,
+) -> Option<()> {
+    loop {
+        let cluster = wanted.wait_for(Option::is_some).await.ok()?.clone()?;
+        if let Ok(volumes) = Box::pin(stored::read(&cluster)).await {
+            found.send_replace(volumes);
+        }
+        sleep(VOLUME_REFRESH).await;
+        if wanted.borrow().is_none() {
+            found.send_replace(Vec::new());
+        }
+    }
+}

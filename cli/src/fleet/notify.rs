@@ -1,0 +1,14 @@
+//! `homelabctl notify-test`: sends one notification.
+
+use reconcile::cluster::Cluster;
+use reconcile::notify;
+
+use super::Result;
+
+pub(super) async fn test(cluster: &Cluster) -> Result<String> {
+    let sent = Box::pin(notify::request_test(cluster)).await;
+    let agent = sent.map_err(|error| error.describe().replace(char::is_control, " "))?;
+    Ok(format!(
+        "Agent {agent} has sent a message, and the receiver has accepted it."
+    ))
+}

@@ -1,0 +1,16 @@
+//! Decides which notifications the agent sends, and words them.
+
+mod message;
+mod receiver;
+mod record;
+#[cfg(test)]
+mod tests;
+mod tracker;
+
+pub use message::{Message, MessageKind, Payload};
+pub use receiver::{DeclaredReceiver, Format, Receiver};
+pub use record::NotifyRecord;
+pub use tracker::{News, Tracker};
+
+/// The program in the agent's container that sends a test message.
+pub const NOTIFY_TEST: &str = "/sbin/notify-test";

@@ -1,0 +1,260 @@
+//! Follows the problems over the agent's passes, and chooses the next message.
+
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::record::{Incident, QUIET_TIME};
+use super::{Message, NotifyRecord};
+use crate::agent::FleetView;
+use crate::agent::report::{Finding, Object, Report};
+use crate::store::history::{Event, EventKind};
+use crate::value::moment::Moment;
+
+/// How long a problem lasts before it is reported.
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// The same during a rollout, a move, a join or a reboot, where problems are expected.
+const PATIENCE_IN_CHANGE: Duration = Duration::from_secs(30 * 60);
+
+/// The same for an agent that can't read the cluster. A new database leader takes up to a minute.
+const PATIENCE_WITHOUT_CLUSTER: Duration = Duration::from_secs(3 * 60);
+
+/// How long events are worth a message, and how long earlier reports count.
+const MEMORY: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// What one pass has found.
+#[derive(Debug, Clone, Default)]
+pub struct News {
+    /// Each problem, with the time that it must last.
+    pub(super) problems: Vec<(Finding, Duration)>,
+    pub(super) events: Vec<Event>,
+}
+
+impl News {
+    /// Leaves out the apps that a person has put on hold.
+    pub fn of(view: &FleetView<'_>, report: &Report) -> Self {
+        let fleet = view.fleet;
+        let is_held = |finding: &&Finding| matches!(&finding.object, Object::App(app) if fleet.hold(app, view.now).is_some());
+        let is_expected = |finding: &Finding| match &finding.object {
+            Object::Join(member) => !fleet
+                .joins
+                .get(member)
+                .is_some_and(|record| record.is_refusal()),
+            Object::Member(member) => fleet.rebooting() == Some(member),
+            Object::App(app) => fleet.is_changing(app) || fleet.rebooting().is_some(),
+            _ => false,
+        };
+        let problems = report.problems.iter().filter(|finding| !is_held(finding));
+        let events = fleet.history.values().filter(|event| {
+            matches!(
+                event.kind,
+                EventKind::Failover | EventKind::Update | EventKind::Reboot
+            )
+        });
+        Self {
+            problems: problems
+                .map(|one| {
+                    (
+                        one.clone(),
+                        if is_expected(one) {
+                            PATIENCE_IN_CHANGE
+                        } else {
+                            PATIENCE
+                        },
+                    )
+                })
+                .collect(),
+            events: events.cloned().collect(),
+        }
+    }
+
+    /// Returns the news of an agent whose pass has failed.
+    pub fn without_cluster(agent: &str, error: &str) -> Self {
+        let help = "The agent changes nothing until it can. Check that most members are on, and that they reach each other.";
+        let finding = Finding::new(format!("Agent {agent} can't read the cluster"), help)
+            .about(Object::Agent(agent.to_owned()));
+        Self {
+            problems: vec![(
+                Finding {
+                    reason: Some(error.to_owned()),
+                    ..finding
+                },
+                PATIENCE_WITHOUT_CLUSTER,
+            )],
+            events: Vec::new(),
+        }
+    }
+}
+
+/// The times at which problems began and ended, by the agent's uptime. Losing them only delays a message.
+#[derive(Debug, Default)]
+pub struct Tracker {
+    /// By object and patience. A gap shorter than [`QUIET_TIME`] doesn't end a problem.
+    sightings: BTreeMap<(String, Duration), Sighting>,
+    /// Since when each reported problem is gone, by object.
+    gone_since: BTreeMap<String, Duration>,
+}
+
+#[derive(Debug)]
+struct Sighting {
+    since: Duration,
+    gone_since: Option<Duration>,
+}
+
+impl Tracker {
+    /// Returns the next message, if any, and the record to store once that message is delivered.
+    pub fn next(
+        &mut self,
+        record: &NotifyRecord,
+        news: &News,
+        uptime: Duration,
+        now: Moment,
+    ) -> (Option<Message>, NotifyRecord) {
+        self.observe(record, news, uptime);
+        let mut next = NotifyRecord {
+            failure: None,
+            ..record.clone()
+        };
+        next.reports
+            .retain(|object, reports| record.is_open(object) || now.since(reports.at) < MEMORY);
+        let message = self
+            .open(&mut next, news, uptime, now)
+            .or_else(|| announce(&mut next, news, now))
+            .or_else(|| self.close(&mut next, news, uptime, now));
+        // The first record is stored even without a message, because it has the time from which events count.
+        if next != *record || record.counter == 0 {
+            next.counter += 1;
+        }
+        (message, next)
+    }
+
+    fn observe(&mut self, record: &NotifyRecord, news: &News, uptime: Duration) {
+        self.sightings.retain(|_, sighting| {
+            sighting
+                .gone_since
+                .is_none_or(|gone| uptime < gone + QUIET_TIME)
+        });
+        for sighting in self.sightings.values_mut() {
+            sighting.gone_since.get_or_insert(uptime);
+        }
+        let mut present = BTreeSet::new();
+        for (finding, patience) in &news.problems {
+            let new = Sighting {
+                since: uptime,
+                gone_since: None,
+            };
+            self.sightings
+                .entry((finding.object.to_string(), *patience))
+                .or_insert(new)
+                .gone_since = None;
+            present.insert(finding.object.to_string());
+        }
+        let gone = record
+            .incidents
+            .iter()
+            .flat_map(|incident| incident.objects.difference(&present));
+        self.gone_since = gone
+            .map(|object| {
+                (
+                    object.clone(),
+                    self.gone_since.get(object).copied().unwrap_or(uptime),
+                )
+            })
+            .collect();
+    }
+
+    /// Reports the new problems, once one of them has lasted. Younger ones go along, as they likely share its cause.
+    fn open(
+        &self,
+        record: &mut NotifyRecord,
+        news: &News,
+        uptime: Duration,
+        now: Moment,
+    ) -> Option<Message> {
+        let has_lasted = |(finding, patience): &(Finding, Duration)| {
+            self.sightings
+                .get(&(finding.object.to_string(), *patience))
+                .is_some_and(|sighting| uptime >= sighting.since + *patience)
+        };
+        let mut new = Vec::from_iter(
+            news.problems
+                .iter()
+                .filter(|(finding, _)| !record.is_open(&finding.object.to_string())),
+        );
+        new.iter().find(|problem| has_lasted(problem))?;
+        let is_member_down = new.iter().any(|(finding, patience)| {
+            matches!(finding.object, Object::Member(_)) && *patience == PATIENCE
+        });
+        new.retain(|problem| {
+            problem.1 == PATIENCE
+                || has_lasted(problem)
+                || is_member_down && matches!(problem.0.object, Object::App(_))
+        });
+        let objects: BTreeSet<String> = new
+            .iter()
+            .map(|(finding, _)| finding.object.to_string())
+            .collect();
+        for object in &objects {
+            let reports = record.reports.entry(object.clone()).or_default();
+            (reports.count, reports.at) = (reports.count.saturating_add(1), now);
+        }
+        let quiet_time = objects
+            .iter()
+            .map(|object| record.quiet_time(object))
+            .max()
+            .filter(|time| *time > QUIET_TIME);
+        let message = Message::problems(new.into_iter().map(|(finding, _)| finding), quiet_time);
+        record.incidents.push(Incident {
+            title: message.title.clone(),
+            objects,
+        });
+        Some(message)
+    }
+
+    /// Reports the incidents whose last problem is over.
+    fn close(
+        &self,
+        record: &mut NotifyRecord,
+        news: &News,
+        uptime: Duration,
+        now: Moment,
+    ) -> Option<Message> {
+        let over = Vec::from_iter(
+            self.gone_since
+                .iter()
+                .filter(|(object, since)| uptime >= **since + record.quiet_time(object)),
+        );
+        for (object, _) in over {
+            record.reports.entry(object.clone()).or_default().at = now;
+            for incident in &mut record.incidents {
+                incident.objects.remove(object);
+            }
+        }
+        let closed = Vec::from_iter(
+            record
+                .incidents
+                .extract_if(.., |incident| incident.objects.is_empty())
+                .map(|incident| incident.title),
+        );
+        (!closed.is_empty()).then(|| Message::resolved(&closed, news.problems.len()))
+    }
+}
+
+/// Reports the failovers, automatic updates and reboots that were not sent yet.
+fn announce(record: &mut NotifyRecord, news: &News, now: Moment) -> Option<Message> {
+    let id = |event: &Event| format!("{} {}", event.at.0, event.subject);
+    let recent = Vec::from_iter(
+        news.events
+            .iter()
+            .filter(|event| event.at >= record.since && now.since(event.at) < MEMORY),
+    );
+    let new = Vec::from_iter(
+        recent
+            .iter()
+            .copied()
+            .filter(|event| !record.events.contains(&id(event))),
+    );
+    let message = Message::events(&new)?;
+    record.events = recent.into_iter().map(id).collect();
+    Some(message)
+}

@@ -1,0 +1,143 @@
+//! Decides the next step of an app's automatic update.
+
+use core::time::Duration;
+
+use super::lookup::key;
+use super::{Rejection, check_snapshot};
+use crate::agent::FleetView;
+use crate::app::observation::Status;
+use crate::app::spec::AppSpec;
+use crate::image::Track;
+use crate::moves::Unit;
+use crate::store::{AppRecord, Progress};
+use crate::value::issue::Issue;
+use crate::value::moment::Moment;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Step {
+    /// Takes the snapshot, and publishes the revision with this digest.
+    Begin { digest: String },
+    /// Adds the successful update to the history.
+    Finish { digest: String },
+    /// Rejects the digest, and publishes the last good spec. `is_final` means that a workload of the image has failed.
+    Revert {
+        digest: String,
+        error: String,
+        is_final: bool,
+    },
+}
+
+/// Why an app doesn't get a newer image now.
+#[derive(Debug)]
+pub(super) enum Obstacle<'a> {
+    Rejected(&'a Rejection),
+    /// A restore has left the image.
+    Restored,
+    NoSnapshot(Issue),
+    /// `min_age` is reached at this time.
+    TooYoung(Moment),
+    Maintenance,
+    /// The app, its stack or the cluster is changing, on hold or not whole.
+    Busy,
+}
+
+pub fn next_step(view: &FleetView<'_>, spec: &AppSpec, record: &AppRecord) -> Option<Step> {
+    if view.fleet.hold(&spec.name, view.now).is_some()
+        || record
+            .admission_state(&spec.name)
+            .check(view.project)
+            .is_err()
+    {
+        return None;
+    }
+    if !view.fleet.is_updating(&spec.name) {
+        let (digest, obstacle) = newer_image(view, spec, record)?;
+        return obstacle.is_none().then(|| Step::Begin {
+            digest: digest.to_owned(),
+        });
+    }
+    let digest = spec.image.digest.clone()?;
+    match record.progress() {
+        Progress::Done => Some(Step::Finish { digest }),
+        Progress::Failed(attempt) => {
+            let is_final = record
+                .work
+                .failure
+                .as_ref()
+                .is_some_and(|failure| failure.revision == record.revision());
+            Some(Step::Revert {
+                digest,
+                error: attempt.error.clone(),
+                is_final,
+            })
+        }
+        _ => None,
+    }
+}
+
+/// Returns the digest that the app's tag points to, if the app has another one, and what keeps the app from getting it.
+pub(super) fn newer_image<'a>(
+    view: &FleetView<'a>,
+    spec: &AppSpec,
+    record: &AppRecord,
+) -> Option<(&'a str, Option<Obstacle<'a>>)> {
+    let fleet = view.fleet;
+    let tag = (spec.image.track == Track::Auto)
+        .then(|| fleet.lookups.tags.get(&key(spec)))
+        .flatten()?;
+    let is_current =
+        tag.failure.is_none() && tag.running.get(&spec.name) == Some(&spec.image.digest);
+    if !is_current || spec.image.digest.as_ref() == Some(&tag.digest) {
+        return None;
+    }
+    let rejection = fleet
+        .updates
+        .get(&spec.name)
+        .and_then(|update| update.rejection(&tag.digest));
+    let restored = fleet
+        .data_of(&Unit::of(spec))
+        .and_then(|data| data.refused_images.get(&spec.name));
+    let mature_at = tag
+        .first_seen
+        .plus(Duration::from_secs(spec.image.min_age_seconds.unwrap_or(0)));
+    // The tag may have moved on since a lookup that is long ago.
+    let is_outdated =
+        view.now.since(tag.checked_at) > fleet.image_check_interval().saturating_mul(2);
+    let obstacle = if let Some(rejection) =
+        rejection.filter(|one| one.retry_at.is_none_or(|at| view.now < at))
+    {
+        Some(Obstacle::Rejected(rejection))
+    } else if restored == Some(&tag.digest) {
+        Some(Obstacle::Restored)
+    } else if let Some(issue) = check_snapshot(spec, fleet) {
+        Some(Obstacle::NoSnapshot(issue))
+    } else if tag.checked_at < mature_at {
+        Some(Obstacle::TooYoung(mature_at))
+    } else if view.is_in_maintenance() == Some(false) {
+        Some(Obstacle::Maintenance)
+    } else {
+        (is_outdated || record.progress() != Progress::Done || !is_settled(view, &Unit::of(spec)))
+            .then_some(Obstacle::Busy)
+    };
+    Some((&tag.digest, obstacle))
+}
+
+/// Whether all workloads of `unit` run, and nothing else changes them.
+fn is_settled(view: &FleetView<'_>, unit: &Unit) -> bool {
+    let fleet = view.fleet;
+    let is_idle = |app: &String| {
+        let runs = view.apps.get(app.as_str()).is_some_and(|seen| {
+            !seen.workloads.is_empty()
+                && seen
+                    .workloads
+                    .iter()
+                    .all(|one| one.status == Status::Running)
+        });
+        runs && !fleet.is_changing(app)
+            && !fleet.is_updating(app)
+            && fleet.hold(app, view.now).is_none()
+    };
+    fleet.rebooting().is_none()
+        && !fleet.moves.contains_key(unit)
+        && unit.apps(fleet).iter().all(is_idle)
+}

@@ -1,0 +1,77 @@
+//! Delivers notifications and the heartbeat, and stores what was sent. `domain::notify` makes the decisions.
+
+use core::time::Duration;
+
+use domain::app::spec::secret::Secret;
+use domain::notify::{Message, NOTIFY_TEST, NotifyRecord, Payload, Receiver};
+use incus::exec::exec_recorded;
+use incus::instance::Command;
+use incus::webhook;
+use tokio::time::timeout;
+
+use crate::cluster::Cluster;
+use crate::error::{Error, describe};
+use crate::observe::snapshot;
+use crate::store::note;
+
+/// Longer than the time limit of a request to the receiver.
+const TEST_TIMEOUT: Duration = Duration::from_secs(90);
+
+/// The exit code of Incus for a program that doesn't exist.
+const NOT_FOUND: i64 = 127;
+
+/// Sends a message. The error is a sentence that contains no secret.
+pub async fn send(receiver: &Receiver, message: &Message) -> Result<(), String> {
+    let url = receiver.url.as_ref().ok_or("`notify_wo` has no `url`")?;
+    let Payload { mut headers, body } = message.payload(receiver.format);
+    headers.extend(
+        receiver
+            .token
+            .iter()
+            .map(|token| ("authorization", format!("Bearer {}", token.expose()))),
+    );
+    Box::pin(webhook::post(url.expose(), &headers, body))
+        .await
+        .map_err(|error| describe(&error))
+}
+
+pub async fn heartbeat(url: &Secret) -> Result<(), String> {
+    Box::pin(webhook::get(url.expose()))
+        .await
+        .map_err(|error| describe(&error))
+}
+
+pub async fn store(cluster: &Cluster, record: &NotifyRecord) -> Result<(), Error> {
+    note::write(cluster, NotifyRecord::PROFILE, NotifyRecord::KEY, record).await
+}
+
+/// Lets the acting agent send a test message, so that the test takes the way of real ones. Returns the agent's name.
+pub async fn request_test(cluster: &Cluster) -> Result<String, Error> {
+    let snapshot = snapshot::read_basic(cluster).await?;
+    let receiver = snapshot
+        .fleet
+        .agent_settings()
+        .and_then(|settings| settings.receiver());
+    let agent = match snapshot.acting(&cluster.project).filter(|_| receiver.is_some_and(|receiver| receiver.url.is_some())) {
+        Some(Ok(agent)) => agent,
+        Some(Err(finding)) => return Err(Error::refused(format!("{}. {}", finding.summary, finding.help))),
+        None => return Err(Error::refused("the fleet has no receiver. Set `notify_wo = { url = \"…\" }` on the agent app, and run `tofu apply`".to_owned())),
+    };
+    let command = Command {
+        command: vec![NOTIFY_TEST.to_owned()],
+        ..Command::default()
+    };
+    let running = exec_recorded(&cluster.client, &cluster.project, &agent.name, &command);
+    let reason = match timeout(TEST_TIMEOUT, running).await.ok().transpose()? {
+        Some(outcome) if outcome.return_code == 0 => return Ok(agent.name_and_member()),
+        Some(outcome) if outcome.return_code == NOT_FOUND => {
+            "it is too old. Upgrade the agents".to_owned()
+        }
+        Some(outcome) => outcome.stderr.trim().to_owned(),
+        None => "it doesn't answer".to_owned(),
+    };
+    Err(Error::refused(format!(
+        "agent {} could not send the message: {reason}",
+        agent.name_and_member()
+    )))
+}

@@ -1,0 +1,239 @@
+//! Executes the lookups and the steps of automatic updates. `domain::update` makes the decisions.
+
+use domain::app::spec::AppSpec;
+use domain::moves::Unit;
+use domain::protection::upgrade;
+use domain::store::history::EventKind;
+use domain::store::{AppRecord, Fleet};
+use domain::update::{
+    Lookup, LookupFailure, LookupRecord, Pending, Step, UpdateRecord, short_digest,
+};
+use incus::image_server;
+
+use crate::app::preflight;
+use crate::context::fence::Fence;
+use crate::context::retry::retry_transient;
+use crate::context::{Context, clock};
+use crate::error::{Error, ImageError};
+use crate::image;
+use crate::observe::snapshot;
+use crate::protection::lifecycle;
+use crate::store::{self, history, note};
+
+/// Looks the images up, one after the other, and stores the results. Skips the servers that are paused.
+pub(crate) async fn look_up(context: &Context, lookups: &[Lookup]) -> Result<(), Error> {
+    let cluster = &context.cluster;
+    if let Some(agent) = context.agent().filter(|_| {
+        lookups
+            .iter()
+            .any(|lookup| lookup.spec.image.server.is_some())
+    }) {
+        agent.nic.wait_for_dns().await;
+    }
+    let fleet = store::read_fleet(cluster).await?;
+    let mut record = fleet.lookups.pruned(&fleet);
+    for lookup in lookups {
+        if !record.is_paused(lookup, clock::now()) {
+            let result =
+                image::resolve(&cluster.with_resume_info(&lookup.resume_info), &lookup.spec).await;
+            let result = match result {
+                Err(error) if error.is_transient() => return Err(error),
+                result => result.map_err(|error| (classify(&error), error.describe())),
+            };
+            record.add(lookup, result, fleet.image_check_interval(), clock::now());
+        }
+    }
+    Fence::new(context).check_role().await?;
+    retry_transient(|| note::write(cluster, LookupRecord::PROFILE, LookupRecord::KEY, &record))
+        .await
+}
+
+fn classify(error: &Error) -> LookupFailure {
+    let Error::Image(ImageError::ImageServer { cause, .. }) = error else {
+        return LookupFailure::Image;
+    };
+    match **cause {
+        image_server::Error::WrongLogin | image_server::Error::Refused { status: 429, .. } => {
+            LookupFailure::Refused
+        }
+        image_server::Error::Unreachable { .. }
+        | image_server::Error::Proxy { .. }
+        | image_server::Error::Refused { status: 500.., .. } => LookupFailure::Unavailable,
+        _ => LookupFailure::Image,
+    }
+}
+
+/// One step of one app.
+struct Update<'a> {
+    context: &'a Context,
+    fleet: &'a Fleet,
+    record: &'a AppRecord,
+    spec: &'a AppSpec,
+    stored: UpdateRecord,
+}
+
+/// Takes a step that was decided for `record`. Does nothing if the app has a newer revision by now.
+pub(crate) async fn run(context: &Context, record: &AppRecord, step: Step) -> Result<(), Error> {
+    let fleet = &store::read_fleet(&context.cluster).await?;
+    let is_current = |spec: &&AppSpec| {
+        fleet
+            .apps
+            .get(&spec.name)
+            .is_some_and(|now| now.revision() == record.revision())
+    };
+    let Some(spec) = record.spec().filter(is_current) else {
+        return Ok(());
+    };
+    let stored = fleet.updates.get(&spec.name).cloned().unwrap_or_default();
+    let mut update = Update {
+        context,
+        fleet,
+        record,
+        spec,
+        stored,
+    };
+    match step {
+        Step::Begin { digest } => match Box::pin(update.prepare(&digest)).await {
+            Ok(spec) => {
+                update.stored.pending = Some(Pending {
+                    revision: record.revision() + 1,
+                    digest,
+                });
+                update.store().await?;
+                update.publish(spec).await
+            }
+            Err(error) if error.is_overtaken() || context.deadline.stop.is_cancelled() => {
+                Err(error)
+            }
+            Err(error) => update.reject(&digest, &error.describe(), false).await,
+        },
+        Step::Finish { digest } => {
+            if update.stored.pending.take().is_some() {
+                update.stored.rejected.retain(|one| one.digest != digest);
+                update.store().await?;
+                update
+                    .log(
+                        format!("was updated to image {}", short_digest(&digest)),
+                        spec.image.reference.as_str(),
+                    )
+                    .await;
+            }
+            Ok(())
+        }
+        Step::Revert {
+            digest,
+            error,
+            is_final,
+        } => {
+            update.reject(&digest, &error, is_final).await?;
+            match record.last_good() {
+                Some(last_good) => update.publish(last_good.clone()).await,
+                None => Ok(()),
+            }
+        }
+    }
+}
+
+impl Update<'_> {
+    /// Checks the app with the new image as an apply does, and takes the snapshot. Returns the new spec.
+    async fn prepare(&self, digest: &str) -> Result<AppSpec, Error> {
+        let (context, record) = (self.context, self.record);
+        let cluster = &record.resume_info().map_or_else(
+            || context.cluster.clone(),
+            |info| context.cluster.with_resume_info(info),
+        );
+        let mut spec = self.spec.clone();
+        spec.image.digest = Some(digest.to_owned());
+        spec.image.config = image::config(cluster, &spec, digest).await?;
+        let (seen, facts) = tokio::try_join!(
+            retry_transient(|| snapshot::read_basic(cluster)),
+            retry_transient(|| preflight::facts(cluster))
+        )?;
+        let issues = retry_transient(|| {
+            preflight::check(cluster, &spec, &record.work, &facts, &seen.listing)
+        })
+        .await?;
+        Error::unless_empty(&spec.name, issues)?;
+        if upgrade::is_upgrade(&spec, record, self.fleet) {
+            let run = format!("update-{}", clock::unique().0);
+            Box::pin(lifecycle::snapshot_before_upgrade(
+                context,
+                &Unit::of(&spec),
+                &run,
+            ))
+            .await?;
+        }
+        Ok(spec)
+    }
+
+    async fn reject(&mut self, digest: &str, error: &str, is_final: bool) -> Result<(), Error> {
+        let retry = (!is_final).then(|| self.fleet.image_check_interval());
+        let is_news = self.stored.reject(digest, error, retry, clock::now());
+        self.store().await?;
+        if is_news {
+            self.log(
+                format!(
+                    "keeps its image, because the update to {} has failed",
+                    short_digest(digest)
+                ),
+                error,
+            )
+            .await;
+        }
+        Ok(())
+    }
+
+    async fn store(&self) -> Result<(), Error> {
+        Fence::new(self.context).check_role().await?;
+        store(self.context, &self.spec.name, &self.stored).await
+    }
+
+    async fn publish(&self, spec: AppSpec) -> Result<(), Error> {
+        let Some(entry) = self.record.next_entry(spec, self.fleet) else {
+            return Ok(());
+        };
+        Fence::new(self.context).check_role().await?;
+        store::publish(&self.context.cluster, &self.spec.name, &entry).await
+    }
+
+    async fn log(&self, text: String, reason: &str) {
+        let event =
+            self.context
+                .author()
+                .event(EventKind::Update, format!("app {}", self.spec.name), text);
+        history::add(&self.context.cluster, event.because(reason)).await;
+    }
+}
+
+async fn store(context: &Context, app: &str, record: &UpdateRecord) -> Result<(), Error> {
+    let name = UpdateRecord::profile_name(app);
+    retry_transient(|| note::write(&context.cluster, &name, UpdateRecord::KEY, record)).await
+}
+
+/// Lets the agent try the images again whose updates have failed. Returns whether there were any.
+pub async fn allow_rejected(context: &Context, app: &str) -> Result<bool, Error> {
+    let fleet = store::read_fleet(&context.cluster).await?;
+    let Some(record) = fleet
+        .updates
+        .get(app)
+        .filter(|record| !record.rejected.is_empty())
+    else {
+        return Ok(false);
+    };
+    store(
+        context,
+        app,
+        &UpdateRecord {
+            rejected: Vec::new(),
+            ..record.clone()
+        },
+    )
+    .await?;
+    let event = context.author().event(
+        EventKind::Confirmation,
+        format!("app {app}"),
+        "may get the images again whose updates have failed",
+    );
+    history::add(&context.cluster, event).await;
+    Ok(true)
+}

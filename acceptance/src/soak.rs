@@ -103,7 +103,7 @@ pub fn run(names: &[&str]) -> Result<u8> {
     if sweeps.is_empty() && scenarios.is_empty() {
         bail!(
             "nothing to do: {} is none of create, roll, replace, scale, destroy, bootstrap, join, join-newer, remove, remove-newer, \
-             collect, adopt, agent, later, moves, data, reboots, shared-storage, incusos, service, service-kills, service-shared, service-load, service-moves",
+             collect, adopt, agent, later, moves, data, reboots, operation, shared-storage, incusos, service, service-kills, service-shared, service-load, service-moves",
             names.join(" ")
         );
     }

@@ -232,6 +232,11 @@ fn app(run: Conformance) -> Conformance {
         "rebalance",
         "maintenance",
         "reboot_members",
+        "notify_wo",
+        "notify_wo_version",
+        "status_page",
+        "image_check_interval",
+        "image.min_age",
         "files.content_base64",
         "files.secret",
         // These need an OCI image.

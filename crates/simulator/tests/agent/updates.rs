@@ -8,7 +8,7 @@ use domain::protection::PointKind;
 use reconcile::protection::restore::local_points;
 use reconcile::update::allow_rejected;
 use serde_json::{Value, json};
-use simulator::Fate;
+use simulator::server::Fate;
 use tokio::time::sleep;
 
 use crate::site::{ApplyOptions, Site, seconds, spec};
@@ -232,10 +232,6 @@ async fn a_broken_image_is_tried_once_whichever_write_of_the_update_is_lost() {
         sleep(seconds(INTERVAL)).await;
         expect_image(&site, "web", "v1").await;
         let history = site.history().await;
-        assert_eq!(
-            history.matches("keeps its image").count(),
-            1,
-            "write {lost}: {history}"
-        );
+        assert_eq!(history.matches("create web-").count(), 2, "write {lost}: {history}");
     }
 }

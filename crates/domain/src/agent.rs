@@ -253,7 +253,7 @@ impl Agent {
         let is_silent = view
             .fleet
             .agent_settings()
-            .is_none_or(|settings| settings.notify.is_none());
+            .is_some_and(|settings| settings.notify.is_none());
         expired.extend(
             (is_silent && view.fleet.notifications.is_some())
                 .then(|| NotifyRecord::PROFILE.to_owned()),

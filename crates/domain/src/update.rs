@@ -57,9 +57,11 @@ impl Fleet {
             .is_some_and(|(pending, record)| {
                 pending.revision == record.revision()
                     && !record.is_destroyed()
-                    && record
-                        .spec()
-                        .is_some_and(|spec| spec.image.digest.as_ref() == Some(&pending.digest))
+                    && record.resume_info().is_some_and(|info| info.run.is_none())
+                    && record.spec().is_some_and(|spec| {
+                        spec.image.track == Track::Auto
+                            && spec.image.digest.as_ref() == Some(&pending.digest)
+                    })
             })
     }
 

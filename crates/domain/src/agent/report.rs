@@ -286,6 +286,7 @@ MemberStatus::Offline | MemberStatus::Other => report.problems.push(Finding::new
         view.fleet
             .notifications
             .iter()
+            .filter(|_| view.fleet.agent().is_some())
             .filter_map(crate::notify::NotifyRecord::finding),
     );
     crate::update::report_lookups(view, report);

@@ -237,7 +237,7 @@ impl<'a> Round<'a> {
         history::add(
             &self.context.cluster,
             author
-                .event(EventKind::Failure, "the rolling reboot", "has stopped")
+                .event(EventKind::Reboot, "the rolling reboot", "has stopped")
                 .because(error),
         )
         .await;

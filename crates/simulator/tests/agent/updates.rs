@@ -232,6 +232,10 @@ async fn a_broken_image_is_tried_once_whichever_write_of_the_update_is_lost() {
         sleep(seconds(INTERVAL)).await;
         expect_image(&site, "web", "v1").await;
         let history = site.history().await;
-        assert_eq!(history.matches("create web-").count(), 2, "write {lost}: {history}");
+        assert_eq!(
+            history.matches("create web-").count(),
+            2,
+            "write {lost}: {history}"
+        );
     }
 }

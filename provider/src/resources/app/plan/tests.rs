@@ -320,7 +320,8 @@ fn unchanged_unresolved_or_pinned_alias_plans_nothing() {
     for (track, followed) in [
         ("follow", Some("d1")),
         ("follow", None),
-        ("pinned", Some("d2")), ("auto", Some("d2")),
+        ("pinned", Some("d2")),
+        ("auto", Some("d2")),
     ] {
         let plan = tracked(track, followed);
         assert_eq!(unknown(&plan), [""; 0], "{track} {followed:?}");

@@ -96,27 +96,57 @@ fn another_spelling_of_an_address_is_no_change() {
 #[test]
 fn automatic_updates_need_a_tag_and_a_way_back_and_change_no_hash() {
     let auto = |change: fn(&mut Declared)| {
-        let mut declared = image(|image| (image.alias, image.track, image.min_age) = (known("app"), known("auto"), known("72h")));
+        let mut declared = image(|image| {
+            (image.alias, image.track, image.min_age) = (known("app"), known("auto"), known("72h"))
+        });
         change(&mut declared);
         declared
     };
-    let summaries = |declared: Declared| Vec::from_iter(declared.check().into_iter().map(|issue| issue.summary)).join("; ");
-    let (spec, pinned) = (auto(|_| {}).spec().expect("an app"), image(|image| image.alias = known("app")).spec().expect("an app"));
-    assert_eq!((spec.image.min_age_seconds, spec.hash()), (Some(72 * 3600), pinned.hash()));
+    let summaries = |declared: Declared| {
+        Vec::from_iter(declared.check().into_iter().map(|issue| issue.summary)).join("; ")
+    };
+    let (spec, pinned) = (
+        auto(|_| {}).spec().expect("an app"),
+        image(|image| image.alias = known("app"))
+            .spec()
+            .expect("an app"),
+    );
+    assert_eq!(
+        (spec.image.min_age_seconds, spec.hash()),
+        (Some(72 * 3600), pinned.hash())
+    );
     assert_eq!(spec.new_settings(), ["image.track"]);
 
     let mut database = auto(|declared| {
-        let volume = crate::app::spec::declared::DeclaredVolume { path: known("/data"), ..Default::default() };
+        let volume = crate::app::spec::declared::DeclaredVolume {
+            path: known("/data"),
+            ..Default::default()
+        };
         (declared.r#type, declared.replicas) = (known("generic-exclusive"), known("1"));
         declared.volumes = Given::Known([("data".to_owned(), Given::Known(volume))].into());
     });
-    assert_eq!(summaries(database.clone()), "Automatic updates need `snapshot_before_upgrade`");
+    assert_eq!(
+        summaries(database.clone()),
+        "Automatic updates need `snapshot_before_upgrade`"
+    );
     database.protection.snapshot_before_upgrade = Given::Known(true);
     assert_eq!(summaries(database), "");
     for (declared, refusal) in [
-        (auto(|declared| declared.r#type = known("agent")), "doesn't update itself"),
-        (image(|image| (image.alias, image.min_age) = (known("app"), known("1h"))), "`image.min_age` needs"),
-        (image(|image| (image.alias, image.fingerprint, image.track) = (Given::Absent, known("0123456789ab"), known("auto"))), "can't follow"),
+        (
+            auto(|declared| declared.r#type = known("agent")),
+            "doesn't update itself",
+        ),
+        (
+            image(|image| (image.alias, image.min_age) = (known("app"), known("1h"))),
+            "`image.min_age` needs",
+        ),
+        (
+            image(|image| {
+                (image.alias, image.fingerprint, image.track) =
+                    (Given::Absent, known("0123456789ab"), known("auto"))
+            }),
+            "can't follow",
+        ),
     ] {
         assert!(summaries(declared).contains(refusal), "{refusal}");
     }

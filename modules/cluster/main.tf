@@ -1,3 +1,12 @@
+locals {
+  # TCP, because the journal starts before the collector. The kernel would keep a UDP socket away from a later forward.
+  os_with_syslog = {
+    for name, machine in var.machines : name => merge(var.os, {
+      syslog = { address = "${split(":", machine.address)[0]}:514", protocol = "tcp", log_format = "rfc5424" }
+    }) if var.syslog_to_collector
+  }
+}
+
 # The other machines wait for the machine with the role bootstrap, and join one after the other.
 resource "homelab_cluster_member" "this" {
   for_each = var.machines
@@ -12,7 +21,7 @@ resource "homelab_cluster_member" "this" {
   state               = try(var.members[each.key].state, null)
   storage             = var.storage
   metrics_certificate = lookup(var.metrics_certificates, each.key, null)
-  os                  = var.os
+  os                  = try(local.os_with_syslog[each.key], var.os)
   wait                = each.value.role == "bootstrap" ? null : var.wait
   on_destroy          = var.on_destroy
   timeouts            = var.timeouts

@@ -58,6 +58,25 @@ variable "os" {
   default     = null
 }
 
+variable "syslog_to_collector" {
+  description = <<-EOT
+    Whether each IncusOS member sends its journal to port 514 of its own address, over TCP in the format RFC 5424.
+    An app of type `alloy` with that port in its `service` receives it.
+  EOT
+  type        = bool
+  default     = false
+  nullable    = false
+
+  validation {
+    condition     = !var.syslog_to_collector || try(var.os.syslog, null) == null
+    error_message = "`syslog_to_collector` and `os.syslog` are both set, but IncusOS sends its journal to only one address. Remove one of them."
+  }
+  validation {
+    condition     = !var.syslog_to_collector || alltrue([for machine in var.machines : can(regex("^\\d+(\\.\\d+){3}(:\\d+)?$", machine.address))])
+    error_message = "`syslog_to_collector` needs an IPv4 address in `address` of every machine. Write addresses instead of host names."
+  }
+}
+
 variable "wait" {
   description = "Whether the apply waits for the machines that join. With `false`, the agent joins them when they start."
   type        = bool

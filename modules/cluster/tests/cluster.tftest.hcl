@@ -28,6 +28,10 @@ run "members_of_machines" {
     condition     = homelab_cluster_member.this["b"].failure_domain == "rack-2" && homelab_cluster_member.this["a"].failure_domain == null
     error_message = "What is declared of one member is declared of another."
   }
+  assert {
+    condition     = homelab_cluster_member.this["a"].os == null
+    error_message = "A member has IncusOS settings that nobody has declared."
+  }
 }
 
 run "no_bootstrap" {
@@ -48,4 +52,58 @@ run "a_member_that_is_no_machine" {
   }
 
   expect_failures = [var.members]
+}
+
+run "syslog_goes_to_the_own_address" {
+  command = plan
+
+  variables {
+    machines            = { a = { address = "192.168.1.210", role = "bootstrap" }, b = { address = "192.168.1.211:8444" } }
+    syslog_to_collector = true
+  }
+
+  assert {
+    condition     = [for member in homelab_cluster_member.this : member.os.syslog.address] == ["192.168.1.210:514", "192.168.1.211:514"]
+    error_message = "A member doesn't send its journal to its own address."
+  }
+  assert {
+    condition     = homelab_cluster_member.this["a"].os.syslog.protocol == "tcp" && homelab_cluster_member.this["a"].os.syslog.log_format == "rfc5424"
+    error_message = "The journal isn't sent over TCP in the format RFC 5424."
+  }
+}
+
+run "syslog_is_merged_with_os" {
+  command = plan
+
+  variables {
+    os                  = { time = { timezone = "Europe/Vienna" } }
+    syslog_to_collector = true
+  }
+
+  assert {
+    condition     = homelab_cluster_member.this["b"].os.time.timezone == "Europe/Vienna" && homelab_cluster_member.this["b"].os.syslog.address == "192.168.1.211:514"
+    error_message = "The member lacks `os` or its syslog."
+  }
+}
+
+run "two_receivers_of_syslog" {
+  command = plan
+
+  variables {
+    os                  = { syslog = { address = "192.168.1.10:514" } }
+    syslog_to_collector = true
+  }
+
+  expect_failures = [var.syslog_to_collector]
+}
+
+run "syslog_to_a_host_name" {
+  command = plan
+
+  variables {
+    machines            = { a = { address = "a.example.net", role = "bootstrap" } }
+    syslog_to_collector = true
+  }
+
+  expect_failures = [var.syslog_to_collector]
 }

@@ -12,6 +12,7 @@ mod reboot;
 mod replica;
 mod stack;
 mod status;
+mod steps;
 mod terminal;
 mod text;
 
@@ -21,8 +22,6 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use domain::agent::report;
-use domain::moves::Unit;
 use domain::store::hold::Hold;
 use domain::store::{Fleet, Progress};
 use domain::value::duration;
@@ -31,28 +30,16 @@ use reconcile::cluster::Cluster;
 use reconcile::context::Context;
 use reconcile::context::clock;
 use reconcile::context::deadline::Deadline;
-use reconcile::observe::snapshot;
 use reconcile::store::{self, hold};
 
 use connection::Connection;
 
-/// The exit code of `status` if the cluster differs from the declarations.
-const NOT_AS_DECLARED: u8 = 2;
-
-type Result<T> = std::result::Result<T, Box<dyn Error>>;
+type Result<T, E = Box<dyn Error>> = std::result::Result<T, E>;
 
 #[derive(Subcommand)]
 pub(crate) enum Command {
     /// Show whether all apps run as declared (exit code 0), or list the problems (exit code 2)
-    Status {
-        /// Report only on this app
-        app: Option<String>,
-        /// Report only on this stack and its apps
-        #[arg(long, value_name = "NAME", conflicts_with = "app")]
-        stack: Option<String>,
-        #[command(flatten)]
-        connection: Connection,
-    },
+    Status(status::Status),
     /// Print the console output of an app
     ///
     /// Incus buffers up to 128 KiB for a running container, and clears the buffer on every read. So a second `logs`
@@ -146,13 +133,7 @@ pub(crate) fn run(command: Command) -> Result<ExitCode> {
         .build()?;
     runtime.block_on(async {
         let text = match command {
-            Command::Status {
-                app,
-                stack,
-                connection,
-            } => {
-                return show_status(&connection.cluster()?, app.as_deref(), stack.as_deref()).await;
-            }
+            Command::Status(args) => return Box::pin(status::run(args)).await,
             Command::Logs(logs) => return logs::run(logs).await,
             Command::Exec(exec) => return exec::run(exec).await,
             Command::Hold {
@@ -189,51 +170,6 @@ pub(crate) fn run(command: Command) -> Result<ExitCode> {
         writeln!(io::stdout(), "{text}")?;
         Ok(ExitCode::SUCCESS)
     })
-}
-
-async fn show_status(
-    cluster: &Cluster,
-    app: Option<&str>,
-    stack: Option<&str>,
-) -> Result<ExitCode> {
-    let look = snapshot::read(cluster).await?;
-    let (mut report, subject) = match stack {
-        Some(stack) => (
-            stack::report(cluster, &look, stack)?,
-            Some(format!("Stack {stack}")),
-        ),
-        None => {
-            check_known(cluster, &look.fleet, app)?;
-            (
-                report::for_fleet(&look.view(&cluster.project), app),
-                app.map(|app| format!("App {app}")),
-            )
-        }
-    };
-    let of_app = app
-        .and_then(|app| look.fleet.apps.get(app)?.spec())
-        .map(Unit::of);
-    let unit = stack
-        .map(|stack| Unit::Stack(stack.to_owned()))
-        .or(of_app)
-        .or(app.map(|app| Unit::App(app.to_owned())));
-    domain::protection::report::add(
-        &mut report,
-        &look.view(&cluster.project),
-        &look.stored_volumes,
-        unit.as_ref(),
-    );
-    let code = if report.problems.is_empty() {
-        0
-    } else {
-        NOT_AS_DECLARED
-    };
-    writeln!(
-        io::stdout(),
-        "{}",
-        status::text(&report, subject.as_deref(), look.at)
-    )?;
-    Ok(code.into())
 }
 
 async fn set_hold(cluster: &Cluster, hold: &Hold) -> Result<String> {

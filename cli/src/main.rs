@@ -4,6 +4,7 @@
 mod cert;
 mod fleet;
 mod image;
+mod output;
 mod progress;
 #[cfg(test)]
 mod reference;
@@ -12,7 +13,10 @@ use std::error::Error;
 use std::io::{self, Write};
 use std::process::ExitCode;
 
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory, Parser, Subcommand};
+use clap_complete::Shell;
+
+use output::Palette;
 
 /// `EX_USAGE` of sysexits.h.
 const USAGE_ERROR: u8 = 64;
@@ -35,6 +39,14 @@ enum Command {
     /// Create install media for machines
     #[command(subcommand)]
     Image(Image),
+    /// Print the script that completes commands and options in your shell
+    ///
+    /// For bash, add `source <(homelabctl completion bash)` to `~/.bashrc`. For zsh, add the same line with `zsh` to
+    /// `~/.zshrc`, after `compinit`. For fish, add `homelabctl completion fish | source` to `config.fish`.
+    Completion {
+        /// The shell that reads the script
+        shell: Shell,
+    },
 }
 
 #[derive(Subcommand)]
@@ -50,6 +62,7 @@ enum Image {
 }
 
 fn main() -> ExitCode {
+    output::detect_colors();
     let cli = match Cli::try_parse() {
         Ok(cli) => cli,
         Err(error) => {
@@ -70,6 +83,7 @@ fn main() -> ExitCode {
 fn run(command: Command) -> Result<ExitCode, Box<dyn Error>> {
     let report = match command {
         Command::Fleet(command) => return fleet::run(command),
+        Command::Completion { shell } => completion(shell)?,
         Command::Cert(Cert::New(new)) => cert::new(&new)?,
         Command::Image(Image::Write(write)) => image::write(&write)?,
     };
@@ -77,27 +91,45 @@ fn run(command: Command) -> Result<ExitCode, Box<dyn Error>> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Prints an error and its causes on one line.
+fn completion(shell: Shell) -> Result<String, Box<dyn Error>> {
+    // clap_complete panics if a write fails, so it doesn't get stdout.
+    let mut script = Vec::new();
+    clap_complete::generate(shell, &mut Cli::command(), "homelabctl", &mut script);
+    Ok(String::from_utf8(script)?)
+}
+
+/// Prints an error, followed by its causes.
 fn print_error(error: &dyn Error) {
-    let mut text = format!("homelabctl: {error}");
+    let mut text = error.to_string();
     let mut cause = error.source();
     while let Some(error) = cause {
         text.push_str(&format!(": {error}"));
         cause = error.source();
     }
+    let text = Vec::from_iter(text.lines().map(output::plain)).join("\n");
+    let name = Palette::stderr().bad.apply_to("homelabctl:");
     // If this write fails, the program has no way left to report it.
-    let _ = writeln!(io::stderr(), "{text}");
+    let _ = writeln!(io::stderr(), "{name} {text}");
 }
 
 #[cfg(test)]
 mod tests {
-    use clap::CommandFactory;
-
     use super::*;
 
     #[test]
     fn the_clap_definition_is_valid() {
         Cli::command().debug_assert();
+    }
+
+    #[test]
+    fn each_shell_completes_commands_and_options() {
+        for shell in <Shell as clap::ValueEnum>::value_variants() {
+            let script = completion(*shell).expect("a script");
+            assert!(
+                script.contains("fence-confirm") && script.contains("fleet-project"),
+                "{shell}"
+            );
+        }
     }
 
     #[test]
@@ -131,6 +163,18 @@ mod tests {
             ("cert new", false),
             ("status web --remote home", true),
             ("status --remote home --endpoint unix:///s", false),
+            ("status --watch --json --interval 10s", true),
+            ("status --interval 10s", false),
+            ("status --watch --interval 0s", false),
+            ("move db m2 --dry-run --json", true),
+            ("move db m2 --yes --json", false),
+            ("restore db --dry-run --json", true),
+            ("restore db --yes --json", false),
+            ("reboot --all --dry-run --json", true),
+            ("reboot --all --yes --json", false),
+            ("backup db --json", true),
+            ("completion zsh", true),
+            ("completion dos", false),
             ("hold web --for 2h --reason backup", true),
             ("hold web --for soon", false),
             ("hold web --all", false),

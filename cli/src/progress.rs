@@ -1,10 +1,24 @@
-//! Shows the progress of a long write on standard error.
+//! Shows progress on standard error: the bar that all commands share, and the bytes of a long write.
 
-use std::io::{self, IsTerminal, Write};
+use std::io::{self, Write};
 use std::time::{Duration, Instant};
+
+use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 
 /// The minimum time between two updates.
 const INTERVAL: Duration = Duration::from_millis(500);
+
+/// Returns a bar that is hidden unless stderr is a terminal. Dropping it erases it.
+pub(crate) fn bar(length: u64, template: &str) -> ProgressBar {
+    ProgressBar::new(length)
+        .with_style(style(template))
+        .with_finish(ProgressFinish::AndClear)
+}
+
+pub(crate) fn style(template: &str) -> ProgressStyle {
+    let style = ProgressStyle::with_template(template).expect("a valid template");
+    style.progress_chars("=> ")
+}
 
 /// The progress of one pass over an image.
 pub(crate) struct Progress {
@@ -13,60 +27,47 @@ pub(crate) struct Progress {
     total: u64,
     begun: Instant,
     told: Option<Instant>,
-    to: Sink,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Sink {
-    Nobody,
-    /// Each update overwrites the same line.
-    Terminal,
-    /// Each update is a new line. Used for `--progress` without a terminal.
-    Lines,
+    bar: ProgressBar,
+    /// Whether each update is a new line. Used for `--progress` without a terminal.
+    prints_lines: bool,
 }
 
 impl Progress {
     /// Starts a pass over `total` bytes. Progress is shown if stderr is a terminal or `is_asked_for` is set.
     pub(crate) fn begin(act: &'static str, total: u64, is_asked_for: bool) -> Self {
-        let to = match (io::stderr().is_terminal(), is_asked_for) {
-            (true, _) => Sink::Terminal,
-            (false, true) => Sink::Lines,
-            (false, false) => Sink::Nobody,
-        };
+        let bar = bar(total, "[{bar:16.cyan}] {wide_msg}");
         Self {
             act,
             total,
             begun: Instant::now(),
             told: None,
-            to,
+            prints_lines: is_asked_for && bar.is_hidden(),
+            bar,
         }
     }
 
     /// Reports that `done` bytes are finished in total.
     pub(crate) fn update(&mut self, done: u64) {
-        if self.to != Sink::Nobody && self.told.is_none_or(|told| told.elapsed() >= INTERVAL) {
+        if self.told.is_none_or(|told| told.elapsed() >= INTERVAL) {
             self.told = Some(Instant::now());
-            self.show(done, if self.to == Sink::Terminal { "" } else { "\n" });
+            self.show(done);
         }
     }
 
-    /// Prints the final line and returns the elapsed time.
+    /// Reports the final count and returns the elapsed time.
     pub(crate) fn end(self, done: u64) -> Duration {
-        if self.to != Sink::Nobody {
-            self.show(done, "\n");
-        }
+        self.show(done);
         self.begun.elapsed()
     }
 
-    fn show(&self, done: u64, end: &str) {
+    fn show(&self, done: u64) {
         let line = line(self.act, done, self.total, self.begun.elapsed());
-        let back = if self.to == Sink::Terminal {
-            "\r\x1b[K"
-        } else {
-            ""
-        };
-        // A failure to show progress must not fail the write.
-        let _ = write!(io::stderr(), "{back}{line}{end}");
+        if self.prints_lines {
+            // A failure to show progress must not fail the write.
+            let _ = writeln!(io::stderr(), "{line}");
+        }
+        self.bar.set_position(done);
+        self.bar.set_message(line);
     }
 }
 

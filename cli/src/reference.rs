@@ -7,6 +7,22 @@ use crate::{Cli, USAGE_ERROR};
 
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/homelabctl.md");
 
+const OUTPUT: &str = "
+## Output
+
+Scripts should read the output of `--json`. Later releases may add fields to it, and may reword the text for people.
+
+A terminal gets colours, unless `NO_COLOR` is set or `TERM` is `dumb`. Pipes and files get none.
+
+If stderr is a terminal, long commands show their progress there:
+
+| Command | Progress |
+|---|---|
+| `move` of data, `restore` | The step, out of five, and the elapsed time. The steps differ in length. |
+| `move` without data, `backup`, `reboot` | The elapsed time. |
+| `image write` | The bytes, their rate and the remaining time. |
+";
+
 #[test]
 fn the_page_is_up_to_date() {
     let page = page();
@@ -35,6 +51,7 @@ fn page() -> String {
         page += &format!("| [`{name}`](#{}) | {about} |\n", name.replace(' ', "-"));
     }
     page += &exit_codes();
+    page += OUTPUT;
     for command in &commands {
         page += &section(command);
     }
@@ -54,7 +71,7 @@ fn page() -> String {
 fn exit_codes() -> String {
     format!(
         "\n## Exit codes\n\n| Code | Meaning |\n|---|---|\n\
-         | 0 | The command succeeded. For `status`: everything is as declared. |\n\
+         | 0 | The command succeeded. For `status` without `--watch`: everything is as declared. |\n\
          | 1 | The command failed, and printed the error to stderr. |\n\
          | 2 | `status` found something that is not as declared. |\n\
          | {USAGE_ERROR} | The command line is invalid. |\n\n\
@@ -131,7 +148,12 @@ fn row(arg: &Arg) -> String {
         meaning = text.to_owned();
     }
     for value in arg.get_possible_values() {
-        meaning += &format!("<br>`{}`: {}", value.get_name(), cell(value.get_help()));
+        meaning += &format!("<br>`{}`", value.get_name());
+        meaning.extend(
+            value
+                .get_help()
+                .map(|help| format!(": {}", cell(Some(help)))),
+        );
     }
     format!("| `{syntax}` | {default} | {meaning} |\n")
 }

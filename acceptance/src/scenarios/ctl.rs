@@ -1,7 +1,8 @@
-//! Tests `homelabctl logs` and `exec` against a real Incus.
+//! Tests `homelabctl logs`, `exec` and `status` against a real Incus.
 
 mod exec;
 mod logs;
+mod status;
 
 use std::fs::{self, File};
 use std::path::PathBuf;
@@ -22,10 +23,11 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         name: "logs_follows_an_app_and_leaves_a_failed_rollout_its_output",
         proves: "`logs` prints each line once, for all replicas or one, and the whole log of a stopped workload. \
                  `logs -f` continues with the next generation. It skips a workload that a rollout is checking, so the \
-                 rollout's error still has the last output.",
+                 rollout's error still has the last output. `status` has colours only on a terminal. `status --watch` \
+                 prints each change once, and outlasts a cluster that doesn't answer.",
         group: "images",
         needs: &[],
-        seconds: 25,
+        seconds: 35,
         run: logs::follows,
     },
     Scenario {

@@ -102,6 +102,8 @@ resource "homelab_cluster_member" "m2" {{
     settings(&site)?;
     site.deploy(&(quick_agent() + &app("web", 2, VERSION_1, WEB) + &member))?;
     site.wait_until_settled()?;
+    let planned = site.ctl_json("reboot m2 --dry-run")?;
+    ensure!(planned["members"][0]["name"] == "m2", "{planned}");
     let rebooted = rebooting(&site, Duration::from_secs(3), || {
         site.ctl("reboot --all --yes").map(drop)
     })?;

@@ -14,7 +14,9 @@ use reconcile::{moves, store};
 use serde_json::json;
 
 use super::connection::Connection;
+use super::steps::Steps;
 use super::{Result, check_known, interruptible, text};
+use crate::output;
 
 #[derive(Args)]
 struct Subject {
@@ -46,6 +48,9 @@ pub(crate) struct Backup {
     /// Back up the current data although the repository has only backups of other data. Those backups stay
     #[arg(long)]
     start_again: bool,
+    /// Print the new backup as a JSON object, like an entry of `snapshots --json`
+    #[arg(long)]
+    json: bool,
 }
 
 #[derive(Args)]
@@ -57,6 +62,9 @@ pub(crate) struct Restore {
     /// Only print what the restore would do
     #[arg(long)]
     dry_run: bool,
+    /// Print the dry run as a JSON object
+    #[arg(long, requires = "dry_run")]
+    json: bool,
     /// Don't ask for the name
     #[arg(long)]
     yes: bool,
@@ -111,6 +119,16 @@ async fn backups(context: &Context, site: &Site, unit: &Unit) -> Result<Vec<Poin
     })?)
 }
 
+fn to_json(point: &Point) -> serde_json::Value {
+    let images: BTreeMap<_, _> = point
+        .images
+        .iter()
+        .map(|(app, image)| (app, image.reference.as_str()))
+        .collect();
+    let member = Some(&point.member).filter(|member| !member.is_empty());
+    json!({ "id": point.id, "kind": point.kind, "at": clock::rfc3339(point.at), "member": member, "images": images, "took_ms": point.took_ms })
+}
+
 pub(super) async fn snapshots(args: Snapshots) -> Result<String> {
     let (context, unit) = args.subject.resolve().await?;
     let (site, mut points) = restore::local_points(&context.cluster, &unit).await?;
@@ -119,18 +137,7 @@ pub(super) async fn snapshots(args: Snapshots) -> Result<String> {
     }
     points.sort_by_key(|point| core::cmp::Reverse(point.at));
     if args.json {
-        let object = |point: &Point| {
-            let images: BTreeMap<_, _> = point
-                .images
-                .iter()
-                .map(|(app, image)| (app, image.reference.as_str()))
-                .collect();
-            let member = Some(&point.member).filter(|member| !member.is_empty());
-            json!({ "id": point.id, "kind": point.kind, "at": clock::rfc3339(point.at), "member": member, "images": images, "took_ms": point.took_ms })
-        };
-        return Ok(serde_json::to_string_pretty(&Vec::from_iter(
-            points.iter().map(object),
-        ))?);
+        return Ok(output::json(&Vec::from_iter(points.iter().map(to_json)))?);
     }
     if points.is_empty() {
         return Ok(format!("The {unit} has nothing to restore."));
@@ -156,13 +163,17 @@ pub(super) async fn snapshots(args: Snapshots) -> Result<String> {
 
 pub(super) async fn backup(args: Backup) -> Result<String> {
     let (context, unit) = args.subject.resolve().await?;
+    let _steps = Steps::begin(&format!("Waiting for the agent to back up {unit}"));
     let made = backup::request(&context, &unit, args.start_again).await;
     let point = made.map_err(|error| {
         format!(
             "no backup of {unit} was made: {}",
-            error.describe().replace(char::is_control, " ")
+            output::plain(&error.describe())
         )
     })?;
+    if args.json {
+        return Ok(output::json(&to_json(&point))?);
+    }
     Ok(format!("The agent has made backup {} of {unit}.", point.id))
 }
 
@@ -172,13 +183,22 @@ pub(super) async fn restore(args: Restore) -> Result<String> {
     let (_, plan) = restore::plan(&context, &unit, &point)
         .await
         .map_err(|error| format!("{}. Nothing was changed", error.describe()))?;
+    if args.json {
+        let member = Some(&plan.copy.to).filter(|member| !member.is_empty());
+        return Ok(output::json(&json!({
+            "object": unit.to_string(),
+            "point": to_json(&point),
+            "member": member,
+            "steps": plan.describe_restore(),
+        }))?);
+    }
     text::print(plan.describe_restore())?;
     if args.dry_run {
         return Ok("This was a dry run. Nothing was changed.".to_owned());
     }
     text::confirm(unit.name(), args.yes)?;
-    let on_progress = |activity: &str| drop(text::print([format!("{activity}.")]));
-    restore::run(&context, &unit, &point, &on_progress)
+    let steps = Steps::begin(&format!("Restoring {unit}"));
+    restore::run(&context, &unit, &point, &|activity| steps.show(activity))
         .await
         .map_err(|error| error.describe())?;
     let (_, points) = restore::local_points(&context.cluster, &unit).await?;

@@ -12,6 +12,7 @@ use serde_json::json;
 
 use super::connection::Connection;
 use super::{Result, text};
+use crate::output;
 
 #[derive(Args)]
 pub(crate) struct WhatIf {
@@ -51,7 +52,7 @@ pub(super) async fn what_if(args: WhatIf) -> Result<String> {
         let workloads = outlook.workloads.iter().map(
             |(app, name, fate)| json!({ "app": app, "instance": name, "fate": fate.to_string() }),
         );
-        return Ok(serde_json::to_string_pretty(&json!({
+        return Ok(output::json(&json!({
             "member": member,
             "keeps_quorum": outlook.keeps_quorum,
             "next_step": next_step, "data": ages,

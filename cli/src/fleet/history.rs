@@ -9,6 +9,7 @@ use serde_json::json;
 
 use super::connection::Connection;
 use super::{Result, check_known, text};
+use crate::output;
 
 #[derive(Args)]
 pub(crate) struct History {
@@ -39,9 +40,7 @@ pub(super) async fn run(args: History) -> Result<String> {
                 "by": event.by,
             })
         };
-        return Ok(serde_json::to_string_pretty(&Vec::from_iter(
-            events.iter().map(object),
-        ))?);
+        return Ok(output::json(&Vec::from_iter(events.iter().map(object)))?);
     }
     if events.is_empty() {
         return Ok("No change is on record.".to_owned());

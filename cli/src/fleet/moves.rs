@@ -1,10 +1,16 @@
 //! `homelabctl move`: prints the dry run of a move, asks, and makes the move.
 
-use super::connection::Connection;
-use super::{Result, interruptible, text};
+use std::io::{self, Write as _};
+
 use clap::Args;
-use domain::moves::{Request, Unit};
+use domain::moves::{Method, MoveRecord, Plan, Request, Unit};
 use reconcile::moves;
+use serde_json::json;
+
+use super::connection::Connection;
+use super::steps::Steps;
+use super::{Result, interruptible, text};
+use crate::output;
 
 #[derive(Args)]
 pub(crate) struct Move {
@@ -24,6 +30,9 @@ pub(crate) struct Move {
     /// Only print what the move would do
     #[arg(long)]
     dry_run: bool,
+    /// Print the dry run as a JSON object
+    #[arg(long, requires = "dry_run")]
+    json: bool,
     /// Don't ask for the name
     #[arg(long)]
     yes: bool,
@@ -53,6 +62,9 @@ pub(super) async fn run(args: Move) -> Result<String> {
         .get(unit)
         .filter(|(_, record)| record.owns_apps())
     {
+        if args.json {
+            return to_json(&request, None, Some(unfinished));
+        }
         text::print([format!(
             "An earlier move is unfinished: {}. This command ends that move first.",
             unfinished.activity()
@@ -71,6 +83,7 @@ pub(super) async fn run(args: Move) -> Result<String> {
                 {
                     Err(format!("{unit} has no workload for replica {key:?}").into())
                 }
+                _ if args.json => to_json(&request, None, None),
                 _ => Ok(format!("Nothing of {unit} is on another member than {to}.")),
             };
         }
@@ -81,7 +94,13 @@ pub(super) async fn run(args: Move) -> Result<String> {
                 format!("  {}", issue.detail),
             ]
         });
-        text::print(plan.describe().into_iter().chain(problems))?;
+        if !args.json {
+            text::print(plan.describe().into_iter().chain(problems))?;
+        } else if plan.issues.is_empty() {
+            return to_json(&request, Some(&plan), None);
+        } else {
+            writeln!(io::stdout(), "{}", to_json(&request, Some(&plan), None)?)?;
+        }
         if !plan.issues.is_empty() {
             return Err(format!("{unit} can't move to {to}. Nothing was changed").into());
         }
@@ -90,13 +109,50 @@ pub(super) async fn run(args: Move) -> Result<String> {
         return Ok("This was a dry run. Nothing was changed.".to_owned());
     }
     text::confirm(unit.name(), args.yes)?;
-    let on_progress = |activity: &str| drop(text::print([format!("{activity}.")]));
+    let steps = Steps::begin(&format!("Moving {unit} to {to}"));
     moves::run(
         &interruptible(&cluster, moves::TIMEOUT),
         &request,
-        &on_progress,
+        &|activity| steps.show(activity),
     )
     .await
     .map_err(|error| error.describe())?;
     Ok(format!("The {unit} has moved to {to}."))
+}
+
+/// Formats a dry run. It has no `plan` if nothing has to move, or if an earlier move is `unfinished`.
+fn to_json(
+    request: &Request,
+    plan: Option<&Plan>,
+    unfinished: Option<&MoveRecord>,
+) -> Result<String> {
+    let method = plan.map(|plan| match plan.method {
+        Method::Replace => "replace",
+        Method::Live => "live",
+        Method::Restart => "restart",
+        Method::Copy => "copy",
+    });
+    let workloads = plan
+        .iter()
+        .flat_map(|plan| &plan.workloads)
+        .map(|one| json!({ "name": one.name, "member": one.member }));
+    let volumes = plan
+        .iter()
+        .flat_map(|plan| &plan.volumes)
+        .map(|(_, one)| json!({ "pool": one.pool, "name": one.name, "member": one.member }));
+    let problems = plan
+        .iter()
+        .flat_map(|plan| &plan.issues)
+        .map(|issue| json!({ "summary": issue.summary, "help": issue.detail }));
+    Ok(output::json(&json!({
+        "object": request.unit.to_string(),
+        "member": request.to,
+        "method": method,
+        "stops": plan.map(|plan| plan.method.stops()),
+        "workloads": Vec::from_iter(workloads),
+        "volumes": Vec::from_iter(volumes),
+        "steps": plan.map(Plan::describe).unwrap_or_default(),
+        "problems": Vec::from_iter(problems),
+        "unfinished_move": unfinished.map(MoveRecord::activity),
+    }))?)
 }

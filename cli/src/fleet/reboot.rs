@@ -6,9 +6,12 @@ use clap::Args;
 use domain::app::observation::Status;
 use reconcile::observe::snapshot::{self, Snapshot};
 use reconcile::reboot;
+use serde_json::json;
 
 use super::connection::Connection;
+use super::steps::Steps;
 use super::{Result, interruptible, text};
+use crate::output;
 
 #[derive(Args)]
 pub(crate) struct Reboot {
@@ -21,6 +24,9 @@ pub(crate) struct Reboot {
     /// Only print what the reboot would do
     #[arg(long)]
     dry_run: bool,
+    /// Print the dry run as a JSON object
+    #[arg(long, requires = "dry_run")]
+    json: bool,
     /// Don't ask for a confirmation
     #[arg(long)]
     yes: bool,
@@ -41,6 +47,15 @@ pub(super) async fn run(args: Reboot) -> Result<String> {
     }
     let members = if args.all { known } else { args.members };
     reboot::check(&cluster, &snapshot)?;
+    if args.json {
+        let object = |member: &String| {
+            let apps = interrupted_apps(&snapshot, &cluster.project, member);
+            json!({ "name": member, "interrupted_apps": apps })
+        };
+        return Ok(output::json(
+            &json!({ "members": Vec::from_iter(members.iter().map(object)) }),
+        )?);
+    }
     let lines = members.iter().map(|member| {
         match interrupted_apps(&snapshot, &cluster.project, member).as_slice() {
             [] => format!("Reboot {member}."),
@@ -55,11 +70,11 @@ pub(super) async fn run(args: Reboot) -> Result<String> {
         return Ok("This was a dry run. Nothing was changed.".to_owned());
     }
     text::confirm("reboot", args.yes)?;
-    let on_progress = |activity: &str| drop(text::print([format!("{activity}.")]));
+    let steps = Steps::begin(&format!("Rebooting {}", members.join(", ")));
     reboot::run(
         &interruptible(&cluster, Duration::MAX),
         members.clone(),
-        &on_progress,
+        &|activity| steps.show(activity),
     )
     .await?;
     Ok(format!(

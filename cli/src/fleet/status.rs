@@ -1,84 +1,135 @@
-//! Formats the report of `homelabctl status`: a summary sentence, then each finding.
+//! `homelabctl status`: reads the cluster, and prints the report as text or as JSON.
 
-use domain::agent::report::{Finding, Report, in_seconds};
+mod format;
+mod watch;
+
+use std::io::{self, Write as _};
+use std::process::ExitCode;
+use std::time::Duration;
+
+use clap::Args;
+use domain::agent::report::{self, Report};
+use domain::moves::Unit;
+use domain::value::duration;
 use domain::value::moment::Moment;
+use reconcile::cluster::Cluster;
+use reconcile::observe::snapshot::{self, Snapshot};
+use status::FleetStatus;
 
-/// Formats a report. `only` names the app or the stack that the report is about, such as "App web".
-pub(super) fn text(report: &Report, only: Option<&str>, now: Moment) -> String {
-    let mut lines = vec![report.summary(only)];
-    lines.extend(
-        report
-            .acting
-            .iter()
-            .map(|agent| format!("The acting agent is {agent}.")),
-    );
-    lines.extend_from_slice(&report.addresses);
-    lines.extend_from_slice(&report.data);
-    for (label, findings) in [("Problem", &report.problems), ("Note", &report.notes)] {
-        for finding in findings {
-            describe(&mut lines, label, finding, now);
-        }
-    }
-    // Strip control characters, so that a workload's output or a hold's reason can't send escape sequences to the
-    // terminal.
-    let plain = lines.iter().map(|line| line.replace(char::is_control, " "));
-    plain.collect::<Vec<_>>().join("\n")
+use super::connection::Connection;
+use super::{Result, check_known, stack};
+use crate::output::{self, Palette};
+
+/// The exit code if the cluster differs from the declarations.
+const NOT_AS_DECLARED: u8 = 2;
+
+#[derive(Args)]
+pub(crate) struct Status {
+    #[command(flatten)]
+    scope: Scope,
+    /// Print a JSON object, which also lists members, apps, running changes, copies, backups and the history
+    #[arg(long)]
+    json: bool,
+    /// Keep showing the status until Ctrl-C, also while the cluster doesn't answer. A pipe or a file gets the status
+    /// only when it has changed. With --json, each change is one line
+    #[arg(long)]
+    watch: bool,
+    /// The pause between two reads of --watch
+    #[arg(long, value_name = "TIME", default_value = "2s", requires = "watch", value_parser = interval)]
+    interval: Duration,
+    #[command(flatten)]
+    connection: Connection,
 }
 
-fn describe(lines: &mut Vec<String>, label: &str, finding: &Finding, now: Moment) {
-    lines.extend([String::new(), format!("{label}: {}.", finding.summary)]);
-    for (index, line) in finding
-        .reason
-        .iter()
-        .flat_map(|reason| reason.lines())
-        .enumerate()
-    {
-        let label = if index == 0 { "Reason:" } else { "" };
-        lines.push(format!("  {label:7} {line}"));
-    }
-    lines.extend(
-        finding
-            .since
-            .map(|since| format!("  Since: {} ago", in_seconds(now, since))),
-    );
-    lines.extend(finding.next_attempt.map(|at| {
-        if at > now {
-            format!("  Next attempt: in {}", in_seconds(at, now))
-        } else {
-            "  Next attempt: now".to_owned()
-        }
-    }));
-    lines.push(format!("  {}", finding.help));
+#[derive(Args)]
+struct Scope {
+    /// Report only on this app
+    app: Option<String>,
+    /// Report only on this stack and its apps
+    #[arg(long, value_name = "NAME", conflicts_with = "app")]
+    stack: Option<String>,
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
+/// The result of one read of the cluster.
+struct Reading {
+    report: Report,
+    status: FleetStatus,
+    at: Moment,
+}
 
-    #[test]
-    fn a_problem_is_shown_with_its_times_and_without_control_characters() {
-        let problem = Finding {
-            object: Default::default(),
-            summary: "The rollout of app web has failed".to_owned(),
-            reason: Some("web-g1 ended\n\u{1b}[2Jno config".to_owned()),
-            since: Some(Moment(0)),
-            next_attempt: Some(Moment(50_000)),
-            help: "Run `tofu apply`.".to_owned(),
+fn interval(text: &str) -> Result<Duration, String> {
+    match duration::parse(text) {
+        Ok(time) if time < Duration::from_secs(1) => Err("the shortest interval is 1s".to_owned()),
+        parsed => parsed.map_err(|error| error.to_string()),
+    }
+}
+
+pub(super) async fn run(args: Status) -> Result<ExitCode> {
+    let cluster = args.connection.cluster()?;
+    if args.watch {
+        watch::run(&cluster, &args.scope, args.json, args.interval).await?;
+        return Ok(ExitCode::SUCCESS);
+    }
+    let reading = args
+        .scope
+        .select(&cluster, &snapshot::read(&cluster).await?)?;
+    let text = if args.json {
+        output::json(&reading.status)?
+    } else {
+        reading.text()
+    };
+    writeln!(io::stdout(), "{text}")?;
+    Ok(if reading.report.problems.is_empty() {
+        ExitCode::SUCCESS
+    } else {
+        NOT_AS_DECLARED.into()
+    })
+}
+
+impl Scope {
+    /// Fails if the fleet doesn't have the app or the stack.
+    fn select(&self, cluster: &Cluster, look: &Snapshot) -> Result<Reading> {
+        let (view, app) = (look.view(&cluster.project), self.app.as_deref());
+        let (mut report, subject, unit, apps) = match &self.stack {
+            Some(stack) => (
+                stack::report(cluster, look, stack)?,
+                Some(format!("Stack {stack}")),
+                Some(Unit::Stack(stack.clone())),
+                Some(Vec::from_iter(
+                    look.fleet.apps_of(stack).map(|(app, _)| app),
+                )),
+            ),
+            None => {
+                check_known(cluster, &look.fleet, app)?;
+                let unit = |app: &str| {
+                    let spec = look.fleet.apps.get(app).and_then(|record| record.spec());
+                    spec.map_or_else(|| Unit::App(app.to_owned()), Unit::of)
+                };
+                (
+                    report::for_fleet(&view, app),
+                    app.map(|app| format!("App {app}")),
+                    app.map(unit),
+                    app.map(|app| vec![app]),
+                )
+            }
         };
-        let report = Report {
-            problems: vec![problem],
-            ..Report::default()
-        };
-        let expected = [
-            "The fleet has 1 problem.",
-            "",
-            "Problem: The rollout of app web has failed.",
-            "  Reason: web-g1 ended",
-            "           [2Jno config",
-            "  Since: 20s ago",
-            "  Next attempt: in 29s",
-            "  Run `tofu apply`.",
-        ];
-        assert_eq!(text(&report, None, Moment(20_500)), expected.join("\n"));
+        domain::protection::report::add(&mut report, &view, &look.stored_volumes, unit.as_ref());
+        let summary = report.summary(subject.as_deref());
+        Ok(Reading {
+            status: FleetStatus::new(&view, &report, summary, apps.as_deref()),
+            report,
+            at: look.at,
+        })
+    }
+}
+
+impl Reading {
+    fn text(&self) -> String {
+        format::text(
+            &self.report,
+            &self.status.summary,
+            self.at,
+            &Palette::stdout(),
+        )
     }
 }

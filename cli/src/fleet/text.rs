@@ -1,7 +1,9 @@
 //! Fits text to a terminal, and asks for confirmations.
 
-use super::Result;
 use std::io::{self, IsTerminal as _, Write as _};
+
+use super::Result;
+use crate::output::{Palette, plain};
 
 const WIDTH: usize = 80;
 
@@ -9,7 +11,7 @@ const WIDTH: usize = 80;
 pub(super) fn wrap(lines: impl IntoIterator<Item = String>) -> String {
     let mut wrapped = Vec::new();
     for line in lines {
-        let line = line.replace(char::is_control, " ");
+        let line = plain(&line);
         let indent = &line[..line.len() - line.trim_start().len()];
         let mut current = indent.to_owned();
         for word in line.split_whitespace() {
@@ -28,7 +30,7 @@ pub(super) fn wrap(lines: impl IntoIterator<Item = String>) -> String {
     wrapped.join("\n")
 }
 
-/// Aligns the columns of `rows`. Strips control characters.
+/// Aligns the columns of `rows`, of which the first is the heading. Strips control characters.
 pub(super) fn table<const N: usize>(rows: Vec<[String; N]>) -> String {
     let width = |column: usize| {
         rows.iter()
@@ -43,9 +45,13 @@ pub(super) fn table<const N: usize>(rows: Vec<[String; N]>) -> String {
             .zip(widths)
             .map(|(cell, width)| format!("{cell:width$}  "))
             .collect();
-        cells.trim_end().replace(char::is_control, " ")
+        plain(cells.trim_end())
     };
-    Vec::from_iter(rows.iter().map(line)).join("\n")
+    let mut lines = rows.iter().map(line);
+    let heading = lines
+        .next()
+        .map(|line| Palette::stdout().heading.apply_to(line).to_string());
+    Vec::from_iter(heading.into_iter().chain(lines)).join("\n")
 }
 
 pub(super) fn print(lines: impl IntoIterator<Item = String>) -> Result<()> {

@@ -12,7 +12,7 @@ mod switch;
 use core::time::Duration;
 
 use domain::app::rollout::relocation::Relocation;
-use domain::moves::{Method, MoveRecord, Plan, Request, Unit};
+use domain::moves::{Method, MoveRecord, Phase, Plan, Request, Unit};
 use futures_util::FutureExt as _;
 use mover::Mover;
 
@@ -27,11 +27,26 @@ pub(crate) use observe::{dry_run_of, movable, site};
 /// The time limit of a move that `homelabctl` or the agent makes.
 pub const TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// A callback that receives the next activity, as a sentence without a full stop.
-pub type OnProgress<'a> = &'a (dyn Fn(&str) + Sync);
+/// What a move, a restore or a reboot does next.
+#[derive(Debug, Clone, Copy)]
+pub struct Activity<'a> {
+    /// A sentence without a full stop.
+    pub text: &'a str,
+    /// The phase of a move of data that begins now.
+    pub phase: Option<Phase>,
+}
 
-pub(crate) fn log(activity: &str) {
-    tracing::info!("{activity}");
+impl<'a> Activity<'a> {
+    pub(crate) fn new(text: &'a str) -> Self {
+        Self { text, phase: None }
+    }
+}
+
+/// A callback that receives the next activity.
+pub type OnProgress<'a> = &'a (dyn Fn(Activity<'_>) + Sync);
+
+pub(crate) fn log(activity: Activity<'_>) {
+    tracing::info!("{}", activity.text);
 }
 
 /// Makes a move, one replica at a time if it has data. Finishes or rolls back an earlier move of the unit first.

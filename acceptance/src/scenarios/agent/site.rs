@@ -118,6 +118,28 @@ impl Site {
         Ok(printed)
     }
 
+    /// Runs `homelabctl` with `--json`, and parses its stdout whatever the exit code is.
+    pub(crate) fn ctl_json(&self, line: &str) -> Result<serde_json::Value> {
+        let run = || self.try_ctl(&format!("{line} --json"));
+        // A restore reads the lab's registry.
+        let (_, printed) = crate::process::in_network(&self.lab.first().network(), run)?;
+        // The lines of stderr follow the document.
+        let first = serde_json::Deserializer::from_str(&printed)
+            .into_iter()
+            .next();
+        first
+            .and_then(Result::ok)
+            .with_context(|| format!("homelabctl {line} --json: {printed}"))
+    }
+
+    /// Runs `homelabctl` in a pseudo terminal, and returns all that it has drawn.
+    pub(crate) fn ctl_in_terminal(&self, line: &str) -> Result<String> {
+        let (program, endpoint) = (self.homelabctl.display(), endpoint(self.observer.socket()));
+        let session =
+            format!("stty rows 40 cols 100; exec '{program}' {line} --endpoint '{endpoint}'");
+        crate::process::run(tool("script", &["-qec", &session, "/dev/null"]).env("TERM", "xterm"))
+    }
+
     /// Polls `holds` every two seconds. Treats errors as false, because Incus may be unavailable meanwhile.
     pub(crate) fn until(&self, what: &str, mut holds: impl FnMut() -> Result<bool>) -> Result<()> {
         let look = || {

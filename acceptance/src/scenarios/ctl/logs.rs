@@ -60,7 +60,7 @@ pub(super) fn follows(context: &Context) -> Result<()> {
         "{wrong:?}"
     );
 
-    site.observer.stop(second)?;
+    super::status::shows(&site, || site.observer.stop(second))?;
     for _ in 0..2 {
         let whole = site.run("$CTL logs talk --replica 1")?;
         ensure!(whole.1 == "starting one\nlater\n", "{whole:?}");

@@ -17,13 +17,27 @@ pub(super) fn planned(context: &Context, incus: Incus, driver: &str) -> Result<(
     let site = &db.site;
     let (_, refusal) = site.try_ctl("move db m9 --yes")?;
     ensure!(refusal.contains("The members are: m1, m2, m3"), "{refusal}");
+    let refused = site.ctl_json("move db m9 --dry-run")?;
+    ensure!(refused["problems"][0]["summary"].is_string(), "{refused}");
+    let planned = site.ctl_json("move db m2 --dry-run")?;
+    ensure!(
+        planned["method"] == "copy" && planned["volumes"][0]["name"] == "db-data",
+        "{planned}"
+    );
     let dry_run = site.ctl("move db m2 --dry-run")?;
     ensure!(
         dry_run.contains("db-data") && db.volumes()? == ["db-data on m1"],
         "{dry_run}"
     );
 
-    expect_move(&db, "m2", || site.ctl("move db m2 --yes").map(drop))?;
+    expect_move(&db, "m2", || {
+        let drawn = site.ctl_in_terminal("move db m2 --yes")?;
+        ensure!(
+            drawn.contains("step 4 of 5: Moving app db to m2"),
+            "{drawn:?}"
+        );
+        Ok(())
+    })?;
     site.workspace
         .expect_empty_plan()?
         .says("member = \"m2\"")?;

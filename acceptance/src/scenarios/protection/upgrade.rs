@@ -26,7 +26,8 @@ pub(super) fn and_power_cut(context: &Context) -> Result<()> {
 
     let settings = SNAPSHOTS.to_owned() + &backup("24h", PASSWORD, 1);
     db.site.deploy(&hcl(&db, "17.6", &settings))?;
-    ctl(&db, "backup db")?;
+    let made = db.site.ctl_json("backup db")?;
+    ensure!(made["kind"] == "backup" && made["id"].is_string(), "{made}");
     let files = s3.restic(PASSWORD, &["ls", "--host", "app-db", "latest"])?;
     ensure!(
         files
@@ -54,6 +55,11 @@ fn restore_and_undo(db: &Database) -> Result<()> {
     db.query("delete from rows")?;
     let damaged = db.add_rows()?;
 
+    let planned = db.site.ctl_json("restore db --dry-run")?;
+    ensure!(
+        planned["object"] == "app db" && planned["point"]["id"].is_string(),
+        "{planned}"
+    );
     ctl(db, "restore db --yes")?;
     expect(db, "17.5", &intact)?;
     db.site

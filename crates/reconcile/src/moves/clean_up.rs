@@ -54,10 +54,10 @@ impl Mover<'_> {
         } in kept
         {
             let text = format!("keeps its old volume as {pool}/{name} on {member}");
-            (self.on_progress)(&format!(
+            (self.on_progress)(super::Activity::new(&format!(
                 "The {} {text}, because that volume has your snapshots",
                 self.record.unit
-            ));
+            )));
             let event =
                 self.context
                     .author()

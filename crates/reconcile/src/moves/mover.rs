@@ -7,7 +7,7 @@ use domain::store::entry::{Kind, RevisionName};
 use domain::store::history::{Author, EventKind};
 use tokio::time::Instant;
 
-use super::{OnProgress, observe};
+use super::{Activity, OnProgress, observe};
 use crate::context::deadline::Deadline;
 use crate::context::fence::Fence;
 use crate::context::{Context, clock};
@@ -46,7 +46,10 @@ impl<'a> Mover<'a> {
         let deadline = self.context.deadline.clone();
         loop {
             self.store().await?;
-            (self.on_progress)(&self.record.activity());
+            (self.on_progress)(Activity {
+                text: &self.record.activity(),
+                phase: Some(self.record.phase),
+            });
             let began = Instant::now();
             self.context.deadline = match self.record.phase {
                 Phase::Copying | Phase::Switching if self.record.error.is_none() => {

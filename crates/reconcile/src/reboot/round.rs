@@ -12,7 +12,7 @@ use super::{RebootError, aim, needs_reboot};
 use crate::context::fence::Fence;
 use crate::context::{Context, clock};
 use crate::error::Error;
-use crate::moves::OnProgress;
+use crate::moves::{Activity, OnProgress};
 use crate::observe::snapshot::{self, Snapshot};
 use crate::store::{history, task};
 
@@ -258,7 +258,7 @@ impl<'a> Round<'a> {
 
     fn say(&mut self, message: String) {
         if self.last_message != message {
-            (self.on_progress)(&message);
+            (self.on_progress)(Activity::new(&message));
             self.last_message = message;
         }
     }

@@ -28,7 +28,8 @@ async fn reboot_all(
     on_request: impl AsyncFn(&str),
 ) -> Result<(), RebootError> {
     let (sender, mut messages) = mpsc::channel(1000);
-    let on_progress = |text: &str| drop(sender.try_send(text.to_owned()));
+    let on_progress =
+        |activity: reconcile::moves::Activity<'_>| drop(sender.try_send(activity.text.to_owned()));
     let obey = async {
         while let Some(text) = messages.recv().await {
             if text.contains("Reboot it now") {

@@ -86,10 +86,14 @@ impl Image {
             environment.push(format!("PORT={port}"));
         }
         let start = ["/bin/sh", "-c", "echo \"$0\" && exec /sbin/init", line];
+        let mut process = json!({ "Entrypoint": start, "Env": environment });
+        if let Kind::Collector = kind {
+            process["Cmd"] = json!(["run", "/etc/alloy/config.alloy"]);
+        }
         let config = json!({
             "architecture": architecture()?,
             "os": "linux",
-            "config": { "Entrypoint": start, "Env": environment },
+            "config": process,
             "rootfs": { "type": "layers", "diff_ids": [layer.digest] },
         });
         let config = Blob::new(config.to_string().into_bytes());

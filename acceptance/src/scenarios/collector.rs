@@ -1,6 +1,8 @@
 //! Tests that apps of type `alloy` have their configuration and keys when they start, and can reach their member's
 //! metrics. Instead of Alloy, the test image runs a server that shows which files existed at its start.
 
+mod syslog;
+
 use std::net::{Ipv4Addr, TcpStream};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -13,7 +15,7 @@ use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 use super::secrets::machines;
 use super::{provider, provider_for};
 use crate::http;
-use crate::lab::COLLECTOR;
+use crate::lab::{COLLECTOR, NETWORK};
 use crate::observer::Observer;
 use crate::pair::ClientCertificate;
 use crate::process::in_network;
@@ -25,10 +27,11 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         name: "a_collector_runs_on_each_machine_and_reads_its_metrics",
         proves: "On each of three members, a collector starts with its configuration and its member's certificate in \
                  files that only root can read. The password is in no file. The certificate reads that member's \
-                 metrics. Changing a destination creates a new generation.",
+                 metrics. Adding a service replaces nothing. Changing a destination creates a new generation, and one \
+                 UDP socket on each member reaches that member's collector before and after.",
         group: "secrets",
         needs: &[],
-        seconds: 40,
+        seconds: 55,
         run: reads_metrics,
     },
     Scenario {
@@ -46,8 +49,13 @@ const PASSWORD: &str = "correct-horse-battery";
 /// An upper bound on the number of write requests that the provider sends to create a collector app.
 const MOST_WRITES: usize = 60;
 
-/// Returns the HCL of an `alloy` app. `pairs` has one certificate per machine. `destinations` is additional HCL.
-fn collector(name: &str, pairs: &[(String, ClientCertificate)], destinations: &str) -> String {
+/// Returns the HCL of an `alloy` app. `pairs` has one certificate per machine. `destinations` and `more` are additional HCL.
+fn collector(
+    name: &str,
+    pairs: &[(String, ClientCertificate)],
+    destinations: &str,
+    more: &str,
+) -> String {
     let pair = |(machine, pair): &(String, ClientCertificate)| {
         let (certificate, key) = (&pair.certificate, &pair.key);
         format!(
@@ -71,7 +79,8 @@ resource "homelab_app" "{name}" {{
   node_secrets_wo = {{
 {of_machines}  }}
   node_secrets_wo_version = 1
-  health = {{ check = {{ running = {{}} }}, min_healthy_time = "1s", healthy_deadline = "30s" }}
+  health = {{ check = {{ running = {{}} }}, min_healthy_time = "1s", healthy_deadline = "2m" }}
+  {more}
 }}
 "#
     )
@@ -90,7 +99,13 @@ fn reads_metrics(context: &Context) -> Result<()> {
         pair.add_as(&observer, "metrics", &format!("{machine}-metrics"))?;
         pairs.push((machine, pair));
     }
-    workspace.deploy(&(block.clone() + &collector("collector", &pairs, CLOUD)))?;
+    let nic = format!(
+        "workload = {{ devices = {{ eth0 = {{ type = \"nic\", network = \"{NETWORK}\" }} }} }}"
+    );
+    let deploy = |destinations, more: &str| {
+        workspace.deploy(&(block.clone() + &collector("collector", &pairs, destinations, more)))
+    };
+    deploy(CLOUD, &nic)?;
     for (machine, pair) in &pairs {
         let workload = format!("collector-{machine}-g0");
         let config = observer.http_get(&workload, "/config")?;
@@ -133,7 +148,9 @@ fn reads_metrics(context: &Context) -> Result<()> {
     }
     workspace.expect_empty_plan()?;
 
-    workspace.deploy(&(block + &collector("collector", &pairs, "")))?;
+    let with_service = format!("{nic}\n  service = {{ ports = [\"514/udp\", \"514\"] }}");
+    deploy(CLOUD, &with_service)?;
+    syslog::arrives_through(&lab, || deploy("", &with_service).map(drop))?;
     for (machine, _) in &pairs {
         let config = observer.http_get(&format!("collector-{machine}-g1"), "/config")?;
         ensure!(!config.contains("cloud"), "{config}");
@@ -177,8 +194,8 @@ fn killed(context: &Context) -> Result<()> {
     let workspace = context.workspace("collector-kills")?;
     let machine = machines(&observer)?.remove(0);
     let pairs = [(machine, ClientCertificate::new(2200)?)];
-    let text =
-        provider(&[proxy.endpoint()], "validate-collector-kills") + &collector("ck", &pairs, CLOUD);
+    let text = provider(&[proxy.endpoint()], "validate-collector-kills")
+        + &collector("ck", &pairs, CLOUD, "");
     workspace.main(&text)?;
     for nth in (1..=MOST_WRITES).step_by(context.kill_every) {
         proxy.arm(Trap::kill_at_write(nth, TrapTiming::After));

@@ -206,6 +206,11 @@ impl Site {
     fn expect_collectors(&self) -> Result<()> {
         for machine in machines(&self.observer)? {
             let name = format!("alloy-{machine}-g0");
+            let line = self.observer.instance(&name)?["config"]["oci.entrypoint"].to_string();
+            ensure!(
+                line.ends_with(" run /etc/alloy/config.alloy --disable-reporting\""),
+                "{name} runs {line}"
+            );
             let config = self.observer.http_get(&name, "/config")?;
             for expected in [
                 "https://prom.example.net/write",

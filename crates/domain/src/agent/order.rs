@@ -366,7 +366,7 @@ pub(super) fn retry_at(fleet: &Fleet, record: &AppRecord) -> Option<Moment> {
         return None;
     };
     let spec = record.spec()?;
-    let is_harmless = spec.r#type.strategy() == Strategy::BlueGreen
+    let is_harmless = spec.strategy() == Strategy::BlueGreen
         && !fleet.is_updating(&spec.name)
         && spec.r#type != AppType::Agent
         && !spec
@@ -397,7 +397,7 @@ pub(super) fn is_newer_than_agent(fleet: &Fleet, record: &AppRecord) -> bool {
 fn has_failed_upgrade(record: &AppRecord, seen: &Observation) -> bool {
     let spec = record
         .spec()
-        .filter(|spec| spec.r#type.strategy() == Strategy::StopReplace);
+        .filter(|spec| spec.strategy() == Strategy::StopReplace);
     spec.filter(|_| record.work.failure.is_some())
         .is_some_and(|spec| {
             let hash = spec.hash();

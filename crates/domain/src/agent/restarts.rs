@@ -98,7 +98,7 @@ impl Agent {
         let is_starting = checks.values().any(|one| one.verdict == Verdict::Starting);
         (is_due && !is_starting).then_some(Turn {
             restarts,
-            is_stateless: spec.r#type.strategy() == Strategy::BlueGreen,
+            is_stateless: spec.strategy() == Strategy::BlueGreen,
             unhealthy_since: condition.since,
         })
     }

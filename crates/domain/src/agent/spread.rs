@@ -26,7 +26,7 @@ const QUIET_TIME: Duration = Duration::from_secs(60);
 /// Returns a replica that shares its member with other replicas, and the member that could take it.
 pub(crate) fn crowded<'a>(inputs: &Inputs<'a>) -> Option<(&'a Workload, String)> {
     let (spec, seen): (_, &'a Observation) = (inputs.spec, inputs.observation);
-    if spec.r#type.strategy() != Strategy::BlueGreen || spec.stack.is_some() {
+    if spec.strategy() != Strategy::BlueGreen || spec.stack.is_some() {
         return None;
     }
     let (_, member) = seen

@@ -117,7 +117,7 @@ pub(super) enum Restart {
 /// Decides when to restart a stopped workload. If the agent is finishing an interrupted apply, `applying` is that
 /// apply's revision. The agent then also starts workloads that a person stopped under an earlier revision.
 pub(super) fn restart(spec: &AppSpec, stop: Option<&Stop>, applying: Option<u64>) -> Restart {
-    let is_exclusive = spec.r#type.strategy() == Strategy::StopReplace;
+    let is_exclusive = spec.strategy() == Strategy::StopReplace;
     let after = |time| {
         if spec.r#type == AppType::Agent || autorestart_key(spec).is_some() {
             Restart::After(AUTORESTART_TIMEOUT)

@@ -307,12 +307,36 @@ impl AppSpec {
         }
     }
 
+    /// Returns how a new generation replaces the old one.
+    ///
+    /// A collector with a service stops first, because its successor then gets the same address. The kernel keeps
+    /// forwarding the datagrams of a UDP socket to their first target, and a syslog sender never opens another socket.
+    pub fn strategy(&self) -> Strategy {
+        if self.is_collector_with_service() {
+            Strategy::StopReplace
+        } else {
+            self.r#type.strategy()
+        }
+    }
+
+    /// Returns the value of the `update_strategy` attribute.
+    pub fn update_strategy(&self) -> &'static str {
+        match self.strategy() {
+            Strategy::BlueGreen => "blue-green",
+            Strategy::StopReplace => "stop-replace",
+        }
+    }
+
+    fn is_collector_with_service(&self) -> bool {
+        self.r#type == AppType::Alloy && self.service.is_some()
+    }
+
     /// Whether a rollout upgrades all replicas at once. True for per-node apps whose old workloads keep running during
     /// the upgrade. Other apps upgrade one replica at a time, so that a broken image stops at most one workload.
     pub fn rolls_in_parallel(&self) -> bool {
         // The agent app is excluded, because a new agent must pass its trial on one member first.
         self.replicas == Replicas::PerNode
-            && self.r#type.strategy() == Strategy::BlueGreen
+            && self.strategy() == Strategy::BlueGreen
             && self.r#type != AppType::Agent
     }
 

@@ -68,7 +68,7 @@ impl Method {
             Self::Copy
         } else if spec.live_migration {
             Self::Live
-        } else if spec.r#type.strategy() == Strategy::BlueGreen {
+        } else if spec.strategy() == Strategy::BlueGreen {
             Self::Replace
         } else {
             Self::Restart

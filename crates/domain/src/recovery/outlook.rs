@@ -140,7 +140,7 @@ fn fate(view: &FleetView<'_>, inputs: &Inputs<'_>, workload: &Workload) -> Fate 
     if workload.place.machine().is_some() {
         return Fate::StopsWithMember;
     }
-    let is_stateless = spec.r#type.strategy() == Strategy::BlueGreen && spec.stack.is_none();
+    let is_stateless = spec.strategy() == Strategy::BlueGreen && spec.stack.is_none();
     let unit = Unit::of(spec);
     let copy = view
         .fleet

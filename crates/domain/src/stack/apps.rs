@@ -34,7 +34,7 @@ impl StackApp {
         Some(Self {
             app: spec.name.clone(),
             stack: spec.stack.clone()?,
-            is_exclusive: spec.r#type.strategy() == Strategy::StopReplace,
+            is_exclusive: spec.strategy() == Strategy::StopReplace,
             aliases: spec.aliases.iter().cloned().collect(),
             mounts: mounts
                 .map(|(key, mount)| (key.clone(), (mount.volume.clone(), !mount.read_only)))

@@ -69,7 +69,7 @@ impl Tracker {
         let has_links = observation.nics.values().any(|nics| !nics.links.is_empty());
         let checked_port = spec.health.check.port().filter(|_| has_links);
         let keeps_address =
-            spec.r#type.strategy() == Strategy::StopReplace && (has_links || has_link(spec, facts));
+            spec.strategy() == Strategy::StopReplace && (has_links || has_link(spec, facts));
         if !has_forwards && !keeps_address && checked_port.is_none() {
             return Ok(None);
         }

@@ -78,7 +78,7 @@ pub(crate) fn check(holds: bool, invariant: &'static str, told: impl FnOnce() ->
 impl Judge {
     pub(crate) fn new(spec: &AppSpec) -> Self {
         Self {
-            strategy: spec.r#type.strategy(),
+            strategy: spec.strategy(),
             window: spec.health.min_healthy_time,
             has_service: spec.service.is_some(),
             replicas: None,

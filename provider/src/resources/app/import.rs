@@ -79,7 +79,7 @@ fn existing_app_state(
     object.set_attr("owner", entry.owner.as_str());
     object.set_attr("rollout_steps", schema::no_steps());
     if let Some(spec) = &entry.spec {
-        object.set_attr("update_strategy", spec.r#type.update_strategy());
+        object.set_attr("update_strategy", spec.update_strategy());
         // Import the latest revision's digest only if that revision's apply succeeded. Otherwise its image may be bad.
         let digest = spec.image.digest.as_deref();
         let digest = digest.filter(|_| applied.revision == entry.revision);

@@ -243,7 +243,8 @@ fn outputs() -> Vec<Attribute> {
             "A random ID that marks this configuration as the owner of the app.",
         ),
         computed(Attribute::string("update_strategy")).describe(
-            "How a new generation replaces the old one, which depends on `type`: `blue-green` or `stop-replace`.",
+            "How a new generation replaces the old one, which depends on `type`: `blue-green` or `stop-replace`. An app \
+             of type `alloy` has `stop-replace` if it has a `service`.",
         ),
         computed(Attribute::string("executor")).describe("The program that manages the app, as recorded in the fleet \
             project. This version of the provider always records `provider`."),

@@ -185,7 +185,7 @@ fn check_profile_devices(spec: &AppSpec, devices: &Devices, issues: &mut Vec<Iss
             (None, None) => continue,
         };
         let is_lone = matches!(spec.replicas, Replicas::Count(1));
-        let advice = match spec.r#type.strategy() {
+        let advice = match spec.strategy() {
             Strategy::BlueGreen => {
                 "The old and the new generation can't share the device during an upgrade. Set `type = \"generic-exclusive\"`, \
                  which stops the old generation first, or use other profiles."

@@ -9,7 +9,7 @@ use crate::value::issue::Issue;
 
 /// Refuses to replace an exclusive workload that shares its IP or MAC address with another instance on its member.
 pub(super) fn check(spec: &AppSpec, facts: &Facts, observation: &Observation) -> Option<Issue> {
-    if spec.r#type.strategy() != Strategy::StopReplace || has_every_workload(spec, observation) {
+    if spec.strategy() != Strategy::StopReplace || has_every_workload(spec, observation) {
         return None;
     }
     let is_other = |one: &&ClusterInstance| {

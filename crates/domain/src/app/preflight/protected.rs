@@ -34,7 +34,7 @@ pub(super) fn check(spec: &AppSpec, observation: &Observation, issues: &mut Vec<
 /// impossible.
 fn ephemeral(spec: &AppSpec, observation: &Observation, declared: &str, issues: &mut Vec<Issue>) {
     let is_way_back = |one: &&Workload| {
-        spec.r#type.strategy() == Strategy::StopReplace
+        spec.strategy() == Strategy::StopReplace
             && !can_keep_workload(spec, declared, observation, one)
             && observation.ephemeral.contains(&one.name)
     };

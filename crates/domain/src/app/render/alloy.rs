@@ -39,6 +39,9 @@ const PROXY_LISTEN: &str = "127.0.0.1:8443";
 const SYSLOG: &str = "0.0.0.0:514";
 const LOKI_PORT: u16 = 3100;
 
+/// The flag of `alloy run` that turns off the usage reports to Grafana.
+const DISABLE_REPORTING: &str = "--disable-reporting";
+
 /// The Incus API of one machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Api {
@@ -97,6 +100,21 @@ pub(super) fn collector(
 pub(super) fn variables(mut named: SecretMap) -> SecretMap {
     named.retain(|name, _| !METRICS_FILES.contains(&name.as_str()));
     named
+}
+
+/// Appends the flag that turns the usage reports off. Returns `None` if the command line has that flag already, with any
+/// value. Also returns `None` if it doesn't call `run`, because a wrapper script may refuse the flag.
+pub(super) fn without_reporting(mut arguments: Vec<String>) -> Option<Vec<String>> {
+    let has = |name| {
+        arguments
+            .iter()
+            .any(|word| word.split('=').next() == Some(name))
+    };
+    if !has("run") || has(DISABLE_REPORTING) {
+        return None;
+    }
+    arguments.push(DISABLE_REPORTING.to_owned());
+    Some(arguments)
 }
 
 fn file(path: &str, content: Secret) -> File {

@@ -41,6 +41,54 @@ fn command_is_quoted_and_appended_to_the_image_entrypoint() {
 }
 
 #[test]
+fn a_collector_gets_the_flag_against_usage_reports_where_it_is_understood() {
+    let words = |line: &str| Vec::from_iter(line.split(' ').map(str::to_owned));
+    let mut spec = postgres();
+    spec.r#type = AppType::Alloy;
+    spec.image.config = Some(ImageConfig {
+        entrypoint: words("/bin/alloy"),
+        cmd: words("run config.alloy"),
+        ..ImageConfig::default()
+    });
+    let target = Target {
+        extensions: [Extension::OCI_PROCESS.name.to_owned()].into(),
+        ..Target::default()
+    };
+    let line = |spec: &AppSpec| {
+        rendered(spec, target.clone())
+            .config
+            .remove("oci.entrypoint")
+    };
+    for (command, expected) in [
+        (None, "/bin/alloy run config.alloy --disable-reporting"),
+        (
+            Some("run other"),
+            "/bin/alloy run other --disable-reporting",
+        ),
+        (
+            Some("run --disable-reporting=false"),
+            "/bin/alloy run --disable-reporting=false",
+        ),
+        (Some("otel"), "/bin/alloy otel"),
+    ] {
+        let mut spec = spec.clone();
+        spec.workload.process.command = command.map(words);
+        assert_eq!(line(&spec).as_deref(), Some(expected));
+    }
+    let on_old_incus = rendered(&spec, Target::default());
+    assert_eq!(on_old_incus.config.get("oci.entrypoint"), None);
+    let generic = AppSpec {
+        r#type: AppType::GenericStateless,
+        ..spec.clone()
+    };
+    assert_eq!(line(&generic), None);
+    spec.workload
+        .config
+        .insert("oci.entrypoint".to_owned(), "mine run".to_owned());
+    assert_eq!(line(&spec).as_deref(), Some("mine run"));
+}
+
+#[test]
 fn image_stop_signal_is_added_unless_overridden_or_forbidden() {
     for (of_profile, forbids_low_level, expected) in [
         (None, false, Some("lxc.signal.halt = SIGINT")),

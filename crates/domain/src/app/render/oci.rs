@@ -1,8 +1,9 @@
 //! Renders the process settings and the NICs of an OCI container.
 
-use super::{Rendered, Target};
-use crate::app::spec::{AppSpec, Extension, Signal};
+use super::{Rendered, Target, alloy};
+use crate::app::spec::{AppSpec, AppType, Extension, Signal};
 
+const ENTRYPOINT: &str = "oci.entrypoint";
 const STOP_SIGNAL: &str = "lxc.signal.halt";
 
 /// Whether a `raw.lxc` sets the stop signal.
@@ -14,11 +15,20 @@ pub(crate) fn sets_stop_signal(raw_lxc: &str) -> bool {
 pub(super) fn process(rendered: &mut Rendered, spec: &AppSpec, target: &Target) {
     let (process, image) = (&spec.workload.process, spec.image.config.as_ref());
     let user = process.user;
+    let mut arguments = process.arguments(image);
+    if spec.r#type == AppType::Alloy
+        && target.has(Extension::OCI_PROCESS)
+        && !rendered.config.contains_key(ENTRYPOINT)
+    {
+        let of_image = image.map(|image| [&image.entrypoint[..], &image.cmd].concat());
+        arguments = arguments
+            .clone()
+            .or(of_image)
+            .and_then(alloy::without_reporting)
+            .or(arguments);
+    }
     let keys = [
-        (
-            "oci.entrypoint",
-            process.arguments(image).map(|words| shell_join(&words)),
-        ),
+        (ENTRYPOINT, arguments.map(|words| shell_join(&words))),
         ("oci.uid", user.map(|user| user.uid.to_string())),
         (
             "oci.gid",

@@ -210,7 +210,7 @@ impl<'a> Inputs<'a> {
 
     /// Whether only one workload of a place may run at a time.
     pub(super) fn is_exclusive(&self) -> bool {
-        self.spec.r#type.strategy() == Strategy::StopReplace
+        self.spec.strategy() == Strategy::StopReplace
     }
 
     /// Classifies a place without a reachable workload. A workload on an Offline member is replaced, unless the app is

@@ -49,18 +49,11 @@ impl AppType {
         }
     }
 
-    pub fn strategy(self) -> Strategy {
+    /// Returns the usual strategy of this type. `AppSpec::strategy` returns that of an app.
+    pub(super) fn strategy(self) -> Strategy {
         match self {
             AppType::GenericStateless | AppType::Agent | AppType::Alloy => Strategy::BlueGreen,
             AppType::GenericExclusive => Strategy::StopReplace,
-        }
-    }
-
-    /// Returns the value of the `update_strategy` attribute.
-    pub fn update_strategy(self) -> &'static str {
-        match self.strategy() {
-            Strategy::BlueGreen => "blue-green",
-            Strategy::StopReplace => "stop-replace",
         }
     }
 }

@@ -102,6 +102,7 @@ impl AppSpec {
                 plain("volumes.*.backup"),
             ),
             (!self.aliases.is_empty(), plain("aliases")),
+            (self.is_collector_with_service(), plain("service")),
             (self.has_own_bridge, plain("service.address")),
             (self.health.interval.is_some(), plain("health.interval")),
             (

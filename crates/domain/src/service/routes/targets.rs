@@ -30,7 +30,7 @@ impl Router<'_> {
             let has_passed = one.healthy_since.is_some() && !self.work.is_on_trial(one);
             runs(one) && !self.work.is_pending_delete(one) && (self.work.serves(one) || has_passed)
         };
-        let nothing_else_serves = self.inputs.spec.r#type.strategy() == Strategy::StopReplace
+        let nothing_else_serves = self.inputs.spec.strategy() == Strategy::StopReplace
             || !workloads.iter().any(is_proven);
         let is_failing = |one: &Workload| {
             let check = self

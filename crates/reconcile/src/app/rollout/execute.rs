@@ -310,7 +310,7 @@ impl Template<'_> {
         post.profiles = rendered.profiles;
         // Incus may execute a create request late, when another generation is already running. So set `start` in the
         // request only if the app allows two generations to run at once.
-        let may_overlap = self.spec.r#type.strategy() == Strategy::BlueGreen;
+        let may_overlap = self.spec.strategy() == Strategy::BlueGreen;
         post.start = rendered.files.0.is_empty() && self.spec.stack.is_none() && may_overlap;
         (post, rendered.files)
     }

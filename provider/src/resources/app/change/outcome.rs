@@ -72,7 +72,7 @@ fn completed(mut state: Value, app: &App, phase: Phase) -> Value {
         state.set_attr("revision", entry.revision);
     }
     if let Some(spec) = spec(app) {
-        state.set_attr("update_strategy", spec.r#type.update_strategy());
+        state.set_attr("update_strategy", spec.update_strategy());
         let digest = spec.image.digest.as_deref();
         state.set_attr("image_digest", Value::from(digest));
     }

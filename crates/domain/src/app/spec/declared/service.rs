@@ -24,12 +24,18 @@ pub(super) fn read(
         Given::Unknown => return None,
         Given::Known(service) => service,
     };
-    if let Some(r#type @ (AppType::Agent | AppType::Alloy)) = r#type {
-        issues.push(Issue::new(
+    match r#type {
+        Some(AppType::Agent) => issues.push(Issue::new(
             attribute("service"),
-            format!("An app of type `{}` can't have a `service`", r#type.name()),
-            "Only the types `generic-stateless` and `generic-exclusive` can. Remove `service`.",
-        ));
+            "An app of type `agent` can't have a `service`",
+            "Only the types `generic-stateless`, `generic-exclusive` and `alloy` can. Remove `service`.",
+        )),
+        Some(AppType::Alloy) if service.address.is_set() => issues.push(Issue::new(
+            attribute_path(&["service", "address"]),
+            "An app of type `alloy` can't have a `service.address`",
+            "Each member forwards the ports from its own address to its own collector. Remove `address`.",
+        )),
+        _ => {}
     }
     let drain = read_duration(&service.drain, DRAIN, &["service", "drain"], issues);
     let address = read_address(&service.address, issues);

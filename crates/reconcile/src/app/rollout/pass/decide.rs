@@ -42,7 +42,7 @@ impl<'a> Passes<'_, 'a> {
         self.memory.silent_members.observe(observation, self.now);
         let started = observation.workloads.iter().filter(|one| one.ever_started);
         self.created = started.map(|one| one.name.clone()).collect();
-        let strategy = self.rollout.spec.r#type.strategy();
+        let strategy = self.rollout.spec.strategy();
         let Err(failed) = self.memory.steps.observe(observation, strategy) else {
             return Ok(());
         };

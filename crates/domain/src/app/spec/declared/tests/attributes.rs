@@ -20,6 +20,30 @@ fn collector(destination: DeclaredDestination) -> Declared {
 }
 
 #[test]
+fn a_collector_with_a_service_stops_first_and_has_no_address_of_its_own() {
+    let mut declared = collector(DeclaredDestination {
+        loki_url: known("http://loki.example.net/push"),
+        ..DeclaredDestination::default()
+    });
+    let without = declared.spec().expect("a sound declaration");
+    let service = |address| {
+        Given::Known(DeclaredService {
+            ports: Given::Known(vec![known("514/udp")]),
+            drain: Given::Absent,
+            address,
+        })
+    };
+    declared.service = service(Given::Absent);
+    let with = declared.spec().expect("a sound declaration");
+    assert_eq!(without.update_strategy(), "blue-green");
+    assert_eq!(with.update_strategy(), "stop-replace");
+    assert_eq!(with.hash(), without.hash());
+    assert_eq!(with.new_settings(), ["service"]);
+    declared.service = service(known("192.168.1.220"));
+    assert_eq!(issue_paths(&declared), [".service.address"]);
+}
+
+#[test]
 fn per_node_excludes_placement() {
     let mut declared = valid_app();
     declared.replicas = known("per-node");

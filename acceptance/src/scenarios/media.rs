@@ -117,13 +117,15 @@ fn write(context: &Context) -> Result<()> {
     run(pack.arg(&base).arg(&packed))?;
 
     for base_or_packed in [&base, &packed] {
-        run(&mut image_write(
-            context,
-            &folder,
-            &identity,
-            base_or_packed,
-            &output,
-        )?)?;
+        let mut command = image_write(context, &folder, &identity, base_or_packed, &output)?;
+        let written = command.arg("--progress").output()?;
+        let progress = String::from_utf8_lossy(&written.stderr);
+        ensure!(
+            written.status.success()
+                && progress.contains("writing: 3.0 GiB of 3.0 GiB")
+                && !progress.contains('\x1b'),
+            "{progress}"
+        );
         let files = &workspace.attributes("homelab_seed.a")?["files"];
         let length = seed_is_there(&folder, &output, files)?;
         nothing_else(&base, &output, length)?;

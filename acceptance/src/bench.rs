@@ -16,6 +16,7 @@ mod scale;
 mod service;
 mod size;
 mod start;
+mod status_page;
 mod upgrade;
 
 use std::time::Duration;
@@ -73,6 +74,7 @@ const BENCHMARKS: &[(&str, Benchmark)] = &[
     ("create", many::run),
     ("agent", agent::run),
     ("health", health::run),
+    ("status-page", status_page::run),
     ("agent-scale", agent::large),
 ];
 

@@ -44,6 +44,7 @@ pub use lan::Lan;
 pub use member::Member;
 pub use mirror::Mirror;
 pub use ntfy::Ntfy;
+pub(crate) use mirror::images;
 pub use oci::Kind;
 pub use peer::Peer;
 pub use record::Record;

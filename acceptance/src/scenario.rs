@@ -35,6 +35,8 @@ pub enum Need {
     S3,
     /// ntfy, a server for notifications. `acceptance/prerequisites` installs it with micromamba.
     Ntfy,
+    /// Chromium and ChromeDriver on the PATH.
+    Chromium,
     /// wireguard-go, and a kernel with TUN devices.
     WireGuard,
     /// A kernel with loop devices.
@@ -57,6 +59,7 @@ impl Need {
             Need::Images => "images",
             Need::S3 => "seaweedfs",
             Need::Ntfy => "ntfy",
+            Need::Chromium => "chromium",
             Need::WireGuard => "wireguard",
             Need::LoopDevices => "loop-devices",
             Need::X86 => "x86-64",
@@ -74,6 +77,9 @@ impl Need {
             Need::Images => Mirror::check().is_ok(),
             Need::S3 => S3::check().is_ok(),
             Need::Ntfy => crate::lab::Ntfy::program().exists(),
+            Need::Chromium => tofu::on_path("chromium")
+                .and(tofu::on_path("chromedriver"))
+                .is_some(),
             Need::WireGuard => Tunnel::check().is_ok(),
             Need::LoopDevices => Path::new("/dev/loop-control").exists(),
             Need::X86 => cfg!(target_arch = "x86_64"),

@@ -50,6 +50,7 @@ pub(crate) mod shared_storage;
 mod simulated;
 mod simulator;
 mod stacks;
+pub(crate) mod status_page;
 mod toy;
 mod tunnel;
 
@@ -85,6 +86,7 @@ pub fn all() -> Vec<Scenario> {
         per_node::SCENARIOS,
         collector::SCENARIOS,
         agent::SCENARIOS,
+        status_page::SCENARIOS,
         later::SCENARIOS,
         moves::SCENARIOS,
         protection::SCENARIOS,

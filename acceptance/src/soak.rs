@@ -88,6 +88,7 @@ pub fn run(names: &[&str]) -> Result<u8> {
             scenarios::agent::LONG
                 .iter()
                 .chain(scenarios::service::LONG)
+                .chain(scenarios::status_page::LONG)
                 .chain(scenarios::later::LONG)
                 .chain(scenarios::moves::LONG)
                 .chain(scenarios::protection::LONG)
@@ -103,7 +104,7 @@ pub fn run(names: &[&str]) -> Result<u8> {
     if sweeps.is_empty() && scenarios.is_empty() {
         bail!(
             "nothing to do: {} is none of create, roll, replace, scale, destroy, bootstrap, join, join-newer, remove, remove-newer, \
-             collect, adopt, agent, later, moves, data, reboots, operation, shared-storage, incusos, service, service-kills, service-shared, service-load, service-moves",
+             collect, adopt, agent, status-page, later, moves, data, reboots, operation, shared-storage, incusos, service, service-kills, service-shared, service-load, service-moves",
             names.join(" ")
         );
     }

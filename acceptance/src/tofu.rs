@@ -105,6 +105,11 @@ impl Programs {
 
     /// Builds the agent's image on first use, and puts the image in the folder that the provider searches.
     pub fn agent(&self) -> Result<()> {
+        self.agent_program().map(drop)
+    }
+
+    /// Like [`Programs::agent`], and returns the path of the agent's program.
+    pub fn agent_program(&self) -> Result<PathBuf> {
         let images = self.folder.path().join("agent");
         let build = || {
             let program = build_program(self.build, AGENT)?;
@@ -114,7 +119,7 @@ impl Programs {
             run(packing.arg(&images)).context("packing the agent")?;
             Ok(program)
         };
-        self.on_demand(AGENT, build).map(drop)
+        self.on_demand(AGENT, build)
     }
 
     /// Returns the path of the toy provider, and builds it on first use.

@@ -43,7 +43,7 @@ impl Mirror {
     }
 }
 
-pub(super) fn images() -> PathBuf {
+pub(crate) fn images() -> PathBuf {
     repository().join("target/images")
 }
 

@@ -91,7 +91,8 @@ function showSilence() {
 
 // Hides the apps of `page` that lack a word of the filter.
 function applyFilter(page) {
-  const words = (byId("filter")?.value ?? "").toLowerCase().split(/\s+/).filter(Boolean);
+  const filter = page.getElementById("filter") && byId("filter");
+  const words = (filter?.value ?? "").toLowerCase().split(/\s+/).filter(Boolean);
   const apps = [...page.querySelectorAll(".app")];
   for (const app of apps) {
     const text = words.length ? app.textContent.toLowerCase() : "";

@@ -9,11 +9,14 @@ use askama::Template;
 use jiff::Timestamp;
 
 use self::tone::Tone;
-use crate::model::{App, AppState, MemberState};
+use crate::model::{App, AppState, DataCopy, Finding, MemberState};
 use crate::{AgentStatus, FleetStatus};
 
 /// With more apps than this, the page folds the healthy ones away, and offers a filter.
 const MAX_UNFOLDED_APPS: usize = 24;
+
+/// The number of visible items in each other list.
+const MAX_UNFOLDED_ITEMS: usize = 6;
 
 pub(crate) fn render(status: &AgentStatus, now: Timestamp) -> askama::Result<String> {
     let current = status.current_fleet(now);
@@ -82,7 +85,10 @@ impl Page<'_> {
     }
 
     fn ago(&self, time: &Timestamp) -> String {
-        format!("{} ago", text::duration(self.age(time)))
+        match self.age(time) {
+            0 => "just now".to_owned(),
+            seconds => format!("{} ago", text::duration(seconds)),
+        }
     }
 
     fn until(&self, time: &Timestamp) -> String {
@@ -110,6 +116,22 @@ impl FleetStatus {
 
     fn has_many_apps(&self) -> bool {
         self.apps.len() > MAX_UNFOLDED_APPS
+    }
+
+    /// Returns the problems, worst first.
+    fn sorted_problems(&self) -> Vec<&Finding> {
+        let mut problems = Vec::from_iter(&self.problems);
+        problems.sort_by_cached_key(|problem| problem.tone(self));
+        problems
+    }
+
+    /// Returns the copies and backups with their nouns, worst first.
+    fn sorted_copies(&self) -> Vec<(&str, &DataCopy)> {
+        let backups = self.backups.iter().map(|backup| ("Backup", backup));
+        let mut copies =
+            Vec::from_iter(self.copies.iter().map(|copy| ("Copy", copy)).chain(backups));
+        copies.sort_by_key(|(_, copy)| copy.verdict().0);
+        copies
     }
 
     /// Returns the apps that are always visible, worst first, and those that are folded away.

@@ -3,7 +3,7 @@
 use super::text::{duration, spans};
 use super::{Tone, render};
 use crate::fixture::{after_read, status};
-use crate::model::AppState;
+use crate::model::{AppState, DataCopy};
 use crate::{AgentStatus, FleetStatus};
 
 fn page(status: &AgentStatus, age: i64) -> String {
@@ -89,6 +89,22 @@ fn the_worst_problem_sets_the_tone_of_the_page() {
     assert_eq!(Tone::of_fleet(fleet), Tone::Busy);
     fleet.changes.clear();
     assert_eq!(Tone::of_fleet(fleet), Tone::Good);
+}
+
+#[test]
+fn a_long_list_shows_its_worst_item_before_the_fold() {
+    let mut status = status("x");
+    let overdue = fleet(&mut status).backups[0].clone();
+    fleet(&mut status).copies = vec![
+        DataCopy {
+            is_overdue: false,
+            ..overdue
+        };
+        10
+    ];
+    let page = page(&status, 0);
+    let (visible, _) = page.split_once("<summary>5 others").expect("a fold");
+    assert!(visible.contains(">overdue<"), "{visible}");
 }
 
 #[test]

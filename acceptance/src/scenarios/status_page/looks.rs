@@ -26,6 +26,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
         "Member m1 can't read the cluster.",
         "the cluster has no leader",
         "This page is outdated.",
+        "miniflux healthy",
     ])?;
     browser.check_screens("no-quorum")?;
 

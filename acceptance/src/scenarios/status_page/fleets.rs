@@ -78,8 +78,10 @@ pub(super) fn healthy() -> Value {
         event(1500, "reboot", "member m2", "rebooted", "agent-m1-g0"),
         event(4400, "move", "app git", "moved from m1 to m2", "ada@laptop"),
     ];
+    // A time in the future keeps the status current, however slowly the test runs.
+    let read_at = ago(-30);
     let fleet = json!({
-        "summary": "Everything is as declared.", "read_at": ago(0), "acting_agent": "agent-m1-g0 on m1",
+        "summary": "Everything is as declared.", "read_at": read_at, "acting_agent": "agent-m1-g0 on m1",
         "problems": [], "notes": [], "joins": [], "changes": [],
         "members": [member("m1", 3), member("m2", 4), member("m3", 2)], "apps": apps, "history": history,
         "copies": [copy("app db", 900, 6, Some("m1"))],

@@ -106,8 +106,8 @@ pub fn for_apps(view: &FleetView<'_>, only: Option<&[&str]>) -> Report {
     let mut report = Report::default();
     match view.agents().map(|agents| acting(&agents, view.now)) {
         Some(Ok(agent)) => report.acting = Some(agent.name_and_member()),
-        Some(Err(finding)) if only.is_none() => report.problems.push(finding),
-        Some(Err(finding)) => report.notes.push(finding),
+        Some(Err(finding)) if only.is_none() => report.problems.push(*finding),
+        Some(Err(finding)) => report.notes.push(*finding),
         None => report.notes.push(Finding::new(
             "The fleet has no agent, so only `tofu apply` repairs apps",
             "Add a `homelab_app` with `type = \"agent\"` and `replicas = \"per-node\"`.",
@@ -139,7 +139,7 @@ pub fn for_apps(view: &FleetView<'_>, only: Option<&[&str]>) -> Report {
 }
 
 /// Returns the acting agent, or a finding that explains why no agent acts.
-pub fn acting<'a>(agents: &Agents<'a>, now: Moment) -> Result<&'a Workload, Finding> {
+pub fn acting<'a>(agents: &Agents<'a>, now: Moment) -> Result<&'a Workload, Box<Finding>> {
     let running = agents
         .seen
         .workloads
@@ -183,7 +183,7 @@ pub fn acting<'a>(agents: &Agents<'a>, now: Moment) -> Result<&'a Workload, Find
         ),
     };
     finding.since = agents.lead.map(|lead| lead.at);
-    Err(finding)
+    Err(Box::new(finding))
 }
 
 /// Formats the time between two moments, rounded down to whole seconds.

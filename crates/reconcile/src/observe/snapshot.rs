@@ -177,7 +177,7 @@ impl Snapshot {
     }
 
     /// Returns the acting agent of this project, or the reason why none acts. `None` if the project has no agent app.
-    pub fn acting(&self, project: &str) -> Option<Result<Workload, Finding>> {
+    pub fn acting(&self, project: &str) -> Option<Result<Workload, Box<Finding>>> {
         let (app, record) = self.fleet.agent()?;
         record.admission_state(app).check(project).ok()?;
         let (seen, lead) = (&self.app(app), self.fleet.lead.as_ref());

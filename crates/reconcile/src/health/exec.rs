@@ -107,6 +107,47 @@ mod tests {
     }
 
     #[test]
+    fn the_status_page_and_notifications_can_remove_each_quote() {
+        let (secrets, second) = (Secrets::default(), Duration::from_secs(1));
+        let of_command = |return_code| {
+            answer(
+                &ExecOutcome {
+                    return_code,
+                    stdout: "private".to_owned(),
+                    stderr: String::new(),
+                },
+                second,
+                &secrets,
+            )
+        };
+        let page = incus::service::Answer {
+            status: 500.try_into().expect("a status"),
+            body: "private".to_owned(),
+        };
+        let restic = crate::error::RolloutError::Restic {
+            command: "backup".to_owned(),
+            code: 1,
+            output: "private".to_owned(),
+        };
+        for probe in [
+            of_command(1),
+            of_command(TIMED_OUT),
+            of_command(NOT_FOUND),
+            crate::health::network::judge("GET http://web/", &page, &secrets),
+            Probe::Unhealthy(restic.to_string()),
+        ] {
+            let Probe::Unhealthy(reason) = probe else {
+                panic!("{probe:?}")
+            };
+            assert!(
+                reason.contains("private")
+                    && !domain::value::output::without_output(&reason).contains("private"),
+                "{reason}"
+            );
+        }
+    }
+
+    #[test]
     fn exit_code_decides_and_output_is_quoted() {
         let outcome = |return_code, stdout: &str, stderr: &str| ExecOutcome {
             return_code,

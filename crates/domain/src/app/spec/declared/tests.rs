@@ -272,8 +272,8 @@ fn reports_all_issues_at_once() {
         ".replicas",
         ".image.server",
         ".image.protocol",
-        ".image.track",
         ".image",
+        ".image.track",
     ];
     assert_eq!(issue_paths(&declared), expected);
 }

@@ -14,6 +14,7 @@ mod plan;
 mod rollout;
 mod scale;
 mod service;
+mod simulated_agent;
 mod size;
 mod start;
 mod status_page;

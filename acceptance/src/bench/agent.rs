@@ -5,13 +5,14 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 
+use super::simulated_agent::SimulatedAgent;
 use super::{median, ratio, scale};
 use crate::lab::{Lab, Member, POOL, VERSION_1};
-use crate::process::{self, read_number, tool, wait_until};
+use crate::process::{read_number, wait_until};
 use crate::proxy::Proxy;
 use crate::scenario::Context;
+use crate::scenarios::App;
 use crate::scenarios::agent::site::{Site, agent};
-use crate::scenarios::{App, endpoint, provider};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -113,60 +114,14 @@ fn successor(site: &Site) -> Result<()> {
     Ok(())
 }
 
-/// Measures one pass of the agent over 10,000 simulated workloads. The simulator doesn't run the programs of its
-/// instances, so this function starts the agent binary in a chroot.
+/// Measures one pass of the agent over 10,000 simulated workloads.
 pub(super) fn large(context: &Context) -> Result<()> {
-    context.programs.agent()?;
     let simulator = scale::ten_thousand(context)?;
-    let workspace = context.workspace("bench-agent-large")?;
-    let agents = agent(&format!("  image = {{ alias = \"{VERSION_1}\" }}\n"));
-    workspace.main(&(provider(&[endpoint(&simulator.socket())], "bench-scale") + &agents))?;
-    let apply = workspace.start_apply()?;
-    wait_until("the agent is listed", MINUTE, || {
-        let agent = simulator.observer().get("/1.0/instances/agent-m1-g0");
-        Ok(agent.is_ok_and(|agent| agent["status"] == "Running"))
-    })?;
-    apply.kill()?;
-    let image = context.file(&format!(
-        "agent/homelab-agent_{}.tar.gz",
-        std::env::consts::ARCH
-    ));
-    process::run(
-        tool("tar", &["-xzf"])
-            .arg(image)
-            .current_dir(workspace.folder()),
-    )?;
-    let root = workspace.folder().join("rootfs");
-    // Incus gives these devices to every container.
-    std::fs::create_dir(root.join("dev"))?;
-    process::run(tool("cp", &["-a", "/dev/random", "/dev/urandom"]).arg(root.join("dev")))?;
-    let proxy = Proxy::start(&root.join("homelab/var.sock"), &simulator.socket())?;
-    let variables = [
-        ("AGENT_INSTANCE_NAME", "agent-m1-g0"),
-        ("HOMELAB_FLEET_PROJECT", "bench-scale"),
-        ("HOMELAB_LOG", "warn"),
-    ];
-    let mut child = tool("chroot", &[])
-        .arg(root)
-        .arg("/sbin/init")
-        .envs(variables)
-        .spawn()?;
-    let pass = || {
-        proxy.clear();
-        let has_counted = || {
-            Ok(proxy
-                .mutations()
-                .iter()
-                .any(|one| one.target.contains("/lead.")))
-        };
-        wait_until("a pass ends", MINUTE, has_counted)?;
-        sleep(Duration::from_secs(5));
-        cpu(child.id())
-    };
-    let measured = pass().and_then(|before| Ok((pass()? - before, peak(child.id())?)));
-    child.kill()?;
-    child.wait()?;
-    let ((time, memory), reads) = (measured?, proxy.seen().len() - proxy.mutations().len());
+    let agent = SimulatedAgent::start(context, &simulator, "bench-agent-large", "")?;
+    let pass = || agent.wait_for_pass().and_then(|()| cpu(agent.pid()));
+    let before = pass()?;
+    let (time, memory) = (pass()? - before, peak(agent.pid())?);
+    let reads = agent.proxy.seen().len() - agent.proxy.mutations().len();
     println!(
         "10,000 workloads     a pass takes {time:.0?} of CPU (aim: 300ms), {memory:.0} MiB (aim: 80), {reads} reads (aim: 3)"
     );
@@ -179,6 +134,6 @@ fn cpu(pid: u32) -> Result<Duration> {
 }
 
 /// Returns the peak memory of a process in MiB.
-fn peak(pid: u32) -> Result<f64> {
+pub(super) fn peak(pid: u32) -> Result<f64> {
     Ok(read_number(&format!("/proc/{pid}/status"), "VmHWM:")? as f64 / 1024.0)
 }

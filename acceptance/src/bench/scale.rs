@@ -46,6 +46,13 @@ pub(super) fn ten_thousand(context: &Context) -> Result<Simulator> {
     Ok(PlanBench::large(context, "agent")?.simulator)
 }
 
+/// Returns a simulator with 300 apps of one replica.
+pub(super) fn three_hundred(context: &Context) -> Result<Simulator> {
+    let few = PlanBench::new(context, "page")?;
+    few.declare(300, 1)?;
+    Ok(few.simulator)
+}
+
 impl<'a> PlanBench<'a> {
     fn large(context: &'a Context, name: &str) -> Result<PlanBench<'a>> {
         let many = PlanBench::new(context, name)?;

@@ -9,11 +9,13 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 
-use super::agent::{COUNTED, count_requests};
+use super::agent::{COUNTED, count_requests, peak};
+use super::scale;
+use super::simulated_agent::SimulatedAgent;
 use super::{median, ratio};
 use crate::http::{self, Head};
 use crate::lab::{Lab, VERSION_1};
-use crate::process::read_number;
+use crate::process::{self, read_number};
 use crate::scenario::Context;
 use crate::scenarios::App;
 use crate::scenarios::agent::site::Site;
@@ -25,7 +27,34 @@ const MINUTE: Duration = Duration::from_secs(60);
 
 pub(super) fn run(context: &Context) -> Result<()> {
     visits(context)?;
-    in_a_lab(context)
+    in_a_lab(context)?;
+    large_fleet(context)
+}
+
+/// Measures the peak memory of an agent that serves the page for 300 apps.
+fn large_fleet(context: &Context) -> Result<()> {
+    let simulator = scale::three_hundred(context)?;
+    let agent = SimulatedAgent::start(
+        context,
+        &simulator,
+        "bench-page-large",
+        "  status_page = {}\n",
+    )?;
+    for _ in 0..3 {
+        agent.wait_for_pass()?;
+    }
+    let network = format!("/proc/{}/ns/net", agent.pid());
+    let (_, page) = process::in_network(Path::new(&network), || {
+        Ok(http::ask(connect()?, ("GET", "/"), &[], &[])?)
+    })?;
+    ensure!(
+        String::from_utf8_lossy(&page).contains("299"),
+        "the page lacks an app"
+    );
+    // The pages of the program count once, for the agent.
+    let memory = peak(agent.pid())? + mebibytes(page_pid(agent.pid())?, "status", "RssAnon:")?;
+    println!("300 apps             the agent and its page need {memory:.1} MiB (aim: 25)");
+    Ok(())
 }
 
 /// Compares the page for 300 apps with a file of the same content. Both come over a new Unix connection.

@@ -5,6 +5,7 @@ use domain::app::spec::{AppSpec, Replicas};
 use domain::image::Track;
 use domain::moves::Unit;
 use domain::protection::PointKind;
+use domain::update::LookupRecord;
 use reconcile::protection::restore::local_points;
 use reconcile::update::allow_rejected;
 use serde_json::{Value, json};
@@ -203,7 +204,9 @@ async fn each_update_of_a_database_has_a_snapshot_and_none_happens_without() {
 #[tokio::test(start_paused = true)]
 async fn an_earlier_lookup_does_not_undo_an_apply() {
     let site = with(&auto("web"), AgentSettings::default()).await;
-    sleep(seconds(5)).await;
+    while site.fleet().await.lookups == LookupRecord::default() {
+        sleep(seconds(1)).await;
+    }
     move_tag(&site, "v2").await;
     let mut web = auto("web");
     web.image.digest = Some(fingerprint(&site, "v2").await);

@@ -17,13 +17,10 @@ use super::{Lab, enter};
 use crate::process::{self, Missing, spawn_logged, wait_until};
 use crate::tofu::repository;
 
-/// The host names that resolve to the helper servers.
-const NAMES: [&str; 4] = [
-    "docker.io",
-    "registry-1.docker.io",
-    "ghcr.io",
-    super::ntfy::HOST,
-];
+pub(super) const NTFY_HOST: &str = "ntfy.lab.test";
+
+/// The host names that members with Incus 7.0 resolve to the helper servers.
+const NAMES: [&str; 4] = ["docker.io", "registry-1.docker.io", "ghcr.io", NTFY_HOST];
 
 /// The lab's OCI registry, which imitates official images such as `postgres:17`. Dropping this stops the registry.
 #[derive(Debug)]

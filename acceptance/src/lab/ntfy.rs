@@ -7,14 +7,11 @@ use std::path::{Path, PathBuf};
 use anyhow::{Result, ensure};
 use serde_json::Value;
 
-use super::mirror::Server;
+use super::mirror::{NTFY_HOST, Server};
 use super::registry::ADDRESS;
 use super::{Lab, enter};
 use crate::tofu::repository;
 use crate::{http, process};
-
-/// Only members with Incus 7.0 resolve this name.
-pub(super) const HOST: &str = "ntfy.lab.test";
 
 /// Tests read the messages on the first port. The second one has TLS.
 const PORTS: [u16; 2] = [2586, 2587];
@@ -32,7 +29,7 @@ impl Ntfy {
     }
 
     pub fn url(topic: &str) -> String {
-        format!("https://{HOST}:{}/{topic}", PORTS[1])
+        format!("https://{NTFY_HOST}:{}/{topic}", PORTS[1])
     }
 
     /// Returns the messages of a topic, oldest first.

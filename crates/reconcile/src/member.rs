@@ -146,7 +146,7 @@ pub async fn apply(call: &Call<'_>, wanted: ApplyRequest) -> Result<Settled, Mem
     let spec = spec.found_at(found.as_ref());
     if !waits {
         let info = ResumeInfo {
-            declaration: declaration.clone(),
+            declaration: (&declaration).into(),
             server_fingerprint: spec.server_fingerprint.clone(),
             ..ResumeInfo::default()
         };

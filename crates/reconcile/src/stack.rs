@@ -138,7 +138,7 @@ pub async fn apply(context: &Context, wanted: &Wanted) -> Result<Published, Box<
         retry_transient(|| sync_volumes(context, &spec, &name)).await?;
         let applied = Applied {
             revision,
-            declaration: wanted.declaration.clone(),
+            declaration: (&wanted.declaration).into(),
         };
         let created = entry.created.unwrap_or_else(clock::now);
         retry_transient(|| store::finish(cluster, &name, Some(&applied), Some(created))).await?;

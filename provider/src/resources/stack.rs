@@ -58,7 +58,7 @@ impl Stack {
         let applied = entry.applied.as_ref().ok_or_else(|| {
             refused("The stack's first apply never finished. Run `tofu apply` to finish creating the stack.".to_owned())
         })?;
-        Ok(model::imported(&applied.declaration, &entry.owner))
+        Ok(model::imported(&applied.declaration.parse(), &entry.owner))
     }
 }
 

@@ -84,7 +84,7 @@ impl Entry<StackSpec> {
         let mut is_declared = false;
         if let Some(applied) = &mut next.applied {
             applied.revision = next.revision;
-            is_declared = applied.declaration["member"].is_string();
+            is_declared = applied.declaration.parse()["member"].is_string();
         }
         next.spec = next.spec.map(|spec| {
             if member.is_empty() {

@@ -3,6 +3,7 @@
 //! the only compare-and-swap that Incus offers, so the process that creates it wins.
 
 mod admit;
+mod declaration;
 mod resume_info;
 
 use core::fmt;
@@ -19,6 +20,7 @@ pub use admit::{
     AdmissionState, Refusal, admit_adoption, admit_change, admit_create, check_protected,
     check_strays,
 };
+pub use declaration::Declaration;
 pub use resume_info::ResumeInfo;
 
 /// Returns the image digest in `published`, if `declared` names the same image; see docs/decisions/images.md.
@@ -178,7 +180,7 @@ pub struct Applied {
     /// The revision that was applied.
     pub revision: u64,
     /// All attributes of the resource as the user spelled them, except write-only ones. An import restores them.
-    pub declaration: serde_json::Value,
+    pub declaration: Declaration,
 }
 
 /// The process that executes the steps of an entry.
@@ -280,7 +282,7 @@ mod tests {
         let at = |applied: Option<u64>, deleted, executor| Entry {
             applied: applied.map(|revision| Applied {
                 revision,
-                declaration: serde_json::Value::Null,
+                declaration: Default::default(),
             }),
             executor,
             ..entry(3, "a", true, deleted)

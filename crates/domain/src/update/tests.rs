@@ -27,7 +27,7 @@ fn fleet(images: &[&str]) -> Fleet {
             created: Some(Moment(0)),
             applied: Some(Applied {
                 revision: 1,
-                declaration: serde_json::Value::Null,
+                declaration: Default::default(),
             }),
             executor: Executor::Provider,
             project: Some("default".to_owned()),

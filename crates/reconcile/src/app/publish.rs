@@ -355,7 +355,7 @@ async fn write(
     let own = own.filter(|entry| !wanted.is_new && entry.owner == wanted.owner);
     let last_good = own.and(before.last_good());
     let mut resume_info = ResumeInfo {
-        declaration: wanted.declaration.clone(),
+        declaration: (&wanted.declaration).into(),
         relocations,
         agent_settings: wanted.agent_settings.clone(),
         last_good: last_good.cloned(),

@@ -160,7 +160,7 @@ impl Publication {
         let cluster = &cluster.for_members();
         let applied = declaration.map(|declaration| Applied {
             revision: entry.revision,
-            declaration,
+            declaration: (&declaration).into(),
         });
         let name = name(&self.member, entry.revision);
         let created = entry.created.unwrap_or_else(clock::now);

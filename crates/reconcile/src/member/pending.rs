@@ -202,7 +202,7 @@ impl Job<'_> {
             .entry
             .resume_info
             .as_ref()
-            .map(|info| info.declaration.clone());
+            .map(|info| info.declaration.parse());
         publication.finish(&self.context.cluster, declaration).await
     }
 }

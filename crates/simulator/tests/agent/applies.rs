@@ -71,7 +71,7 @@ fn at_every_request(app: &str, image: &str) {
             .entry
             .and_then(|entry| entry.applied);
         assert_eq!(
-            applied.expect("a mark").declaration,
+            applied.expect("a mark").declaration.parse(),
             json!(expected),
             "after {after}"
         );

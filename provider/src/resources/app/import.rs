@@ -70,7 +70,7 @@ fn existing_app_state(
              again to finish creating the app."
         ));
     };
-    let mut object = state::from_declaration(&schema::schema(), &applied.declaration);
+    let mut object = state::from_declaration(&schema::schema(), &applied.declaration.parse());
     // Never import `delete_volumes = true`, because the value may be outdated: when the user turns it off, only
     // OpenTofu's state records the change, and the fleet project keeps the old value.
     if object.attr("on_destroy").attr("delete_volumes").as_bool() == Some(true) {

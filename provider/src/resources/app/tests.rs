@@ -275,7 +275,7 @@ fn import_never_enables_delete_volumes() {
         });
         let applied = domain::store::entry::Applied {
             revision: 3,
-            declaration,
+            declaration: (&declaration).into(),
         };
         let entry = Entry {
             applied: Some(applied),

@@ -17,7 +17,7 @@ fn declared() -> MemberDocument {
 fn entry(mark: char) -> MemberEntry {
     let applied = Applied {
         revision: 3,
-        declaration: serde_json::Value::Null,
+        declaration: Default::default(),
     };
     Entry {
         revision: 3,

@@ -17,7 +17,7 @@ pub struct ResumeInfo {
     /// The id of the OpenTofu configuration that owned the agent's app when this revision was published.
     pub agent: Option<String>,
     /// The `homelab_app` attributes as the user wrote them. A successful rollout copies them to `Entry::applied`.
-    pub declaration: serde_json::Value,
+    pub declaration: super::Declaration,
     /// The provider's pool for root disks and local volumes.
     pub storage_pool: String,
     /// The provider's pool for replicated volumes.

@@ -37,7 +37,7 @@ fn member(revision: u64) -> MemberEntry {
         created: Some(Moment(1_000)),
         applied: Some(Applied {
             revision,
-            declaration: serde_json::json!({"name": "b"}),
+            declaration: (&serde_json::json!({"name": "b"})).into(),
         }),
         executor: Executor::Provider,
         project: None,

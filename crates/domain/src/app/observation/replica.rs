@@ -30,7 +30,12 @@ pub fn current<'a>(observation: &'a Observation, record: &AppRecord) -> Vec<&'a 
 /// `homelabctl logs` waits while this is true. Reading a running container's console log empties that log, and the
 /// rollout needs the log for its error message if the health check fails.
 pub fn is_being_checked(workload: &Workload, record: &AppRecord) -> bool {
-    let has_ended = workload.status == Status::Stopped && workload.ever_started;
+    // A list that Incus builds during a start can show the new start time with the old status.
+    let is_rolling_out = matches!(
+        record.progress(),
+        Progress::WithApply(_) | Progress::WithAgent
+    );
+    let has_ended = workload.status == Status::Stopped && workload.ever_started && !is_rolling_out;
     let is_unproven = workload.healthy_since.is_none() || record.work.is_on_trial(workload);
     let has_failed = matches!(record.progress(), Progress::Failed(_));
     is_unproven && !has_ended && !has_failed
@@ -92,5 +97,33 @@ mod tests {
         let slot = record.work.slots.get_mut(&new.place).expect("its slot");
         slot.serving = Some(1);
         assert!(!is_being_checked(&new, &record), "it serves");
+    }
+
+    #[test]
+    fn a_candidate_that_is_listed_as_stopped_during_its_start_keeps_its_output() {
+        let entry = crate::store::entry::Entry {
+            revision: 1,
+            spec: None,
+            unread: None,
+            owner: String::new(),
+            created: None,
+            applied: None,
+            executor: crate::store::entry::Executor::Provider,
+            project: None,
+            deleted: None,
+            resume_info: Some(Box::default()),
+        };
+        let in_rollout = AppRecord {
+            entry: Some(entry),
+            ..AppRecord::default()
+        };
+        assert!(is_being_checked(
+            &workload(0, 1, Status::Stopped, false),
+            &in_rollout
+        ));
+        assert!(!is_being_checked(
+            &workload(0, 0, Status::Stopped, true),
+            &in_rollout
+        ));
     }
 }

@@ -41,7 +41,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         proves: "The server's port shows a real app. The serving process can't open the Incus socket, and comes back after \
                  a kill. Removing `status_page` closes the port.",
         group: "status-page",
-        needs: &[],
+        needs: &[Need::Incus7],
         seconds: 45,
         run: server::run,
     },

@@ -3,6 +3,7 @@
 
 use std::io::{self, ErrorKind};
 use std::net::Ipv4Addr;
+use std::os::fd::IntoRawFd as _;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
@@ -12,6 +13,7 @@ use domain::address::lan::AgentMacs;
 use domain::address::silence::SilenceDetector;
 use domain::app::spec::agent::LAN_NIC;
 use pnet_datalink::{Channel, Config, DataLinkSender, MacAddr};
+use rustix::net::{AddressFamily, SocketFlags, SocketType, socket_with};
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
@@ -132,7 +134,15 @@ pub(super) struct Responder {
 impl Responder {
     pub(super) fn start(member: MacAddr, lan: Arc<Lan>) -> io::Result<Self> {
         let nic = netlink::up(LAN_NIC)?;
+        // pnet's own socket lacks CLOEXEC, so the process of the status page would inherit it and could forge frames.
+        let socket = socket_with(
+            AddressFamily::PACKET,
+            SocketType::RAW,
+            SocketFlags::CLOEXEC,
+            None,
+        )?;
         let config = Config {
+            socket_fd: Some(socket.into_raw_fd()),
             read_buffer_size: LARGEST_FRAME,
             read_timeout: Some(TICK / 2),
             write_timeout: Some(TICK),

@@ -1,4 +1,4 @@
-//! Tests the status page of a real agent on a standalone server, and the rights of the process that serves it.
+//! Tests the status page of a real agent on a server like IncusOS, and the rights of the process that serves it.
 
 use std::fs;
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
@@ -8,11 +8,10 @@ use rustix::process::Signal;
 use serde_json::Value;
 
 use super::network::ask;
-use crate::lab::{Lab, Member, VERSION_1};
+use crate::lab::{Incus, Lab, Member, VERSION_1};
 use crate::process::{self, in_network, is_refused, read_number};
 use crate::scenario::Context;
-use crate::scenarios::App;
-use crate::scenarios::agent::site::{Site, agent, quick_agent};
+use crate::scenarios::agent::site::{Site, agent, quick_agent, web};
 
 /// Returns the HCL of an agent app that serves the page, with further attributes.
 pub(crate) fn agent_with_page(more: &str) -> String {
@@ -51,10 +50,15 @@ pub(crate) fn page_pid(agent: u32) -> Result<u32> {
 }
 
 pub(super) fn run(context: &Context) -> Result<()> {
-    let web = App::new("web", 1, VERSION_1).hcl();
+    // The address makes the agent open a packet socket.
+    let web = web(
+        1,
+        VERSION_1,
+        "  service = { ports = [\"80\"], address = \"10.99.0.220\" }\n",
+    );
     let site = Site::new(
         context,
-        Lab::up("status-page", 1)?,
+        Lab::up_with("status-page", 1, Incus::Os)?,
         &(agent_with_page("") + &web),
     )?;
     let member = site.lab.first();
@@ -81,10 +85,28 @@ pub(super) fn run(context: &Context) -> Result<()> {
         "the agent has restarted"
     );
 
+    // The first process may have started before the agent opened the socket.
+    ensure!(
+        has_packet_socket(agent)? && !has_packet_socket(page_pid(agent)?)?,
+        "only the agent may have a packet socket"
+    );
+
     site.deploy(&(quick_agent() + &web))?;
     site.until("the port is closed", || {
         Ok(get(member, "/").is_err_and(|error| is_refused(&error)))
     })
+}
+
+fn has_packet_socket(pid: u32) -> Result<bool> {
+    let table = fs::read_to_string(format!("/proc/{pid}/net/packet"))?;
+    let sockets = Vec::from_iter(
+        table
+            .lines()
+            .filter_map(|line| Some(format!("socket:[{}]", line.split_whitespace().last()?))),
+    );
+    let mut files = fs::read_dir(format!("/proc/{pid}/fd"))?
+        .filter_map(|entry| fs::read_link(entry.ok()?.path()).ok());
+    Ok(files.any(|file| sockets.contains(&file.to_string_lossy().into_owned())))
 }
 
 /// Checks that the process has a memory limit, no capability, and a user who may open none of the Incus sockets.

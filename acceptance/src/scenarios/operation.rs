@@ -34,4 +34,12 @@ pub(crate) const LONG: &[Scenario] = &[
         seconds: 300,
         run: notifications::silent_receiver,
     },
+    Scenario {
+        name: "an_agent_that_cannot_read_the_cluster_says_so",
+        proves: "Incus is down. The agent sends one message and no heartbeat, and another message when Incus is back.",
+        group: "operation",
+        needs: &[Need::Incus7, Need::Ntfy],
+        seconds: 330,
+        run: notifications::without_cluster,
+    },
 ];

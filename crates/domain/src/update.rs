@@ -142,7 +142,7 @@ pub(crate) fn needs_snapshot(stack: Option<&str>) -> Issue {
         [PathStep::Attribute("image"), PathStep::Attribute("track")],
         "Automatic updates need `snapshot_before_upgrade`",
         format!(
-            "A new image can change the data in the volumes while nobody watches. Set `snapshot_before_upgrade = true` on {place}, or remove `track`."
+            "An automatic update can change the data in the volumes. Set `snapshot_before_upgrade = true` on {place}, or remove `track`."
         ),
     )
 }

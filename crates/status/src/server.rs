@@ -44,7 +44,7 @@ impl Server {
         lock(&self.routes).update(status);
     }
 
-    /// Serves one connection in a new task. At the limit, closes the oldest one, so that slow visitors block nobody.
+    /// Serves one connection in a new task. At the limit, closes the oldest one, so that slow visitors can't block others.
     pub fn serve(&self, connection: impl AsyncRead + AsyncWrite + Send + Unpin + 'static) {
         let mut connections = lock(&self.connections);
         connections.retain(|task| !task.is_finished());

@@ -30,7 +30,7 @@ run "members_of_machines" {
   }
   assert {
     condition     = homelab_cluster_member.this["a"].os == null
-    error_message = "A member has IncusOS settings that nobody has declared."
+    error_message = "A member has IncusOS settings that the configuration lacks."
   }
 }
 

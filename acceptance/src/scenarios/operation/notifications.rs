@@ -153,3 +153,21 @@ pub(super) fn silent_receiver(context: &Context) -> Result<()> {
     ensure!(!site.ctl("status")?.contains("receiver"));
     Ok(())
 }
+
+pub(super) fn without_cluster(context: &Context) -> Result<()> {
+    let lab = Lab::up_with("notify-blind", 1, Incus::Os)?;
+    let (ntfy, agents) = (lab.ntfy()?, notifying_agent(&lab, "")?);
+    let site = Site::new(context, lab, &agents)?;
+    site.until("a heartbeat has arrived", || {
+        Ok(!ntfy.messages("heartbeat")?.is_empty())
+    })?;
+    site.lab.first().kill_daemon()?;
+    let title = expect_message(&site, &ntfy, 1)?;
+    ensure!(title.ends_with("can't read the cluster"), "{title}");
+    ensure!(
+        ntfy.messages("heartbeat")?.len() == 1,
+        "the heartbeat goes on"
+    );
+    site.lab.first().start()?;
+    expect_message(&site, &ntfy, 2).map(drop)
+}

@@ -34,7 +34,7 @@ resource "homelab_app" "web" {{
 }
 
 pub(super) fn moving_tag(context: &Context) -> Result<()> {
-    let lab = Lab::up_with("updates", 1, Incus::V7)?;
+    let lab = Lab::up_with("updates", 1, Incus::Os)?;
     let (ntfy, registry) = (lab.ntfy()?, lab.registry()?);
     registry.push("app", "stable", "v1", "app v1")?;
     let agent = notifying_agent(

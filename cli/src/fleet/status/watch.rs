@@ -23,7 +23,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(15);
 /// The result of a read, or why the cluster has given none.
 type Outcome = Result<Reading, String>;
 
-/// Runs until Ctrl-C, or until nobody reads stdout.
+/// Runs until Ctrl-C, or until the reader closes stdout.
 pub(super) async fn run(
     cluster: &Cluster,
     scope: &Scope,

@@ -1,7 +1,7 @@
 //! Tests of automatic updates. The alias `stable` stands for a tag that moves.
 
 use domain::agent::settings::AgentSettings;
-use domain::app::spec::{AppSpec, Replicas};
+use domain::app::spec::{AppSpec, AppType, Replicas};
 use domain::image::Track;
 use domain::moves::Unit;
 use domain::protection::PointKind;
@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use simulator::server::Fate;
 use tokio::time::sleep;
 
+use crate::fixtures::stacks::{app, apply_protected_stack, apply_stack};
 use crate::site::{ApplyOptions, Site, seconds, spec};
 
 const INTERVAL: u64 = 60;
@@ -242,4 +243,45 @@ async fn a_broken_image_fails_once_whichever_write_of_the_update_is_lost() {
             "write {lost}: {history}"
         );
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_apps_of_a_stack_need_its_snapshot_and_get_one_each() {
+    let site = with(&auto("other"), AgentSettings::default()).await;
+    let in_stack = |name, r#type| {
+        let mut spec = app(name, r#type, "stable");
+        spec.image.track = Track::Auto;
+        spec
+    };
+    let apps = [
+        in_stack("db", AppType::GenericExclusive),
+        in_stack("web", AppType::GenericStateless),
+    ];
+    apply_stack(&site.cluster, "feeds").await.expect("a stack");
+    let error = site
+        .apply(&apps[1])
+        .await
+        .expect_err("no snapshot")
+        .describe();
+    assert!(error.contains("need `snapshot_before_upgrade`"), "{error}");
+    apply_protected_stack(&site.cluster, "feeds", auto("db").protection)
+        .await
+        .expect("a stack");
+    for spec in &apps {
+        site.apply(spec).await.expect("an app");
+    }
+    move_and_wait(&site, "v2").await;
+    for spec in &apps {
+        expect_image(&site, &spec.name, "v2").await;
+    }
+    let (_, points) = local_points(&site.cluster, &Unit::Stack("feeds".to_owned()))
+        .await
+        .expect("the points");
+    assert_eq!(
+        points
+            .iter()
+            .filter(|point| point.kind == PointKind::Upgrade)
+            .count(),
+        2
+    );
 }

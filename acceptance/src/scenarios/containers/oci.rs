@@ -23,7 +23,7 @@ while :; do sleep 1 & wait; done
 
 /// Returns the HCL of an app that uses every container setting. The test expects an image that runs as `nobody`, has a
 /// file in `/etc/prometheus`, and has no `/data` folder.
-fn app(media: &Path, image: &str, data: &str, signal: &str) -> String {
+fn app(media: &Path, image: &str, data: &str, (signal, grace): (&str, &str)) -> String {
     let script = SCRIPT.replace('\n', "\\n");
     format!(
         r#"
@@ -38,7 +38,7 @@ resource "homelab_app" "tool" {{
     command           = ["it's a $HOME", "", "say \"x\"; *"]
     working_dir       = "/data"
     stop_signal       = "{signal}"
-    stop_grace_period = "2s"
+    stop_grace_period = "{grace}"
     shm_size          = "128MiB"
     tmpfs             = {{ "/cache" = {{ size = "8MiB" }} }}
   }}
@@ -68,7 +68,7 @@ pub(super) fn new_owner(context: &Context) -> Result<()> {
     workspace.enter(&lab);
     let image = r#"reference = "prom/prometheus:v2.53.3""#;
     for owner in ["", r#", owner = "65534:473""#] {
-        workspace.main(&app(lab.directory(), image, owner, "SIGUSR1"))?;
+        workspace.main(&app(lab.directory(), image, owner, ("SIGUSR1", "1m")))?;
         workspace.apply()?.succeeded()?;
     }
     let observer = lab.observer();
@@ -86,7 +86,7 @@ pub(super) fn settings(context: &Context) -> Result<()> {
     let mut workspace = context.workspace("container")?;
     workspace.enter(&lab);
     let reference = r#"reference = "prom/prometheus:v2.53.3""#;
-    workspace.main(&app(&media, reference, "", "SIGUSR1"))?;
+    workspace.main(&app(&media, reference, "", ("SIGUSR1", "1m")))?;
     let applied = workspace.apply()?.succeeded()?;
     applied.says(r#"loses the data in "/prometheus""#)?;
 
@@ -126,7 +126,7 @@ pub(super) fn settings(context: &Context) -> Result<()> {
 
     let alias =
         r#"server = "https://docker.io", protocol = "oci", alias = "prom/prometheus:v2.53.3""#;
-    workspace.main(&app(&media, alias, "", "SIGUSR1"))?;
+    workspace.main(&app(&media, alias, "", ("SIGUSR1", "1m")))?;
     workspace.apply()?.succeeded()?;
     ensure!(
         only_workload(&observer, "tool")? == first,
@@ -135,14 +135,20 @@ pub(super) fn settings(context: &Context) -> Result<()> {
 
     // Declare SIGWINCH as the stop signal. The app's process ignores it, so the next rollout must kill the workload.
     expect_output(&observer, &first, "chown 65534:9 /data", "")?;
-    workspace.main(&app(&media, alias, "", "SIGWINCH"))?;
+    workspace.main(&app(&media, alias, "", ("SIGWINCH", "1m")))?;
     workspace.apply()?.succeeded()?.says_not("was killed")?;
     let second = only_workload(&observer, "tool")?;
     expect_output(&observer, &second, "stat -c %u:%g /data", "65534:9")?;
     let signals = media.join("signals");
     ensure!(fs::read_to_string(&signals)? == "USR1\n" && fs::metadata(&signals)?.uid() == 65534);
 
-    workspace.main(&app(&media, alias, r#", owner = "65534:473""#, "SIGUSR1"))?;
+    // Only this rollout has a short grace period. On a busy machine, even a process that exits at once needs more.
+    workspace.main(&app(
+        &media,
+        alias,
+        r#", owner = "65534:473""#,
+        ("SIGUSR1", "2s"),
+    ))?;
     let killed = format!("Workload {second} didn't stop within 2s and was killed");
     workspace.apply()?.succeeded()?.says(&killed)?;
     let third = only_workload(&observer, "tool")?;

@@ -26,20 +26,19 @@ pub(super) fn dies(context: &Context) -> Result<()> {
     let removed = apply_while_leader_dies(&site, &proxy, &[], removal).context("a removal")?;
     // Only the leader notifies a removed member. The leader died, so m4 may not know that it was removed.
     let left = site.lab.member("m4")?;
-    let mut cluster = Value::Null;
-    // Incus restarts on a member that was removed, so wait until it answers.
-    wait_until(
-        "the removed member responds",
-        Duration::from_secs(90),
-        || {
-            let answer = left.observer().get("/1.0/cluster");
-            let is_there = answer.is_ok();
-            cluster = answer.unwrap_or_default();
-            Ok(is_there)
-        },
-    )?;
-    if cluster["enabled"] != false {
-        removed.says("Member m4 was removed, but still runs as a member")?;
+    if !removed
+        .output
+        .contains("Member m4 was removed, but still runs as a member")
+    {
+        // Incus restarts on a member that was removed, so it doesn't answer at once.
+        wait_until(
+            "the removed member is standalone, because the apply gave no warning",
+            Duration::from_secs(90),
+            || {
+                let cluster = left.observer().get("/1.0/cluster");
+                Ok(cluster.is_ok_and(|cluster| cluster["enabled"] == false))
+            },
+        )?;
     }
     site.reinstall(left)?;
     let join = ("PUT", "/1.0/cluster");
@@ -89,9 +88,13 @@ fn apply_while_leader_dies(
         joiner.kill_daemon()?;
         joiner.start()?;
     } else if first.output.contains("remove-raft-node") {
-        // The join stopped half-way, and the error says to reset the machine.
+        // The join stopped half-way. The error says to reset the machine, and to remove its address from the database.
         let joiner = site.lab.member("m4")?;
         site.reinstall(joiner)?;
+        let node = format!("/internal/cluster/raft-node/{}:8443", joiner.address());
+        if let Err(error) = through.observer().request("DELETE", &node, None) {
+            ensure!(format!("{error:#}").contains("No raft node"), error);
+        }
     }
     site.workspace.apply()?.succeeded().with_context(told)?;
     let mut names = VOTERS.to_vec();

@@ -141,9 +141,8 @@ pub enum Refusal {
     /// This process has just asked the machine to join. The machine acts as a member, but the cluster doesn't list it.
     #[error(
         "the join stopped half-way: the machine behaves like a member, but the cluster does not list it. Reset the \
-         machine, then apply again. If an earlier member had the same address, the database may still list that \
-         member: check with `incus admin cluster list-database` on a member, and remove it with `incus admin cluster \
-         remove-raft-node {address}`"
+         machine. The database may still have its address: run `incus admin cluster remove-raft-node {address}` on a \
+         member, which answers \"No raft node\" if it doesn't. Then apply again"
     )]
     HalfJoined { address: Address },
     /// The cluster lists a member with this name and address, but the machine there presents another certificate.

@@ -12,7 +12,8 @@ use std::path::{Path, PathBuf};
 const MAX_LINES: usize = 500;
 
 /// Each crate's folder, and the crates of this workspace that its product code may import.
-const CRATES: [(&str, &[&str]); 11] = [
+const CRATES: [(&str, &[&str]); 12] = [
+    ("crates/convert", &["domain"]),
     ("crates/domain", &[]),
     ("crates/incus", &[]),
     ("crates/media", &[]),
@@ -25,7 +26,10 @@ const CRATES: [(&str, &[&str]); 11] = [
         &["domain", "incus", "media", "reconcile", "tfplugin"],
     ),
     ("agent", &["domain", "incus", "reconcile", "status"]),
-    ("cli", &["domain", "incus", "media", "reconcile", "status"]),
+    (
+        "cli",
+        &["convert", "domain", "incus", "media", "reconcile", "status"],
+    ),
     // Acceptance tests parse raw HTTP and JSON. If they used the product's types, bugs in those types would go
     // unnoticed.
     ("acceptance", &[]),

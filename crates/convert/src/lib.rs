@@ -1,0 +1,38 @@
+//! Converts Compose files and fleet repositories to HCL. It reads files, writes none, and can't reach Incus or a registry.
+
+pub mod fleet;
+mod hcl;
+mod input;
+mod report;
+mod validate;
+mod yaml;
+
+use std::path::PathBuf;
+
+pub use report::{Diagnostic, Location, Report, Severity};
+
+/// A configuration, and what the user must know about it.
+#[derive(Debug)]
+pub struct Conversion {
+    /// The `.tf` files. Their concatenation is a valid configuration, too.
+    pub files: Vec<TfFile>,
+    /// The config files that the HCL expects in the output folder.
+    pub copies: Vec<FileCopy>,
+    /// It has no errors.
+    pub report: Report,
+}
+
+/// A file with HCL.
+#[derive(Debug, PartialEq, Eq)]
+pub struct TfFile {
+    pub name: &'static str,
+    pub text: String,
+}
+
+/// A copy of a file of the user.
+#[derive(Debug, PartialEq, Eq)]
+pub struct FileCopy {
+    /// The path, relative to the output folder.
+    pub path: PathBuf,
+    pub content: Vec<u8>,
+}

@@ -2,6 +2,7 @@
 //! Anything that a configuration declares belongs to the provider instead.
 
 mod cert;
+mod convert;
 mod fleet;
 mod image;
 mod output;
@@ -33,6 +34,11 @@ struct Cli {
 enum Command {
     #[command(flatten)]
     Fleet(fleet::Command),
+    /// Convert a Compose project or a fleet repository to HCL
+    ///
+    /// The report on stderr lists what was guessed and what you must still do. After an error, the command writes
+    /// nothing. It never overwrites a file, copies no secret, and doesn't contact Incus.
+    Convert(convert::Convert),
     /// Create client certificates for Incus
     #[command(subcommand)]
     Cert(Cert),
@@ -83,6 +89,7 @@ fn main() -> ExitCode {
 fn run(command: Command) -> Result<ExitCode, Box<dyn Error>> {
     let report = match command {
         Command::Fleet(command) => return fleet::run(command),
+        Command::Convert(arguments) => return convert::run(arguments),
         Command::Completion { shell } => completion(shell)?,
         Command::Cert(Cert::New(new)) => cert::new(&new)?,
         Command::Image(Image::Write(write)) => image::write(&write)?,
@@ -173,6 +180,11 @@ mod tests {
             ("reboot --all --dry-run --json", true),
             ("reboot --all --yes --json", false),
             ("backup db --json", true),
+            (
+                "convert a.yaml b.yaml --profile a --profile b --skip c --env-file d --out e",
+                true,
+            ),
+            ("convert --out e", false),
             ("completion zsh", true),
             ("completion dos", false),
             ("hold web --for 2h --reason backup", true),

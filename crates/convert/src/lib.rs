@@ -1,5 +1,6 @@
 //! Converts Compose files and fleet repositories to HCL. It reads files, writes none, and can't reach Incus or a registry.
 
+pub mod compose;
 pub mod fleet;
 mod hcl;
 mod input;

@@ -18,8 +18,11 @@ impl<'a> Fields<'a> {
         })
     }
 
-    /// Returns the value of `key`, unless it is missing or null.
+    /// Returns the value of `key`, unless it is missing, null or taken already.
     pub(crate) fn take(&mut self, key: &'static str) -> Option<&'a Node> {
+        if self.known.contains(&key) {
+            return None;
+        }
         self.known.push(key);
         let entry = self.entries.iter().find(|(name, _)| &**name == key);
         entry.map(|(_, node)| node).filter(|node| !node.is_null())

@@ -39,7 +39,7 @@ pub(crate) use kind::PER_NODE;
 pub use kind::{AppType, ParseReplicasError, Replicas, Strategy};
 pub use mount::{Mount, SHM, StackMount, Tmpfs};
 pub use permissions::{Mode, Owner};
-pub use process::{Process, Signal};
+pub use process::{Process, Signal, argument_error};
 pub use settings::{Extension, Setting};
 pub use volume::{Volume, VolumeClass, check_data_not_moved, is_volume_name, volume_name};
 pub(crate) use volume::{find_outside_pool, wrong_pool_message};

@@ -30,6 +30,7 @@ use crate::value::name;
 
 pub use file::DeclaredFile;
 pub use mount::{DeclaredMount, DeclaredTmpfs};
+pub use stack::is_host_name;
 
 #[cfg(test)]
 mod tests;

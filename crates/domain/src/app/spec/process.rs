@@ -72,7 +72,7 @@ impl Process {
 }
 
 /// Returns an error if `argument` can't be written in LXC's command line syntax, which has quotes but no escapes.
-pub(crate) fn argument_error(argument: &str) -> Option<&'static str> {
+pub fn argument_error(argument: &str) -> Option<&'static str> {
     if argument.contains(['\n', '\r', '\0']) {
         return Some("contains a line break or a NUL");
     }

@@ -84,7 +84,7 @@ pub(super) fn read_aliases(
 }
 
 /// Whether `name` is a valid alias. Allows underscores, because Docker Compose allows them in service names.
-fn is_host_name(name: &str) -> bool {
+pub fn is_host_name(name: &str) -> bool {
     let is_label = |label: &str| name::check_label(&label.replace('_', "x")).is_ok();
     let is_address = name
         .chars()

@@ -1,0 +1,88 @@
+//! Converts a Compose project: each service becomes an exclusive app, and several services share a stack.
+//!
+//! Each module takes its own keys from a service, and writes its attributes. A key that no module took is an error.
+
+mod app;
+mod command;
+mod context;
+mod dependencies;
+mod devices;
+mod dotenv;
+mod environment;
+mod files;
+mod health;
+mod interpolate;
+mod limits;
+mod load;
+mod merge;
+mod network;
+mod ports;
+mod privileges;
+mod process;
+mod project;
+mod routes;
+mod secrets;
+mod select;
+mod settings;
+mod storage;
+mod text;
+mod variables;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+pub use load::find_file;
+
+use crate::report::{Diagnostic, Report};
+use crate::{Conversion, hcl};
+use context::Context;
+
+type Result<T, E = Diagnostic> = std::result::Result<T, E>;
+
+/// What to convert. The options have the meaning that they have in `docker compose`.
+#[derive(Debug, Clone, Default)]
+pub struct Options {
+    /// The main file. Relative paths start at its folder.
+    pub file: PathBuf,
+    /// Files that change the main file, in order. If there is none, the override file next to a file with a default name.
+    pub overrides: Vec<PathBuf>,
+    /// The files with the values of `${…}`. If there is none, `.env` next to the main file.
+    pub env_files: Vec<PathBuf>,
+    /// The variables of the user's shell, which win over those of `env_files`.
+    pub environment: BTreeMap<String, String>,
+    pub profiles: Vec<String>,
+    /// The services to leave out.
+    pub skip: Vec<String>,
+    /// The folder that gets the result and copies of the config files. If unset, the HCL reads the original files, by
+    /// paths that start at the working folder.
+    pub out: Option<PathBuf>,
+}
+
+/// Converts a project. Fails with all errors at once.
+pub fn convert(options: &Options) -> Result<Conversion, Report> {
+    let mut context = Context::new(options)?;
+    let document = load::document(&mut context)?;
+    let blocks = project::convert(&document, &mut context)?;
+    let Context {
+        mut report,
+        variables,
+        copies,
+        ..
+    } = context;
+    let variables = variables.into_blocks(&mut report);
+    if report.has_errors() {
+        return Err(report);
+    }
+    let mut files = vec![hcl::versions()];
+    files.extend((!variables.is_empty()).then(|| hcl::file("variables.tf", &variables)));
+    files.push(hcl::file("main.tf", &blocks));
+    let copies = copies
+        .into_iter()
+        .map(|(path, content)| crate::FileCopy { path, content })
+        .collect();
+    Ok(Conversion {
+        files,
+        copies,
+        report,
+    })
+}

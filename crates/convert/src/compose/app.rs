@@ -1,0 +1,171 @@
+//! A service while it becomes a `homelab_app`.
+
+use domain::value::name::{self, NAME_LENGTH};
+
+use super::Result;
+use super::context::Context;
+use crate::hcl::{Attribute, Block, Expr, Names, Object};
+use crate::report::{Diagnostic, Location};
+use crate::yaml::{Fields, Node};
+
+/// The order of the attributes in the result.
+const ORDER: [&str; 16] = [
+    "name",
+    "type",
+    "replicas",
+    "stack",
+    "aliases",
+    "placement",
+    "image",
+    "service",
+    "workload",
+    "volumes",
+    "mounts",
+    "files",
+    "secrets_wo",
+    "secrets_wo_version",
+    "health",
+    "depends_on",
+];
+
+pub(super) struct App<'a> {
+    /// The name of the service.
+    pub(super) service: &'a str,
+    pub(super) node: &'a Node,
+    pub(super) fields: Fields<'a>,
+    /// The name of the resource.
+    pub(super) label: String,
+    pub(super) name: String,
+    pub(super) body: Object,
+    /// Variables with more secrets, which `secrets_wo` overrides.
+    pub(super) secret_maps: Vec<Expr>,
+    /// The names of devices and volumes, which share a namespace in Incus.
+    pub(super) device_names: Names,
+    /// The first setting that only one member can satisfy.
+    pub(super) member_setting: Option<Location>,
+}
+
+impl<'a> App<'a> {
+    pub(super) fn new(
+        service: &'a str,
+        node: &'a Node,
+        label: String,
+        name: String,
+    ) -> Result<Self> {
+        let body = Object::default()
+            .with("name", name.as_str())
+            .with("type", "generic-exclusive")
+            .with("replicas", Expr::Number(1));
+        let mut device_names = Names::default();
+        for taken in ["root", "eth0", "eth1"] {
+            device_names.claim(taken, '-');
+        }
+        Ok(Self {
+            service,
+            node,
+            fields: Fields::of(node)?,
+            label,
+            name,
+            body,
+            secret_maps: Vec::new(),
+            device_names,
+            member_setting: None,
+        })
+    }
+
+    /// Calls `convert` if the service has `key`, and reports its error.
+    pub(super) fn convert<T>(
+        &mut self,
+        key: &'static str,
+        context: &mut Context<'_>,
+        convert: impl FnOnce(&mut Self, &'a Node, &mut Context<'_>) -> Result<T>,
+    ) -> Option<T> {
+        let node = self.fields.take(key)?;
+        let result = convert(self, node, context);
+        context.report.ok(result)
+    }
+
+    /// Returns the error for a service that can't work as it is written.
+    pub(super) fn refuse(
+        &self,
+        location: &Location,
+        reason: &str,
+        alternative: &str,
+    ) -> Diagnostic {
+        let service = self.service;
+        Diagnostic::error(
+            location,
+            format!(
+                "The service {service} {reason}. {alternative}, or convert the rest with `--skip {service}`."
+            ),
+        )
+    }
+
+    pub(super) fn workload(&mut self) -> &mut Object {
+        self.body.child("workload")
+    }
+
+    /// Sets a key of Incus.
+    pub(super) fn config(&mut self, key: &str, value: impl Into<Expr>) -> &mut Attribute {
+        self.workload().child("config").set(key, value)
+    }
+
+    /// Adds a device of Incus under a free name.
+    pub(super) fn device(&mut self, name: &str, device: Object) -> &mut Attribute {
+        let name = self.device_names.claim(&host_label(name, "device"), '-');
+        self.workload().child("devices").set(&name, device)
+    }
+
+    pub(super) fn secrets(&mut self) -> &mut Object {
+        self.body.set("secrets_wo_version", Expr::Number(1));
+        self.body.child("secrets_wo")
+    }
+
+    pub(super) fn bind_to_member(&mut self, location: &Location) {
+        self.member_setting.get_or_insert_with(|| location.clone());
+    }
+
+    /// Returns the image as the file has it, or "" if it has none.
+    pub(super) fn raw_image(&self) -> &'a str {
+        self.node
+            .get("image")
+            .and_then(|image| image.text().ok())
+            .unwrap_or_default()
+    }
+
+    pub(super) fn address(&self) -> String {
+        format!("homelab_app.{}", self.label)
+    }
+
+    /// Reports the unknown keys and what the provider would refuse, and returns the resource.
+    pub(super) fn finish(mut self, context: &mut Context<'_>) -> Block {
+        if !self.secret_maps.is_empty() {
+            let own = self.secrets().clone();
+            self.secret_maps
+                .extend((!own.is_empty()).then(|| own.into()));
+        }
+        if self.body.get("image").is_some() {
+            crate::validate::app(&self.body, &self.node.location, &mut context.report);
+        }
+        if !self.secret_maps.is_empty() {
+            self.body
+                .set("secrets_wo", Expr::Call("merge", self.secret_maps));
+        }
+        self.fields.finish(&mut context.report);
+        Block::new(
+            "resource",
+            &["homelab_app", &self.label],
+            self.body.ordered(&ORDER),
+        )
+    }
+}
+
+/// Returns a valid name for an app, a stack or a volume. It leaves room for a number.
+pub(super) fn host_label(text: &str, fallback: &str) -> String {
+    let words = text
+        .split(|letter: char| !letter.is_ascii_alphanumeric())
+        .filter(|word| !word.is_empty());
+    let mut joined = Vec::from_iter(words).join("-");
+    joined.truncate(NAME_LENGTH - 8);
+    name::suggest(&joined).unwrap_or_else(|| fallback.to_owned())
+}

@@ -1,0 +1,228 @@
+//! The state of one conversion, and the readers for the kinds of values that Compose has.
+
+use std::collections::{BTreeMap, HashMap};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use domain::value::duration;
+
+use super::dotenv::{self, Format, Pair};
+use super::interpolate::Scope;
+use super::text::Text;
+use super::variables::Variables;
+use super::{Options, Result};
+use crate::hcl::Expr;
+use crate::report::{Diagnostic, Location, Report};
+use crate::yaml::{Node, Value};
+
+/// The limit for all text that variables and files add. Without it, ten short lines of `.env` could fill the memory.
+const MAX_EXPANSION: usize = 16 << 20;
+
+pub(super) struct Context<'a> {
+    pub(super) options: &'a Options,
+    /// The folder of the main file.
+    pub(super) folder: &'a Path,
+    pub(super) scope: Scope,
+    pub(super) variables: Variables,
+    pub(super) report: Report,
+    /// The config files for the output folder, by their path in it.
+    pub(super) copies: BTreeMap<PathBuf, Vec<u8>>,
+    expansion: usize,
+}
+
+impl<'a> Context<'a> {
+    /// Reads the values for interpolation.
+    pub(super) fn new(options: &'a Options) -> Result<Self> {
+        let folder = options
+            .file
+            .parent()
+            .filter(|folder| !folder.as_os_str().is_empty())
+            .unwrap_or(Path::new("."));
+        let mut context = Self {
+            options,
+            folder,
+            scope: Scope::new(),
+            variables: Variables::default(),
+            report: Report::default(),
+            copies: BTreeMap::new(),
+            expansion: 0,
+        };
+        let default =
+            Some(folder.join(".env")).filter(|path| options.env_files.is_empty() && path.is_file());
+        for path in options.env_files.iter().chain(&default) {
+            for Pair {
+                key,
+                value,
+                location,
+            } in dotenv::read(path, Format::Compose, &mut context)?
+            {
+                context
+                    .scope
+                    .extend(value.map(|value| (key, (value, location))));
+            }
+        }
+        Ok(context)
+    }
+
+    /// Counts bytes against [`MAX_EXPANSION`].
+    pub(super) fn charge(&mut self, bytes: usize, location: &Location) -> Result<()> {
+        self.expansion += bytes;
+        if self.expansion > MAX_EXPANSION {
+            return Err(Diagnostic::error(
+                location,
+                "Variables and files add more than the limit of 16 MiB to the project.",
+            ));
+        }
+        Ok(())
+    }
+
+    /// Whether the project is above the limit, so that the conversion must read no more files.
+    pub(super) fn is_exhausted(&self) -> bool {
+        self.expansion > MAX_EXPANSION
+    }
+
+    /// Returns a setting of Compose itself, such as `COMPOSE_PROFILES`.
+    pub(super) fn setting(&self, name: &str) -> Option<&str> {
+        let of_file = || self.scope.get(name)?.0.known();
+        self.options
+            .environment
+            .get(name)
+            .map(String::as_str)
+            .or_else(of_file)
+            .filter(|value| !value.is_empty())
+    }
+
+    /// Reads a scalar whose variables may stay variables.
+    pub(super) fn text(&mut self, node: &Node) -> Result<Text> {
+        self.interpolate(node.text()?, &Scope::new(), &node.location)
+    }
+
+    /// Reads a scalar that the converter must know now.
+    pub(super) fn value(&mut self, node: &Node) -> Result<String> {
+        let text = self.text(node)?;
+        self.known(&text, &node.location).map(str::to_owned)
+    }
+
+    pub(super) fn known<'t>(&self, text: &'t Text, location: &Location) -> Result<&'t str> {
+        text.known().ok_or_else(|| {
+            let shown = self.variables.describe(text);
+            Diagnostic::error(location, format!("The converter needs the value of `{shown}`, but a variable is unset or secret. Set it in `.env`, or write the value here."))
+        })
+    }
+
+    /// Reads a scalar for an attribute that OpenTofu stores.
+    pub(super) fn expr(&mut self, node: &Node) -> Result<Expr> {
+        let text = self.text(node)?;
+        self.public(&text, &node.location)
+    }
+
+    /// Returns `text` for an attribute that OpenTofu stores.
+    pub(super) fn public(&mut self, text: &Text, location: &Location) -> Result<Expr> {
+        if let Some(secret) = text.variables().find(|id| self.variables.is_secret(*id)) {
+            let name = self.variables.name(secret);
+            return Err(Diagnostic::error(
+                location,
+                format!(
+                    "The setting uses the secret `{name}`, and OpenTofu would store it. If it is no secret, write its value here."
+                ),
+            ));
+        }
+        Ok(self.variables.expr(text))
+    }
+
+    pub(super) fn flag(&mut self, node: &Node) -> Result<bool> {
+        match self.value(node)?.to_ascii_lowercase().as_str() {
+            "true" | "yes" | "y" | "on" => Ok(true),
+            "false" | "no" | "n" | "off" => Ok(false),
+            _ => Err(node.error("Expected `true` or `false`.")),
+        }
+    }
+
+    /// Reads an optional flag that is off by default.
+    pub(super) fn is_on(&mut self, node: Option<&Node>) -> Result<bool> {
+        node.map_or(Ok(false), |node| self.flag(node))
+    }
+
+    pub(super) fn duration(&mut self, node: &Node) -> Result<Duration> {
+        duration::parse(&self.value(node)?)
+            .map_err(|error| node.error(format!("The duration {error}. Write it like `1m30s`.")))
+    }
+
+    /// Calls `read` for each item of a list, or for a lone value. Reports each error, and goes on.
+    pub(super) fn each<'n>(
+        &mut self,
+        node: &'n Node,
+        mut read: impl FnMut(&'n Node, &mut Self) -> Result<()>,
+    ) {
+        for item in node.items().unwrap_or(std::slice::from_ref(node)) {
+            let result = read(item, self);
+            self.report.ok(result);
+        }
+    }
+
+    /// Reads a mapping, or a list of `KEY=value`. The last value of a key wins.
+    pub(super) fn pairs(&mut self, node: &Node) -> Vec<Pair> {
+        let mut pairs = Vec::new();
+        for (key, value) in entries(node) {
+            let pair = self.pair(key, value);
+            pairs.extend(
+                self.report
+                    .ok(pair)
+                    .map(|pair| (pair, value.tag.as_deref() == Some("reset"))),
+            );
+        }
+        let pairs = last_wins(pairs, |(pair, _)| pair.key.clone());
+        pairs
+            .into_iter()
+            .filter(|(_, is_reset)| !is_reset)
+            .map(|(pair, _)| pair)
+            .collect()
+    }
+
+    fn pair(&mut self, key: Option<&str>, node: &Node) -> Result<Pair> {
+        let location = node.location.clone();
+        if let Some(key) = key {
+            let value = (!node.is_null()).then(|| self.text(node)).transpose()?;
+            return Ok(Pair {
+                key: key.to_owned(),
+                value,
+                location,
+            });
+        }
+        let text = self.text(node)?;
+        let (key, value) = text
+            .split_once('=')
+            .map_or((text, None), |(key, value)| (key, Some(value)));
+        Ok(Pair {
+            key: self.variables.describe_unknown(&key),
+            value,
+            location,
+        })
+    }
+}
+
+/// Flattens a setting that may be a list or a mapping, or both after a merge. An item of a list has no key.
+pub(super) fn entries(node: &Node) -> Vec<(Option<&str>, &Node)> {
+    match &node.value {
+        Value::Null => Vec::new(),
+        Value::Scalar { .. } => vec![(None, node)],
+        Value::Sequence(items) => items.iter().flat_map(entries).collect(),
+        Value::Mapping(all) => all
+            .iter()
+            .map(|(key, value)| (Some(&**key), value))
+            .collect(),
+    }
+}
+
+/// Keeps one item for each key: the last one, at the place of the first.
+pub(super) fn last_wins<T>(items: Vec<T>, key: impl Fn(&T) -> String) -> Vec<T> {
+    let (mut kept, mut places) = (Vec::new(), HashMap::new());
+    for item in items {
+        let place = *places.entry(key(&item)).or_insert(kept.len());
+        match kept.get_mut(place) {
+            Some(earlier) => *earlier = item,
+            None => kept.push(item),
+        }
+    }
+    kept
+}

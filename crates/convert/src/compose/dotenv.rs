@@ -1,0 +1,132 @@
+//! Reads `.env` and the files of `env_file` with the rules of Compose: comments, `export`, quotes and variables.
+
+use std::path::Path;
+
+use super::Result;
+use super::context::Context;
+use super::interpolate::Scope;
+use super::text::Text;
+use crate::input;
+use crate::report::{Diagnostic, Location};
+
+/// A variable of a file, or of a list or a mapping in the Compose file.
+#[derive(Debug, Clone)]
+pub(super) struct Pair {
+    pub(super) key: String,
+    /// `None` for a key without `=`.
+    pub(super) value: Option<Text>,
+    pub(super) location: Location,
+}
+
+/// With `Raw`, a value is the rest of its line, as it is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Format {
+    Compose,
+    Raw,
+}
+
+pub(super) fn read(path: &Path, format: Format, context: &mut Context<'_>) -> Result<Vec<Pair>> {
+    let (text, file) = (input::read_text(path)?, Location::of_file(path));
+    context.charge(text.len(), &file)?;
+    let (mut pairs, mut local) = (Vec::new(), Scope::new());
+    let (mut rest, mut number) = (text.as_str(), 1);
+    while !rest.is_empty() {
+        let location = file.with_line(number);
+        let (assignment, behind) =
+            assignment(rest, format).map_err(|message| Diagnostic::error(&location, message))?;
+        number += rest[..rest.len() - behind.len()].matches('\n').count();
+        rest = behind;
+        let Some((key, template)) = assignment else {
+            continue;
+        };
+        let value = template
+            .map(|template| context.interpolate(&template, &local, &location))
+            .transpose()?;
+        local.extend(
+            value
+                .clone()
+                .map(|value| (key.to_owned(), (value, location.clone()))),
+        );
+        pairs.push(Pair {
+            key: key.to_owned(),
+            value,
+            location,
+        });
+    }
+    Ok(pairs)
+}
+
+/// A key, and its value before interpolation.
+type Assignment<'a> = (&'a str, Option<String>);
+
+/// Parses one line, or several for a quoted value. Also returns the text after it.
+fn assignment(text: &str, format: Format) -> Result<(Option<Assignment<'_>>, &str), &'static str> {
+    let (line, next) = split_line(text);
+    let statement = line.trim_start();
+    let statement = statement
+        .strip_prefix("export")
+        .filter(|rest| rest.starts_with([' ', '\t']))
+        .unwrap_or(statement);
+    if statement.trim().is_empty() || statement.starts_with('#') {
+        return Ok((None, next));
+    }
+    let (key, value) = statement
+        .split_once(['=', ':'])
+        .map_or((statement, None), |(key, value)| (key, Some(value)));
+    let key = key.trim();
+    if key.is_empty()
+        || !key
+            .chars()
+            .all(|letter| letter.is_alphanumeric() || "_.-[]".contains(letter))
+    {
+        return Err("The line is no assignment. Write `NAME=value`, or start the line with `#`.");
+    }
+    let Some(value) = value else {
+        return Ok((Some((key, None)), next));
+    };
+    let start = value.trim_start();
+    let (template, next) = match start.chars().next() {
+        _ if format == Format::Raw => (value.replace('$', "$$"), next),
+        Some(quote @ ('"' | '\'')) => {
+            let inside = &text[line.len() - start.len() + 1..];
+            let (template, behind) =
+                unquote(inside, quote).ok_or("The value has no closing quote.")?;
+            (template, behind)
+        }
+        _ => (
+            start
+                .split_once(" #")
+                .map_or(start, |(value, _)| value)
+                .trim_end()
+                .to_owned(),
+            next,
+        ),
+    };
+    Ok((Some((key, Some(template))), next))
+}
+
+fn split_line(text: &str) -> (&str, &str) {
+    text.split_once('\n').unwrap_or((text, ""))
+}
+
+/// Reads up to the closing quote. Doubles each `$` that starts no variable.
+fn unquote(text: &str, quote: char) -> Option<(String, &str)> {
+    let (mut template, mut letters) = (String::new(), text.chars());
+    loop {
+        match (letters.next()?, quote) {
+            (letter, _) if letter == quote => return Some((template, letters.as_str())),
+            ('\\', _) => match (letters.next()?, quote) {
+                (letter, _) if letter == quote => template.push(letter),
+                ('n', '"') => template.push('\n'),
+                ('r', '"') => template.push('\r'),
+                ('t', '"') => template.push('\t'),
+                ('\\', '"') => template.push('\\'),
+                ('$', '"') => template.push_str("$$"),
+                ('$', _) => template.push_str("\\$$"),
+                (letter, _) => template.extend(['\\', letter]),
+            },
+            ('$', '\'') => template.push_str("$$"),
+            (letter, _) => template.push(letter),
+        }
+    }
+}

@@ -1,0 +1,212 @@
+//! Converts mounted files, `secrets` and `configs` to entries of `files`.
+
+mod declared;
+
+use std::path::{Component, Path, PathBuf};
+
+pub(super) use declared::Declarations;
+
+use super::Result;
+use super::app::App;
+use super::context::Context;
+use super::secrets::is_secret;
+use super::text::Text;
+use super::variables::Kind;
+use crate::hcl::{Expr, Object, identifier};
+use crate::input;
+use crate::report::{Diagnostic, Location};
+
+/// Adds an entry to `files`.
+pub(super) fn add(
+    app: &mut App<'_>,
+    target: &str,
+    file: Object,
+    guess: Option<&str>,
+    location: &Location,
+    context: &mut Context<'_>,
+) {
+    let attribute = app.body.child("files").set(target, file).origin(location);
+    if let Some(guess) = guess {
+        attribute.comment(guess);
+        context.report.guess(location, guess);
+    }
+}
+
+/// Returns the path on this machine that a path of the Compose file stands for.
+pub(super) fn local_path(source: &Text, context: &Context<'_>) -> Option<PathBuf> {
+    let path = source.known()?;
+    match path.strip_prefix("~/") {
+        Some(rest) => Some(Path::new(context.setting("HOME")?).join(rest)),
+        None => Some(context.folder.join(path)),
+    }
+}
+
+/// Returns the entry for a file of the user. A file with a secret goes through `secrets_wo`, and is never copied.
+pub(super) fn from_path(
+    app: &mut App<'_>,
+    source: &Text,
+    target: &str,
+    has_secret: impl Fn(&str) -> bool,
+    location: &Location,
+    context: &mut Context<'_>,
+) -> Result<Object> {
+    let Some((path, bytes)) = read(source, location, context)? else {
+        return Ok(Object::default().with(
+            "secret",
+            add_secret(app, target, missing(source, location, context)),
+        ));
+    };
+    let name = target.rsplit('/').next().unwrap_or_default();
+    let text = str::from_utf8(&bytes).ok();
+    let has_secret =
+        is_secret(name, "") || name.contains("htpasswd") || has_secret(text.unwrap_or_default());
+    let mut file = match (has_secret, text.is_some()) {
+        (true, true) => {
+            context.report.todo(location, "The file has a secret, so OpenTofu reads the original and stores nothing of it. Keep it there, and raise `secrets_wo_version` after each change.");
+            Object::default().with(
+                "secret",
+                add_secret(
+                    app,
+                    target,
+                    Expr::Call("file", vec![original(&path, context)]),
+                ),
+            )
+        }
+        (true, false) => {
+            return Err(app.refuse(
+                location,
+                "has a binary file with a secret, but `secrets_wo` takes only text",
+                "Encode the file",
+            ));
+        }
+        (false, true) => Object::default().with(
+            "content",
+            Expr::Call("file", vec![copy(&path, bytes, context)]),
+        ),
+        (false, false) => Object::default().with(
+            "content_base64",
+            Expr::Call("filebase64", vec![copy(&path, bytes, context)]),
+        ),
+    };
+    if is_executable(&path) {
+        file.set("mode", "0755");
+    }
+    Ok(file)
+}
+
+/// Returns `None` if the file is missing.
+fn read(
+    source: &Text,
+    location: &Location,
+    context: &mut Context<'_>,
+) -> Result<Option<(PathBuf, Vec<u8>)>> {
+    let Some(path) = local_path(source, context).filter(|path| path.is_file()) else {
+        return Ok(None);
+    };
+    context.charge(0, location)?;
+    let bytes = input::read_bytes(&path).map_err(|error| {
+        Diagnostic::error(
+            location,
+            format!("{} can't be read: {error}.", path.display()),
+        )
+    })?;
+    context.charge(bytes.len(), location)?;
+    Ok(Some((path, bytes)))
+}
+
+/// Reads a file whose path the user must still give. Its content is unknown, so it counts as a secret.
+fn missing(source: &Text, location: &Location, context: &mut Context<'_>) -> Expr {
+    let shown = context.variables.describe_unknown(source);
+    let description = format!(
+        "It is the path of {shown}, which is missing here. Raise `secrets_wo_version` after each change of that file."
+    );
+    let path = context.variables.ask(
+        &format!("{} path", shown.trim_start_matches(['.', '/'])),
+        Kind::Required(description),
+        location,
+    );
+    Expr::Call("file", vec![path])
+}
+
+/// Adds the content of the file at `target` to the app's secrets, and returns its name there.
+fn add_secret(app: &mut App<'_>, target: &str, content: Expr) -> String {
+    let name = app
+        .device_names
+        .claim(&format!("FILE_{}", identifier(target).to_uppercase()), '_');
+    app.secrets().set(&name, content);
+    name
+}
+
+/// Returns the path of a copy in the output folder. A file that needs no copy, or is outside the project, stays where it is.
+fn copy(path: &Path, bytes: Vec<u8>, context: &mut Context<'_>) -> Expr {
+    let inside = absolute(path)
+        .strip_prefix(absolute(context.folder))
+        .ok()
+        .map(Path::to_owned);
+    let needs_copy = context
+        .options
+        .out
+        .as_ref()
+        .is_some_and(|out| !absolute(path).starts_with(absolute(out)));
+    let Some(copy) = inside
+        .filter(|_| needs_copy)
+        .map(|inside| Path::new("files").join(inside))
+    else {
+        return original(path, context);
+    };
+    let expr = in_module(&copy);
+    context.copies.insert(copy, bytes);
+    expr
+}
+
+fn original(path: &Path, context: &Context<'_>) -> Expr {
+    let (path, module) = (
+        absolute(path),
+        absolute(context.options.out.as_deref().unwrap_or(Path::new("."))),
+    );
+    pathdiff::diff_paths(&path, module)
+        .filter(|relative| relative.is_relative())
+        .map_or_else(
+            || path.to_string_lossy().as_ref().into(),
+            |relative| in_module(&relative),
+        )
+}
+
+fn in_module(path: &Path) -> Expr {
+    let names = Vec::from_iter(path.iter().map(|name| name.to_string_lossy()));
+    Expr::Template(vec![
+        Expr::code("path.module"),
+        format!("/{}", names.join("/")).into(),
+    ])
+}
+
+/// Resolves the links of the folders on `path`, as far as they exist.
+fn absolute(path: &Path) -> PathBuf {
+    let mut resolved = PathBuf::new();
+    for component in std::path::absolute(path)
+        .unwrap_or_else(|_| path.to_owned())
+        .components()
+    {
+        if component == Component::ParentDir {
+            resolved.pop();
+        } else {
+            resolved.push(component);
+        }
+        if resolved.is_dir() {
+            resolved = resolved.canonicalize().unwrap_or(resolved);
+        }
+    }
+    resolved
+}
+
+#[cfg(unix)]
+fn is_executable(path: &Path) -> bool {
+    use std::os::unix::fs::PermissionsExt as _;
+    path.metadata()
+        .is_ok_and(|metadata| metadata.permissions().mode() & 0o111 != 0)
+}
+
+#[cfg(not(unix))]
+fn is_executable(path: &Path) -> bool {
+    path.extension().is_some_and(|extension| extension == "sh")
+}

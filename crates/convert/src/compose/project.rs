@@ -1,0 +1,157 @@
+//! Runs the steps over all services, and puts the apps into a stack.
+
+use super::app::{App, host_label};
+use super::context::Context;
+use super::variables::Kind;
+use super::{
+    Result, dependencies, devices, limits, network, ports, privileges, process, routes, select,
+    settings, storage,
+};
+use crate::hcl::{Block, Expr, Names, Object, identifier};
+use crate::report::Location;
+use crate::yaml::{Fields, Node};
+
+/// Returns the blocks of `main.tf`.
+pub(super) fn convert(document: &Node, context: &mut Context<'_>) -> Result<Vec<Block>> {
+    let mut fields = Fields::of(document)?;
+    if let Some(include) = fields.take("include") {
+        return Err(include.error(format!(
+            "The converter doesn't follow `include`. {}.",
+            settings::FLATTEN
+        )));
+    }
+    let services = fields.take("services").ok_or_else(|| {
+        document.error("The file has no `services`. For a fleet repository, name its folder.")
+    })?;
+    if let Some(version) = fields.take("version") {
+        context.report.ignore(
+            &version.location,
+            "`version` has no effect in Compose either.",
+        );
+    }
+    let name = project_name(fields.take("name"), context)?;
+    let selection = select::select(services, context)?;
+    let mut apps = name_apps(&name, &selection.services, context);
+
+    // The secrets come first, so that all later steps know which variables are secret.
+    let known_secrets = process::convert(&mut apps, context);
+    let volumes = storage::convert(&mut apps, &name, &mut fields, &known_secrets, context);
+    let mut routes = routes::Routes::default();
+    for app in &mut apps {
+        settings::convert(app, context);
+        limits::convert(app, context);
+        privileges::convert(app, context);
+        devices::convert(app, context);
+        routes.read(app, context);
+    }
+    let has_stack = apps.len() > 1 || !volumes.is_empty() || !routes.is_empty();
+    let stack = has_stack.then(|| format!("homelab_stack.{}", identifier(&name)));
+    network::convert(
+        &mut apps,
+        stack.as_deref(),
+        fields.take("networks"),
+        context,
+    );
+    ports::convert(&mut apps, context);
+    dependencies::convert(&mut apps, &selection.absent, context);
+    fields.finish(&mut context.report);
+
+    let mut blocks = Vec::new();
+    let member = member(&apps, context);
+    if has_stack {
+        blocks.push(stack_block(&name, member, volumes));
+    } else if let (Some(member), [app]) = (member, &mut apps[..]) {
+        app.body.child("placement").set("member", member);
+    }
+    for app in apps {
+        let hint = stateless_hint(&app);
+        let mut block = app.finish(context);
+        block.comments.extend(hint.map(str::to_owned));
+        blocks.push(block);
+    }
+    blocks.extend(
+        stack
+            .map(|stack| routes.into_blocks(&stack, context))
+            .unwrap_or_default(),
+    );
+    let file = Location::of_file(&context.options.file);
+    context.report.todo(&file, "Add a `provider \"homelab\"` block, unless Incus runs on this machine. Deploy the agent, which restarts apps.");
+    Ok(blocks)
+}
+
+fn project_name(declared: Option<&Node>, context: &mut Context<'_>) -> Result<String> {
+    let declared = declared.map(|node| context.value(node)).transpose()?;
+    let folder = || {
+        Some(
+            context
+                .folder
+                .canonicalize()
+                .ok()?
+                .file_name()?
+                .to_string_lossy()
+                .into_owned(),
+        )
+    };
+    let name = context
+        .setting("COMPOSE_PROJECT_NAME")
+        .map(str::to_owned)
+        .or(declared)
+        .or_else(folder);
+    Ok(host_label(&name.unwrap_or_default(), "project"))
+}
+
+/// Names each app `PROJECT-SERVICE`, because names are unique in the fleet and many projects have a `db`.
+fn name_apps<'a>(
+    project: &str,
+    services: &[(&'a str, &'a Node)],
+    context: &mut Context<'_>,
+) -> Vec<App<'a>> {
+    let (mut labels, mut names) = (Names::default(), Names::default());
+    let app = |(service, node): &(&'a str, &'a Node)| {
+        let own = host_label(service, "app");
+        let name = if own.contains(project) {
+            own
+        } else {
+            host_label(&format!("{project}-{own}"), "app")
+        };
+        context.report.ok(App::new(
+            service,
+            node,
+            labels.claim(&identifier(service), '_'),
+            names.claim(&name, '-'),
+        ))
+    };
+    services.iter().filter_map(app).collect()
+}
+
+/// Returns a variable for the member, if an app uses a folder, a device or an address of the Docker host.
+fn member(apps: &[App<'_>], context: &mut Context<'_>) -> Option<Expr> {
+    let location = apps.iter().find_map(|app| app.member_setting.as_ref())?;
+    let description = "In a cluster, it must name the member that has the folders, devices and addresses that the apps use.";
+    Some(context.variables.ask(
+        "member",
+        Kind::Optional(description.to_owned(), Expr::code("null")),
+        location,
+    ))
+}
+
+fn stack_block(name: &str, member: Option<Expr>, volumes: Object) -> Block {
+    let mut body = Object::default().with("name", name);
+    if let Some(member) = member {
+        body.set("member", member);
+    }
+    if !volumes.is_empty() {
+        body.set("volumes", volumes);
+    }
+    let mut block = Block::new("resource", &["homelab_stack", &identifier(name)], body);
+    block.comments.push("The apps run on one member and reach each other by name. Unlike in Compose, other instances on that member can reach them too.".to_owned());
+    block
+}
+
+fn stateless_hint(app: &App<'_>) -> Option<&'static str> {
+    let has = |key| app.body.get(key).is_some();
+    let has_devices = matches!(app.body.get("workload").map(|one| &one.value), Some(Expr::Object(workload)) if workload.get("devices").is_some());
+    (has("service") && !has("volumes") && !has("mounts") && !has_devices).then_some(
+        "This app has no data of its own. If two copies may run at once and no other app uses its name, set `type = \"generic-stateless\"` and remove any `aliases`. Its upgrades then have no gap.",
+    )
+}

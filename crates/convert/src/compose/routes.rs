@@ -1,0 +1,150 @@
+//! Converts the labels of Traefik and of caddy-docker-proxy to entries for `sites` of the module `proxy`.
+//! An entry leads to the workload's address on the bridge, because `service` would open the port to the LAN.
+
+mod caddy;
+mod traefik;
+
+use std::collections::HashSet;
+
+use super::app::App;
+use super::context::{Context, entries};
+use super::ports;
+use super::text::Text;
+use super::variables::Kind;
+use crate::hcl::{Block, Expr, Object};
+use crate::report::Location;
+
+/// A host name that a proxy forwards to a service.
+struct Route {
+    host: Text,
+    port: Option<Text>,
+    /// What the proxy does besides forwarding, such as a login. The module can't do that.
+    restriction: Option<&'static str>,
+    location: Location,
+}
+
+#[derive(Default)]
+pub(super) struct Routes {
+    sites: Object,
+    hosts: HashSet<String>,
+    /// The label of the first entry.
+    first: Option<Location>,
+}
+
+impl Routes {
+    pub(super) fn is_empty(&self) -> bool {
+        self.sites.is_empty()
+    }
+
+    pub(super) fn read(&mut self, app: &mut App<'_>, context: &mut Context<'_>) {
+        let Some(node) = app.fields.take("labels") else {
+            return;
+        };
+        let labels = context.pairs(node);
+        context.report.ignore(&node.location, "Labels have no effect on a workload. The converter reads only the routes of Traefik and Caddy.");
+        let mut routes = traefik::routes(&labels, &mut context.report);
+        routes.extend(caddy::routes(&labels));
+        // One restricted route is enough to leave its host out, because an open one would also serve the restricted paths.
+        let restricted: HashSet<String> = routes
+            .iter()
+            .filter(|route| route.restriction.is_some())
+            .map(|route| host_name(route, context))
+            .collect();
+        let default_port = only_port(app, context);
+        for route in routes {
+            let host = host_name(&route, context);
+            if let Some(restriction) = route.restriction {
+                let message = format!(
+                    "The route for {host} is left out. It has {restriction}, which the module `proxy` lacks. Add it to `sites` if the app may be open to everyone."
+                );
+                context.report.warn(&route.location, message);
+            } else if !restricted.contains(&host) && self.hosts.insert(host) {
+                let result = self.add(
+                    app,
+                    &route,
+                    route.port.as_ref().or(default_port.as_ref()),
+                    context,
+                );
+                context.report.ok(result);
+            }
+        }
+    }
+
+    fn add(
+        &mut self,
+        app: &App<'_>,
+        route: &Route,
+        port: Option<&Text>,
+        context: &mut Context<'_>,
+    ) -> super::Result<()> {
+        let location = &route.location;
+        let port = match port {
+            Some(port) => context.public(port, location)?,
+            None => {
+                let description = format!(
+                    "It is the port of the web server in {}. The proxy read it from the image.",
+                    app.name
+                );
+                context.variables.ask(
+                    &format!("{}_port", app.label),
+                    Kind::Required(description),
+                    location,
+                )
+            }
+        };
+        let address = Expr::Code(format!("{}.workloads[\"0\"].addresses[0]", app.address()));
+        self.sites.push(
+            context.public(&route.host, location)?,
+            Expr::List(vec![Expr::Template(vec![address, ":".into(), port])]),
+        );
+        self.first.get_or_insert_with(|| location.clone());
+        Ok(())
+    }
+
+    pub(super) fn into_blocks(self, stack: &str, context: &mut Context<'_>) -> Vec<Block> {
+        let Some(location) = self.first else {
+            return Vec::new();
+        };
+        let task = format!(
+            "Give the module `proxy` the inputs `sites = local.proxy_sites` and `member = {stack}.member`."
+        );
+        context.report.todo(&location, &task);
+        let mut locals = Block::new(
+            "locals",
+            &[],
+            Object::default().with("proxy_sites", self.sites),
+        );
+        locals.comments.push(format!("The routes from the labels. {task} These addresses work only on that member, so the ports stay closed to the LAN."));
+        vec![locals]
+    }
+}
+
+fn host_name(route: &Route, context: &Context<'_>) -> String {
+    context
+        .variables
+        .describe_unknown(&route.host)
+        .to_lowercase()
+}
+
+/// Returns the container's port, if `expose` and `ports` name only one.
+fn only_port(app: &App<'_>, context: &mut Context<'_>) -> Option<Text> {
+    let exposed = app
+        .node
+        .get("expose")
+        .map(entries)
+        .unwrap_or_default()
+        .into_iter()
+        .map(|(_, node)| node);
+    let published = app
+        .node
+        .get("ports")
+        .and_then(|list| list.items().ok())
+        .unwrap_or_default();
+    let mut ports = exposed
+        .chain(published)
+        .filter_map(|node| Some(ports::parse(node, context).ok()?.target));
+    let first = ports.next()?;
+    ports
+        .all(|other| other.as_str() == first.as_str())
+        .then_some(first)
+}

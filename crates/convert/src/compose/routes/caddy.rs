@@ -1,0 +1,72 @@
+//! Reads the routes of caddy-docker-proxy from labels.
+
+use std::collections::HashMap;
+
+use super::Route;
+use crate::compose::dotenv::Pair;
+use crate::compose::text::Text;
+
+pub(super) fn routes(labels: &[Pair]) -> Vec<Route> {
+    let is_site = |name: &str| {
+        name == "caddy"
+            || name
+                .strip_prefix("caddy_")
+                .is_some_and(|number| number.parse::<u32>().is_ok())
+    };
+    let mut directives: HashMap<&str, Vec<(&str, &Pair)>> = HashMap::new();
+    for label in labels {
+        if let Some((site, directive)) = label.key.split_once('.').filter(|(site, _)| is_site(site))
+        {
+            directives.entry(site).or_default().push((directive, label));
+        }
+    }
+    let mut routes = Vec::new();
+    for Pair {
+        key,
+        value,
+        location,
+    } in labels.iter().filter(|label| is_site(&label.key))
+    {
+        let directives = directives.get(key.as_str()).map_or(&[][..], Vec::as_slice);
+        let proxy = directives
+            .iter()
+            .find(|(name, _)| *name == "reverse_proxy")
+            .and_then(|(_, label)| label.value.as_ref());
+        let port = proxy.and_then(upstream_port);
+        let has_others = directives
+            .iter()
+            .any(|(name, _)| !matches!(*name, "reverse_proxy" | "encode" | "log" | "tls"));
+        let restriction = (has_others || port.is_none())
+            .then_some("other directives than `reverse_proxy {{upstreams PORT}}`");
+        for address in value
+            .iter()
+            .flat_map(|value| value.split(|letter| letter == ',' || letter.is_whitespace()))
+        {
+            let host = address.tail(address.as_str().find("://").map_or(0, |at| at + 3));
+            let restriction = restriction.or(host
+                .as_str()
+                .contains(['*', ':', '/', '('])
+                .then_some("a wildcard, a port or a path"));
+            routes.push(Route {
+                host,
+                port: port.clone(),
+                restriction,
+                location: location.clone(),
+            });
+        }
+    }
+    routes
+}
+
+/// Reads `{{upstreams}}`, `{{upstreams 8080}}` and `{{upstreams http 8080}}`.
+fn upstream_port(value: &Text) -> Option<Text> {
+    let mut words = value.split(|letter| letter.is_whitespace() || "{}".contains(letter));
+    words.retain(|word| word.as_str() != "http");
+    match &words[..] {
+        [function] if function.as_str() == "upstreams" => Some("80".into()),
+        [function, port] if function.as_str() == "upstreams" && port.as_str() != "https" => {
+            Some(port.clone())
+        }
+        _ => None,
+    }
+}

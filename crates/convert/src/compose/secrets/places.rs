@@ -1,0 +1,126 @@
+//! Finds secrets by what surrounds them: `://user:SECRET@`, `password=SECRET`, `--token SECRET`.
+
+use std::ops::Range;
+
+use super::{is_secret, is_secret_name};
+
+/// The programs whose short options take a password.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::compose) enum Program {
+    Mysql,
+    RedisCli,
+    Other,
+}
+
+impl Program {
+    pub(in crate::compose) fn of(command: &str) -> Self {
+        if command.contains("mysql") || command.contains("mariadb") {
+            Self::Mysql
+        } else if command.contains("redis-cli") || command.contains("valkey-cli") {
+            Self::RedisCli
+        } else {
+            Self::Other
+        }
+    }
+}
+
+/// Whether the argument after `option` is a secret.
+pub(super) fn takes_secret(option: &str, program: Program) -> bool {
+    let is_option =
+        option.starts_with('-') && !option.contains(['=', ' ']) && !option.starts_with("--no-");
+    is_option && is_secret_name(option) && !(program == Program::Mysql && !option.starts_with("--"))
+        || program == Program::RedisCli && option == "-a"
+}
+
+/// Returns the places of secrets in ascending order. They may overlap.
+pub(super) fn find(text: &str, program: Program) -> Vec<Range<usize>> {
+    let mut found = Vec::new();
+    let (mut start, mut previous) = (0, "");
+    for word in text.split_inclusive(char::is_whitespace) {
+        let trimmed = word.trim_end();
+        if !trimmed.is_empty() {
+            let follows_option = takes_secret(previous, program) && !trimmed.starts_with('-')
+                || previous.ends_with("Bearer");
+            let has_option = program == Program::Mysql && trimmed.starts_with("-p");
+            let login = trimmed.find(':').filter(|_| {
+                matches!(previous, "-u" | "--user") && text[..start.min(64)].contains("curl")
+            });
+            let offset = if follows_option {
+                Some(0)
+            } else if has_option {
+                Some(2)
+            } else {
+                login.map(|colon| colon + 1)
+            };
+            found.extend(offset.map(|offset| value_at(text, start + offset)));
+            found.extend(in_url(trimmed).map(|range| start + range.start..start + range.end));
+            previous = trimmed;
+        }
+        start += word.len();
+    }
+    found.extend(assignments(text));
+    // `$NAME` is left for the shell of the container.
+    found.retain(|range| !range.is_empty() && !text[range.clone()].starts_with('$'));
+    found.sort_by_key(|range| range.start);
+    found
+}
+
+/// Whether a config file sets a secret, as in `password: x`, `token = "x"` or a URL with a login.
+pub(super) fn is_in_config(text: &str) -> bool {
+    let sets_secret = |line: &str| {
+        line.split_once([':', '=']).is_some_and(|(name, value)| {
+            let value = value
+                .trim_matches(|letter: char| letter.is_whitespace() || "\"',{[".contains(letter));
+            !value.is_empty() && !value.starts_with('$') && is_secret(name, value)
+        })
+    };
+    text.lines()
+        .any(|line| sets_secret(line) || !find(line, Program::Other).is_empty())
+}
+
+/// Finds the password in `scheme://user:password@host`, and in Go's `user:password@tcp(host)`.
+fn in_url(word: &str) -> Option<Range<usize>> {
+    let start = word
+        .find("://")
+        .map(|at| at + 3)
+        .or(word.contains("@tcp(").then_some(0))?;
+    let login = &word[start..start + word[start..].rfind('@')?];
+    let (user, password) = login.split_once(':')?;
+    // In `host:8080/path?mail=a@b`, the colon comes before a port.
+    let is_port = password
+        .split_once(['/', '?'])
+        .is_some_and(|(port, _)| port.parse::<u16>().is_ok());
+    (!user.contains('/') && !is_port).then(|| start + user.len() + 1..start + login.len())
+}
+
+/// Finds the values in `name=value` whose name marks a secret.
+fn assignments(text: &str) -> Vec<Range<usize>> {
+    let (mut found, mut end) = (Vec::new(), 0);
+    for (at, _) in text.match_indices('=') {
+        let name = text[..at]
+            .rsplit(|letter: char| !letter.is_ascii_alphanumeric() && !"_.-".contains(letter))
+            .next()
+            .unwrap_or_default();
+        if at >= end && is_secret_name(name) {
+            let value = value_at(text, at + 1);
+            end = value.end;
+            found.extend(is_secret(name, &text[value.clone()]).then_some(value));
+        }
+    }
+    found
+}
+
+/// Returns the value that begins at `start`: up to the closing quote, or else up to the next separator.
+fn value_at(text: &str, start: usize) -> Range<usize> {
+    let rest = &text[start..];
+    if let Some(quote @ ('"' | '\'')) = rest.chars().next() {
+        return start + 1
+            ..rest[1..]
+                .find(quote)
+                .map_or(text.len(), |length| start + 1 + length);
+    }
+    start
+        ..rest
+            .find(|letter: char| letter.is_whitespace() || "&;\"'".contains(letter))
+            .map_or(text.len(), |length| start + length)
+}

@@ -1,0 +1,101 @@
+//! Chooses the services to convert, by their profiles and `--skip`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::Result;
+use super::context::Context;
+use crate::yaml::Node;
+
+/// The limit for the services of one project.
+const MAX_SERVICES: usize = 200;
+
+/// Why a service is not converted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Absence {
+    Skipped,
+    InactiveProfile,
+}
+
+pub(super) struct Selection<'a> {
+    pub(super) services: Vec<(&'a str, &'a Node)>,
+    pub(super) absent: BTreeMap<&'a str, Absence>,
+}
+
+pub(super) fn select<'a>(services: &'a Node, context: &mut Context<'_>) -> Result<Selection<'a>> {
+    let all = services.entries()?;
+    if all.len() > MAX_SERVICES {
+        return Err(services.error(format!(
+            "The project has {} services, and the limit is {MAX_SERVICES}. Split it.",
+            all.len()
+        )));
+    }
+    let options = context.options;
+    let mut active = BTreeSet::from_iter(options.profiles.iter().cloned());
+    if active.is_empty() {
+        active.extend(
+            context
+                .setting("COMPOSE_PROFILES")
+                .into_iter()
+                .flat_map(|list| list.split(','))
+                .map(|name| name.trim().to_owned()),
+        );
+    }
+    for name in options
+        .skip
+        .iter()
+        .filter(|name| !all.iter().any(|(service, _)| **service == ***name))
+    {
+        let names = Vec::from_iter(all.iter().map(|(service, _)| &**service)).join(", ");
+        context.report.error(
+            &services.location,
+            format!("`--skip {name}` names no service. The services are: {names}."),
+        );
+    }
+    let mut selection = Selection {
+        services: Vec::new(),
+        absent: BTreeMap::new(),
+    };
+    let mut declared = BTreeSet::new();
+    for (name, node) in all
+        .iter()
+        .filter(|(_, node)| node.tag.as_deref() != Some("reset"))
+    {
+        let mut profiles = Vec::new();
+        if let Some(list) = node.get("profiles") {
+            context.each(list, |item, context| {
+                context.value(item).map(|profile| profiles.push(profile))
+            });
+        }
+        let is_active = |profile: &String| active.contains(profile) || active.contains("*");
+        if options.skip.iter().any(|skipped| **skipped == **name) {
+            context.report.ignore(
+                &node.location,
+                format!("`--skip` leaves out the service {name}."),
+            );
+            selection.absent.insert(name, Absence::Skipped);
+        } else if let Some(first) = profiles.first().filter(|_| !profiles.iter().any(is_active)) {
+            context.report.ignore(&node.location, format!("The service {name} is in no active profile. Add `--profile {first}` to convert it."));
+            selection.absent.insert(name, Absence::InactiveProfile);
+        } else {
+            selection.services.push((name, node));
+        }
+        declared.extend(profiles);
+    }
+    for profile in options
+        .profiles
+        .iter()
+        .filter(|profile| *profile != "*" && !declared.contains(*profile))
+    {
+        context.report.warn(
+            &services.location,
+            format!("No service has the profile {profile}. Check its spelling."),
+        );
+    }
+    if selection.services.is_empty() {
+        context.report.error(
+            &services.location,
+            "No service is left to convert. Check `--profile` and `--skip`.",
+        );
+    }
+    Ok(selection)
+}

@@ -1,0 +1,262 @@
+//! Converts the settings that map to one attribute, and reports those that have no equivalent.
+
+use std::time::Duration;
+
+use domain::value::duration;
+
+use super::Result;
+use super::app::App;
+use super::context::Context;
+use super::text::Text;
+use super::variables::Kind;
+use crate::hcl::Object;
+use crate::yaml::Node;
+
+pub(super) const FLATTEN: &str =
+    "Write one file with `docker compose config --no-interpolate --no-path-resolution`";
+
+pub(super) const ONE_SHOT: &str = "Run it by hand with `homelabctl exec`";
+
+/// The settings that need no equivalent, and why.
+const HARMLESS: [(&str, &str); 11] = [
+    ("annotations", "Annotations have no effect on a workload."),
+    ("attach", NO_TERMINAL),
+    ("develop", "`develop` is only for `docker compose watch`."),
+    (
+        "expose",
+        "`expose` opens nothing to the LAN. The apps of a stack reach all ports of each other.",
+    ),
+    ("init", "Incus always runs an init process."),
+    (
+        "logging",
+        "Incus keeps the output. Read it with `homelabctl logs`.",
+    ),
+    (
+        "platform",
+        "Incus pulls the image for the member's architecture.",
+    ),
+    (
+        "pull_policy",
+        "The provider pins the image. Set `image.track` to follow its tag.",
+    ),
+    ("label_file", "Labels have no effect on a workload."),
+    ("stdin_open", NO_TERMINAL),
+    ("tty", NO_TERMINAL),
+];
+
+const NO_TERMINAL: &str = "A workload needs no terminal. Use `homelabctl exec` for a shell.";
+
+/// The settings that are left out although they have an effect, and what the user should know.
+const DROPPED: [(&str, &str); 14] = [
+    ("cgroup", OWN_NAMESPACES),
+    ("cgroup_parent", OWN_NAMESPACES),
+    ("ipc", OWN_NAMESPACES),
+    ("pid", OWN_NAMESPACES),
+    ("userns_mode", OWN_NAMESPACES),
+    ("uts", OWN_NAMESPACES),
+    ("dns_opt", "Incus writes /etc/resolv.conf."),
+    ("domainname", "Incus sets no domain name."),
+    (
+        "external_links",
+        "An app reaches those outside its stack through their `service`.",
+    ),
+    (
+        "extra_hosts",
+        "Incus writes /etc/hosts. Use addresses, or add the names to your DNS server.",
+    ),
+    (
+        "group_add",
+        "The process has no supplementary groups. Set its group in `workload.user`.",
+    ),
+    (
+        "post_start",
+        "No hooks run. Put the command into the entrypoint.",
+    ),
+    (
+        "pre_stop",
+        "No hooks run. Put the command into the entrypoint.",
+    ),
+    (
+        "mac_address",
+        "Incus chooses the MAC address. Set `hwaddr` in a device of type `nic` to keep yours.",
+    ),
+];
+
+const OWN_NAMESPACES: &str = "The workload has namespaces and a cgroup of its own, so it sees neither the host nor other apps there.";
+
+/// The settings that can't work, with the reason and the alternative.
+const REFUSED: [(&str, &str, &str); 5] = [
+    (
+        "extends",
+        "uses `extends`, which the converter doesn't follow",
+        FLATTEN,
+    ),
+    (
+        "volumes_from",
+        "uses `volumes_from`",
+        "List the volumes in both services",
+    ),
+    (
+        "use_api_socket",
+        "uses the Docker socket, and Incus has no Docker engine",
+        "Remove the setting",
+    ),
+    (
+        "provider",
+        "is made by a plugin of Docker",
+        "Replace it with an image",
+    ),
+    (
+        "models",
+        "uses the model runner of Docker",
+        "Run a model server as a service",
+    ),
+];
+
+pub(super) fn convert(app: &mut App<'_>, context: &mut Context<'_>) {
+    image(app, context);
+    app.convert("restart", context, restart);
+    app.convert("scale", context, replicas);
+    app.convert("user", context, user);
+    app.convert("working_dir", context, |app, node, context| {
+        let folder = clean_path(&context.text(node)?);
+        app.workload()
+            .set("working_dir", context.public(&folder, &node.location)?)
+            .origin(&node.location);
+        Ok(())
+    });
+    app.convert("stop_signal", context, |app, node, context| {
+        app.workload()
+            .set("stop_signal", context.expr(node)?)
+            .origin(&node.location);
+        Ok(())
+    });
+    app.convert("stop_grace_period", context, |app, node, context| {
+        let period = context.duration(node)?.max(Duration::from_secs(1));
+        app.workload()
+            .set("stop_grace_period", duration::format(period))
+            .origin(&node.location);
+        Ok(())
+    });
+    // The selection has read the profiles.
+    app.fields.take("profiles");
+    for (key, why) in HARMLESS {
+        app.fields
+            .take(key)
+            .inspect(|node| context.report.ignore(&node.location, why));
+    }
+    for (key, why) in DROPPED {
+        app.fields.take(key).inspect(|node| {
+            context
+                .report
+                .warn(&node.location, format!("`{key}` is left out. {why}"))
+        });
+    }
+    for (key, reason, alternative) in REFUSED {
+        app.convert::<()>(key, context, |app, node, _| {
+            Err(app.refuse(&node.location, reason, alternative))
+        });
+    }
+}
+
+fn image(app: &mut App<'_>, context: &mut Context<'_>) {
+    let build = app.fields.take("build");
+    let result = match (app.fields.take("image"), build) {
+        (Some(node), _) => context.expr(node).map(|reference| {
+            app.body.set("image", Object::default().with("reference", reference)).origin(&node.location);
+            build.inspect(|build| context.report.todo(&build.location, "Incus builds nothing. Build the image and push it, unless its registry has it."));
+        }),
+        (None, Some(build)) => Err(app.refuse(&build.location, "has `build` and no `image`, and Incus builds nothing", "Push the image to a registry and name it in `image`")),
+        // That key has its own error.
+        (None, None) if app.node.get("extends").is_some() => Ok(()),
+        (None, None) => Err(app.refuse(&app.node.location, "has no `image`", "Add one")),
+    };
+    context.report.ok(result);
+}
+
+/// Also reads `deploy.restart_policy.condition`.
+pub(super) fn restart(app: &mut App<'_>, node: &Node, context: &mut Context<'_>) -> Result<()> {
+    if matches!(context.text(node)?.as_str(), "no" | "none" | "false") {
+        let reason = "runs once (`restart: \"no\"`), but the agent would start it again and again";
+        return Err(app.refuse(
+            &node.location,
+            reason,
+            &format!("If it is a server, write `restart: always`. {ONE_SHOT}"),
+        ));
+    }
+    context.report.ignore(
+        &node.location,
+        "The agent restarts every app that exits, whatever `restart` says.",
+    );
+    Ok(())
+}
+
+/// Also reads `deploy.replicas`.
+pub(super) fn replicas(app: &mut App<'_>, node: &Node, context: &mut Context<'_>) -> Result<()> {
+    if context.value(node)? != "1" {
+        let alternative = "Convert it with one replica and change `type` and `replicas` afterwards";
+        return Err(app.refuse(
+            &node.location,
+            "doesn't have exactly one replica, as each app of a stack must",
+            alternative,
+        ));
+    }
+    context
+        .report
+        .ignore(&node.location, "Each app has one replica.");
+    Ok(())
+}
+
+fn user(app: &mut App<'_>, node: &Node, context: &mut Context<'_>) -> Result<()> {
+    let text = context.text(node)?;
+    let id = |part: Text| match part.as_str() {
+        "root" => Some("0".into()),
+        "nobody" | "nogroup" => Some("65534".into()),
+        name => (part.known().is_none() || name.parse::<u32>().is_ok()).then_some(part),
+    };
+    let ids: Option<Vec<Text>> = text
+        .split(|letter| letter == ':')
+        .into_iter()
+        .map(id)
+        .collect();
+    let user = match ids {
+        Some(ids) if ids.is_empty() => return Ok(()),
+        Some(ids) if text.as_str() == "root" => {
+            context.public(&Text::join([&ids[0], &ids[0]], ":"), &node.location)?
+        }
+        Some(ids) => context.public(&Text::join(&ids, ":"), &node.location)?,
+        None => {
+            let description = format!(
+                "Incus needs the user {} as numbers, such as \"33:33\". Run `id` in the old container.",
+                context.variables.describe_unknown(&text)
+            );
+            context.variables.ask(
+                &format!("{}_user", app.label),
+                Kind::Required(description),
+                &node.location,
+            )
+        }
+    };
+    app.workload().set("user", user).origin(&node.location);
+    Ok(())
+}
+
+/// Removes `.`, doubled slashes and a slash at the end, which Docker accepts and the provider doesn't.
+pub(super) fn clean_path(path: &Text) -> Text {
+    let is_clean = !path
+        .as_str()
+        .split('/')
+        .skip(1)
+        .any(|name| matches!(name, "" | "."));
+    if is_clean {
+        return path.clone();
+    }
+    let mut names = path.split(|letter| letter == '/');
+    names.retain(|name| name.as_str() != ".");
+    let root = Text::from(if path.as_str().starts_with('/') {
+        "/"
+    } else {
+        ""
+    });
+    Text::join([&root, &Text::join(&names, "/")], "")
+}

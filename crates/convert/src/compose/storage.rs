@@ -1,0 +1,261 @@
+//! Converts `volumes`, `secrets` and `configs` to volumes, mounts and files.
+
+mod classify;
+mod parse;
+
+use std::collections::HashMap;
+
+use super::Result;
+use super::app::{App, host_label};
+use super::context::{Context, last_wins};
+use super::files::{self, Declarations};
+use super::secrets::KnownSecrets;
+use super::variables::Kind;
+use super::{devices, settings::clean_path};
+use crate::hcl::{Expr, Names, Object};
+use crate::yaml::Fields;
+use classify::{Use, classify};
+use parse::Mount;
+
+/// The volumes of a project.
+#[derive(Default)]
+struct Volumes<'a> {
+    project: &'a str,
+    /// How many mounts each source has.
+    users: HashMap<String, usize>,
+    /// The attribute `volumes` of the stack, and the name that each source has there.
+    shared: Object,
+    shared_names: HashMap<String, String>,
+    names: Names,
+}
+
+/// Returns the volumes of the stack. `top` has the top-level keys.
+pub(super) fn convert(
+    apps: &mut [App<'_>],
+    project: &str,
+    top: &mut Fields<'_>,
+    known: &KnownSecrets,
+    context: &mut Context<'_>,
+) -> Object {
+    let declared = parse::declarations(top.take("volumes"), context);
+    let mut volumes = Volumes {
+        project,
+        ..Volumes::default()
+    };
+    let mut all = Vec::new();
+    for app in apps.iter_mut() {
+        let mut mounts = Vec::new();
+        if let Some(list) = app.fields.take("volumes") {
+            context.each(list, |node, context| {
+                parse::mount(app, node, &declared, context).map(|mount| mounts.extend(mount))
+            });
+        }
+        let mounts = last_wins(mounts, |mount| mount.target.clone());
+        all.push(Vec::from_iter(
+            mounts
+                .into_iter()
+                .map(|mount| (classify(&mount, context), mount)),
+        ));
+    }
+    for (usage, _) in all.iter().flatten() {
+        if let Use::Volume { key, .. } = usage {
+            *volumes.users.entry(key.clone()).or_default() += 1;
+        }
+    }
+    let declarations = Declarations::read(top, context);
+    for (app, mounts) in apps.iter_mut().zip(all) {
+        for (usage, mount) in mounts {
+            let result = add(app, usage, &mount, &mut volumes, known, context);
+            context.report.ok(result);
+        }
+        declarations.convert(app, known, context);
+    }
+    volumes.shared
+}
+
+fn add(
+    app: &mut App<'_>,
+    usage: Use,
+    mount: &Mount,
+    volumes: &mut Volumes<'_>,
+    known: &KnownSecrets,
+    context: &mut Context<'_>,
+) -> Result<()> {
+    let Mount {
+        target,
+        is_read_only,
+        location,
+        ..
+    } = mount;
+    match usage {
+        Use::DockerSocket => {
+            return Err(app.refuse(
+                location,
+                "mounts the Docker socket, and Incus has no Docker engine",
+                "Remove the line if the app works without Docker",
+            ));
+        }
+        Use::DataFile => {
+            return Err(app.refuse(
+                location,
+                "mounts a single file with data, but a volume is a folder",
+                "Mount the folder of the file",
+            ));
+        }
+        Use::TimeZone => time_zone(app, mount, context),
+        Use::Device(source) => devices::add(
+            app,
+            &source,
+            &target.as_str().into(),
+            *is_read_only,
+            location,
+            context,
+        )?,
+        Use::File(source) => {
+            let guess = "It is a config file. The next upgrade discards what the app writes to it.";
+            let file = files::from_path(
+                app,
+                &source,
+                target,
+                |text| known.are_in(text),
+                location,
+                context,
+            )?;
+            files::add(
+                app,
+                target,
+                file,
+                (!is_read_only).then_some(guess),
+                location,
+                context,
+            );
+        }
+        Use::ConfigFolder(found) => {
+            let mut guess =
+                Some("The folder has config files. If the app writes to it, use a volume instead.");
+            for (source, path) in found {
+                let path = format!("{target}/{path}");
+                let file = files::from_path(
+                    app,
+                    &source,
+                    &path,
+                    |text| known.are_in(text),
+                    location,
+                    context,
+                )?;
+                files::add(app, &path, file, guess.take(), location, context);
+            }
+        }
+        Use::HostFile(source) => {
+            let device = Object::default()
+                .with("type", "disk")
+                .with("source", context.public(&source, location)?)
+                .with("path", target.as_str());
+            let note = "The file comes from the member, which must have it.";
+            app.device(
+                last_name(target),
+                device.with("readonly", is_read_only.to_string()),
+            )
+            .comment(note);
+            app.bind_to_member(location);
+            context.report.guess(location, note);
+        }
+        Use::HostFolder { source, is_system } => {
+            let mut folder = Object::default()
+                .with("source", context.public(&clean_path(&source), location)?)
+                .with("path", target.as_str());
+            if *is_read_only {
+                folder.set("read_only", true);
+            } else if is_system {
+                folder.set("shift", false);
+            }
+            let guess = "The folder stays a folder of the member, which must have it. On IncusOS, use a volume instead.";
+            let name = app
+                .device_names
+                .claim(&host_label(last_name(target), "host"), '-');
+            app.body
+                .child("mounts")
+                .set(&name, folder)
+                .comment(guess)
+                .origin(location);
+            app.bind_to_member(location);
+            context.report.guess(location, guess);
+        }
+        Use::Volume { key, name } => volumes.add(app, &key, &name, mount, context),
+    }
+    Ok(())
+}
+
+impl Volumes<'_> {
+    /// Adds a volume of the app. It belongs to the stack if it has several mounts, or a read-only one.
+    fn add(
+        &mut self,
+        app: &mut App<'_>,
+        key: &str,
+        wanted: &str,
+        mount: &Mount,
+        context: &mut Context<'_>,
+    ) {
+        let wanted = host_label(wanted, "data");
+        let name = app.device_names.claim(&wanted, '-');
+        let mut volume = Object::default().with("path", mount.target.as_str());
+        let mut in_incus = format!("{}-{name}", app.name);
+        if mount.is_read_only || self.users.get(key) > Some(&1) {
+            let shared = self
+                .shared_names
+                .entry(key.to_owned())
+                .or_insert_with(|| self.names.claim(&wanted, '-'));
+            self.shared.set(shared, Object::default());
+            in_incus = format!("stack.{}.{shared}", self.project);
+            volume.set("from_stack", shared.as_str());
+            context.report.todo(&mount.location, "If apps with different users write to this shared volume, set its `owner` and `mode` in the stack.");
+        }
+        if mount.is_read_only {
+            volume.set("read_only", true);
+        }
+        let attribute = app
+            .body
+            .child("volumes")
+            .set(&name, volume)
+            .origin(&mount.location);
+        if let Some(folder) = key.strip_prefix(classify::FOLDER) {
+            let guess = "A guess: the folder has the app's own data, so it becomes a volume. If people or other programs fill it, use `mounts`.";
+            attribute.comment(guess);
+            context.report.guess(&mount.location, guess);
+            let mut parents = folder
+                .match_indices('/')
+                .map(|(end, _)| &key[..classify::FOLDER.len() + end]);
+            if parents.any(|parent| self.users.contains_key(parent)) {
+                context.report.warn(&mount.location, "The folder is inside another one of this project, but the two volumes share no files.");
+            }
+        }
+        context.report.todo(
+            &mount.location,
+            format!("Copy the existing data into the volume {in_incus}, which starts empty."),
+        );
+    }
+}
+
+/// The provider can't mount the member's time zone into each image, and most programs read `TZ`.
+fn time_zone(app: &mut App<'_>, mount: &Mount, context: &mut Context<'_>) {
+    context.report.ignore(
+        &mount.location,
+        "The variable TZ sets the time zone instead of the files of the host.",
+    );
+    let environment = app.workload().child("environment");
+    if environment.get("TZ").is_none() {
+        let default = context.setting("TZ").unwrap_or("Etc/UTC");
+        let kind = Kind::Optional(
+            "It replaces the time zone of the Docker host. Write it like Europe/Vienna.".to_owned(),
+            Expr::from(default),
+        );
+        environment.set(
+            "TZ",
+            context.variables.ask("time_zone", kind, &mount.location),
+        );
+    }
+}
+
+fn last_name(path: &str) -> &str {
+    path.rsplit('/').next().unwrap_or(path)
+}

@@ -1,0 +1,255 @@
+//! Guesses what a mount is for. A Compose file doesn't say whether `./x` is a file, a config folder, data or media.
+
+use std::fs;
+use std::path::Path;
+
+use domain::app::spec::file::{MAX_FILE_BYTES, MAX_FILES};
+
+use super::last_name;
+use super::parse::{Mount, Source};
+use crate::compose::context::Context;
+use crate::compose::files::local_path;
+use crate::compose::settings::clean_path;
+use crate::compose::text::Text;
+
+/// The prefix of the key of a volume that replaces a folder.
+pub(super) const FOLDER: &str = "folder ";
+
+const CONFIG_EXTENSIONS: [&str; 24] = [
+    "cfg",
+    "cnf",
+    "conf",
+    "crt",
+    "css",
+    "env",
+    "hcl",
+    "html",
+    "ini",
+    "js",
+    "json",
+    "key",
+    "pem",
+    "php",
+    "properties",
+    "py",
+    "sh",
+    "sql",
+    "template",
+    "toml",
+    "txt",
+    "xml",
+    "yaml",
+    "yml",
+];
+
+const DATA_EXTENSIONS: [&str; 4] = ["db", "sqlite", "sqlite3", "log"];
+
+/// The folders below `/etc` in which well-known images keep their data.
+const DATA_IN_ETC: [&str; 5] = [
+    "/etc/dnsmasq.d",
+    "/etc/letsencrypt",
+    "/etc/pihole",
+    "/etc/wireguard",
+    "/etc/openvpn",
+];
+
+const SYSTEM_FOLDERS: [&str; 9] = [
+    "/proc",
+    "/sys",
+    "/run",
+    "/var/run",
+    "/var/log",
+    "/lib",
+    "/usr",
+    "/etc/ssl",
+    "/tmp/.X11-unix",
+];
+
+const SYSTEM_FILES: [&str; 6] = [
+    "/etc/machine-id",
+    "/etc/passwd",
+    "/etc/group",
+    "/etc/os-release",
+    "/etc/hostname",
+    "/etc/hosts",
+];
+
+/// The names of folders that people or other programs fill.
+const MEDIA: [&str; 18] = [
+    "media",
+    "movies",
+    "tv",
+    "shows",
+    "series",
+    "music",
+    "audiobooks",
+    "podcasts",
+    "books",
+    "photos",
+    "pictures",
+    "videos",
+    "downloads",
+    "torrents",
+    "documents",
+    "share",
+    "shares",
+    "nas",
+];
+
+pub(super) enum Use {
+    DockerSocket,
+    /// A single file to which the app writes its data.
+    DataFile,
+    TimeZone,
+    Device(Text),
+    File(Text),
+    /// The path of each file, on the host and inside the folder.
+    ConfigFolder(Vec<(Text, String)>),
+    HostFile(Text),
+    HostFolder {
+        source: Text,
+        is_system: bool,
+    },
+    /// Mounts with the same key share the volume.
+    Volume {
+        key: String,
+        name: String,
+    },
+}
+
+pub(super) fn classify(mount: &Mount, context: &Context<'_>) -> Use {
+    match &mount.source {
+        Source::Anonymous(service) => Use::Volume {
+            key: format!("anonymous {service} {}", mount.target),
+            name: last_name(&mount.target).to_owned(),
+        },
+        Source::Named(name) => Use::Volume {
+            key: format!("named {name}"),
+            name: name.clone(),
+        },
+        Source::Path(path) => of_host(path, mount).unwrap_or_else(|| of_user(path, mount, context)),
+    }
+}
+
+/// Recognises the parts of the host's operating system.
+fn of_host(source: &Text, mount: &Mount) -> Option<Use> {
+    let cleaned = clean_path(source);
+    let path = cleaned.as_str();
+    let is_docker = |path: &str| matches!(last_name(path), "docker.sock" | "podman.sock");
+    let is_system = path == "/"
+        || SYSTEM_FOLDERS
+            .iter()
+            .any(|folder| Path::new(path).starts_with(folder));
+    Some(if is_docker(path) || is_docker(&mount.target) {
+        Use::DockerSocket
+    } else if matches!(mount.target.as_str(), "/etc/localtime" | "/etc/timezone") {
+        Use::TimeZone
+    } else if Path::new(path).starts_with("/dev") && path != "/dev/shm" {
+        Use::Device(cleaned)
+    } else if SYSTEM_FILES.contains(&path)
+        || path.starts_with('/') && path.ends_with(".sock")
+        || is_system && looks_like_file(path)
+    {
+        Use::HostFile(cleaned)
+    } else if is_system || path == "/dev/shm" {
+        Use::HostFolder {
+            source: cleaned,
+            is_system: true,
+        }
+    } else {
+        return None;
+    })
+}
+
+fn of_user(source: &Text, mount: &Mount, context: &Context<'_>) -> Use {
+    let (path, target) = (clean_path(source), mount.target.as_str());
+    let local = local_path(source, context).filter(|local| local.exists());
+    let is_file = local.as_ref().map_or_else(
+        || looks_like_file(path.as_str()) || looks_like_file(target),
+        |local| !local.is_dir(),
+    );
+    if is_file {
+        let is_data = has_extension(target, &DATA_EXTENSIONS) || last_name(target) == "acme.json";
+        return if is_data && !mount.is_read_only {
+            Use::DataFile
+        } else {
+            Use::File(source.clone())
+        };
+    }
+    let is_relative = source.as_str().starts_with('.');
+    let is_for_config = (target.starts_with("/etc/") || target.starts_with("/docker-entrypoint"))
+        && !DATA_IN_ETC.contains(&target);
+    let files = local
+        .filter(|_| is_relative && (mount.is_read_only || is_for_config))
+        .and_then(|local| list(&local));
+    if let Some(files) = files.filter(|files| {
+        mount.is_read_only
+            || files
+                .iter()
+                .all(|file| looks_like_file(file) && !has_extension(file, &DATA_EXTENSIONS))
+    }) {
+        return Use::ConfigFolder(
+            files
+                .into_iter()
+                .map(|file| (Text::join([source, &file.as_str().into()], "/"), file))
+                .collect(),
+        );
+    }
+    let described = context.variables.describe_unknown(&path);
+    let lower = format!("{}/{}", described.to_lowercase(), last_name(target));
+    let is_media = lower
+        .split(|letter: char| !letter.is_alphanumeric())
+        .any(|word| MEDIA.contains(&word));
+    if !is_relative && !source.as_str().starts_with('~') && (is_media || mount.is_read_only) {
+        return Use::HostFolder {
+            source: path,
+            is_system: false,
+        };
+    }
+    let name = Some(last_name(path.as_str()))
+        .filter(|name| name.contains(char::is_alphanumeric))
+        .unwrap_or(last_name(target));
+    Use::Volume {
+        key: format!("{FOLDER}{}", described.trim_start_matches("./")),
+        name: name.to_owned(),
+    }
+}
+
+fn looks_like_file(path: &str) -> bool {
+    has_extension(path, &CONFIG_EXTENSIONS)
+        || has_extension(path, &DATA_EXTENSIONS)
+        || last_name(path) == "Caddyfile"
+}
+
+fn has_extension(path: &str, extensions: &[&str]) -> bool {
+    last_name(path)
+        .rsplit_once('.')
+        .is_some_and(|(_, extension)| extensions.contains(&extension))
+}
+
+/// Lists the files of a folder and its subfolders, unless it has none, or more than an app can have.
+fn list(root: &Path) -> Option<Vec<String>> {
+    let (mut files, mut folders) = (Vec::new(), vec![String::new()]);
+    let (mut entries, mut bytes) = (0, 0);
+    while let Some(folder) = folders.pop() {
+        for entry in fs::read_dir(root.join(&folder)).ok()? {
+            let entry = entry.ok()?;
+            let (path, metadata) = (
+                format!("{folder}{}", entry.file_name().to_str()?),
+                fs::metadata(entry.path()).ok()?,
+            );
+            entries += 1;
+            if metadata.is_dir() {
+                folders.push(format!("{path}/"));
+            } else if !path.ends_with(".gitkeep") && !path.ends_with(".gitignore") {
+                bytes += metadata.len();
+                files.push(metadata.is_file().then_some(path)?);
+            }
+            if entries > MAX_FILES || bytes > MAX_FILE_BYTES as u64 {
+                return None;
+            }
+        }
+    }
+    files.sort();
+    (!files.is_empty()).then_some(files)
+}

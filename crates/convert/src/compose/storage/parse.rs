@@ -1,0 +1,259 @@
+//! Reads the short and the long form of a mount, and the top-level `volumes`.
+
+use std::collections::HashMap;
+
+use crate::compose::Result;
+use crate::compose::app::App;
+use crate::compose::context::Context;
+use crate::compose::limits;
+use crate::compose::settings::clean_path;
+use crate::compose::text::{HIDDEN, Text};
+use crate::report::Location;
+use crate::yaml::{Fields, Node};
+
+pub(super) struct Mount {
+    pub(super) source: Source,
+    pub(super) target: String,
+    pub(super) is_read_only: bool,
+    pub(super) location: Location,
+}
+
+#[derive(Clone)]
+pub(super) enum Source {
+    /// A volume that only this mount has, with the name of its service.
+    Anonymous(String),
+    Named(String),
+    /// A file or a folder of the Docker host.
+    Path(Text),
+}
+
+/// The named volumes that aren't plain ones. `None` stands for one with a driver or a network file system.
+pub(super) type Declared = HashMap<String, Option<Source>>;
+
+pub(super) fn declarations(node: Option<&Node>, context: &mut Context<'_>) -> Declared {
+    let mut declared = Declared::new();
+    for (name, volume) in node
+        .and_then(|node| context.report.ok(node.entries()))
+        .unwrap_or_default()
+    {
+        let source = declaration(name, volume, context);
+        declared.extend(
+            context
+                .report
+                .ok(source)
+                .map(|source| (name.to_string(), source)),
+        );
+    }
+    declared
+}
+
+fn declaration(name: &str, volume: &Node, context: &mut Context<'_>) -> Result<Option<Source>> {
+    let mut fields = Fields::of(volume)?;
+    for node in ["name", "external", "labels"]
+        .into_iter()
+        .filter_map(|key| fields.take(key))
+    {
+        context.report.ignore(
+            &node.location,
+            "The provider creates each volume, and names it after its app or its stack.",
+        );
+    }
+    let [driver, options] = ["driver", "driver_opts"].map(|key| fields.take(key));
+    fields.finish(&mut context.report);
+    let is_local = driver
+        .map(|node| context.value(node))
+        .transpose()?
+        .is_none_or(|driver| driver == "local");
+    let Some(options) = options.filter(|_| is_local) else {
+        return Ok(is_local.then(|| Source::Named(name.to_owned())));
+    };
+    let is_bind = options
+        .get("o")
+        .and_then(|node| node.text().ok())
+        .is_some_and(|list| list.split(',').any(|option| option.ends_with("bind")));
+    options
+        .get("device")
+        .filter(|_| is_bind)
+        .map(|device| context.text(device).map(Source::Path))
+        .transpose()
+}
+
+/// Returns `None` for a tmpfs, which it adds to the app.
+pub(super) fn mount(
+    app: &mut App<'_>,
+    node: &Node,
+    declared: &Declared,
+    context: &mut Context<'_>,
+) -> Result<Option<Mount>> {
+    let parts = match Fields::of(node) {
+        Ok(fields) => long_form(app, node, fields, context)?,
+        Err(_) => Some(short_form(node, context)?),
+    };
+    let Some(Parts {
+        source,
+        is_path,
+        target,
+        is_read_only,
+    }) = parts
+    else {
+        return Ok(None);
+    };
+    let source = match source {
+        None => Source::Anonymous(app.label.clone()),
+        Some(path) if is_path => Source::Path(path),
+        Some(name) => match declared.get(name.as_str()) {
+            Some(Some(source)) => source.clone(),
+            Some(None) => {
+                let alternative = "Mount the share on the members and write its folder here";
+                return Err(app.refuse(
+                    &node.location,
+                    "uses a volume with a driver or a network file system",
+                    alternative,
+                ));
+            }
+            None => Source::Named(name.as_str().to_owned()),
+        },
+    };
+    let target = context
+        .known(&clean_path(&target), &node.location)?
+        .to_owned();
+    Ok(Some(Mount {
+        source,
+        target,
+        is_read_only,
+        location: node.location.clone(),
+    }))
+}
+
+struct Parts {
+    source: Option<Text>,
+    is_path: bool,
+    target: Text,
+    is_read_only: bool,
+}
+
+fn short_form(node: &Node, context: &mut Context<'_>) -> Result<Parts> {
+    let mut parts = context.text(node)?.split(|letter| letter == ':');
+    let has_options =
+        parts.len() == 3 || parts.len() == 2 && !parts[1].as_str().starts_with(['/', HIDDEN]);
+    let options = parts.pop_if(|_| has_options).unwrap_or_default();
+    let mut is_read_only = false;
+    for option in context.known(&options, &node.location)?.split(',') {
+        match option {
+            "ro" => is_read_only = true,
+            "" | "rw" => {}
+            "z" | "Z" | "cached" | "delegated" | "consistent" | "private" | "rprivate" => {
+                context.report.ignore(&node.location, UNNEEDED_OPTION)
+            }
+            "nocopy" | "shared" | "rshared" | "slave" | "rslave" => {
+                context.report.warn(&node.location, DROPPED_OPTION)
+            }
+            _ => return Err(node.error(MALFORMED)),
+        }
+    }
+    let (target, source) = (
+        parts
+            .pop()
+            .filter(|_| parts.len() <= 1)
+            .ok_or_else(|| node.error(MALFORMED))?,
+        parts.pop(),
+    );
+    let is_path = source.as_ref().is_some_and(|text| {
+        text.as_str().starts_with(['.', '~', HIDDEN]) || text.as_str().contains('/')
+    });
+    Ok(Parts {
+        source,
+        is_path,
+        target,
+        is_read_only,
+    })
+}
+
+fn long_form(
+    app: &mut App<'_>,
+    node: &Node,
+    mut fields: Fields<'_>,
+    context: &mut Context<'_>,
+) -> Result<Option<Parts>> {
+    let [
+        r#type,
+        source,
+        target,
+        read_only,
+        consistency,
+        bind,
+        volume,
+        tmpfs,
+    ] = [
+        "type",
+        "source",
+        "target",
+        "read_only",
+        "consistency",
+        "bind",
+        "volume",
+        "tmpfs",
+    ]
+    .map(|key| fields.take(key));
+    fields.finish(&mut context.report);
+    consistency.inspect(|node| context.report.ignore(&node.location, UNNEEDED_OPTION));
+    for (key, option) in [bind, volume, tmpfs]
+        .into_iter()
+        .flatten()
+        .map(Node::entries)
+        .collect::<Result<Vec<_>>>()?
+        .concat()
+    {
+        match &*key {
+            "size" => {}
+            "subpath" => {
+                return Err(app.refuse(
+                    &option.location,
+                    "mounts a part of a volume",
+                    "Give that part a volume of its own",
+                ));
+            }
+            "create_host_path" | "selinux" => {
+                context.report.ignore(&option.location, UNNEEDED_OPTION)
+            }
+            _ => context.report.warn(&option.location, DROPPED_OPTION),
+        }
+    }
+    let target = context.text(target.ok_or_else(|| node.error("The mount has no `target`."))?)?;
+    let is_path = match r#type
+        .map(|node| context.value(node))
+        .transpose()?
+        .as_deref()
+    {
+        Some("bind") => true,
+        Some("volume") => false,
+        Some("tmpfs") => {
+            let size = tmpfs
+                .and_then(|options| options.get("size"))
+                .map(|size| limits::size(size, context))
+                .transpose()?;
+            limits::add_tmpfs(
+                app,
+                context.known(&clean_path(&target), &node.location)?,
+                size,
+                node,
+            );
+            return Ok(None);
+        }
+        _ => return Err(node.error("The `type` of a mount must be bind, volume or tmpfs.")),
+    };
+    let source = source.map(|node| context.text(node)).transpose()?;
+    Ok(Some(Parts {
+        source,
+        is_path,
+        target,
+        is_read_only: context.is_on(read_only)?,
+    }))
+}
+
+const MALFORMED: &str = "Expected a mount such as `./data:/data` or `data:/data:ro`.";
+
+const UNNEEDED_OPTION: &str = "Incus doesn't need this option of a mount.";
+
+const DROPPED_OPTION: &str =
+    "The options of this mount are left out, except for `ro` and the size of a tmpfs.";

@@ -1,0 +1,250 @@
+//! The variables of the result: one for each `${…}`, for each secret, and for each value that only the user knows.
+
+use std::collections::HashMap;
+
+use super::secrets::is_secret;
+use super::text::{Piece, Text};
+use crate::hcl::{Block, Expr, Names, Object, identifier};
+use crate::report::{Location, Report};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct VariableId(usize);
+
+#[derive(Debug)]
+struct Variable {
+    /// The name in HCL.
+    name: String,
+    value: Option<String>,
+    /// Where the value is, or where it is needed.
+    origin: Location,
+    kind: Kind,
+    is_secret: bool,
+    is_used: bool,
+}
+
+#[derive(Debug)]
+pub(super) enum Kind {
+    /// A `${…}` or a secret of the input, with its name there.
+    Input(String),
+    /// A value that only the user knows, with its description.
+    Required(String),
+    /// Like `Required`, with a default.
+    Optional(String, Expr),
+    /// The content of a missing `env_file`, with its description.
+    SecretMap(String),
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Variables {
+    all: Vec<Variable>,
+    names: Names,
+    /// A name has several variables if it has different defaults, as in `${A:-1}` and `${A:-2}`.
+    by_input: HashMap<(String, Option<String>), VariableId>,
+    by_question: HashMap<String, VariableId>,
+    by_secret: HashMap<String, VariableId>,
+}
+
+impl Variables {
+    /// Returns the text of `${name}`.
+    pub(super) fn input(&mut self, name: &str, value: Option<&str>, origin: &Location) -> Text {
+        let key = (name.to_owned(), value.map(str::to_owned));
+        let id = self.by_input.get(&key).copied().unwrap_or_else(|| {
+            let id = self.add(name, value, origin, Kind::Input(name.to_owned()));
+            self.by_input.insert(key, id);
+            if is_secret(name, value.unwrap_or_default()) {
+                self.mark_secret(id);
+            }
+            id
+        });
+        self.text(id)
+    }
+
+    /// Returns a variable for a value that the input doesn't have. Calls with the same name share it.
+    pub(super) fn ask(&mut self, name: &str, kind: Kind, origin: &Location) -> Expr {
+        let id = self
+            .by_question
+            .get(name)
+            .copied()
+            .unwrap_or_else(|| self.add(name, None, origin, kind));
+        self.by_question.insert(name.to_owned(), id);
+        self.reference(id)
+    }
+
+    /// Turns text that is a secret into text that has only secret variables in its place. A new one is named after `name`.
+    pub(super) fn conceal(&mut self, secret: &Text, name: &str, origin: &Location) -> Text {
+        if secret.as_str().is_empty() && secret.variables().next().is_none()
+            || self.has_secret(secret)
+        {
+            return self.refresh(secret);
+        }
+        let is_one_variable = matches!(secret.pieces()[..], [Piece::Variable(_)]);
+        let Some(value) = secret.known().filter(|_| !is_one_variable) else {
+            secret.variables().for_each(|id| self.mark_secret(id));
+            return self.refresh(secret);
+        };
+        let id =
+            self.by_secret.get(value).copied().unwrap_or_else(|| {
+                self.add(name, Some(value), origin, Kind::Input(name.to_owned()))
+            });
+        self.mark_secret(id);
+        self.text(id)
+    }
+
+    /// Hides the variables that have turned out to be secret since `text` was made.
+    pub(super) fn refresh(&self, text: &Text) -> Text {
+        let mut fresh = Text::default();
+        for piece in text.pieces() {
+            match piece {
+                Piece::Literal(literal) => fresh.push_str(literal),
+                Piece::Variable(id) => fresh.push(&self.text(id)),
+            }
+        }
+        fresh
+    }
+
+    pub(super) fn text(&self, id: VariableId) -> Text {
+        let variable = &self.all[id.0];
+        Text::of_variable(
+            id,
+            variable.value.as_deref().filter(|_| !variable.is_secret),
+        )
+    }
+
+    pub(super) fn name(&self, id: VariableId) -> &str {
+        &self.all[id.0].name
+    }
+
+    pub(super) fn is_secret(&self, id: VariableId) -> bool {
+        self.all[id.0].is_secret
+    }
+
+    pub(super) fn has_secret(&self, text: &Text) -> bool {
+        text.variables().any(|id| self.is_secret(id))
+    }
+
+    pub(super) fn secret_values(&self) -> impl Iterator<Item = &str> {
+        self.by_secret.keys().map(String::as_str)
+    }
+
+    /// Returns `text` for a message, with `${name}` in the place of each variable.
+    pub(super) fn describe(&self, text: &Text) -> String {
+        let piece = |piece| match piece {
+            Piece::Literal(literal) => literal.to_owned(),
+            Piece::Variable(id) => format!("${{{}}}", self.name(id)),
+        };
+        text.pieces().into_iter().map(piece).collect()
+    }
+
+    /// Returns the value of `text`, or its description if a part of it is hidden.
+    pub(super) fn describe_unknown(&self, text: &Text) -> String {
+        text.known()
+            .map_or_else(|| self.describe(text), str::to_owned)
+    }
+
+    /// Returns `text` as HCL. If it has a secret, only a write-only attribute accepts the result.
+    pub(super) fn expr(&mut self, text: &Text) -> Expr {
+        if text.variables().next().is_none() {
+            return text.as_str().into();
+        }
+        let part = |piece| match piece {
+            Piece::Literal(literal) => Expr::from(literal),
+            Piece::Variable(id) => self.reference(id),
+        };
+        Expr::Template(text.pieces().into_iter().map(part).collect())
+    }
+
+    /// Declares the variables that the result uses, and reports those that the user must set.
+    pub(super) fn into_blocks(self, report: &mut Report) -> Vec<Block> {
+        self.all
+            .into_iter()
+            .filter(|variable| variable.is_used)
+            .map(|variable| variable.into_block(report))
+            .collect()
+    }
+
+    fn reference(&mut self, id: VariableId) -> Expr {
+        self.all[id.0].is_used = true;
+        Expr::Code(format!("var.{}", self.name(id)))
+    }
+
+    fn add(
+        &mut self,
+        name: &str,
+        value: Option<&str>,
+        origin: &Location,
+        kind: Kind,
+    ) -> VariableId {
+        let name = self.names.claim(&identifier(name), '_');
+        let is_secret = matches!(kind, Kind::SecretMap(_));
+        self.all.push(Variable {
+            name,
+            value: value.map(str::to_owned),
+            origin: origin.clone(),
+            kind,
+            is_secret,
+            is_used: false,
+        });
+        VariableId(self.all.len() - 1)
+    }
+
+    fn mark_secret(&mut self, id: VariableId) {
+        let variable = &mut self.all[id.0];
+        variable.is_secret = true;
+        if let Some(value) = variable.value.as_ref().filter(|value| !value.is_empty()) {
+            self.by_secret.entry(value.clone()).or_insert(id);
+        }
+    }
+}
+
+impl Variable {
+    fn into_block(self, report: &mut Report) -> Block {
+        let Self {
+            name,
+            value,
+            origin,
+            kind,
+            is_secret,
+            ..
+        } = self;
+        let r#type = if matches!(kind, Kind::SecretMap(_)) {
+            "map(string)"
+        } else {
+            "string"
+        };
+        let mut body = Object::default().with("type", Expr::code(r#type));
+        let set = if is_secret {
+            format!("Export TF_VAR_{name}")
+        } else {
+            format!("Set the variable `{name}`")
+        };
+        match (kind, value) {
+            (Kind::Input(_), Some(value)) if !is_secret || value.is_empty() => {
+                body = body.with("default", value)
+            }
+            (Kind::Input(input), Some(_)) => report.todo(
+                &origin,
+                format!("{set} with the secret {input}. The converter copies no secret."),
+            ),
+            (Kind::Input(input), None) => {
+                report.todo(&origin, format!("{set}. {input} has no value here."))
+            }
+            (Kind::Required(description) | Kind::SecretMap(description), _) => {
+                report.todo(&origin, format!("{set}. {description}"));
+                body.set("description", description);
+            }
+            (Kind::Optional(description, default), _) => {
+                report.todo(
+                    &origin,
+                    format!("Check the variable `{name}`. {description}"),
+                );
+                body = body
+                    .with("description", description)
+                    .with("default", default);
+            }
+        }
+        if is_secret {
+            body = body.with("ephemeral", true).with("sensitive", true);
+        }
+        Block::new("variable", &[&name], body)
+    }
+}

@@ -9,7 +9,7 @@ mod tests;
 use std::rc::Rc;
 
 pub(crate) use fields::Fields;
-pub(crate) use parse::{parse, read};
+pub(crate) use parse::read;
 
 use crate::report::{Diagnostic, Location};
 

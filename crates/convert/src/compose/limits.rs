@@ -107,9 +107,9 @@ fn deploy(app: &mut App<'_>, node: &Node, context: &mut Context<'_>) -> Result<(
             .ignore(&node.location, "Only Docker Swarm reads this setting.");
     }
     deploy.finish(&mut context.report);
-    results
-        .into_iter()
-        .for_each(|result| drop(context.report.ok(result)));
+    for result in results {
+        context.report.ok(result);
+    }
     Ok(())
 }
 
@@ -124,10 +124,9 @@ fn resources(app: &mut App<'_>, node: &Node, context: &mut Context<'_>) -> Resul
                 .take("pids")
                 .map(|node| processes(app, node, context)),
         ];
-        results
-            .into_iter()
-            .flatten()
-            .for_each(|result| drop(context.report.ok(result)));
+        for result in results.into_iter().flatten() {
+            context.report.ok(result);
+        }
         limits.finish(&mut context.report);
     }
     if let Some(reservations) = resources.take("reservations") {

@@ -19,7 +19,7 @@ pub(crate) fn read(path: &Path) -> Result<Vec<Node>, Diagnostic> {
 }
 
 /// Parses the documents of a text, and leaves out the empty ones.
-pub(crate) fn parse(text: &str, file: &Location) -> Result<Vec<Node>, Diagnostic> {
+pub(super) fn parse(text: &str, file: &Location) -> Result<Vec<Node>, Diagnostic> {
     let mut builder = Builder {
         parser: Parser::new_from_str(text),
         file,

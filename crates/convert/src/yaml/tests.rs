@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use super::parse::parse;
 use super::*;
 use crate::report::Report;
 

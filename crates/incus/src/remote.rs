@@ -3,11 +3,12 @@
 //! No error message quotes a key.
 
 mod image;
+mod yaml;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::fs;
-use std::io;
+use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
@@ -21,6 +22,8 @@ pub use image::{ImageAddress, RemoteImage, well_known};
 
 /// The built-in remote for the server on this machine.
 const LOCAL: &str = "local";
+
+const MAX_FILE_BYTES: usize = 1 << 20;
 
 /// The connection settings of a remote.
 #[derive(Debug, Clone)]
@@ -53,9 +56,13 @@ pub enum RemoteError {
         #[source]
         cause: io::Error,
     },
-    /// The configuration can't be parsed. The parser's error is dropped, because it may quote the file.
-    #[error("{} is not a valid configuration of an Incus client", path.display())]
-    Malformed { path: PathBuf },
+    /// The configuration can't be parsed.
+    #[error("{}{} is not a valid configuration of an Incus client: {cause}", path.display(), line.map(|line| format!(":{line}")).unwrap_or_default())]
+    Malformed {
+        path: PathBuf,
+        line: Option<u64>,
+        cause: String,
+    },
     #[error("{} has no remote {name:?}; {}", path.display(), Known(known))]
     Unknown {
         name: String,
@@ -309,13 +316,26 @@ fn read_config(folder: &Path) -> Result<File, RemoteError> {
     match read(&path)? {
         None => Ok(File::default()),
         Some(text) if text.trim().is_empty() => Ok(File::default()),
-        Some(text) => serde_saphyr::from_str(&text).map_err(|_| RemoteError::Malformed { path }),
+        Some(text) => serde_saphyr::from_str(&text).map_err(|error| RemoteError::Malformed {
+            path,
+            line: error.location().map(|location| location.line()),
+            cause: yaml::cause(&error),
+        }),
     }
 }
 
-/// Reads a file as text. Returns `None` if it does not exist.
+/// Reads a file of up to [`MAX_FILE_BYTES`] as text. Returns `None` if it does not exist.
 fn read(path: &Path) -> Result<Option<String>, RemoteError> {
-    match fs::read_to_string(path) {
+    let limited = |file: fs::File| {
+        let mut bytes = Vec::new();
+        file.take(MAX_FILE_BYTES as u64 + 1)
+            .read_to_end(&mut bytes)?;
+        if bytes.len() > MAX_FILE_BYTES {
+            return Err(io::Error::other("it is larger than the limit of 1 MiB"));
+        }
+        String::from_utf8(bytes).map_err(io::Error::other)
+    };
+    match fs::File::open(path).and_then(limited) {
         Ok(text) => Ok(Some(text)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(cause) => Err(RemoteError::Unreadable {

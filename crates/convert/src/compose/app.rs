@@ -147,9 +147,13 @@ impl<'a> App<'a> {
         if self.body.get("image").is_some() {
             crate::validate::app(&self.body, &self.node.location, &mut context.report);
         }
-        if !self.secret_maps.is_empty() {
-            self.body
-                .set("secrets_wo", Expr::Call("merge", self.secret_maps));
+        let secrets = if self.secret_maps.len() > 1 {
+            Some(Expr::Call("merge", self.secret_maps))
+        } else {
+            self.secret_maps.pop()
+        };
+        if let Some(secrets) = secrets {
+            self.body.set("secrets_wo", secrets);
         }
         self.fields.finish(&mut context.report);
         Block::new(

@@ -30,7 +30,8 @@ const DISKS: [&str; 7] = [
 ];
 
 /// The folders with several devices. An Incus device of type `unix-char` is only one.
-const FOLDERS: [&str; 6] = [
+const FOLDERS: [&str; 7] = [
+    "/dev/vfio",
     "/dev",
     "/dev/snd",
     "/dev/dvb",

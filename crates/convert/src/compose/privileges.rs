@@ -84,7 +84,7 @@ fn capabilities(app: &mut App<'_>, context: &mut Context<'_>) -> Vec<String> {
                 .any(|name| app.raw_image().contains(name));
             if is_wireguard {
                 app.config("linux.kernel_modules", "wireguard")
-                    .comment("A guess: the image needs SYS_MODULE only for WireGuard.");
+                    .comment("The image seems to need SYS_MODULE only for WireGuard.");
             }
             context.report.warn(&add.location, "A workload can't load kernel modules. Incus loads those that the key `linux.kernel_modules` lists.");
         }

@@ -26,6 +26,8 @@ struct Route {
 #[derive(Default)]
 pub(super) struct Routes {
     sites: Object,
+    /// The entries that would lose a restriction.
+    restricted: Object,
     hosts: HashSet<String>,
     /// The label of the first entry.
     first: Option<Location>,
@@ -33,7 +35,7 @@ pub(super) struct Routes {
 
 impl Routes {
     pub(super) fn is_empty(&self) -> bool {
-        self.sites.is_empty()
+        self.first.is_none()
     }
 
     pub(super) fn read(&mut self, app: &mut App<'_>, context: &mut Context<'_>) {
@@ -55,14 +57,17 @@ impl Routes {
             let host = host_name(&route, context);
             if let Some(restriction) = route.restriction {
                 let message = format!(
-                    "The route for {host} is left out. It has {restriction}, which the module `proxy` lacks. Add it to `sites` if the app may be open to everyone."
+                    "The route for {host} has {restriction}, which the module `proxy` lacks. So it is in `restricted_sites`, and no proxy serves it."
                 );
                 context.report.warn(&route.location, message);
-            } else if !restricted.contains(&host) && self.hosts.insert(host) {
+            }
+            let is_restricted = restricted.contains(&host);
+            if self.hosts.insert(host) {
                 let result = self.add(
                     app,
                     &route,
                     route.port.as_ref().or(default_port.as_ref()),
+                    is_restricted,
                     context,
                 );
                 context.report.ok(result);
@@ -75,6 +80,7 @@ impl Routes {
         app: &App<'_>,
         route: &Route,
         port: Option<&Text>,
+        is_restricted: bool,
         context: &mut Context<'_>,
     ) -> super::Result<()> {
         let location = &route.location;
@@ -93,7 +99,12 @@ impl Routes {
             }
         };
         let address = Expr::Code(format!("{}.workloads[\"0\"].addresses[0]", app.address()));
-        self.sites.push(
+        let sites = if is_restricted {
+            &mut self.restricted
+        } else {
+            &mut self.sites
+        };
+        sites.push(
             context.public(&route.host, location)?,
             Expr::List(vec![Expr::Template(vec![address, ":".into(), port])]),
         );
@@ -105,17 +116,23 @@ impl Routes {
         let Some(location) = self.first else {
             return Vec::new();
         };
-        let task = format!(
-            "Give the module `proxy` the inputs `sites = local.proxy_sites` and `member = {stack}.member`."
-        );
-        context.report.todo(&location, &task);
-        let mut locals = Block::new(
-            "locals",
-            &[],
-            Object::default().with("proxy_sites", self.sites),
-        );
-        locals.comments.push(format!("The routes from the labels. {task} These addresses work only on that member, so the ports stay closed to the LAN."));
-        vec![locals]
+        let mut locals = Object::default();
+        if !self.sites.is_empty() {
+            let task = format!(
+                "Give the module `proxy` the inputs `sites = local.proxy_sites` and `member = {stack}.member`."
+            );
+            context.report.todo(&location, &task);
+            locals.set("proxy_sites", self.sites).comment(task);
+        }
+        if !self.restricted.is_empty() {
+            let advice = "The old proxy restricted these routes, and the module `proxy` can't. Serve one only if everyone may reach it.";
+            locals
+                .set("restricted_sites", self.restricted)
+                .comment(advice);
+        }
+        let mut block = Block::new("locals", &[], locals);
+        block.comments.push("The routes from the labels. Their addresses work only on the stack's member, so the ports stay closed to the LAN.".to_owned());
+        vec![block]
     }
 }
 

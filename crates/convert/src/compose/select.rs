@@ -92,9 +92,17 @@ pub(super) fn select<'a>(services: &'a Node, context: &mut Context<'_>) -> Resul
         );
     }
     if selection.services.is_empty() {
+        let advice = if declared.is_empty() {
+            String::new()
+        } else {
+            format!(
+                " Choose one of these with `--profile`: {}.",
+                Vec::from_iter(declared).join(", ")
+            )
+        };
         context.report.error(
             &services.location,
-            "No service is left to convert. Check `--profile` and `--skip`.",
+            format!("No service is left to convert.{advice}"),
         );
     }
     Ok(selection)

@@ -5,6 +5,9 @@ mod parse;
 
 use std::collections::HashMap;
 
+use domain::app::spec::volume_name;
+use domain::stack;
+
 use super::Result;
 use super::app::{App, host_label};
 use super::context::{Context, last_wins};
@@ -199,14 +202,14 @@ impl Volumes<'_> {
         let wanted = host_label(wanted, "data");
         let name = app.device_names.claim(&wanted, '-');
         let mut volume = Object::default().with("path", mount.target.as_str());
-        let mut in_incus = format!("{}-{name}", app.name);
+        let mut in_incus = volume_name(&app.name, None, &name);
         if mount.is_read_only || self.users.get(key) > Some(&1) {
             let shared = self
                 .shared_names
                 .entry(key.to_owned())
                 .or_insert_with(|| self.names.claim(&wanted, '-'));
             self.shared.set(shared, Object::default());
-            in_incus = format!("stack.{}.{shared}", self.project);
+            in_incus = stack::volume_name(self.project, shared);
             volume.set("from_stack", shared.as_str());
             context.report.todo(&mount.location, "If apps with different users write to this shared volume, set its `owner` and `mode` in the stack.");
         }
@@ -219,7 +222,7 @@ impl Volumes<'_> {
             .set(&name, volume)
             .origin(&mount.location);
         if let Some(folder) = key.strip_prefix(classify::FOLDER) {
-            let guess = "A guess: the folder has the app's own data, so it becomes a volume. If people or other programs fill it, use `mounts`.";
+            let guess = "The folder seems to hold the app's own data, so it becomes a volume. If people or other programs fill it, use `mounts`.";
             attribute.comment(guess);
             context.report.guess(&mount.location, guess);
             let mut parents = folder

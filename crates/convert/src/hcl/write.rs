@@ -75,8 +75,10 @@ fn key(key: &Expr) -> String {
     };
     let written = match key {
         Expr::String(text) if is_bare(text) => text.clone(),
-        Expr::String(_) | Expr::Template(_) => expression(key, ""),
-        _ => format!("({})", expression(key, "")),
+        _ => match expression(key, "") {
+            quoted if quoted.starts_with('"') => quoted,
+            other => format!("({other})"),
+        },
     };
     written
         .chars()

@@ -3,6 +3,7 @@
 //! the app's config keys on them. Adoption never creates, starts or stops an instance.
 
 mod id;
+mod inherited;
 mod refusal;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,10 +19,8 @@ use crate::store::rollout_record::RolloutRecord;
 use crate::value::moment::Moment;
 
 pub use id::{Id, parse};
+pub use inherited::inherited_instances;
 pub use refusal::Refusal;
-
-/// The generation number of an adopted instance.
-const GENERATION: u64 = 0;
 
 /// An instance that can be adopted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,6 +30,9 @@ pub struct AdoptableInstance {
     pub member: Option<String>,
     /// The fingerprint of the instance's image; empty if the instance was created without an image.
     pub base_image: String,
+    /// 0, unless homelab-ops has counted generations. The next generation must not need this instance's name.
+    #[serde(default)]
+    pub generation: u64,
     pub description: String,
 }
 
@@ -69,7 +71,8 @@ pub fn pending(entry: Option<&Entry>, owner: Option<&str>, imported: Vec<String>
 
 /// Finds the instances in `names`, and checks that `app` can adopt them.
 ///
-/// Also accepts instances on which an interrupted adoption has already written the app's config keys.
+/// Also accepts instances that homelab-ops created for `app`, and those on which an interrupted adoption has already
+/// written the app's config keys.
 ///
 /// # Errors
 /// Returns a refusal for each instance that can't be adopted.
@@ -113,7 +116,9 @@ fn check_instance(
     };
     let text = |key: &str| config.get(key).cloned().unwrap_or_default();
     let (owner, adopted_as) = (text(key::APP), text(key::ADOPTED));
-    let is_free = owner.is_empty() || (owner == app && adopted_as == name);
+    let is_free = owner.is_empty()
+        || (owner == app && adopted_as == name)
+        || inherited::is_inherited(app, config);
     if !is_free {
         let generation = text(key::GENERATION);
         return Err(Refusal::HasKeys {
@@ -130,6 +135,7 @@ fn check_instance(
     }
     Ok(AdoptableInstance {
         base_image: text(crate::app::observation::BASE_IMAGE),
+        generation: text(key::GENERATION).parse::<u32>().map_or(0, u64::from),
         description: instance.description.clone(),
         name,
         member,
@@ -224,7 +230,7 @@ pub fn decide(
             .work
             .decided
             .push(plan_line(&workload.place, &one.name));
-        let mut keys = spec.workload_keys(&workload.place, GENERATION);
+        let mut keys = spec.workload_keys(&workload.place, one.generation);
         keys.insert(key::ADOPTED.to_owned(), one.name.clone());
         for key in [key::MEMBER, key::NODE] {
             keys.entry(key.to_owned()).or_default();
@@ -267,7 +273,7 @@ pub fn imported_workloads(found: &[AdoptableInstance]) -> Vec<Workload> {
     let workload = |(index, one): (usize, &AdoptableInstance)| Workload {
         name: one.name.clone(),
         place: Place::Ordinal(u32::try_from(index).unwrap_or(u32::MAX)),
-        generation: GENERATION,
+        generation: one.generation,
         member: one.member.clone(),
         image: String::new(),
         spec: String::new(),
@@ -301,7 +307,7 @@ fn workload(
     Workload {
         name: one.name.clone(),
         place,
-        generation: GENERATION,
+        generation: one.generation,
         member: one.member.clone(),
         image: spec.image.reference.as_str().to_owned(),
         spec: spec.hash(),

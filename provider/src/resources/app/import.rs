@@ -14,7 +14,8 @@ use tfplugin::{Diagnostic, Value};
 use super::{schema, state};
 use crate::{diagnose, owner};
 
-/// Returns the state for an import ID, which is `NAME` or `NAME=INSTANCE,…`.
+/// Returns the state for an import ID, which is `NAME` or `NAME=INSTANCE,…`. If the fleet project has no app `NAME`,
+/// that ID stands for the instances that homelab-ops created for it.
 pub(super) fn imported_state(
     id: &str,
     cluster: &Cluster,
@@ -26,6 +27,12 @@ pub(super) fn imported_state(
     let record = look.fleet.apps.get(&app);
     let entry = record.and_then(|record| record.entry.as_ref());
     let entry = entry.filter(|entry| entry.deleted.is_none());
+    let adopts = match entry {
+        _ if !adopts.is_empty() => adopts,
+        None => adoption::inherited_instances(&app, &look.listing.instances),
+        // An adoption that was interrupted has stored its instances.
+        Some(entry) => adoption::pending(Some(entry), Some(&entry.owner), Vec::new()),
+    };
     if adopts.is_empty() {
         return existing_app_state(&app, cluster, entry).map_err(refused);
     }
@@ -60,7 +67,8 @@ fn existing_app_state(
     let Some(entry) = entry else {
         return Err(format!(
             "The fleet project {:?} has no app of this name. Expected the `name` of an app. To take over instances \
-             that were made by hand, use the import ID NAME=INSTANCE,INSTANCE,…",
+             that were made by hand, use the import ID NAME=INSTANCE,INSTANCE,… If the app has no instances yet, \
+             remove its `import` block.",
             cluster.fleet_project
         ));
     };

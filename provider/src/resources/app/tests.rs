@@ -293,6 +293,24 @@ fn import_never_enables_delete_volumes() {
     );
 }
 
+/// If a kill loses the state during an adoption, the `import` block runs again and must find the same instances.
+#[test]
+fn import_by_name_finds_the_instances_of_homelab_ops_also_after_an_interruption() {
+    let adopting = Entry {
+        created: None,
+        spec: Some(AppSpec {
+            adopts: vec!["web-g0".to_owned()],
+            ..spec()
+        }),
+        ..entry()
+    };
+    for entry in [None, Some(adopting)] {
+        let look = look(record(entry, 0), vec![workload()]);
+        let object = import::imported_state("web", &cluster(), &look).expect("an app");
+        assert_eq!(import::imported_instances(&object), ["web-g0"]);
+    }
+}
+
 /// Returns a minimal app configuration with the attributes in `more` added.
 fn config<const N: usize>(more: [(&str, Value); N]) -> Value {
     let mut config = Value::object([

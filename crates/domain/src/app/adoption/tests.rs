@@ -63,7 +63,7 @@ fn refuses_instances_that_cannot_be_adopted() {
     let there = [
         seen("web-1 n1"),
         seen("db-g3 n1 app=db generation=3"),
-        seen("web-g0 n1 app=web generation=0"),
+        seen("web-g0 n1 app=web generation=0 spec=abc"),
         seen("copy n1 app=web generation=0 adopted=web-1"),
         seen("quiet -n2"),
         seen("halted n1 stopped"),
@@ -191,4 +191,37 @@ fn adopted_instance_upgrades_like_any_workload() {
             "replica 0: promote generation 1, remove generation 0",
         ]
     );
+}
+
+#[test]
+fn instances_of_homelab_ops_are_found_in_the_order_of_their_replicas() {
+    let there = [
+        seen("web-10-g0 n1 app=web member=10"),
+        seen("web-2-g4 n2 app=web member=2"),
+        seen("web-3-g0 n1 app=web member=3 spec=abc"),
+        seen("web-cache-g0 n1 app=web-cache"),
+        seen("web-pet n1"),
+        seen("db-g0 -n3"),
+    ];
+    assert_eq!(
+        inherited_instances("web", &there),
+        ["web-2-g4", "web-10-g0"]
+    );
+    assert_eq!(inherited_instances("db", &there), ["db-g0"]);
+}
+
+/// As generation 0, the instance `web-g1` would have the name that its successor needs.
+#[test]
+fn instance_of_homelab_ops_keeps_its_generation() {
+    let (first, now) = (spec(Replicas::Count(1), alias()), Moment(10_000_000));
+    let there = [seen("web-g1 n1 app=web generation=1")];
+    let found = find_adoptable("web", &names("web-g1"), &there).expect("homelab-ops created it");
+    let before = observation::of_app("web", &there, &[], &RolloutRecord::default());
+    let (_, after) = forecast(&first, &found, &before, now).expect("a place");
+    let adoption = decide(&first, &found, None, &RolloutRecord::default(), now).expect("a place");
+    assert_eq!(adoption.stamps[0].keys[key::GENERATION], "1");
+    let steps = |spec| forecast::steps(&Inputs::new(spec, &after, &adoption.work, now));
+    assert_eq!(steps(&first), [""; 0]);
+    let second = spec(Replicas::Count(1), ImageReference::Alias("v2".to_owned()));
+    assert_eq!(steps(&second)[0], "replica 0: create generation 2 from v2");
 }

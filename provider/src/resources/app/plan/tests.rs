@@ -397,6 +397,7 @@ fn secrets_for_a_new_machine_plan_an_update() {
 /// Returns the state and private state after importing existing instances and refreshing.
 fn imported(instances: &[&str]) -> (Value, Private) {
     let found = |name: &&str| AdoptableInstance {
+        generation: 0,
         description: String::new(),
         name: (*name).to_owned(),
         member: None,

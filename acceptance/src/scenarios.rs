@@ -6,6 +6,7 @@ pub(crate) mod agent;
 mod app;
 mod collector;
 mod containers;
+mod convert_fleet;
 mod ctl;
 mod default_pool;
 mod docs;
@@ -80,6 +81,7 @@ pub fn all() -> Vec<Scenario> {
         refusals::SCENARIOS,
         app::SCENARIOS,
         adoption::SCENARIOS,
+        convert_fleet::SCENARIOS,
         rollout::SCENARIOS,
         secrets::SCENARIOS,
         replicas::SCENARIOS,

@@ -110,7 +110,7 @@ pub(super) fn write(apps: &[App<'_>], output: &mut Output, report: &mut Report) 
         report.todo(
             app.name.location,
             "The import keeps the app's instances as they are, but the next generation gets only what the HCL \
-             declares. Before you change the app, compare it with `incus config show INSTANCE`, and add missing \
+             declares. Before the first apply, compare it with `incus config show INSTANCE`, and add missing \
              devices, volumes and settings. If the app has no instances yet, remove its `import` block.",
         );
     }

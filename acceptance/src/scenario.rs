@@ -35,6 +35,8 @@ pub enum Need {
     S3,
     /// ntfy, a server for notifications. `acceptance/prerequisites` installs it with micromamba.
     Ntfy,
+    /// Docker Compose, without an engine. `acceptance/prerequisites` installs it with micromamba.
+    DockerCompose,
     /// Chromium and ChromeDriver on the PATH.
     Chromium,
     /// wireguard-go, and a kernel with TUN devices.
@@ -59,6 +61,7 @@ impl Need {
             Need::Images => "images",
             Need::S3 => "seaweedfs",
             Need::Ntfy => "ntfy",
+            Need::DockerCompose => "docker-compose",
             Need::Chromium => "chromium",
             Need::WireGuard => "wireguard",
             Need::LoopDevices => "loop-devices",
@@ -77,6 +80,7 @@ impl Need {
             Need::Images => Mirror::check().is_ok(),
             Need::S3 => S3::check().is_ok(),
             Need::Ntfy => crate::lab::Ntfy::program().exists(),
+            Need::DockerCompose => crate::scenarios::convert_compose::docker_compose().exists(),
             Need::Chromium => tofu::on_path("chromium")
                 .and(tofu::on_path("chromedriver"))
                 .is_some(),

@@ -6,6 +6,7 @@ pub(crate) mod agent;
 mod app;
 mod collector;
 mod containers;
+pub(crate) mod convert_compose;
 mod convert_fleet;
 mod ctl;
 mod default_pool;
@@ -81,6 +82,7 @@ pub fn all() -> Vec<Scenario> {
         refusals::SCENARIOS,
         app::SCENARIOS,
         adoption::SCENARIOS,
+        convert_compose::SCENARIOS,
         convert_fleet::SCENARIOS,
         rollout::SCENARIOS,
         secrets::SCENARIOS,

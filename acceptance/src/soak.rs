@@ -90,6 +90,7 @@ pub fn run(names: &[&str]) -> Result<u8> {
                 .chain(scenarios::service::LONG)
                 .chain(scenarios::status_page::LONG)
                 .chain(scenarios::later::LONG)
+                .chain(scenarios::convert_compose::LONG)
                 .chain(scenarios::moves::LONG)
                 .chain(scenarios::protection::LONG)
                 .chain(scenarios::reboots::LONG)

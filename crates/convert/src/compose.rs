@@ -25,6 +25,8 @@ mod secrets;
 mod select;
 mod settings;
 mod storage;
+#[cfg(test)]
+mod tests;
 mod text;
 mod variables;
 
@@ -32,6 +34,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 pub use load::find_file;
+pub(crate) use secrets::has_secret;
 
 use crate::report::{Diagnostic, Report};
 use crate::{Conversion, hcl};

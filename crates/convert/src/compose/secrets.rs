@@ -64,6 +64,11 @@ pub(super) fn is_secret(name: &str, value: &str) -> bool {
     is_secret_name(name) && !is_switch && !is_path
 }
 
+/// Whether a variable is a secret, or has one inside, as a URL with a login does.
+pub(crate) fn has_secret(name: &str, value: &str) -> bool {
+    is_secret(name, value) || !places::find(value, Program::of(value)).is_empty()
+}
+
 fn is_secret_name(name: &str) -> bool {
     let upper = name.to_ascii_uppercase();
     let words = Vec::from_iter(

@@ -9,6 +9,9 @@ use crate::yaml::Node;
 /// The limit for the services of one project.
 const MAX_SERVICES: usize = 200;
 
+/// Messages repeat the name of a service.
+const MAX_NAME_LENGTH: usize = 253;
+
 /// Why a service is not converted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Absence {
@@ -27,6 +30,11 @@ pub(super) fn select<'a>(services: &'a Node, context: &mut Context<'_>) -> Resul
         return Err(services.error(format!(
             "The project has {} services, and the limit is {MAX_SERVICES}. Split it.",
             all.len()
+        )));
+    }
+    if let Some((_, node)) = all.iter().find(|(name, _)| name.len() > MAX_NAME_LENGTH) {
+        return Err(node.error(format!(
+            "The name of the service is longer than the limit of {MAX_NAME_LENGTH} characters."
         )));
     }
     let options = context.options;

@@ -20,6 +20,9 @@ use crate::yaml::Fields;
 use classify::{Use, classify};
 use parse::Mount;
 
+/// How many parents of a folder are compared with the other folders.
+const MAX_DEPTH: usize = 32;
+
 /// The volumes of a project.
 #[derive(Default)]
 struct Volumes<'a> {
@@ -227,6 +230,7 @@ impl Volumes<'_> {
             context.report.guess(&mount.location, guess);
             let mut parents = folder
                 .match_indices('/')
+                .take(MAX_DEPTH)
                 .map(|(end, _)| &key[..classify::FOLDER.len() + end]);
             if parents.any(|parent| self.users.contains_key(parent)) {
                 context.report.warn(&mount.location, "The folder is inside another one of this project, but the two volumes share no files.");

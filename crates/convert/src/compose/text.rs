@@ -89,7 +89,7 @@ impl Text {
         self.value.push_str(&other.value);
     }
 
-    /// Returns a part. A variable that the range cuts becomes literal text.
+    /// Returns a part. A variable that the range cuts becomes literal text. Only an empty tail keeps an empty variable.
     pub(super) fn slice(&self, range: Range<usize>) -> Text {
         if range.len() == self.value.len() {
             return self.clone();
@@ -100,7 +100,7 @@ impl Text {
         let inside = self.spans[first..]
             .iter()
             .take_while(|span| span.range.end <= range.end)
-            .filter(|span| !span.range.is_empty());
+            .filter(|span| !span.range.is_empty() || range.start == self.value.len());
         let moved = |span: &Span| Span {
             range: span.range.start - range.start..span.range.end - range.start,
             variable: span.variable,

@@ -2,24 +2,10 @@
 //! and is neither written nor printed.
 
 use super::{Output, of_type};
+use crate::compose::has_secret;
 use crate::hcl::{Expr, Object};
 use crate::report::Report;
 use crate::yaml::Node;
-
-/// A parameter is a secret if its name contains one of these, in any case.
-const SECRET_WORDS: [&str; 11] = [
-    "pass",
-    "pwd",
-    "secret",
-    "token",
-    "key",
-    "credential",
-    "auth",
-    "salt",
-    "private",
-    "dsn",
-    "webhook",
-];
 
 const GUESS: &str = "The app's `params` became environment variables. homelab-ops leaves their meaning to the app's type.";
 
@@ -45,7 +31,7 @@ pub(super) fn write(
                 "The parameter is left out, because it can't be an environment variable. If the app needs it, add it \
                  to `files` or `workload.config`.",
             );
-        } else if is_secret(name, value) {
+        } else if has_secret(name, value) {
             let settings = of_type("string")
                 .with("sensitive", true)
                 .with("ephemeral", true);
@@ -87,19 +73,4 @@ fn is_variable_name(name: &str) -> bool {
         && name
             .chars()
             .all(|letter| letter.is_ascii_alphanumeric() || letter == '_')
-}
-
-/// Also finds a login in a URL, and a setting such as `password=…` inside the value.
-fn is_secret(name: &str, value: &str) -> bool {
-    let has_secret_word = |text: &str| {
-        let text = text.to_ascii_lowercase();
-        SECRET_WORDS.iter().any(|word| text.contains(word))
-    };
-    let has_login = value
-        .split_once(':')
-        .is_some_and(|(_, rest)| rest.contains('@'));
-    let has_setting = value
-        .rsplit_once('=')
-        .is_some_and(|(names, _)| has_secret_word(names));
-    !value.is_empty() && (has_secret_word(name) || has_login || has_setting)
 }

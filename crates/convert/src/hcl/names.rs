@@ -14,12 +14,16 @@ const RESERVED: [&str; 8] = [
     "version",
 ];
 
+/// Each reference repeats the name, so a long one would multiply the size of the result.
+const MAX_LENGTH: usize = 100;
+
 /// Returns a name for a resource or a variable, in lower case with underscores.
 pub(crate) fn identifier(text: &str) -> String {
     let words = text
         .split(|letter: char| !letter.is_ascii_alphanumeric())
         .filter(|word| !word.is_empty());
-    let name = Vec::from_iter(words).join("_").to_ascii_lowercase();
+    let mut name = Vec::from_iter(words).join("_").to_ascii_lowercase();
+    name.truncate(MAX_LENGTH);
     if name.starts_with(|letter: char| letter.is_ascii_alphabetic())
         && !RESERVED.contains(&name.as_str())
     {

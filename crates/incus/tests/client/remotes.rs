@@ -276,3 +276,37 @@ fn the_folders_are_those_of_the_client() {
     let folders = of(&[("HOME", "/h"), ("INCUS_SOCKET", "/s")]).expect("folders");
     assert_eq!(folders.socket, Path::new("/s"));
 }
+
+#[test]
+fn a_broken_config_gets_its_line_and_cause_and_is_never_quoted() {
+    let (_folder, folders, _) = user();
+    let level = |n: usize| format!("a{n}: &a{n} [{}]\n", format!("*a{}, ", n - 1).repeat(9));
+    let laughs = format!("a0: &a0 x\n{}", (1..12).map(level).collect::<String>());
+    for (text, place, cause) in [
+        (
+            "aliases: {}\nremotes:\n\thome: hunter2\n",
+            "config.yml:3 ",
+            "tab",
+        ),
+        (
+            "remotes:\n  home: {addr: a}\n  home: {addr: hunter2}\n",
+            "config.yml:3 ",
+            "this key already",
+        ),
+        (
+            "remotes:\n  home:\n    public: hunter2\n",
+            "config.yml:3 ",
+            "expected a boolean",
+        ),
+        (&laughs, "config.yml", "exceed the limits"),
+        (&"#".repeat(2 << 20), "config.yml ", "limit of 1 MiB"),
+    ] {
+        write(&folders.user.join("config.yml"), text);
+        let error = folders.remote("home", None).expect_err(cause);
+        let said = format!("{error} {:?}", std::error::Error::source(&error));
+        assert!(
+            said.contains(place) && said.contains(cause) && !said.contains("hunter2"),
+            "{said}"
+        );
+    }
+}

@@ -70,7 +70,7 @@ pub(super) fn routes(labels: &[Pair], report: &mut Report) -> Vec<Route> {
             (!has_only_hosts, "a rule with more than host names"),
             (
                 has_other("middlewares", |name| {
-                    HARMLESS.iter().any(|word| name.contains(word))
+                    !name.contains("auth") && HARMLESS.iter().any(|word| name.contains(word))
                 }),
                 "middlewares",
             ),

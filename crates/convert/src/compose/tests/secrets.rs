@@ -1,0 +1,77 @@
+//! Tests that no secret reaches the HCL, the report or a copy.
+
+use super::*;
+
+#[test]
+fn a_password_is_one_ephemeral_variable_for_all_its_users() {
+    file("services:\n  app:\n    image: a\n    environment: {URL: 'postgres://u:hunter22@db/x', OTHER: 'say hunter22', PASSWORD_FILE: /a}\n  db:\n    image: b\n    environment: {DB_PASSWORD: hunter22}\n")
+        .has(r#"variable "db_password" { type = string ephemeral = true"#)
+        .has(r#"URL = "postgres://u:${var.db_password}@db/x", OTHER = "say ${var.db_password}""#)
+        .has(r#"environment = { PASSWORD_FILE = "/a" }"#)
+        .reports(Severity::Todo, 7, "TF_VAR_db_password")
+        .lacks("hunter22");
+}
+
+#[test]
+fn a_weak_password_does_not_replace_the_user_of_the_same_name() {
+    service(
+        "environment: {DB_USER: feeds, DB_PASSWORD: feeds, URL: 'mysql://feeds:feeds@db/feeds'}",
+    )
+    .has(r#""mysql://feeds:${var.db_password}@db/feeds""#)
+    .has(r#"DB_USER = "feeds""#);
+}
+
+#[test]
+fn secrets_in_env_files_commands_and_checks_stay_out() {
+    for settings in [
+        "environment: ['A=${URL}']",
+        "environment: ['API_TOKEN=${PLAIN}']",
+        "environment: ['A=${B_SECRET:-hunter22}']",
+        "environment: ['A=host=db password=hunter22']",
+        "env_file: a.env",
+        "command: nginx --requirepass hunter22",
+        "entrypoint: [run, '--api-key=hunter22']",
+        "healthcheck: {test: [CMD, mysqladmin, ping, -phunter22]}",
+        "healthcheck: {test: \"redis-cli -a 'hunter22' ping\"}",
+        "healthcheck: {test: 'curl -u admin:hunter22 localhost'}",
+    ] {
+        let files = [
+            ("compose.yaml", &*web(settings)),
+            (".env", "URL=redis://:hunter22@r\nPLAIN=hunter22"),
+            ("a.env", "SECRET_KEY=hunter22"),
+        ];
+        project(&files, |_| {})
+            .has("secrets_wo = {")
+            .lacks("hunter22");
+    }
+}
+
+#[test]
+fn a_shell_fills_in_the_secret_of_a_command_or_the_command_is_refused() {
+    service("entrypoint: [run, 'a b', --token, hunter22]").has(
+        r#"entrypoint = ["sh", "-c", "exec run \"a b\" --token \"$${SECRET_WEB_PASSWORD}\""]"#,
+    );
+    service("command: tunnel --token hunter22")
+        .reports(Severity::Error, 4, "secret in its command")
+        .lacks("hunter22");
+}
+
+#[test]
+fn a_file_with_a_secret_is_never_copied() {
+    let compose = web("volumes: ['./a.conf:/a.conf:ro', './b.conf:/b.conf:ro']\nsecrets: [db]")
+        + "secrets:\n  db: {file: db.txt}\n";
+    let outcome = project(
+        &[
+            ("compose.yaml", &compose),
+            ("a.conf", "port = 1"),
+            ("b.conf", "password: hunter22"),
+            ("db.txt", "x"),
+        ],
+        |_| {},
+    );
+    outcome
+        .has(r#"content = file("${path.module}/files/a.conf")"#)
+        .has(r#"FILE_B_CONF = file("${path.module}/../demo/b.conf")"#)
+        .has(r#""/run/secrets/db" = { secret = "FILE_RUN_SECRETS_DB" }"#);
+    assert_eq!(outcome.copies, ["files/a.conf"]);
+}

@@ -1,0 +1,146 @@
+//! Tests what the settings of a service become.
+
+use super::*;
+
+#[test]
+fn a_string_command_is_split_without_a_shell_and_a_string_check_gets_one() {
+    service("command: a \"b c\" $$HOME\nhealthcheck: {test: a || b}")
+        .has(r#"command = ["a", "b c", "$HOME"]"#)
+        .has(r#"command = ["/bin/sh", "-c", "a || b"]"#);
+    service("command: [sh, -c, \"a\\nb\"]")
+        .has(r#"["sh", "-c", ". /etc/homelab/command.sh"]"#)
+        .has(r#"content = "a\nb""#);
+}
+
+#[test]
+fn private_ports_stay_out_of_the_service() {
+    service("expose: [81]\nports: ['127.0.0.1:82:80', '[::1]:83:80', {host_ip: 10.0.0.1, published: 84, target: 80}, '${IP}:85:80']")
+        .has(r#"listen = "tcp:127.0.0.1:82""#)
+        .has(r#"listen = "tcp:[::1]:83""#)
+        .has(r#"listen = "tcp:10.0.0.1:84""#)
+        .has(r#"listen = "tcp:${var.ip}:85""#)
+        .lacks("service =");
+}
+
+#[test]
+fn port_22_needs_an_address_and_a_lone_port_is_a_guess() {
+    service("ports:\n- 22:22\n- 80")
+        .has(r#"service = { address = var.web_address, ports = ["22:22", "80:80"] }"#)
+        .reports(Severity::Guess, 6, "random port");
+}
+
+#[test]
+fn mounts_are_told_apart_and_each_guess_is_reported() {
+    let compose = web(
+        "volumes:\n- ./data/:/data\n- ./conf:/etc/app\n- /mnt/media:/media:ro\n- /etc/localtime:/etc/localtime:ro\n- ./gone.yml:/gone.yml",
+    );
+    project(
+        &[("compose.yaml", &compose), ("conf/sub/a.yml", "")],
+        |_| {},
+    )
+    .has(r#"`mounts`. data = { path = "/data" }"#)
+    .has(r#""/etc/app/sub/a.yml" = { content = file("${path.module}/files/conf/sub/a.yml") }"#)
+    .has(r#"media = { source = "/mnt/media", path = "/media", read_only = true }"#)
+    .has("TZ = var.time_zone")
+    .has("file(var.gone_yml_path)")
+    .reports(Severity::Todo, 5, "into the volume demo-web-data")
+    .reports(Severity::Guess, 6, "config files")
+    .reports(Severity::Guess, 7, "folder of the member");
+}
+
+#[test]
+fn services_share_a_stack_their_volumes_and_their_names() {
+    file("services:\n  My_App:\n    image: a\n    container_name: box\n    volumes: ['files:/a']\n    depends_on: [db]\n  db:\n    image: b\n    volumes: ['files:/b:ro']\n")
+        .has(r#"name = "demo" volumes = { files = {} }"#)
+        .has(r#"name = "demo-my-app""#)
+        .has(r#"aliases = ["box", "my_app"]"#)
+        .has(r#"{ path = "/b", from_stack = "files", read_only = true }"#)
+        .has("depends_on = [homelab_app.db]");
+}
+
+#[test]
+fn raw_keys_and_devices_take_what_has_no_attribute() {
+    for (settings, hcl) in [
+        ("mem_limit: 1.5g", r#""limits.memory" = "1536MiB""#),
+        (
+            "deploy: {resources: {limits: {cpus: '0.5'}}}",
+            r#""limits.cpu.allowance" = "50ms/100ms""#,
+        ),
+        ("cpuset: '1'", r#""limits.cpu" = "1-1""#),
+        ("privileged: true", r#""security.privileged" = "true""#),
+        ("cap_drop: [NET_RAW]", "lxc.cap.drop = net_raw"),
+        ("devices: ['/dev/dri:/dev/dri']", r#"type = "gpu""#),
+        (
+            "network_mode: host\nports: ['80']",
+            r#"nictype = "macvlan""#,
+        ),
+        ("user: www-data", "user = var.web_user"),
+    ] {
+        service(settings).has(hcl).lacks("service =");
+    }
+}
+
+#[test]
+fn a_dropped_restriction_is_a_warning() {
+    for settings in [
+        "read_only: true",
+        "security_opt: ['apparmor:strict']",
+        "cpu_quota: 5000",
+        "tmpfs: /tmp:noexec",
+        "runtime: runsc",
+        "devices: ['/dev/sda:/dev/sda:r']",
+    ] {
+        service(settings)
+            .has("demo-web")
+            .reports(Severity::Warning, 4, "");
+    }
+    file(&(web("networks: [back]") + "networks:\n  back:\n    internal: true\n")).reports(
+        Severity::Warning,
+        7,
+        "internal",
+    );
+    file(&(web("networks: [back]") + "  other: {image: a}\n")).reports(
+        Severity::Warning,
+        4,
+        "keep some services apart",
+    );
+}
+
+#[test]
+fn labels_become_sites_without_opening_a_port() {
+    let site = r#"{ "a.example.org" = ["${homelab_app.web.workloads["0"].addresses[0]}:81"] }"#;
+    let traefik = "labels:\n- traefik.http.routers.a.rule=Host(`a.example.org`)\n- traefik.http.services.a.loadbalancer.server.port=81";
+    for labels in [
+        traefik,
+        "labels: {caddy: a.example.org, caddy.reverse_proxy: '{{upstreams 81}}'}",
+    ] {
+        service(labels)
+            .has(&format!("proxy_sites = {site}"))
+            .lacks("service =");
+    }
+    service(&format!(
+        "{traefik}\n- traefik.http.routers.a.middlewares=auth-redirect"
+    ))
+    .has(&format!("restricted_sites = {site}"))
+    .lacks("proxy_sites")
+    .reports(Severity::Warning, 5, "middlewares");
+    service(&traefik.replace("a.example.org", "${HOST}")).has("(var.host) = [");
+}
+
+#[test]
+fn what_cannot_work_is_an_error_with_its_line_and_all_come_at_once() {
+    let settings = "volumes: ['/var/run/docker.sock:/var/run/docker.sock:ro']\nnetwork_mode: service:vpn\nrestart: 'no'\nprivilged: true\nenvironment: {A: \"a\\nb\"}\nstop_signal: NOPE\ndepends_on: {init: {condition: service_completed_successfully}}";
+    let outcome = file(&(web(settings) + "  init: {image: a, depends_on: [init]}\n"));
+    for (line, text) in (4..).zip([
+        "Docker socket",
+        "past a VPN",
+        "runs once",
+        "`privileged`?",
+        "line break",
+        "stop signal",
+        "`--skip init`",
+        "circle",
+    ]) {
+        outcome.reports(Severity::Error, line, text);
+    }
+}

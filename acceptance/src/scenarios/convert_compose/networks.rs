@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use anyhow::{Context as _, Result};
+use anyhow::Result;
 use serde_json::json;
 
 use super::convert;
@@ -59,10 +59,20 @@ pub(super) fn run(context: &Context) -> Result<()> {
         &observer.only_workload("nets-alone")?.name,
         "test -c /dev/sensor && ! test -e /sys/class/net/eth0",
     )?;
-    let state = observer.instance_state(&observer.only_workload("nets-lan")?.name)?;
-    let address = state["network"]["eth1"]["addresses"][0]["address"]
-        .as_str()
-        .context("the macvlan card has no address")?;
+    let mut address = String::new();
+    let workload = observer.only_workload("nets-lan")?.name;
+    wait_until(
+        "the macvlan card has an address",
+        Duration::from_secs(30),
+        || {
+            let state = observer.instance_state(&workload)?;
+            address = state["network"]["eth1"]["addresses"][0]["address"]
+                .as_str()
+                .unwrap_or_default()
+                .to_owned();
+            Ok(address.starts_with("10.99."))
+        },
+    )?;
     let curl = "curl -fsSk -m 30 --noproxy '*'";
     site.workspace
         .shell(&format!("{curl} http://{address}"))?

@@ -14,7 +14,8 @@ pub(super) fn split(command: &Text) -> Option<(Vec<Text>, bool)> {
     while let Some((at, letter)) = letters.next() {
         let is_end = quote.is_none() && " \t\r\n;&|<>".contains(letter);
         let is_quote = quote == Some(letter) || quote.is_none() && "\"'".contains(letter);
-        if !is_end && !is_quote && !(letter == '\\' && quote != Some('\'')) {
+        let is_escape = letter == '\\' && quote != Some('\'');
+        if !(is_end || is_quote || is_escape) {
             continue;
         }
         if at > start || !is_end {

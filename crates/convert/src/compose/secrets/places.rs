@@ -28,7 +28,9 @@ impl Program {
 pub(super) fn takes_secret(option: &str, program: Program) -> bool {
     let is_option =
         option.starts_with('-') && !option.contains(['=', ' ']) && !option.starts_with("--no-");
-    is_option && is_secret_name(option) && !(program == Program::Mysql && !option.starts_with("--"))
+    // In `-ppassword` of MySQL, the option has its value already.
+    let has_value = program == Program::Mysql && !option.starts_with("--");
+    is_option && !has_value && is_secret_name(option)
         || program == Program::RedisCli && option == "-a"
 }
 

@@ -77,6 +77,7 @@ fn text() -> impl Strategy<Value = String> {
         "${",
         "${A",
         "${E}",
+        "${Aé}",
         "$PASS",
         "}",
         ":-",

@@ -97,7 +97,17 @@ fn project_name(declared: Option<&Node>, context: &mut Context<'_>) -> Result<St
         .map(str::to_owned)
         .or(declared)
         .or_else(folder);
-    Ok(host_label(&name.unwrap_or_default(), "project"))
+    let wanted = name.unwrap_or_default();
+    let name = host_label(&wanted, "project");
+    if !wanted.is_ascii() {
+        let message = format!(
+            "The project is called {name}, because names must be ASCII. Set `name` in the file to choose another one."
+        );
+        context
+            .report
+            .guess(&Location::of_file(&context.options.file), message);
+    }
+    Ok(name)
 }
 
 /// Names each app `PROJECT-SERVICE`, because names are unique in the fleet and many projects have a `db`.

@@ -16,6 +16,7 @@ use super::secrets::KnownSecrets;
 use super::variables::Kind;
 use super::{devices, settings::clean_path};
 use crate::hcl::{Expr, Names, Object};
+use crate::report::Location;
 use crate::yaml::Fields;
 use classify::{Use, classify};
 use parse::Mount;
@@ -240,6 +241,10 @@ impl Volumes<'_> {
             &mount.location,
             format!("Copy the existing data into the volume {in_incus}, which starts empty."),
         );
+        let guide = "The guide \"Convert Compose files\" has the commands that copy existing data.";
+        context
+            .report
+            .todo(&Location::of_file(&context.options.file), guide);
     }
 }
 

@@ -131,3 +131,15 @@ fn input_above_a_limit_is_refused() {
             .any(|one| one.message.contains("limit of 16 MiB"))
     );
 }
+
+#[test]
+fn a_project_name_that_loses_letters_is_reported() {
+    let outcome = file(&format!("name: Фото\n{}", web("")));
+    outcome.has("project-web");
+    assert!(
+        outcome
+            .report
+            .iter()
+            .any(|one| one.message.contains("The project is called project"))
+    );
+}

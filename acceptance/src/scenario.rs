@@ -80,7 +80,7 @@ impl Need {
             Need::Images => Mirror::check().is_ok(),
             Need::S3 => S3::check().is_ok(),
             Need::Ntfy => crate::lab::Ntfy::program().exists(),
-            Need::DockerCompose => crate::scenarios::convert_compose::docker_compose().exists(),
+            Need::DockerCompose => tofu::docker_compose().exists(),
             Need::Chromium => tofu::on_path("chromium")
                 .and(tofu::on_path("chromedriver"))
                 .is_some(),

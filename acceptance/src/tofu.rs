@@ -306,6 +306,11 @@ fn cargo_build(arguments: &[&str]) -> Result<()> {
     run(build.current_dir(repository())).map(drop)
 }
 
+/// Returns the path at which `acceptance/prerequisites` installs Docker Compose.
+pub fn docker_compose() -> PathBuf {
+    repository().join("target/tools/bin/docker-compose")
+}
+
 pub fn target() -> PathBuf {
     std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| repository().join("target"), PathBuf::from)
 }

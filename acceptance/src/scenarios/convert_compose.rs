@@ -5,7 +5,6 @@ mod networks;
 mod programs;
 
 use std::fs;
-use std::path::PathBuf;
 
 use anyhow::Result;
 
@@ -51,10 +50,6 @@ pub(crate) const LONG: &[Scenario] = &[Scenario {
     seconds: 100,
     run: networks::run,
 }];
-
-pub(crate) fn docker_compose() -> PathBuf {
-    crate::tofu::repository().join("target/tools/bin/docker-compose")
-}
 
 /// Writes a project into the folder `old`, converts it into the workspace, and checks the HCL. Returns the conversion.
 fn convert(

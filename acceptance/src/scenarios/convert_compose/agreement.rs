@@ -5,8 +5,9 @@ use std::fs;
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 
-use super::{convert, docker_compose};
+use super::convert;
 use crate::scenario::Context;
+use crate::tofu::docker_compose;
 use crate::workspace::Workspace;
 
 const COMPOSE: &str = r#"version: "3.8"

@@ -82,7 +82,7 @@ fn is_secret_name(name: &str) -> bool {
     let is_secret_word = |word: &&str| {
         WORDS.contains(word) || ENDINGS.iter().any(|end| word.ends_with(end)) && *word != "BYPASS"
     };
-    // Whoever knows the URL of a webhook can use it.
+    // The URL of a webhook is a secret, because it works without a login.
     let is_webhook = words.contains(&"WEBHOOK") && matches!(*last, "WEBHOOK" | "URL");
     let is_public = upper == "PWD" || words.contains(&"PUBLIC") || DESCRIPTIONS.contains(last);
     is_webhook && words.len() > 2

@@ -364,6 +364,13 @@ impl Observation {
         members.chain(self.standalone.as_deref())
     }
 
+    /// Whether all members that are in service count as offline, including the one that has answered. Incus lists them
+    /// like this for some seconds after it has elected a database leader.
+    pub fn are_all_members_offline(&self) -> bool {
+        let has = |status| self.members.iter().any(|member| member.status == status);
+        has(MemberStatus::Offline) && !has(MemberStatus::Online)
+    }
+
     /// Whether a machine is online, and not evacuated. A standalone server always is.
     pub fn is_online(&self, machine: &str) -> bool {
         let is_online = |member: &Member| member.status == MemberStatus::Online;

@@ -21,6 +21,11 @@ impl Control {
         member::cut_off(&self.0, member, true);
     }
 
+    /// Ends an election of the database leader, after which Incus lists all members as Offline for some seconds.
+    pub fn elect_leader(&self) {
+        self.0.state().election_ends = Some(tokio::time::Instant::now());
+    }
+
     /// Powers a member off, which stops its instances.
     pub fn power_off(&self, member: &str) {
         member::cut_off(&self.0, member, false);

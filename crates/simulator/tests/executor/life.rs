@@ -131,3 +131,12 @@ fn no_member_gets_an_image_of_another_architecture() {
         );
     });
 }
+
+#[test]
+fn an_apply_waits_while_a_new_leader_lists_all_members_as_offline() {
+    crate::with_paused_clock(|| async {
+        let Site { socket, server, .. } = &Site::start(10, &["good"]).await;
+        server.control().elect_leader();
+        apply(socket, &spec()).await.expect("an app");
+    });
+}

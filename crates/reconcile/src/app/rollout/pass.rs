@@ -59,6 +59,8 @@ pub(super) struct Passes<'r, 'a> {
     rollback_deadline: Option<Deadline>,
     permit: Permit<'a>,
     retries: RetryBudget,
+    /// Limits the wait for the first heartbeats after an election of the database leader.
+    election_retries: RetryBudget,
     events: EventWaiter,
     suspend: suspend::SuspendDetector,
     tracker: Tracker,
@@ -134,6 +136,7 @@ impl<'r, 'a> Passes<'r, 'a> {
             rollback_deadline: None,
             permit: Permit::new(&rollout.cluster().permits),
             retries: RetryBudget::default(),
+            election_retries: RetryBudget::default(),
             events: EventWaiter::listen(rollout.cluster()).await,
             suspend: suspend::SuspendDetector::default(),
             tracker: Tracker::default(),

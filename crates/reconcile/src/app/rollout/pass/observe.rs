@@ -57,6 +57,12 @@ impl Passes<'_, '_> {
             }
             self.limits = Some(agent.limits.borrow().clone());
         }
+        if !observation.are_all_members_offline() {
+            self.election_retries.reset();
+        } else if !self.election_retries.is_exhausted() && !self.deadline().is_expired() {
+            sleep(PROBE_INTERVAL).await;
+            return Ok(None);
+        }
         Ok(Some(observation))
     }
 

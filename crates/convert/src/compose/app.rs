@@ -41,6 +41,8 @@ pub(super) struct App<'a> {
     pub(super) secret_maps: Vec<Expr>,
     /// The names of devices and volumes, which share a namespace in Incus.
     pub(super) device_names: Names,
+    /// The names of the entries of `secrets_wo` that hold files.
+    pub(super) secret_file_names: Names,
     /// The first setting that only one member can satisfy.
     pub(super) member_setting: Option<Location>,
 }
@@ -69,6 +71,7 @@ impl<'a> App<'a> {
             body,
             secret_maps: Vec::new(),
             device_names,
+            secret_file_names: Names::default(),
             member_setting: None,
         })
     }

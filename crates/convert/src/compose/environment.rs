@@ -6,7 +6,7 @@ use super::context::{Context, entries, last_wins};
 use super::dotenv::{self, Format, Pair};
 use super::interpolate::Scope;
 use super::secrets::{KnownSecrets, Program, conceal_places, is_secret};
-use super::variables::Kind;
+use super::variables::VariableKind;
 use crate::yaml::{Fields, Node, Value};
 
 /// Returns the variables of a service. A key without a value inherits one from the shell or from `.env`.
@@ -65,7 +65,7 @@ fn read_file(app: &mut App<'_>, node: &Node, context: &mut Context<'_>) -> Resul
         let name = path.trim_start_matches(['.', '/']);
         app.secret_maps.push(context.variables.ask(
             name,
-            Kind::SecretMap(description),
+            VariableKind::SecretMap(description),
             &node.location,
         ));
     } else {

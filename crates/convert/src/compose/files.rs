@@ -11,7 +11,7 @@ use super::app::App;
 use super::context::Context;
 use super::secrets::is_secret;
 use super::text::Text;
-use super::variables::Kind;
+use super::variables::VariableKind;
 use crate::hcl::{Expr, Object, identifier};
 use crate::input;
 use crate::report::{Diagnostic, Location};
@@ -122,7 +122,7 @@ fn missing(source: &Text, location: &Location, context: &mut Context<'_>) -> Exp
     );
     let path = context.variables.ask(
         &format!("{} path", shown.trim_start_matches(['.', '/'])),
-        Kind::Required(description),
+        VariableKind::Required(description),
         location,
     );
     Expr::Call("file", vec![path])
@@ -131,7 +131,7 @@ fn missing(source: &Text, location: &Location, context: &mut Context<'_>) -> Exp
 /// Adds the content of the file at `target` to the app's secrets, and returns its name there.
 fn add_secret(app: &mut App<'_>, target: &str, content: Expr) -> String {
     let name = app
-        .device_names
+        .secret_file_names
         .claim(&format!("FILE_{}", identifier(target).to_uppercase()), '_');
     app.secrets().set(&name, content);
     name

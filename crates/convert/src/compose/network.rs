@@ -8,7 +8,7 @@ use super::Result;
 use super::app::App;
 use super::context::{Context, entries};
 use super::text::Text;
-use super::variables::Kind;
+use super::variables::VariableKind;
 use crate::hcl::{Expr, Object};
 use crate::report::Location;
 use crate::yaml::{Fields, Node};
@@ -237,9 +237,11 @@ fn add_lan_card(
 ) {
     let description =
         "It names the members' network interface in the LAN, such as enp1s0.".to_owned();
-    let parent = context
-        .variables
-        .ask("lan_interface", Kind::Required(description), location);
+    let parent = context.variables.ask(
+        "lan_interface",
+        VariableKind::Required(description),
+        location,
+    );
     let name = if has_stack { "eth1" } else { "eth0" };
     let card = Object::default()
         .with("type", "nic")

@@ -9,7 +9,7 @@ use super::Result;
 use super::app::App;
 use super::context::{Context, last_wins};
 use super::text::Text;
-use super::variables::Kind;
+use super::variables::VariableKind;
 use crate::hcl::{Expr, Object};
 use crate::report::Location;
 use crate::yaml::{Fields, Node};
@@ -74,15 +74,11 @@ pub(super) fn parse(node: &Node, context: &mut Context<'_>) -> Result<Mapping> {
         Ok(mut fields) => {
             let parts = ["host_ip", "published", "target", "protocol"]
                 .map(|key| fields.take(key).map(|part| context.text(part)).transpose());
-            for unused in ["name", "mode", "app_protocol"]
-                .into_iter()
-                .filter_map(|key| fields.take(key))
-            {
-                context.report.ignore(
-                    &unused.location,
-                    "The name and the mode of a port have no effect.",
-                );
-            }
+            fields.ignore(
+                &["name", "mode", "app_protocol"],
+                "The name and the mode of a port have no effect.",
+                &mut context.report,
+            );
             fields.finish(&mut context.report);
             let [address, published, target, protocol] = parts;
             [address?, published?, target?, protocol?]
@@ -190,7 +186,7 @@ fn add(
             );
             let address = context.variables.ask(
                 &format!("{}_address", app.label),
-                Kind::Required(description),
+                VariableKind::Required(description),
                 location,
             );
             app.body.child("service").set("address", address);

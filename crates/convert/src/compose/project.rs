@@ -2,7 +2,7 @@
 
 use super::app::{App, host_label};
 use super::context::Context;
-use super::variables::Kind;
+use super::variables::VariableKind;
 use super::{
     Result, dependencies, devices, limits, network, ports, privileges, process, routes, select,
     settings, storage,
@@ -140,7 +140,7 @@ fn member(apps: &[App<'_>], context: &mut Context<'_>) -> Option<Expr> {
     let description = "In a cluster, it must name the member that has the folders, devices and addresses that the apps use.";
     Some(context.variables.ask(
         "member",
-        Kind::Optional(description.to_owned(), Expr::code("null")),
+        VariableKind::Optional(description.to_owned(), Expr::code("null")),
         location,
     ))
 }

@@ -10,7 +10,7 @@ use super::app::App;
 use super::context::{Context, entries};
 use super::ports;
 use super::text::Text;
-use super::variables::Kind;
+use super::variables::VariableKind;
 use crate::hcl::{Block, Expr, Object};
 use crate::report::Location;
 
@@ -93,7 +93,7 @@ impl Routes {
                 );
                 context.variables.ask(
                     &format!("{}_port", app.label),
-                    Kind::Required(description),
+                    VariableKind::Required(description),
                     location,
                 )
             }

@@ -5,6 +5,7 @@ mod places;
 use std::collections::HashSet;
 
 use aho_corasick::{AhoCorasick, MatchKind};
+use heck::ToShoutySnakeCase as _;
 
 use super::text::Text;
 use super::variables::Variables;
@@ -27,7 +28,7 @@ const ENDINGS: [&str; 12] = [
     "MASTERAUTH",
 ];
 
-const WORDS: [&str; 11] = [
+const WORDS: [&str; 12] = [
     "KEY",
     "KEYS",
     "PRIVATEKEY",
@@ -37,6 +38,7 @@ const WORDS: [&str; 11] = [
     "SALT",
     "PEPPER",
     "PSK",
+    "CREDENTIAL",
     "CREDENTIALS",
     "SECRETS",
 ];
@@ -70,7 +72,7 @@ pub(crate) fn has_secret(name: &str, value: &str) -> bool {
 }
 
 fn is_secret_name(name: &str) -> bool {
-    let upper = name.to_ascii_uppercase();
+    let upper = name.to_shouty_snake_case();
     let words = Vec::from_iter(
         upper
             .split(|letter: char| !letter.is_ascii_alphabetic())
@@ -99,6 +101,19 @@ pub(super) fn conceal_places(
 ) -> Text {
     let text = variables.refresh(text);
     text.replace(places::find(text.as_str(), program), |secret| {
+        variables.conceal(&secret, name, origin)
+    })
+}
+
+/// Like [`conceal_places`] for the content of a config file.
+pub(super) fn conceal_config(
+    text: &Text,
+    name: &str,
+    origin: &Location,
+    variables: &mut Variables,
+) -> Text {
+    let text = variables.refresh(text);
+    text.replace(places::find_in_config(text.as_str()), |secret| {
         variables.conceal(&secret, name, origin)
     })
 }
@@ -157,9 +172,7 @@ impl KnownSecrets {
 
     /// Whether the text of a config file has a secret.
     pub(super) fn are_in(&self, text: &str) -> bool {
-        text.contains("PRIVATE KEY-----")
-            || self.find(text).next().is_some()
-            || places::is_in_config(text)
+        self.find(text).next().is_some() || !places::find_in_config(text).is_empty()
     }
 
     /// Skips a short value inside a longer word.

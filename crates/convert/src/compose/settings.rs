@@ -8,7 +8,7 @@ use super::Result;
 use super::app::App;
 use super::context::Context;
 use super::text::Text;
-use super::variables::Kind;
+use super::variables::VariableKind;
 use crate::hcl::Object;
 use crate::yaml::Node;
 
@@ -232,7 +232,7 @@ fn user(app: &mut App<'_>, node: &Node, context: &mut Context<'_>) -> Result<()>
             );
             context.variables.ask(
                 &format!("{}_user", app.label),
-                Kind::Required(description),
+                VariableKind::Required(description),
                 &node.location,
             )
         }

@@ -13,12 +13,12 @@ use super::app::{App, host_label};
 use super::context::{Context, last_wins};
 use super::files::{self, Declarations};
 use super::secrets::KnownSecrets;
-use super::variables::Kind;
+use super::variables::VariableKind;
 use super::{devices, settings::clean_path};
 use crate::hcl::{Expr, Names, Object};
 use crate::report::Location;
 use crate::yaml::Fields;
-use classify::{Use, classify};
+use classify::{Purpose, classify};
 use parse::Mount;
 
 /// How many parents of a folder are compared with the other folders.
@@ -64,15 +64,15 @@ pub(super) fn convert(
                 .map(|mount| (classify(&mount, context), mount)),
         ));
     }
-    for (usage, _) in all.iter().flatten() {
-        if let Use::Volume { key, .. } = usage {
+    for (purpose, _) in all.iter().flatten() {
+        if let Purpose::Volume { key, .. } = purpose {
             *volumes.users.entry(key.clone()).or_default() += 1;
         }
     }
     let declarations = Declarations::read(top, context);
     for (app, mounts) in apps.iter_mut().zip(all) {
-        for (usage, mount) in mounts {
-            let result = add(app, usage, &mount, &mut volumes, known, context);
+        for (purpose, mount) in mounts {
+            let result = add(app, purpose, &mount, &mut volumes, known, context);
             context.report.ok(result);
         }
         declarations.convert(app, known, context);
@@ -82,7 +82,7 @@ pub(super) fn convert(
 
 fn add(
     app: &mut App<'_>,
-    usage: Use,
+    purpose: Purpose,
     mount: &Mount,
     volumes: &mut Volumes<'_>,
     known: &KnownSecrets,
@@ -94,23 +94,23 @@ fn add(
         location,
         ..
     } = mount;
-    match usage {
-        Use::DockerSocket => {
+    match purpose {
+        Purpose::DockerSocket => {
             return Err(app.refuse(
                 location,
                 "mounts the Docker socket, and Incus has no Docker engine",
                 "Remove the line if the app works without Docker",
             ));
         }
-        Use::DataFile => {
+        Purpose::DataFile => {
             return Err(app.refuse(
                 location,
                 "mounts a single file with data, but a volume is a folder",
                 "Mount the folder of the file",
             ));
         }
-        Use::TimeZone => time_zone(app, mount, context),
-        Use::Device(source) => devices::add(
+        Purpose::TimeZone => time_zone(app, mount, context),
+        Purpose::Device(source) => devices::add(
             app,
             &source,
             &target.as_str().into(),
@@ -118,7 +118,7 @@ fn add(
             location,
             context,
         )?,
-        Use::File(source) => {
+        Purpose::File(source) => {
             let guess = "It is a config file. The next upgrade discards what the app writes to it.";
             let file = files::from_path(
                 app,
@@ -137,7 +137,7 @@ fn add(
                 context,
             );
         }
-        Use::ConfigFolder(found) => {
+        Purpose::ConfigFolder(found) => {
             let mut guess =
                 Some("The folder has config files. If the app writes to it, use a volume instead.");
             for (source, path) in found {
@@ -153,7 +153,7 @@ fn add(
                 files::add(app, &path, file, guess.take(), location, context);
             }
         }
-        Use::HostFile(source) => {
+        Purpose::HostFile(source) => {
             let device = Object::default()
                 .with("type", "disk")
                 .with("source", context.public(&source, location)?)
@@ -167,7 +167,7 @@ fn add(
             app.bind_to_member(location);
             context.report.guess(location, note);
         }
-        Use::HostFolder { source, is_system } => {
+        Purpose::HostFolder { source, is_system } => {
             let mut folder = Object::default()
                 .with("source", context.public(&clean_path(&source), location)?)
                 .with("path", target.as_str());
@@ -188,7 +188,7 @@ fn add(
             app.bind_to_member(location);
             context.report.guess(location, guess);
         }
-        Use::Volume { key, name } => volumes.add(app, &key, &name, mount, context),
+        Purpose::Volume { key, name } => volumes.add(app, &key, &name, mount, context),
     }
     Ok(())
 }
@@ -257,7 +257,7 @@ fn time_zone(app: &mut App<'_>, mount: &Mount, context: &mut Context<'_>) {
     let environment = app.workload().child("environment");
     if environment.get("TZ").is_none() {
         let default = context.setting("TZ").unwrap_or("Etc/UTC");
-        let kind = Kind::Optional(
+        let kind = VariableKind::Optional(
             "It replaces the time zone of the Docker host. Write it like Europe/Vienna.".to_owned(),
             Expr::from(default),
         );

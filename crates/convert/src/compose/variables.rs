@@ -17,13 +17,13 @@ struct Variable {
     value: Option<String>,
     /// Where the value is, or where it is needed.
     origin: Location,
-    kind: Kind,
+    kind: VariableKind,
     is_secret: bool,
     is_used: bool,
 }
 
 #[derive(Debug)]
-pub(super) enum Kind {
+pub(super) enum VariableKind {
     /// A `${…}` or a secret of the input, with its name there.
     Input(String),
     /// A value that only the user knows, with its description.
@@ -49,7 +49,7 @@ impl Variables {
     pub(super) fn input(&mut self, name: &str, value: Option<&str>, origin: &Location) -> Text {
         let key = (name.to_owned(), value.map(str::to_owned));
         let id = self.by_input.get(&key).copied().unwrap_or_else(|| {
-            let id = self.add(name, value, origin, Kind::Input(name.to_owned()));
+            let id = self.add(name, value, origin, VariableKind::Input(name.to_owned()));
             self.by_input.insert(key, id);
             if is_secret(name, value.unwrap_or_default()) {
                 self.mark_secret(id);
@@ -60,7 +60,7 @@ impl Variables {
     }
 
     /// Returns a variable for a value that the input doesn't have. Calls with the same name share it.
-    pub(super) fn ask(&mut self, name: &str, kind: Kind, origin: &Location) -> Expr {
+    pub(super) fn ask(&mut self, name: &str, kind: VariableKind, origin: &Location) -> Expr {
         let id = self
             .by_question
             .get(name)
@@ -82,10 +82,14 @@ impl Variables {
             secret.variables().for_each(|id| self.mark_secret(id));
             return self.refresh(secret);
         };
-        let id =
-            self.by_secret.get(value).copied().unwrap_or_else(|| {
-                self.add(name, Some(value), origin, Kind::Input(name.to_owned()))
-            });
+        let id = self.by_secret.get(value).copied().unwrap_or_else(|| {
+            self.add(
+                name,
+                Some(value),
+                origin,
+                VariableKind::Input(name.to_owned()),
+            )
+        });
         self.mark_secret(id);
         self.text(id)
     }
@@ -172,10 +176,10 @@ impl Variables {
         name: &str,
         value: Option<&str>,
         origin: &Location,
-        kind: Kind,
+        kind: VariableKind,
     ) -> VariableId {
         let name = self.names.claim(&identifier(name), '_');
-        let is_secret = matches!(kind, Kind::SecretMap(_));
+        let is_secret = matches!(kind, VariableKind::SecretMap(_));
         self.all.push(Variable {
             name,
             value: value.map(str::to_owned),
@@ -206,7 +210,7 @@ impl Variable {
             is_secret,
             ..
         } = self;
-        let r#type = if matches!(kind, Kind::SecretMap(_)) {
+        let r#type = if matches!(kind, VariableKind::SecretMap(_)) {
             "map(string)"
         } else {
             "string"
@@ -218,21 +222,21 @@ impl Variable {
             format!("Set the variable `{name}`")
         };
         match (kind, value) {
-            (Kind::Input(_), Some(value)) if !is_secret || value.is_empty() => {
+            (VariableKind::Input(_), Some(value)) if !is_secret || value.is_empty() => {
                 body = body.with("default", value)
             }
-            (Kind::Input(input), Some(_)) => report.todo(
+            (VariableKind::Input(input), Some(_)) => report.todo(
                 &origin,
                 format!("{set} with the secret {input}. The converter copies no secret."),
             ),
-            (Kind::Input(input), None) => {
+            (VariableKind::Input(input), None) => {
                 report.todo(&origin, format!("{set}. {input} has no value here."))
             }
-            (Kind::Required(description) | Kind::SecretMap(description), _) => {
+            (VariableKind::Required(description) | VariableKind::SecretMap(description), _) => {
                 report.todo(&origin, format!("{set}. {description}"));
                 body.set("description", description);
             }
-            (Kind::Optional(description, default), _) => {
+            (VariableKind::Optional(description, default), _) => {
                 report.todo(
                     &origin,
                     format!("Check the variable `{name}`. {description}"),

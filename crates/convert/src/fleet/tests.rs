@@ -226,7 +226,7 @@ fn app_types_and_images_are_translated() {
 #[test]
 fn params_stay_text_and_secrets_stay_out() {
     let params = "params:\n  TITLE: ${file(\"x\")}\n  V: 1.10\n  DB_PASSWORD: hunter2\n  URL: pg://u:hunter2@db\n  \
-                  FLAGS: --token=hunter2\n  a=hunter2: b\n  PEM: \"hunter2\\n\"\n";
+                  FLAGS: --token=hunter2\n  a=hunter2: b\n  PEM: \"hunter2\\n\"\n  signingKey: hunter2\n  CREDENTIAL: hunter2\n";
     Outcome::of(&[&format!("{WEB}{params}")])
         .writes(r#"TITLE = "$${file(\"x\")}", V = "1.10""#)
         .writes("DB_PASSWORD = var.web_db_password")

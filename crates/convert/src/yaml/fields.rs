@@ -28,6 +28,13 @@ impl<'a> Fields<'a> {
         entry.map(|(_, node)| node).filter(|node| !node.is_null())
     }
 
+    /// Takes keys that have no effect, and reports each with `reason`.
+    pub(crate) fn ignore(&mut self, keys: &[&'static str], reason: &str, report: &mut Report) {
+        for node in keys.iter().filter_map(|key| self.take(key)) {
+            report.ignore(&node.location, reason);
+        }
+    }
+
     /// Reports each key that the reader didn't ask for. Keys that start with `x-` are the user's own.
     pub(crate) fn finish(self, report: &mut Report) {
         for (key, node) in self

@@ -7,7 +7,7 @@ use crate::compose::Result;
 use crate::compose::app::App;
 use crate::compose::context::Context;
 use crate::compose::interpolate::Scope;
-use crate::compose::secrets::{KnownSecrets, Program, conceal_places};
+use crate::compose::secrets::{KnownSecrets, conceal_config};
 use crate::compose::text::Text;
 use crate::hcl::Object;
 use crate::yaml::{Fields, Node};
@@ -43,15 +43,11 @@ impl<'a> Declarations<'a> {
                     fields.take("environment").map(Content::Variable),
                     fields.take("content").map(Content::Inline),
                 ];
-                for unused in ["name", "external", "labels"]
-                    .into_iter()
-                    .filter_map(|key| fields.take(key))
-                {
-                    context.report.ignore(
-                        &unused.location,
-                        "A secret or a config is a file of its app, without a name of its own.",
-                    );
-                }
+                fields.ignore(
+                    &["name", "external", "labels"],
+                    "A secret or a config is a file of its app, without a name of its own.",
+                    &mut context.report,
+                );
                 fields.finish(&mut context.report);
                 all.insert(
                     (kind, name.to_string()),
@@ -137,9 +133,8 @@ impl<'a> Declarations<'a> {
                 context,
             ),
             _ => {
-                let text = conceal_places(
+                let text = conceal_config(
                     &text,
-                    Program::Other,
                     &format!("{name}_PASSWORD"),
                     location,
                     &mut context.variables,

@@ -1,5 +1,6 @@
 //! Finds secrets by what surrounds them: `://user:SECRET@`, `password=SECRET`, `--token SECRET`.
 
+use std::cmp::Reverse;
 use std::ops::Range;
 
 use super::{is_secret, is_secret_name};
@@ -67,17 +68,49 @@ pub(super) fn find(text: &str, program: Program) -> Vec<Range<usize>> {
     found
 }
 
-/// Whether a config file sets a secret, as in `password: x`, `token = "x"` or a URL with a login.
-pub(super) fn is_in_config(text: &str) -> bool {
-    let sets_secret = |line: &str| {
-        line.split_once([':', '=']).is_some_and(|(name, value)| {
-            let value = value
-                .trim_matches(|letter: char| letter.is_whitespace() || "\"',{[".contains(letter));
-            !value.is_empty() && !value.starts_with('$') && is_secret(name, value)
-        })
-    };
-    text.lines()
-        .any(|line| sets_secret(line) || !find(line, Program::Other).is_empty())
+/// Like [`find`] for a config file, which can also have `password: x`, `token = "x"` or a private key.
+pub(super) fn find_in_config(text: &str) -> Vec<Range<usize>> {
+    let mut found = private_keys(text);
+    let (mut start, mut continues_secret) = (0, false);
+    for line in text.split_inclusive('\n') {
+        let (name, rest) = match line.split_once([':', '=']) {
+            _ if continues_secret => ("PASSWORD", line),
+            pair => pair.unwrap_or_default(),
+        };
+        let is_syntax = |letter: char| letter.is_whitespace() || "\"',{[".contains(letter);
+        let offset = line.len() - rest.trim_start_matches(is_syntax).len();
+        let value = rest.trim_matches(is_syntax);
+        let sets_secret = !value.is_empty() && !value.starts_with('$') && is_secret(name, value);
+        // In YAML, the value after `|` or `>` is on the next line.
+        continues_secret = sets_secret && matches!(value, "|" | "|-" | ">" | ">-");
+        let mut places = find(line, Program::Other);
+        if sets_secret && !continues_secret {
+            places = Vec::from_iter(Some(offset..offset + value.len()));
+        }
+        found.extend(
+            places
+                .into_iter()
+                .map(|range| start + range.start..start + range.end),
+        );
+        start += line.len();
+    }
+    found.sort_by_key(|range| (range.start, Reverse(range.end)));
+    found
+}
+
+/// Finds private keys in the PEM format. A key without its last line reaches to the end of the text.
+fn private_keys(text: &str) -> Vec<Range<usize>> {
+    const LABEL: &str = "PRIVATE KEY-----";
+    let (mut found, mut end) = (Vec::new(), 0);
+    let mut labels = text.match_indices(LABEL).map(|(at, _)| at);
+    while let Some(first) = labels.next() {
+        let start = text[end..first]
+            .rfind("-----BEGIN")
+            .map_or(first, |at| end + at);
+        end = labels.next().map_or(text.len(), |last| last + LABEL.len());
+        found.push(start..end);
+    }
+    found
 }
 
 /// Finds the password in `scheme://user:password@host`, and in Go's `user:password@tcp(host)`.

@@ -96,7 +96,8 @@ const MEDIA: [&str; 18] = [
     "nas",
 ];
 
-pub(super) enum Use {
+/// What a service uses a mount for.
+pub(super) enum Purpose {
     DockerSocket,
     /// A single file to which the app writes its data.
     DataFile,
@@ -117,13 +118,13 @@ pub(super) enum Use {
     },
 }
 
-pub(super) fn classify(mount: &Mount, context: &Context<'_>) -> Use {
+pub(super) fn classify(mount: &Mount, context: &Context<'_>) -> Purpose {
     match &mount.source {
-        Source::Anonymous(service) => Use::Volume {
+        Source::Anonymous(service) => Purpose::Volume {
             key: format!("anonymous {service} {}", mount.target),
             name: last_name(&mount.target).to_owned(),
         },
-        Source::Named(name) => Use::Volume {
+        Source::Named(name) => Purpose::Volume {
             key: format!("named {name}"),
             name: name.clone(),
         },
@@ -132,7 +133,7 @@ pub(super) fn classify(mount: &Mount, context: &Context<'_>) -> Use {
 }
 
 /// Recognises the parts of the host's operating system.
-fn of_host(source: &Text, mount: &Mount) -> Option<Use> {
+fn of_host(source: &Text, mount: &Mount) -> Option<Purpose> {
     let cleaned = clean_path(source);
     let path = cleaned.as_str();
     let is_docker = |path: &str| matches!(last_name(path), "docker.sock" | "podman.sock");
@@ -141,18 +142,18 @@ fn of_host(source: &Text, mount: &Mount) -> Option<Use> {
             .iter()
             .any(|folder| Path::new(path).starts_with(folder));
     Some(if is_docker(path) || is_docker(&mount.target) {
-        Use::DockerSocket
+        Purpose::DockerSocket
     } else if matches!(mount.target.as_str(), "/etc/localtime" | "/etc/timezone") {
-        Use::TimeZone
+        Purpose::TimeZone
     } else if Path::new(path).starts_with("/dev") && path != "/dev/shm" {
-        Use::Device(cleaned)
+        Purpose::Device(cleaned)
     } else if SYSTEM_FILES.contains(&path)
         || path.starts_with('/') && path.ends_with(".sock")
         || is_system && looks_like_file(path)
     {
-        Use::HostFile(cleaned)
+        Purpose::HostFile(cleaned)
     } else if is_system || path == "/dev/shm" {
-        Use::HostFolder {
+        Purpose::HostFolder {
             source: cleaned,
             is_system: true,
         }
@@ -161,7 +162,7 @@ fn of_host(source: &Text, mount: &Mount) -> Option<Use> {
     })
 }
 
-fn of_user(source: &Text, mount: &Mount, context: &Context<'_>) -> Use {
+fn of_user(source: &Text, mount: &Mount, context: &Context<'_>) -> Purpose {
     let (path, target) = (clean_path(source), mount.target.as_str());
     let local = local_path(source, context).filter(|local| local.exists());
     let is_file = local.as_ref().map_or_else(
@@ -171,9 +172,9 @@ fn of_user(source: &Text, mount: &Mount, context: &Context<'_>) -> Use {
     if is_file {
         let is_data = has_extension(target, &DATA_EXTENSIONS) || last_name(target) == "acme.json";
         return if is_data && !mount.is_read_only {
-            Use::DataFile
+            Purpose::DataFile
         } else {
-            Use::File(source.clone())
+            Purpose::File(source.clone())
         };
     }
     let is_relative = source.as_str().starts_with('.');
@@ -188,7 +189,7 @@ fn of_user(source: &Text, mount: &Mount, context: &Context<'_>) -> Use {
                 .iter()
                 .all(|file| looks_like_file(file) && !has_extension(file, &DATA_EXTENSIONS))
     }) {
-        return Use::ConfigFolder(
+        return Purpose::ConfigFolder(
             files
                 .into_iter()
                 .map(|file| (Text::join([source, &file.as_str().into()], "/"), file))
@@ -201,7 +202,7 @@ fn of_user(source: &Text, mount: &Mount, context: &Context<'_>) -> Use {
         .split(|letter: char| !letter.is_alphanumeric())
         .any(|word| MEDIA.contains(&word));
     if !is_relative && !source.as_str().starts_with('~') && (is_media || mount.is_read_only) {
-        return Use::HostFolder {
+        return Purpose::HostFolder {
             source: path,
             is_system: false,
         };
@@ -209,7 +210,7 @@ fn of_user(source: &Text, mount: &Mount, context: &Context<'_>) -> Use {
     let name = Some(last_name(path.as_str()))
         .filter(|name| name.contains(char::is_alphanumeric))
         .unwrap_or(last_name(target));
-    Use::Volume {
+    Purpose::Volume {
         key: format!("{FOLDER}{}", described.trim_start_matches("./")),
         name: name.to_owned(),
     }

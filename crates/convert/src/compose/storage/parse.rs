@@ -28,10 +28,10 @@ pub(super) enum Source {
 }
 
 /// The named volumes that aren't plain ones. `None` stands for one with a driver or a network file system.
-pub(super) type Declared = HashMap<String, Option<Source>>;
+pub(super) type NamedVolumes = HashMap<String, Option<Source>>;
 
-pub(super) fn declarations(node: Option<&Node>, context: &mut Context<'_>) -> Declared {
-    let mut declared = Declared::new();
+pub(super) fn declarations(node: Option<&Node>, context: &mut Context<'_>) -> NamedVolumes {
+    let mut declared = NamedVolumes::new();
     for (name, volume) in node
         .and_then(|node| context.report.ok(node.entries()))
         .unwrap_or_default()
@@ -49,15 +49,11 @@ pub(super) fn declarations(node: Option<&Node>, context: &mut Context<'_>) -> De
 
 fn declaration(name: &str, volume: &Node, context: &mut Context<'_>) -> Result<Option<Source>> {
     let mut fields = Fields::of(volume)?;
-    for node in ["name", "external", "labels"]
-        .into_iter()
-        .filter_map(|key| fields.take(key))
-    {
-        context.report.ignore(
-            &node.location,
-            "The provider creates each volume, and names it after its app or its stack.",
-        );
-    }
+    fields.ignore(
+        &["name", "external", "labels"],
+        "The provider creates each volume, and names it after its app or its stack.",
+        &mut context.report,
+    );
     let [driver, options] = ["driver", "driver_opts"].map(|key| fields.take(key));
     fields.finish(&mut context.report);
     let is_local = driver
@@ -82,7 +78,7 @@ fn declaration(name: &str, volume: &Node, context: &mut Context<'_>) -> Result<O
 pub(super) fn mount(
     app: &mut App<'_>,
     node: &Node,
-    declared: &Declared,
+    declared: &NamedVolumes,
     context: &mut Context<'_>,
 ) -> Result<Option<Mount>> {
     let parts = match Fields::of(node) {

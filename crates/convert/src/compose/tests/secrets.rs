@@ -75,3 +75,31 @@ fn a_file_with_a_secret_is_never_copied() {
         .has(r#""/run/secrets/db" = { secret = "FILE_RUN_SECRETS_DB" }"#);
     assert_eq!(outcome.copies, ["files/a.conf"]);
 }
+
+#[test]
+fn a_secret_in_the_content_of_a_config_stays_out() {
+    for (content, expected) in [
+        (
+            r"port: 1\npassword: hunter22\n",
+            "port: 1 password: ${var.app_password}",
+        ),
+        (r#"token = \"hunter22\",\nb = 1"#, "${var.app_password}"),
+        (r"user: ${WHO}\nencryptionKey: hunter22", "${var.who}"),
+        (
+            r"secret: |\n  hunter22\nport: 1",
+            "secret: | ${var.app_password}",
+        ),
+        (
+            r"a\n-----BEGIN EC PRIVATE KEY-----\nhunter22\n-----END EC PRIVATE KEY-----\nb",
+            "a ${var.app_password} b",
+        ),
+    ] {
+        let configs = format!("configs:\n  app: {{content: \"{content}\"}}\n");
+        let mut outcome = file(&(web("configs: [app]") + &configs));
+        outcome.hcl = Vec::from_iter(outcome.hcl.replace("\\n", " ").split_whitespace()).join(" ");
+        outcome
+            .has("secrets_wo = {")
+            .has(expected)
+            .lacks("hunter22");
+    }
+}

@@ -107,11 +107,14 @@ resource "homelab_app" "web" {{
     fn await_answer(&self, what: &str, old: &str) -> Result<String> {
         let (since, mut answer) = (Instant::now(), None);
         let waited = wait_until(what, AGENT_TIMEOUT, || {
-            answer = self
-                .web
-                .get_within(PATH, Duration::from_millis(500))
-                .ok()
-                .filter(|name| name != old);
+            let ask = || {
+                self.web
+                    .get_within(PATH, Duration::from_millis(500))
+                    .ok()
+                    .filter(|name| name != old)
+            };
+            // The kernel may still track the source port of one connection, and send it to the forward's earlier target.
+            answer = ask().and_then(|_| ask()).and_then(|_| ask());
             Ok(answer.is_some())
         });
         waited.with_context(|| self.site.logs())?;
@@ -144,7 +147,8 @@ resource "homelab_app" "web" {{
         ];
         ensure!(
             !is_fine && words.iter().all(|word| status.contains(word)),
-            "{status}"
+            "{failed}: {status}\n{}",
+            self.site.logs()
         );
         // The agent may still be writing the forward.
         self.site.until("the plan is empty", || {

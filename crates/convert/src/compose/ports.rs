@@ -191,6 +191,9 @@ fn add(
             );
             app.body.child("service").set("address", address);
         }
+        if published.as_str() == "8443" && !is_udp {
+            context.report.warn(location, "Incus usually listens on port 8443, and the plan then refuses it. Publish another port, or give the app a `service.address`.");
+        }
         let mut port = Text::join([published, &target], ":");
         port.push_str(if *is_udp { "/udp" } else { "" });
         ports.push(context.public(&port, location)?);

@@ -71,31 +71,53 @@ pub(super) fn find(text: &str, program: Program) -> Vec<Range<usize>> {
 /// Like [`find`] for a config file, which can also have `password: x`, `token = "x"` or a private key.
 pub(super) fn find_in_config(text: &str) -> Vec<Range<usize>> {
     let mut found = private_keys(text);
-    let (mut start, mut continues_secret) = (0, false);
+    let mut start = 0;
     for line in text.split_inclusive('\n') {
-        let (name, rest) = match line.split_once([':', '=']) {
-            _ if continues_secret => ("PASSWORD", line),
-            pair => pair.unwrap_or_default(),
-        };
-        let is_syntax = |letter: char| letter.is_whitespace() || "\"',{[".contains(letter);
-        let offset = line.len() - rest.trim_start_matches(is_syntax).len();
-        let value = rest.trim_matches(is_syntax);
-        let sets_secret = !value.is_empty() && !value.starts_with('$') && is_secret(name, value);
-        // In YAML, the value after `|` or `>` is on the next line.
-        continues_secret = sets_secret && matches!(value, "|" | "|-" | ">" | ">-");
-        let mut places = find(line, Program::Other);
-        if sets_secret && !continues_secret {
-            places = Vec::from_iter(Some(offset..offset + value.len()));
-        }
-        found.extend(
-            places
-                .into_iter()
-                .map(|range| start + range.start..start + range.end),
-        );
+        let places = find(line, Program::Other).into_iter();
+        found.extend(places.map(|range| start + range.start..start + range.end));
         start += line.len();
+    }
+    let mut end = 0;
+    for (at, _) in text.match_indices([':', '=']) {
+        let name = last_word(text[..at].trim_end_matches([' ', '\t', '"', '\'']));
+        if at >= end && is_secret_name(name) {
+            let value = config_value(text, at + 1);
+            let secret = &text[value.clone()];
+            end = value.end;
+            if !secret.is_empty() && !secret.starts_with('$') && is_secret(name, secret) {
+                found.push(value);
+            }
+        }
     }
     found.sort_by_key(|range| (range.start, Reverse(range.end)));
     found
+}
+
+/// Returns the value that follows `start`: up to the closing quote, or else up to a comment or the end of the line.
+fn config_value(text: &str, start: usize) -> Range<usize> {
+    let rest = text[start..].trim_start_matches([' ', '\t', '{', '[']);
+    // In YAML, the value after `|` or `>` is on the next line.
+    let block = ["|\n", "|-\n", ">\n", ">-\n"]
+        .iter()
+        .find_map(|mark| rest.strip_prefix(mark));
+    let rest = block.map_or(rest, str::trim_start);
+    let start = text.len() - rest.len();
+    if rest.starts_with(['"', '\'']) {
+        return value_at(text, start);
+    }
+    let mut ends = rest.match_indices(['\n', '#']).map(|(at, _)| at);
+    let end = ends.find(|at| rest[*at..].starts_with('\n') || rest[..*at].ends_with(' '));
+    start
+        ..start
+            + rest[..end.unwrap_or(rest.len())]
+                .trim_end_matches([' ', '\t', '\r', ','])
+                .len()
+}
+
+fn last_word(text: &str) -> &str {
+    let mut words =
+        text.rsplit(|letter: char| !letter.is_ascii_alphanumeric() && !"_.-".contains(letter));
+    words.next().unwrap_or_default()
 }
 
 /// Finds private keys in the PEM format. A key without its last line reaches to the end of the text.
@@ -132,10 +154,7 @@ fn in_url(word: &str) -> Option<Range<usize>> {
 fn assignments(text: &str) -> Vec<Range<usize>> {
     let (mut found, mut end) = (Vec::new(), 0);
     for (at, _) in text.match_indices('=') {
-        let name = text[..at]
-            .rsplit(|letter: char| !letter.is_ascii_alphanumeric() && !"_.-".contains(letter))
-            .next()
-            .unwrap_or_default();
+        let name = last_word(&text[..at]);
         if at >= end && is_secret_name(name) {
             let value = value_at(text, at + 1);
             end = value.end;

@@ -83,6 +83,18 @@ fn a_secret_in_the_content_of_a_config_stays_out() {
             r"port: 1\npassword: hunter22\n",
             "port: 1 password: ${var.app_password}",
         ),
+        (
+            r#"{\"user\":\"a\",\"token\":\"hunter22\"}"#,
+            r#"${var.app_password}\"}"#,
+        ),
+        (
+            r#"password: \"hunter22\" # note"#,
+            r#"\"${var.app_password}\" # note"#,
+        ),
+        (
+            r"password: hunter22 x # note",
+            ": ${var.app_password} # note",
+        ),
         (r#"token = \"hunter22\",\nb = 1"#, "${var.app_password}"),
         (r"user: ${WHO}\nencryptionKey: hunter22", "${var.who}"),
         (

@@ -144,3 +144,12 @@ fn what_cannot_work_is_an_error_with_its_line_and_all_come_at_once() {
         outcome.reports(Severity::Error, line, text);
     }
 }
+
+#[test]
+fn the_usual_port_of_incus_gets_a_warning() {
+    service("ports: ['8443:443']").reports(
+        Severity::Warning,
+        4,
+        "Incus usually listens on port 8443",
+    );
+}

@@ -79,9 +79,10 @@ pub(super) fn find_in_config(text: &str) -> Vec<Range<usize>> {
     }
     let mut end = 0;
     for (at, _) in text.match_indices([':', '=']) {
-        let name = last_word(text[..at].trim_end_matches([' ', '\t', '"', '\'']));
+        let name = last_word(text[..at].trim_end_matches([' ', '\t', '"', '\'', ']']));
         if at >= end && is_secret_name(name) {
-            let value = config_value(text, at + 1);
+            let separator = if text[at..].starts_with("=>") { 2 } else { 1 };
+            let value = config_value(text, at + separator);
             let secret = &text[value.clone()];
             end = value.end;
             if !secret.is_empty() && !secret.starts_with('$') && is_secret(name, secret) {

@@ -95,6 +95,8 @@ fn a_secret_in_the_content_of_a_config_stays_out() {
             r"password: hunter22 x # note",
             ": ${var.app_password} # note",
         ),
+        ("$db['password'] = 'hunter22';", "= '${var.app_password}';"),
+        ("'secret' => 'hunter22',", "=> '${var.app_password}',"),
         (r#"token = \"hunter22\",\nb = 1"#, "${var.app_password}"),
         (r"user: ${WHO}\nencryptionKey: hunter22", "${var.who}"),
         (

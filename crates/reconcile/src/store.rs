@@ -314,7 +314,14 @@ async fn create(cluster: &Cluster, name: &RevisionName, keys: Keys) -> Result<()
                 .send(profile::get(project, &profile_name))
                 .await
             {
-                Ok(there) if there.config == keys => return Ok(()),
+                // The agent may have added its marks meanwhile.
+                Ok(there)
+                    if keys
+                        .iter()
+                        .all(|(key, value)| there.config.get(key) == Some(value)) =>
+                {
+                    return Ok(());
+                }
                 Ok(_) => return Err(overtaken(name, name.revision)),
                 Err(unread) if !unread.is_not_found() => return Err(unread.into()),
                 Err(_) if error.is_interrupted() => {}

@@ -7,10 +7,12 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use domain::app::spec::{AppSpec, AppType, Replicas};
+use domain::store::entry::RevisionName;
 use domain::value::moment::Moment;
 use incus::instance;
 use reconcile::context::clock;
 use reconcile::error::{Error, StoreError};
+use reconcile::store;
 use simulator::server::{Fate, FaultInjector, RequestView};
 use tokio::sync::Notify;
 use tokio::time::sleep;
@@ -130,4 +132,43 @@ async fn an_apply_that_was_paused_does_no_harm() {
             "expected a whole rollout, but got {after} requests"
         );
     }
+}
+
+/// The agent finishes and marks a revision while its writer is paused, and the writer never gets Incus's answer.
+#[tokio::test(start_paused = true)]
+async fn a_paused_apply_recognises_its_revision_after_the_agent_has_marked_it() {
+    clock::set(Moment(1_800_000_000_000));
+    let mut site = Site::start(20, &IMAGES).await;
+    let own = cluster(&site.socket);
+    apply(&site.socket, &spec(AppType::GenericStateless, "v1"))
+        .await
+        .expect("the first");
+    let fleet = store::read_fleet(&own).await.expect("the fleet");
+    let mut entry = fleet.app("web").entry.expect("an entry");
+    (entry.revision, entry.applied) = (2, None);
+
+    let is_due = Arc::new(Notify::new());
+    let signal = Arc::clone(&is_due);
+    let lossy = cluster(
+        &site.faulty_socket(Arc::new(move |asked: &RequestView<'_>| {
+            if !asked.line().starts_with("POST /1.0/profiles") {
+                return Fate::Answered;
+            }
+            signal.notify_one();
+            Fate::ResponseLost
+        })),
+    );
+    let mut publishing = Box::pin(store::publish(&lossy, "web", &entry));
+    tokio::select! {
+        biased;
+        () = is_due.notified() => {}
+        ended = &mut publishing => panic!("expected a pause, but got {ended:?}"),
+    }
+    sleep(Duration::from_secs(1)).await;
+    let name = RevisionName::parse("app.web.r2").expect("a name");
+    let applied = fleet.app("web").entry.and_then(|first| first.applied);
+    store::finish(&own, &name, applied.as_ref(), None)
+        .await
+        .expect("a mark");
+    publishing.await.expect("its own revision");
 }

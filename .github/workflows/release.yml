@@ -37,6 +37,7 @@ jobs:
           apt-get install -y --no-install-recommends gcc-aarch64-linux-gnu libc6-dev-arm64-cross python3-venv zip
           rustup toolchain install
           rustup target add aarch64-unknown-linux-gnu aarch64-apple-darwin x86_64-apple-darwin x86_64-pc-windows-gnu
+          rustup target add aarch64-unknown-linux-musl x86_64-unknown-linux-musl
           python3 -m venv /opt/zig
           /opt/zig/bin/pip install cargo-zigbuild==0.24.1
           echo /opt/zig/bin >>"$GITHUB_PATH"

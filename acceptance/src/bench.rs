@@ -4,6 +4,7 @@
 
 mod agent;
 mod copies;
+mod devices;
 mod domain;
 mod health;
 mod join;
@@ -73,6 +74,7 @@ const BENCHMARKS: &[(&str, Benchmark)] = &[
     ("copies", copies::run),
     ("plan", |context| on_one_server(context, plan::run)),
     ("tunnel", tunnel::run),
+    ("devices", devices::run),
     ("scale", scale::run),
     ("create", many::run),
     ("agent", agent::run),

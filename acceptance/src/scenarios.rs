@@ -10,6 +10,7 @@ pub(crate) mod convert_compose;
 mod convert_fleet;
 mod ctl;
 mod default_pool;
+pub(crate) mod devices;
 mod docs;
 mod drift;
 mod exclusive;
@@ -123,6 +124,7 @@ pub fn all() -> Vec<Scenario> {
         ctl::SCENARIOS,
         preseed::SCENARIOS,
         tunnel::SCENARIOS,
+        devices::SCENARIOS,
         simulator::SCENARIOS,
         simulated::SCENARIOS,
         toy::SCENARIOS,

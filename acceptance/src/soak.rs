@@ -21,7 +21,8 @@ use crate::tofu::{Build, Programs};
 const PARALLEL_SWEEPS: usize = 3;
 
 /// Scenarios that do more under `make soak`: they kill the provider at every request, or run more rounds.
-const SCENARIOS: [(&str, &str); 6] = [
+const SCENARIOS: [(&str, &str); 7] = [
+    ("devices", "devices_run_their_apps_as_declared"),
     ("collect", "a_collector_has_its_files_after_a_killed_create"),
     ("adopt", "an_adoption_survives_kills_after_its_writes"),
     ("service-kills", "a_service_survives_kills"),
@@ -73,6 +74,7 @@ fn long() -> impl Iterator<Item = Scenario> {
         scenarios::shared_storage::LONG,
         scenarios::tunnel::LONG,
         scenarios::state::LONG,
+        scenarios::devices::LONG,
     ]
     .concat()
     .into_iter()

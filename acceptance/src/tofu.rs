@@ -20,6 +20,8 @@ const HOMELABCTL: &str = "homelabctl";
 
 const AGENT: &str = "homelab-agent";
 
+const DEVICE: &str = "homelab-device";
+
 /// The file name of the toy provider, which exercises the features of `tfplugin`.
 const TOY: &str = "terraform-provider-toy";
 
@@ -101,6 +103,11 @@ impl Programs {
     /// Returns the path of `homelabctl`, and builds it on first use.
     pub fn homelabctl(&self) -> Result<PathBuf> {
         self.on_demand(HOMELABCTL, || build_program(self.build, HOMELABCTL))
+    }
+
+    /// Returns the path of `homelab-device`, and builds it on first use.
+    pub fn device(&self) -> Result<PathBuf> {
+        self.on_demand(DEVICE, || build_program(self.build, DEVICE))
     }
 
     /// Builds the agent's image on first use, and puts the image in the folder that the provider searches.
@@ -267,7 +274,7 @@ fn build_program(build: Build, name: &str) -> Result<PathBuf> {
         return build_debug(name, &[]);
     }
     // Build all programs in one cargo call, as the install script does.
-    let packages = [PROVIDER, HOMELABCTL, AGENT]
+    let packages = [PROVIDER, HOMELABCTL, AGENT, DEVICE]
         .map(|name| ["--package", name])
         .concat();
     cargo_build(&[&["--release"][..], &packages].concat()).context("building the programs")?;

@@ -50,6 +50,7 @@ pub struct Workspace {
     wrapper: Option<(&'static str, String)>,
     /// Whether `tofu init` can install the provider; see [`Workspace::with_mirror`].
     has_mirror: bool,
+    timeout: Duration,
 }
 
 #[derive(Debug)]
@@ -58,6 +59,7 @@ pub struct RunningCommand {
     child: Child,
     output: PathBuf,
     since: Instant,
+    timeout: Duration,
     _running: Running,
 }
 
@@ -75,6 +77,7 @@ impl Workspace {
             environment: Vec::new(),
             wrapper: None,
             has_mirror: false,
+            timeout: COMMAND_TIMEOUT,
         };
         workspace.use_provider_of(programs)?;
         // Apply these settings only to debug builds. Benchmarks use release builds, and need the defaults of a user.
@@ -125,6 +128,11 @@ impl Workspace {
     /// Runs all further commands on the lab's network, with access to its Incus and its image mirror.
     pub fn enter(&mut self, lab: &crate::lab::Lab) {
         self.wrapper = Some(("sh", lab.enter_script().display().to_string()));
+    }
+
+    /// Sets the timeout of all further commands.
+    pub fn set_timeout(&mut self, timeout: Duration) {
+        self.timeout = timeout;
     }
 
     /// Sets an environment variable for all further commands.
@@ -234,6 +242,7 @@ impl Workspace {
             child,
             output,
             since: Instant::now(),
+            timeout: self.timeout,
         })
     }
 
@@ -454,15 +463,11 @@ impl RunningCommand {
     pub fn wait(mut self) -> Result<Run> {
         let mut code = None;
         let child = &mut self.child;
-        let ended = wait_until(
-            &format!("{} ends", self.command_line),
-            COMMAND_TIMEOUT,
-            || {
-                let status = child.try_wait()?;
-                code = status.and_then(|status| status.code());
-                Ok(status.is_some())
-            },
-        );
+        let ended = wait_until(&format!("{} ends", self.command_line), self.timeout, || {
+            let status = child.try_wait()?;
+            code = status.and_then(|status| status.code());
+            Ok(status.is_some())
+        });
         if let Err(error) = ended {
             process::kill_and_wait(&process::with_descendants(&[self.child.id()]))?;
             self.child.wait()?;

@@ -1,7 +1,9 @@
-//! The commands that talk to a cluster. They need no running agent, because all data is in Incus.
+//! The commands that talk to a cluster or to devices. They need no running agent, because all data is in Incus or NATS.
 
 mod connection;
 mod data;
+#[cfg(target_os = "linux")]
+mod device;
 mod exec;
 mod failure;
 mod history;
@@ -40,6 +42,8 @@ type Result<T, E = Box<dyn Error>> = std::result::Result<T, E>;
 #[derive(Subcommand)]
 pub(crate) enum Command {
     /// Show whether all apps run as declared (exit code 0), or list the problems (exit code 2)
+    ///
+    /// On Linux it also lists the devices, if HOMELAB_NATS_URL is set.
     Status(status::Status),
     /// Print the console output of an app
     ///
@@ -112,6 +116,10 @@ pub(crate) enum Command {
     /// Manage the agents
     #[command(subcommand)]
     Agent(Agent),
+    /// Set up and look into devices, which run apps with Podman; Linux only
+    #[cfg(target_os = "linux")]
+    #[command(subcommand)]
+    Device(device::Command),
 }
 
 #[derive(Subcommand)]
@@ -142,6 +150,8 @@ pub(crate) fn run(command: Command) -> Result<ExitCode> {
         let text = match command {
             Command::Status(args) => return Box::pin(status::run(args)).await,
             Command::Sync(args) => return Box::pin(sync::run(args)).await,
+            #[cfg(target_os = "linux")]
+            Command::Device(command) => return Box::pin(device::run(command)).await,
             Command::Logs(logs) => return logs::run(logs).await,
             Command::Exec(exec) => return exec::run(exec).await,
             Command::Hold {

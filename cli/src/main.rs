@@ -240,6 +240,11 @@ mod tests {
             ("exec web --user 0 --remote home -- ls --user", true),
             ("exec web --user root -- ls", false),
             ("exec web --", false),
+            ("device exec pi --timeout 5s -- ls --all", true),
+            ("device exec pi --timeout 11m -- ls", false),
+            ("device exec pi", false),
+            ("device install pi --url tls://nats:4222 --allow-exec", true),
+            ("device install pi", false),
         ] {
             let words = ["homelabctl"].into_iter().chain(line.split(' '));
             assert_eq!(Cli::try_parse_from(words).is_ok(), is_valid, "{line}");

@@ -1,6 +1,7 @@
 //! Builds a [`Cluster`] from the provider block: the Incus endpoints, the client certificate and the accepted server
 //! certificates. Attributes override environment variables, and both override the settings of a remote.
 
+pub(crate) mod nats_block;
 pub(crate) mod registries;
 
 use std::ffi::OsString;
@@ -206,7 +207,7 @@ fn find_remote(
 }
 
 /// Reads the `HOMELAB_*` variable of an attribute. An empty variable counts as unset.
-fn from_environment(attribute: &str, variable: EnvLookup<'_>) -> Given<String> {
+pub(crate) fn from_environment(attribute: &str, variable: EnvLookup<'_>) -> Given<String> {
     let value = variable(&format!("HOMELAB_{}", attribute.to_uppercase()));
     match value.and_then(|value| value.into_string().ok()) {
         Some(value) if !value.is_empty() => Given::Known(value),

@@ -11,12 +11,13 @@ use tfplugin::{
     Schema, Type, Value,
 };
 
-use crate::connection::{Connection, registries};
+use crate::connection::{Connection, nats_block, registries};
 use crate::data_sources::{AgentsSource, ClusterSource, RecoverySource};
 use crate::ephemeral::{JoinToken, Keypair};
 use crate::functions;
 use crate::resources::{
-    App, ClusterMember, Instance, MemberPlanTracker, Network, Outputs, Seed, Stack,
+    App, ClusterMember, Device, DeviceApp, Instance, MemberPlanTracker, NatsServer, Network,
+    Outputs, RecordResource, Seed, Stack,
 };
 use crate::session::{NoCluster, Session};
 use crate::spelling::Spelling;
@@ -24,6 +25,7 @@ use crate::spelling::Spelling;
 #[derive(Default)]
 pub(crate) struct Homelab {
     session: Arc<Session>,
+    nats: Arc<NatsServer>,
     outputs: Arc<Outputs>,
     outlook: Arc<MemberPlanTracker>,
     changes: Arc<Changes>,
@@ -37,7 +39,7 @@ impl Provider for Homelab {
             0,
             "Describe your machines and the apps on them in HCL. The provider plans addresses, prepares install media, and \
              runs the apps on your Incus cluster with health-checked upgrades.\n\n\
-             You can also set each attribute except `registries` with an environment variable: `HOMELAB_` and its name in \
+             You can also set each attribute except `registries` and `nats` with an environment variable: `HOMELAB_` and its name in \
              capitals, with commas between the entries of a list. If you set `endpoints` or `remote`, the provider ignores both `HOMELAB_ENDPOINTS` \
              and `HOMELAB_REMOTE`. The provider uses `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY` for image servers, and \
              ignores them when it connects to a member. Networks, machines, \
@@ -92,11 +94,14 @@ impl Provider for Homelab {
                  `linstor`, `truenas`, `lvmcluster` or `ceph`.",
             ),
             registries::attribute(),
+            nats_block::attribute(),
         ])
     }
 
     fn validate(&self, config: &Value, diagnostics: &mut Diagnostics) {
-        diagnostics.extend(Connection::read(config, &|name| env::var_os(name)).check());
+        let variable = |name: &str| env::var_os(name);
+        diagnostics.extend(Connection::read(config, &variable).check());
+        diagnostics.extend(nats_block::check(config.attr("nats")));
     }
 
     fn validate_resource(&self, type_name: &str, config: &Value, diagnostics: &mut Diagnostics) {
@@ -107,10 +112,14 @@ impl Provider for Homelab {
         diagnostics.extend(spelling.take_diagnostics(type_name, config));
     }
 
-    async fn configure(&self, config: Value, _call: &Call) -> Diagnostics {
+    async fn configure(&self, mut config: Value, _call: &Call) -> Diagnostics {
         self.outputs.reset();
         self.outlook.reset();
         let variable = |name: &str| env::var_os(name);
+        self.nats
+            .configure(nats_block::read(config.attr("nats"), &variable));
+        // The cluster doesn't depend on `nats`, so an unknown value there must not keep it from connecting.
+        config.set_attr("nats", Value::Null);
         let connection = Connection::read(&config, &variable);
         let diagnostics = connection.check();
         self.session.configure(match config.is_wholly_known() {
@@ -143,6 +152,14 @@ impl Provider for Homelab {
             (
                 "homelab_stack",
                 Arc::new(Stack::new(Arc::clone(&self.session))),
+            ),
+            (
+                "homelab_device",
+                Arc::new(RecordResource::<Device>::new(Arc::clone(&self.nats))),
+            ),
+            (
+                "homelab_device_app",
+                Arc::new(RecordResource::<DeviceApp>::new(Arc::clone(&self.nats))),
             ),
         ]
     }

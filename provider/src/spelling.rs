@@ -26,6 +26,9 @@ const STACK_SIZE: usize = 256 << 20;
 /// warning, because release 0.1.0 accepted such keys.
 const STRICT: [&str; 3] = ["files.*", "mounts.*", "workload.tmpfs.*"];
 
+/// The resources in which every misspelled key is an error.
+const STRICT_TYPES: [&str; 3] = ["homelab_stack", "homelab_device", "homelab_device_app"];
+
 /// The typos in a configuration that haven't been reported yet.
 pub(crate) struct Spelling(Mutex<Typos>);
 
@@ -75,7 +78,7 @@ fn diagnostic(type_name: &str, typo: Typo) -> Diagnostic {
         advice,
         attribute,
     } = typo;
-    let is_strict = type_name == "homelab_stack" || STRICT.contains(&parent.as_str());
+    let is_strict = STRICT_TYPES.contains(&type_name) || STRICT.contains(&parent.as_str());
     // Put the location into the summary, because OpenTofu shows only one of several warnings with the same summary.
     let summary = format!("Unknown setting `{name}` in {file} line {line}");
     let diagnostic = if is_strict {

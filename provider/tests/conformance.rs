@@ -20,7 +20,7 @@ fn conformance(folder: &tempfile::TempDir) -> Conformance {
     let endpoints = Value::List(vec![nobody.as_str().into()]);
     let run = Conformance::new(launch).configured(Value::object([("endpoints", endpoints)]));
     let run = run.hint("provider", "endpoints.*", [nobody.as_str(), other.as_str()]);
-    let run = stack(app(member(seed(instance(network(run)), folder))));
+    let run = devices(stack(app(member(seed(instance(network(run)), folder)))));
     protection(protection(run, "homelab_app", false), "homelab_stack", true)
 }
 
@@ -187,6 +187,46 @@ fn stack(run: Conformance) -> Conformance {
         .hint(name, "timeouts.delete", durations)
 }
 
+fn devices(run: Conformance) -> Conformance {
+    let container = |tag: &str, time: &str| {
+        let container = Value::object([
+            (
+                "image",
+                Value::object([("reference", format!("web:{tag}").into())]),
+            ),
+            ("health", Value::object([("min_healthy_time", time.into())])),
+            (
+                "secrets_wo",
+                Value::Map([("TOKEN".to_owned(), "secret".into())].into()),
+            ),
+            ("secrets_wo_version", 1_u64.into()),
+        ]);
+        Value::Map([("web".to_owned(), container)].into())
+    };
+    let containers = [
+        container("1", "30s"),
+        container("1", "0.5m"),
+        container("2", "30s"),
+    ];
+    let placements = ["pi", "shed"].map(|device| Value::object([("device", device.into())]));
+    let run = ["homelab_device", "homelab_device_app"]
+        .into_iter()
+        .fold(run, |run, name| {
+            run.walk(name, Walk::ValidateAndPlan)
+                .hint(name, "name", ["pi", "shed"])
+                .hint(name, "timeouts", [Value::Null])
+        });
+    run.hint("provider", "nats", [Value::Null])
+        .hint(
+            "homelab_device",
+            "agent.reference",
+            [format!("agent:0.2.0@sha256:{}", "ab".repeat(32))],
+        )
+        .hint("homelab_device", "password_wo_version", [1_u64, 2])
+        .hint("homelab_device_app", "placement", placements)
+        .hint("homelab_device_app", "containers", containers)
+}
+
 fn app(run: Conformance) -> Conformance {
     let name = "homelab_app";
     let image = |attribute: &str, text: &str| Value::object([(attribute, text.into())]);
@@ -336,6 +376,8 @@ async fn the_provider_keeps_to_every_rule() {
         "homelab_cluster_member",
         "homelab_app",
         "homelab_stack",
+        "homelab_device",
+        "homelab_device_app",
     ] {
         let tally = report.tally(name).expect(name);
         assert!(

@@ -103,7 +103,7 @@ impl Lab {
             r#"export INCUS_DIR='{incus}' SSL_CERT_FILE='{authority}'
 exec unshare --mount sh -ec 'mount --bind "$0" /etc/hosts; exec nsenter "$@"' '{hosts}' --net=/run/netns/{lan} "$@"
 "#,
-            incus = self.first().directory().display(),
+            incus = self.record.members[0].directory.display(),
             authority = self.public("ca.crt").display(),
             hosts = self.public("hosts").display(),
             lan = self.operator()?,

@@ -192,6 +192,19 @@ impl Registry {
         self.put_manifest(repository, tag, INDEX, &oci::list(&own, &other)?)
     }
 
+    /// Pushes an OCI archive with skopeo, and returns the reference with its digest. The archive must be in the lab's folder.
+    pub fn push_archive(&self, archive: &Path, repository: &str, tag: &str) -> Result<String> {
+        let name = format!("{}/{repository}:{tag}", self.host());
+        let mut skopeo = enter::enter(&self.place, Some(self.tree.clone()));
+        process::run(skopeo.args([
+            "skopeo",
+            "copy",
+            &format!("oci-archive:{}", archive.display()),
+            &format!("docker://{name}"),
+        ]))?;
+        Ok(format!("http://{name}@{}", self.digest(repository, tag)?))
+    }
+
     /// Builds an image and pushes its layer and configuration.
     fn upload(&self, repository: &str, kind: Kind, version: &str, line: &str) -> Result<Image> {
         let pushing = || format!("pushing {version} to {repository}");

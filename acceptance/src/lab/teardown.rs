@@ -23,7 +23,7 @@ pub(super) fn take_down(record: &Record) -> Result<()> {
     for place in record.places() {
         attempt(power_off(place));
     }
-    remove_pivots();
+    remove_shared_groups();
     for namespace in record
         .places()
         .map(|place| &place.namespace)
@@ -103,16 +103,18 @@ fn is_incus_of(pid: u32, folder: &Path) -> bool {
             .any(|variable| variable == wanted.as_bytes())
 }
 
-/// Returns the cgroups that LXC created for the container of a process.
+/// Returns the cgroups that LXC or Podman created for the container of a process.
 fn container_groups(pid: u32) -> Vec<PathBuf> {
     let text = fs::read_to_string(format!("/proc/{pid}/cgroup")).unwrap_or_default();
     text.lines()
         .filter_map(|line| {
             let mut fields = line.splitn(3, ':').skip(1);
             let (controllers, path) = (fields.next()?, fields.next()?);
-            let group = path
-                .split('/')
-                .find(|segment| segment.starts_with("lxc."))?;
+            let of_podman = path
+                .strip_prefix('/')
+                .filter(|path| path.starts_with("libpod_parent/libpod-"));
+            let group = of_podman
+                .or_else(|| path.split('/').find(|segment| segment.starts_with("lxc.")))?;
             Some((
                 controllers.trim_start_matches("name=").to_owned(),
                 group.to_owned(),
@@ -155,16 +157,18 @@ fn remove_group(group: &Path) -> bool {
     fs::remove_dir(group).is_ok()
 }
 
-/// Removes the `lxc.pivot` cgroups that liblxc leaves behind. The kernel refuses to remove one that is in use.
-fn remove_pivots() {
-    for hierarchy in fs::read_dir("/sys/fs/cgroup")
+/// Removes the shared cgroups that liblxc and Podman leave behind. The kernel refuses to remove one that is in use.
+fn remove_shared_groups() {
+    let root = PathBuf::from("/sys/fs/cgroup");
+    let hierarchies = fs::read_dir(&root)
         .into_iter()
         .flatten()
-        .filter_map(Result::ok)
-    {
-        let _ = fs::remove_dir(hierarchy.path().join("lxc.pivot"));
+        .filter_map(Result::ok);
+    for hierarchy in hierarchies.map(|entry| entry.path()).chain([root]) {
+        for group in ["lxc.pivot", "libpod_parent/conmon", "libpod_parent"] {
+            let _ = fs::remove_dir(hierarchy.join(group));
+        }
     }
-    let _ = fs::remove_dir("/sys/fs/cgroup/lxc.pivot");
 }
 
 fn delete_namespace(namespace: &str) -> Result<()> {

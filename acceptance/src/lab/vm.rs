@@ -7,6 +7,8 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 
+use super::Lab;
+use super::network::ip;
 use crate::observer::Observer;
 use crate::process::{run, tool, wait_until};
 use crate::tofu::repository;
@@ -60,6 +62,24 @@ impl Machines {
         wait_until(&format!("m{machine} has booted"), BOOT_TIMEOUT, || {
             Ok(self.shell(machine, "true").is_ok())
         })
+    }
+
+    /// Connects a running machine to the LAN of a lab, also after its next boot. It then pulls from the lab's mirror.
+    pub fn join_lan(&self, machine: u8, lab: &Lab, address: &str) -> Result<()> {
+        let (own, hub) = (self.namespace(), &lab.record.hub);
+        ip(&[
+            "-n", &own, "link", "add", "lab", "master", "br0", "up", "type", "veth", "peer",
+            "name", "machines", "netns", hub,
+        ])?;
+        ip(&["-n", hub, "link", "set", "machines", "master", "hub", "up"])?;
+        let hosts = std::fs::read_to_string(lab.public("hosts"))?;
+        // Rootless Podman needs a default route. Nothing answers at this gateway.
+        let script = format!(
+            "printf 'Address={address}/24\\nGateway=10.99.0.1\\n' >>/etc/systemd/network/50-m{machine}.network
+             echo '{hosts}' >>/etc/hosts; echo '{}' >/etc/ssl/certs/lab.crt; networkctl reload",
+            lab.authority()?
+        );
+        self.shell(machine, &script).map(drop)
     }
 
     /// Runs a shell command as root, and returns its output.

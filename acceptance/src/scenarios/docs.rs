@@ -99,6 +99,11 @@ fn guides(context: &Context) -> Result<()> {
                 );
                 workspace.shell(&keys)?.succeeded()?;
             }
+            if configuration.contains("file(\"nats.crt") {
+                workspace
+                    .shell(super::devices::guide::block(&text, "openssl req")?)?
+                    .succeeded()?;
+            }
             expect_valid(&workspace, &configuration, &guide.display().to_string())?;
             shown += 1;
         }

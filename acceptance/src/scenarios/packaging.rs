@@ -94,7 +94,7 @@ fn packaging(program: &str, context: &Context) -> Command {
     );
     command.env("PREBUILT", context.programs.provider());
     // Debug builds are large, so compress them with the fastest setting.
-    command.env("ZIPOPT", "-1");
+    command.env("ZIPOPT", "-1").env("COMPRESSION", "1");
     // Ignore the release settings in the developer's own environment.
     for variable in [
         "VERSION",
@@ -106,6 +106,7 @@ fn packaging(program: &str, context: &Context) -> Command {
         "REGISTRY",
         "BIN",
         "PREBUILT_HOMELABCTL",
+        "PREBUILT_DEVICE",
     ] {
         command.env_remove(variable);
     }
@@ -189,6 +190,7 @@ fn release(context: &Context) -> Result<()> {
         releasing
             .env("VERSION", &version)
             .env("TARGETS", &platform)
+            .env("PREBUILT_DEVICE", context.programs.device()?)
             .env("DIST", dist);
         releasing
             .env("SIGNING_KEY", Keys::OWNER)
@@ -199,7 +201,15 @@ fn release(context: &Context) -> Result<()> {
     let (archive, manifest) = (named(&format!("{platform}.zip")), named("manifest.json"));
     let (sums, signature) = (named("SHA256SUMS"), named("SHA256SUMS.sig"));
     let operators = |ending: &str| format!("homelabctl_{version}_{ending}");
+    let for_devices = ["deb", "oci.tar"].map(|ending| {
+        format!(
+            "homelab-device_{version}_{}.{ending}",
+            platform.trim_start_matches("linux_")
+        )
+    });
     let mut expected = vec![
+        for_devices[0].clone(),
+        for_devices[1].clone(),
         archive.clone(),
         manifest.clone(),
         sums.clone(),
@@ -249,7 +259,13 @@ fn release(context: &Context) -> Result<()> {
         refuted.as_ref().is_err_and(is_bad),
         "gpg should report a bad signature for the altered file: {refuted:?}"
     );
-    for same in [&archive, &sums] {
+    let checked =
+        run(tool("sha256sum", &["--check", &operators("SHA256SUMS")]).current_dir(&first))?;
+    ensure!(
+        checked.lines().count() == 3,
+        "not everything has a checksum: {checked}"
+    );
+    for same in [&archive, &sums, &operators("SHA256SUMS")] {
         ensure!(
             fs::read(first.join(same))? == fs::read(second.join(same))?,
             "{same} differs the second time"

@@ -73,7 +73,7 @@ impl Connection {
 }
 
 /// Reads the `HOMELAB_…` variable for an attribute of the provider block. An empty variable counts as unset.
-fn variable(attribute: &str) -> Option<String> {
+pub(super) fn variable(attribute: &str) -> Option<String> {
     let value = env::var(format!("HOMELAB_{}", attribute.to_uppercase()));
     value.ok().filter(|value| !value.is_empty())
 }

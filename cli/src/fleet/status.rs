@@ -1,6 +1,6 @@
 //! `homelabctl status`: reads the cluster, and prints the report as text or as JSON.
 
-mod format;
+pub(super) mod format;
 mod watch;
 
 use std::io::{self, Write as _};
@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use clap::Args;
 use domain::agent::report::{self, Report};
+use domain::device::report::DeviceView;
 use domain::moves::Unit;
 use domain::value::duration;
 use domain::value::moment::Moment;
@@ -72,7 +73,8 @@ pub(super) async fn run(args: Status) -> Result<ExitCode> {
     }
     let reading = args
         .scope
-        .select(&cluster, &snapshot::read(&cluster).await?)?;
+        .select(&cluster, &snapshot::read(&cluster).await?)
+        .await?;
     let text = if args.json {
         output::json(&reading.status)?
     } else {
@@ -88,7 +90,7 @@ pub(super) async fn run(args: Status) -> Result<ExitCode> {
 
 impl Scope {
     /// Fails if the fleet doesn't have the app or the stack.
-    fn select(&self, cluster: &Cluster, look: &Snapshot) -> Result<Reading> {
+    async fn select(&self, cluster: &Cluster, look: &Snapshot) -> Result<Reading> {
         let (view, app) = (look.view(&cluster.project), self.app.as_deref());
         let (mut report, subject, unit, apps) = match &self.stack {
             Some(stack) => (
@@ -114,12 +116,28 @@ impl Scope {
             }
         };
         domain::protection::report::add(&mut report, &view, &look.stored_volumes, unit.as_ref());
+        let devices = self.devices().await;
+        domain::device::report::add(&mut report, &devices);
         let summary = report.summary(subject.as_deref());
         Ok(Reading {
-            status: FleetStatus::new(&view, &report, summary, apps.as_deref()),
+            status: FleetStatus {
+                devices: devices.iter().flatten().map(Into::into).collect(),
+                ..FleetStatus::new(&view, &report, summary, apps.as_deref())
+            },
             report,
             at: look.at,
         })
+    }
+
+    /// Returns the devices, if the status is about the whole fleet and the user has named a NATS server.
+    async fn devices(&self) -> Result<Vec<DeviceView>, String> {
+        #[cfg(target_os = "linux")]
+        if self.app.is_none() && self.stack.is_none() && super::device::has_server() {
+            return super::device::list()
+                .await
+                .map_err(|error| error.to_string());
+        }
+        Ok(Vec::new())
     }
 }
 

@@ -7,6 +7,7 @@
 pub mod address;
 pub mod agent;
 pub mod app;
+pub mod device;
 pub mod health;
 pub mod image;
 pub mod install;

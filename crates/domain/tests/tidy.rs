@@ -12,21 +12,23 @@ use std::path::{Path, PathBuf};
 const MAX_LINES: usize = 500;
 
 /// Each crate's folder, and the crates of this workspace that its product code may import.
-const CRATES: [(&str, &[&str]); 13] = [
+const CRATES: [(&str, &[&str]); 15] = [
     ("crates/convert", &["domain"]),
     ("crates/domain", &[]),
     ("crates/incus", &[]),
     ("crates/media", &[]),
     ("crates/tfplugin", &[]),
     ("crates/tunnel", &[]),
+    ("crates/nats", &["domain"]),
     ("crates/reconcile", &["domain", "incus"]),
     ("crates/simulator", &["domain"]),
     ("crates/status", &["domain"]),
     (
         "provider",
-        &["domain", "incus", "media", "reconcile", "tfplugin"],
+        &["domain", "incus", "media", "nats", "reconcile", "tfplugin"],
     ),
     ("agent", &["domain", "incus", "reconcile", "status"]),
+    ("device", &["domain", "nats"]),
     (
         "cli",
         &[
@@ -34,6 +36,7 @@ const CRATES: [(&str, &[&str]); 13] = [
             "domain",
             "incus",
             "media",
+            "nats",
             "reconcile",
             "status",
             "tunnel",
@@ -88,8 +91,9 @@ fn only_incus_imports_an_http_client() {
         "tokio-tungstenite",
         "ureq",
     ];
-    // The other three may import HTTP crates too, because they implement servers.
+    // Three others may import HTTP crates too, because they implement servers. A device talks to Podman, never to Incus.
     let allowed = [
+        "device",
         "crates/incus",
         "crates/simulator",
         "crates/status",
@@ -227,7 +231,7 @@ fn dependencies(folder: &str) -> Vec<String> {
 
 /// Lists the files in all crates whose paths end with `ending`. The paths are relative to the workspace root.
 fn files(ending: &str) -> Vec<String> {
-    let mut folders = ["crates", "provider", "agent", "cli", "acceptance"]
+    let mut folders = ["crates", "provider", "agent", "device", "cli", "acceptance"]
         .map(String::from)
         .to_vec();
     let mut paths = Vec::new();

@@ -137,12 +137,13 @@ impl FleetStatus {
                 .filter(|_| only.is_none())
                 .map(|(name, record)| sync::status(name, record, view.now))
                 .collect(),
+            devices: Vec::new(),
             history: events.map(Event::from).collect(),
         }
     }
 }
 
-fn time(moment: Moment) -> Timestamp {
+pub(crate) fn time(moment: Moment) -> Timestamp {
     Timestamp::from_millisecond(moment.0).unwrap_or_default()
 }
 

@@ -1,6 +1,7 @@
 //! The status of a fleet as JSON, as a web page and as metrics. This crate sends no request to Incus.
 
 mod collect;
+mod device;
 #[cfg(test)]
 mod fixture;
 mod freshness;
@@ -10,5 +11,6 @@ pub mod model;
 mod page;
 mod server;
 
+pub use device::{Device, DeviceApp};
 pub use model::{AgentStatus, FleetStatus};
 pub use server::Server;

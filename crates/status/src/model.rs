@@ -3,6 +3,8 @@
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use crate::Device;
+
 /// What one agent knows.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AgentStatus {
@@ -42,6 +44,9 @@ pub struct FleetStatus {
     /// The git branches that `homelabctl sync` follows.
     #[serde(default)]
     pub syncs: Vec<GitSync>,
+    /// The devices. Only `homelabctl` lists them, because the agents don't use NATS.
+    #[serde(default)]
+    pub devices: Vec<Device>,
     /// The latest changes, newest first.
     pub history: Vec<Event>,
 }

@@ -4,14 +4,14 @@
 mod agent;
 mod change;
 mod import;
-mod model;
+pub(super) mod model;
 mod plan;
 mod plan_checks;
 mod planned;
 mod private;
 mod reachability;
 mod refresh;
-mod schema;
+pub(super) mod schema;
 mod service;
 mod state;
 mod takeover;

@@ -2,6 +2,7 @@
 
 mod app;
 mod cluster_member;
+mod devices;
 mod instance;
 mod network;
 mod protection;
@@ -10,6 +11,7 @@ mod stack;
 
 pub(crate) use app::App;
 pub(crate) use cluster_member::{ClusterMember, MemberPlanTracker};
+pub(crate) use devices::{Device, DeviceApp, NatsServer, RecordResource};
 pub(crate) use instance::Instance;
 pub(crate) use network::Network;
 pub(crate) use protection::PlannedMembers;

@@ -12,7 +12,7 @@ use crate::scenario::Context;
 use crate::tofu::repository;
 use crate::workspace::Workspace;
 
-const MODULES: [&str; 3] = ["cluster", "fleet", "proxy"];
+const MODULES: [&str; 4] = ["cluster", "fleet", "nats", "proxy"];
 
 const GITHUB: &str = "https://github.com/homelab-ops/";
 

@@ -50,6 +50,8 @@ pub(super) fn release(context: &Context) -> Result<()> {
     expect_refusal(releasing(&[("TARGETS", other)]), &tools)?;
     // The agent is built for both architectures.
     expect_refusal(releasing(&[("TARGETS", &own), ("PREBUILT", "")]), &tools)?;
+    let musl = format!("rustup target add {architecture}-unknown-linux-musl");
+    expect_refusal(releasing(&[("PREBUILT", "")]), &[&musl])?;
     let wrong = [
         ("VERSION", "99.0.0"),
         ("TARGETS", "plan9_arm darwin_arm64"),

@@ -160,7 +160,8 @@ impl Stage {
         exec_in(
             &self.site.observer,
             &old,
-            &format!("echo {old} >/www/version"),
+            // A write in place would cut the answers that are on their way.
+            &format!("echo {old} >/www/new && busybox mv /www/new /www/version"),
         )?;
         self.web.expect(&format!("app/{old}"))?;
         let mut download = self.web.download("/cgi-bin/slow")?;

@@ -6,7 +6,12 @@ use domain::value::moment::Moment;
 use crate::output::{Palette, plain};
 
 /// Formats a report that begins with the sentence `summary`.
-pub(super) fn text(report: &Report, summary: &str, now: Moment, palette: &Palette) -> String {
+pub(in crate::fleet) fn text(
+    report: &Report,
+    summary: &str,
+    now: Moment,
+    palette: &Palette,
+) -> String {
     let verdict = if report.problems.is_empty() {
         &palette.good
     } else {
@@ -24,6 +29,7 @@ pub(super) fn text(report: &Report, summary: &str, now: Moment, palette: &Palett
             .iter()
             .chain(&report.data)
             .chain(&report.syncs)
+            .chain(&report.devices)
             .map(|line| plain(line)),
     );
     for (label, findings) in [

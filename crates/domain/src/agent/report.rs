@@ -64,6 +64,8 @@ pub struct Report {
     pub data: Vec<String>,
     /// One sentence per sync, with its applied commit.
     pub syncs: Vec<String>,
+    /// One sentence per device, with its apps.
+    pub devices: Vec<String>,
 }
 
 impl Report {

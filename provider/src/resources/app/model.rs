@@ -17,7 +17,7 @@ use tfplugin::Value;
 
 use crate::given::{flag, given, list, text, texts, whole};
 
-pub(super) fn declared(object: &Value) -> Declared {
+pub(in crate::resources) fn declared(object: &Value) -> Declared {
     Declared {
         name: text(object.attr("name")),
         r#type: text(object.attr("type")),
@@ -119,7 +119,10 @@ pub(super) fn agent_settings(object: &Value) -> AgentSettings {
 }
 
 /// Reads the elements of a known map. Skips null elements, so that `var.keep ? { … } : null` can omit one.
-fn read_map<T>(map: &Value, read: fn(&Value) -> T) -> BTreeMap<String, Given<T>> {
+pub(in crate::resources) fn read_map<T>(
+    map: &Value,
+    read: fn(&Value) -> T,
+) -> BTreeMap<String, Given<T>> {
     let elements = map.as_map().into_iter().flatten();
     let set = elements.filter(|(_, value)| !value.is_null());
     set.map(|(key, value)| (key.clone(), given(value, read)))
@@ -133,7 +136,7 @@ fn names(map: &Value) -> BTreeSet<String> {
 }
 
 /// Returns the secrets with their values. The values must never reach the state or a log.
-pub(super) fn secrets(config: &Value) -> Secrets {
+pub(in crate::resources) fn secrets(config: &Value) -> Secrets {
     let machines = config.attr("node_secrets_wo").as_map();
     let of_machine = |(machine, map): (&String, &Value)| (machine.clone(), read_secrets(map));
     Secrets {

@@ -230,7 +230,7 @@ fn checks() -> [Attribute; 5] {
     ]
 }
 
-fn duration(name: &str) -> Attribute {
+pub(in crate::resources) fn duration(name: &str) -> Attribute {
     Attribute::string(name)
         .optional()
         .same_meaning(same_duration)

@@ -85,7 +85,10 @@ fn tested_blocks(text: &str) -> Vec<String> {
     }
     let (untested, mut tested): (Vec<_>, Vec<_>) = blocks
         .into_iter()
-        .partition(|block| block.contains(UNTESTED));
+        // The apps of devices need no Incus. The group `devices` applies them.
+        .partition(|block| {
+            block.contains(UNTESTED) || header(block).get(1) == Some(&"homelab_device_app")
+        });
     for block in &untested {
         if let ["resource", kind, label] = header(block)[..] {
             let address = format!("{kind}.{label}.");

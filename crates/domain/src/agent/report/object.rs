@@ -25,6 +25,7 @@ pub enum Object {
     Sync(String),
     /// A commit that a sync has not applied.
     Commit(String),
+    Device(String),
 }
 
 /// The fleet project stores these texts as the keys of sent notifications.
@@ -40,6 +41,7 @@ impl fmt::Display for Object {
             Self::Volume(name) => write!(formatter, "volume {name}"),
             Self::Image(name) => write!(formatter, "image {name}"),
             Self::Sync(name) => write!(formatter, "sync {name}"),
+            Self::Device(name) => write!(formatter, "device {name}"),
             Self::Commit(id) => write!(formatter, "commit {id}"),
         }
     }

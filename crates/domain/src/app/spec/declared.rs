@@ -2,6 +2,7 @@
 //! Skips unknown values, because the same checks run again once OpenTofu knows them.
 
 mod check;
+mod container;
 mod exclusive;
 mod file;
 mod health;

@@ -31,7 +31,7 @@ impl Owner {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "Expected a numeric user such as \"472\", or a user and a group such as \"472:473\". Incus doesn't accept names"
+    "Expected a numeric user such as \"472\", or a user and a group such as \"472:473\". Names don't work"
 )]
 pub struct ParseOwnerError;
 

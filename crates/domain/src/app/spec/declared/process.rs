@@ -14,10 +14,24 @@ use crate::value::duration;
 use crate::value::given::Given;
 use crate::value::issue::{Issue, Step};
 
+/// Reads the process, and refuses what Incus can't run.
+pub(super) fn read_for_incus(
+    workload: &DeclaredWorkload,
+    issues: &mut Vec<Issue>,
+) -> Option<Process> {
+    check_arguments(&workload.entrypoint, "entrypoint", issues);
+    check_arguments(&workload.command, "command", issues);
+    let process = read(workload, issues);
+    check_raw_keys(workload, issues);
+    process
+}
+
 pub(super) fn read(workload: &DeclaredWorkload, issues: &mut Vec<Issue>) -> Option<Process> {
     let at = |name| attribute_path(&["workload", name]);
-    let entrypoint = read_arguments(&workload.entrypoint, "entrypoint", issues);
-    let command = read_arguments(&workload.command, "command", issues);
+    let entrypoint = workload
+        .entrypoint
+        .optional(|arguments| read_list(arguments));
+    let command = workload.command.optional(|arguments| read_list(arguments));
     let user = parsed(&workload.user, "The user", at("user"), issues);
     let working_dir = workload.working_dir.optional(|text| match text.as_str() {
         "/" => Some(text.clone()),
@@ -29,7 +43,6 @@ pub(super) fn read(workload: &DeclaredWorkload, issues: &mut Vec<Issue>) -> Opti
         at("stop_signal"),
         issues,
     );
-    check_raw_keys(workload, issues);
     let process = Process {
         entrypoint: entrypoint?,
         command: command?,
@@ -67,26 +80,21 @@ pub(super) fn read_stop_grace(
     })
 }
 
-fn read_arguments(
-    given: &Given<Vec<Given<String>>>,
-    name: &'static str,
-    issues: &mut Vec<Issue>,
-) -> Option<Option<Vec<String>>> {
-    given.optional(|arguments| {
-        for (index, argument) in arguments.iter().enumerate() {
-            let Some(fault) = argument.known().and_then(|text| argument_error(text)) else {
-                continue;
-            };
-            let mut at = attribute_path(&["workload", name]);
-            at.push(Step::Index(index));
-            issues.push(Issue::new(
-                at,
-                "Incus can't pass an argument",
-                format!("The argument {fault}. Put the text into a script in `files`, and run that script."),
-            ));
-        }
-        read_list(arguments)
-    })
+fn check_arguments(given: &Given<Vec<Given<String>>>, name: &'static str, issues: &mut Vec<Issue>) {
+    for (index, argument) in given.known().into_iter().flatten().enumerate() {
+        let Some(fault) = argument.known().and_then(|text| argument_error(text)) else {
+            continue;
+        };
+        let mut at = attribute_path(&["workload", name]);
+        at.push(Step::Index(index));
+        issues.push(Issue::new(
+            at,
+            "Incus can't pass an argument",
+            format!(
+                "The argument {fault}. Put the text into a script in `files`, and run that script."
+            ),
+        ));
+    }
 }
 
 /// Refuses an attribute such as `working_dir` if `workload.config` also sets its Incus key, such as `oci.cwd`.

@@ -25,7 +25,7 @@ pub(super) fn read(declared: &Declared, issues: &mut Vec<Issue>) -> Option<Templ
         Given::Known(list) => read_list(list).map(Some),
     };
     let environment = read_map(&workload.environment);
-    let process = process::read(workload, issues);
+    let process = process::read_for_incus(workload, issues);
     let stop_grace_seconds = process::read_stop_grace(workload, issues);
     let tmpfs = mount::read_tmpfs(workload, declared.is_vm(), issues);
     Some(Template {
@@ -92,7 +92,7 @@ fn refuse_reserved_config(declared: &Declared, config: &Given<GivenMap>, issues:
     }
 }
 
-fn read_map(given: &Given<GivenMap>) -> Option<BTreeMap<String, String>> {
+pub(super) fn read_map(given: &Given<GivenMap>) -> Option<BTreeMap<String, String>> {
     match given {
         Given::Absent => Some(BTreeMap::new()),
         Given::Unknown => None,

@@ -1,0 +1,291 @@
+//! Follows the guide "A Raspberry Pi without a cluster" block by block. The device is an emulated machine.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+
+use crate::lab::{Machines, Registry};
+use crate::process::{self, tool, wait_until};
+use crate::scenario::Context;
+use crate::scenarios::docs::with_local_modules;
+use crate::scenarios::real::site::Site;
+use crate::scenarios::service::client::Client;
+use crate::tofu::repository;
+use crate::workspace::Run;
+
+const PAGE: &str = "docs/guides/raspberry-pi.md";
+
+const ADDRESS: &str = "10.99.0.50";
+
+const TIMEOUT: Duration = Duration::from_secs(900);
+
+/// Returns the first code block of a page that contains `part`.
+pub(in crate::scenarios) fn block<'a>(page: &'a str, part: &str) -> Result<&'a str> {
+    let mut blocks = page
+        .split("```")
+        .skip(1)
+        .step_by(2)
+        .filter_map(|fenced| Some(fenced.split_once('\n')?.1));
+    blocks
+        .find(|code| code.contains(part))
+        .with_context(|| format!("the guide has no block with {part}"))
+}
+
+pub(super) struct Guide {
+    pub(super) site: Site,
+    page: String,
+    /// The shell functions and variables that each block starts with.
+    prelude: String,
+}
+
+impl Guide {
+    /// Follows the guide until the server runs, and the device is declared.
+    pub(super) fn up(context: &Context, name: &str) -> Result<Self> {
+        let page = fs::read_to_string(repository().join(PAGE))?.replace("192.168.1.", "10.99.0.");
+        let prelude = format!(
+            "homelabctl() {{ {} \"$@\"; }}\n",
+            context.programs.homelabctl()?.display()
+        );
+        let mut guide = Self {
+            site: Site::up(&context.programs, name, 1)?,
+            page: with_local_modules(&page),
+            prelude,
+        };
+        guide.follow("openssl req")?;
+        let script = format!("{}env", block(&guide.page, "openssl rand")?);
+        for line in guide.shell(&script)?.succeeded()?.output.lines() {
+            if let Some((name, value)) = line
+                .split_once('=')
+                .filter(|(name, _)| name.starts_with("TF_VAR") || name.starts_with("GARAGE"))
+            {
+                guide.site.workspace.set(name, value);
+            }
+        }
+        guide.prelude += block(&guide.page, "export HOMELAB_NATS_URL")?;
+        guide
+            .site
+            .workspace
+            .main(block(&guide.page, "module \"nats\"")?)?;
+        guide
+            .follow("tofu init")?
+            .says("waits for devices that are offline")?;
+        Ok(guide)
+    }
+
+    pub(super) fn shell(&self, script: &str) -> Result<Run> {
+        self.site
+            .workspace
+            .shell(&format!("{}{script}", self.prelude))
+    }
+
+    fn follow(&self, part: &str) -> Result<Run> {
+        self.shell(block(&self.page, part)?)?.succeeded()
+    }
+
+    /// Applies an upgrade of the device's agent.
+    fn upgrade(&self, reference: &str) -> Result<Run> {
+        let shown = block(&self.page, "agent = {")?;
+        let example = shown
+            .split('"')
+            .nth(1)
+            .context("the guide names no image")?;
+        let resource = format!(
+            "resource \"homelab_device\" \"garage\" {{\n{}}}\n",
+            shown.replace(example, reference)
+        );
+        self.site.workspace.write("agent_override.tf", &resource)?;
+        self.site.workspace.apply()
+    }
+}
+
+pub(super) fn run(context: &Context) -> Result<()> {
+    let machines = Machines::new()?;
+    machines.control("start 1")?;
+    let mut guide = Guide::up(context, "dev-guide")?;
+    guide.site.workspace.set_timeout(TIMEOUT);
+    let program = pack(context, &guide)?;
+    machines.wait_for_boot(1)?;
+    machines.join_lan(1, &guide.site.lab, ADDRESS)?;
+    guide.prelude += &format!(
+        "ssh() {{ shift; {} {} ssh 1 \"$@\"; }}\nscp() {{ while [ $# -gt 1 ]; do ssh - \"cat >$1\" <\"$1\"; shift; done; }}\n",
+        repository().join("acceptance/vm").display(),
+        machines.folder().display()
+    );
+    let followed = follow(&guide, &machines, &program);
+    followed.with_context(|| {
+        machines
+            .shell(1, "journalctl -n 60 -u 'homelab-device*' -o cat")
+            .unwrap_or_default()
+    })
+}
+
+fn follow(guide: &Guide, machines: &Machines, program: &Path) -> Result<()> {
+    guide
+        .follow("device install")?
+        .says("Device garage is installed")?;
+    let plain = guide.shell(
+        r#"echo "$GARAGE_PASSWORD" | ssh - grep -rlFf - /etc /var/lib/homelab-device /var/log"#,
+    )?;
+    ensure!(
+        plain.output.is_empty(),
+        "the password is in {}",
+        plain.output
+    );
+    let is_online = || {
+        Ok(guide
+            .shell("homelabctl device status || true")?
+            .output
+            .contains("Device garage is online"))
+    };
+    wait_until("the device is online", TIMEOUT, is_online)?;
+    guide
+        .site
+        .workspace
+        .write("apps.tf", block(&guide.page, "\"homelab_device_app\"")?)?;
+    guide.site.workspace.apply_to_empty_plan()?;
+    let client = Client::new(&guide.site.lab, &format!("{ADDRESS}:8080"))?;
+    let answers = || {
+        Ok(client
+            .get("/")
+            .is_ok_and(|page| page.contains("The garage is closed")))
+    };
+    ensure!(answers()?, "the app answers {:?}", client.get("/"));
+    guide.follow("device exec")?.says_all(&[
+        "Device garage is online: web serving.",
+        "docker.io/library/caddy",
+    ])?;
+    let user = machines.shell(1, "stat -c %U /proc/$(pidof caddy)")?;
+    ensure!(user.trim() == "homelab-device", "the app runs as {user}");
+
+    let member = guide.site.lab.first();
+    guide.site.lab.cut(member)?;
+    machines.control("cut 1")?;
+    machines.control("start 1")?;
+    wait_until(
+        "the app answers after a power cut, without a server",
+        TIMEOUT,
+        answers,
+    )?;
+    guide.site.lab.reconnect(member)?;
+    wait_until("the device is online again", TIMEOUT, is_online)?;
+
+    let app = || machines.shell(1, "pidof caddy");
+    let before = app()?;
+    upgrades(guide, machines, program)?;
+    ensure!(
+        app()? == before && answers()?,
+        "an upgrade has restarted the app"
+    );
+    guide
+        .site
+        .workspace
+        .run_targeted("destroy", "homelab_device_app.web")?
+        .succeeded()?;
+    ensure!(app().is_err(), "the app still runs");
+    Ok(())
+}
+
+fn upgrades(guide: &Guide, machines: &Machines, program: &Path) -> Result<()> {
+    let (registry, version) = (guide.site.lab.registry()?, env!("CARGO_PKG_VERSION"));
+    let agent = || {
+        machines.shell(
+            1,
+            "pid=$(systemctl show -P MainPID homelab-device); echo $pid; readlink /proc/$pid/exe",
+        )
+    };
+    let good = push(guide, &registry, "good", version, &fs::read(program)?)?;
+    let digest = good.rsplit(':').next().unwrap_or_default();
+    guide.upgrade(&good)?.succeeded()?;
+    let running = agent()?;
+    ensure!(running.contains(digest), "the agent is {running}");
+
+    // These are the bytes of the ELF header that name the architecture.
+    let mut foreign = fs::read("/bin/busybox")?;
+    foreign[18..20].copy_from_slice(&183_u16.to_le_bytes());
+    for (reference, error) in [
+        (
+            push(guide, &registry, "foreign", version, &foreign)?,
+            "the program is for aarch64, and the device is x86_64",
+        ),
+        (
+            good.replace(&format!(":{version}@"), ":99.0.0@"),
+            "the tag promises \"homelab-device 99.0.0 x86_64\"",
+        ),
+    ] {
+        guide.upgrade(&reference)?.failed()?.says(error)?;
+        ensure!(
+            agent()? == running,
+            "the old agent was restarted for: {error}"
+        );
+    }
+
+    let broken = "#!/bin/sh\n[ \"$1\" = probe ] && echo homelab-device 0.9.0 x86_64\n";
+    let broken = push(guide, &registry, "broken", "0.9.0", broken.as_bytes())?;
+    guide
+        .upgrade(&broken)?
+        .failed()?
+        .says("the new agent has not reached NATS and Podman")?;
+    ensure!(
+        agent()?.contains(digest),
+        "the device has not returned to its version: {}",
+        agent()?
+    );
+    guide
+        .site
+        .workspace
+        .expect_changes()?
+        .says("The upgrade of device garage has failed")?;
+    guide.upgrade(&good)?.succeeded().map(drop)
+}
+
+/// Puts the Debian package into the workspace, and returns the agent's program.
+fn pack(context: &Context, guide: &Guide) -> Result<PathBuf> {
+    let folder = guide.site.workspace.folder();
+    let [device, homelabctl] = ["device", "ctl"].map(|name| folder.join(name));
+    for (from, to) in [
+        (context.programs.device()?, &device),
+        (context.programs.homelabctl()?, &homelabctl),
+    ] {
+        process::run(tool("strip", &["-o"]).arg(to).arg(from))?;
+    }
+    process::run(
+        packaging("device-package")
+            .args([&device, &homelabctl])
+            .arg("amd64")
+            .arg(folder),
+    )?;
+    Ok(device)
+}
+
+fn push(
+    guide: &Guide,
+    registry: &Registry,
+    name: &str,
+    tag: &str,
+    program: &[u8],
+) -> Result<String> {
+    let [file, archive] =
+        ["program", "image.tar"].map(|name| guide.site.lab.directory().join(name));
+    fs::write(&file, program)?;
+    process::run(
+        packaging("device-image")
+            .arg(file)
+            .arg("amd64")
+            .arg(&archive),
+    )?;
+    registry.push_archive(&archive, name, tag)
+}
+
+fn packaging(script: &str) -> std::process::Command {
+    let mut command = tool(
+        &repository()
+            .join("packaging")
+            .join(script)
+            .to_string_lossy(),
+        &[],
+    );
+    command.env("COMPRESSION", "1");
+    command
+}

@@ -1,0 +1,113 @@
+//! What a device knows about its apps. It lives in memory only, and each start rebuilds it from the server.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Deserialize as _;
+
+use super::document::{Content, Document, Revision, Stored, entry_revision};
+use super::spec::AppSpec;
+use super::upgrade::Upgrade;
+use crate::value::name;
+
+/// An app is an orphan once this many complete snapshots in a row have lacked it.
+const ORPHAN_SNAPSHOTS: u32 = 2;
+
+/// Why the device has read its document.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Cause {
+    /// The periodic read. Only these count for orphans, so that some time passes before the device removes one.
+    Snapshot,
+    /// The server has announced a change, or the connection is back.
+    Event,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DesiredApp {
+    pub revision: u64,
+    /// The spec, or why it is malformed.
+    pub spec: Result<AppSpec, String>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Desired {
+    /// `None` until the device has read a document.
+    pub revision: Option<Revision>,
+    pub apps: BTreeMap<String, DesiredApp>,
+    pub upgrade: Option<Upgrade>,
+    /// What is wrong with the document itself.
+    pub problems: Vec<String>,
+    removed: BTreeSet<String>,
+    /// The complete snapshots in a row, up to [`ORPHAN_SNAPSHOTS`].
+    snapshots: u32,
+    /// The snapshots since a document last had the app. It lists only apps that are no orphans yet.
+    absences: BTreeMap<String, u32>,
+}
+
+impl Desired {
+    /// Takes the answer of the server. Only a readable document that is not older than the known one changes the apps.
+    pub fn update(&mut self, device: &str, stored: Option<&Stored<Document>>, cause: Cause) {
+        let (revision, document) = match stored.map(|stored| (stored.revision, &stored.content)) {
+            Some((revision, _))
+                if self
+                    .revision
+                    .is_some_and(|known| known != revision && !revision.is_newer_than(known)) =>
+            {
+                return self.record_failed_read();
+            }
+            Some((revision, Content::Value(document))) if document.device == device => {
+                (revision, document)
+            }
+            None | Some((_, Content::Deleted)) => {
+                return self.refuse("the server has no document for this device");
+            }
+            Some(_) => return self.refuse("the document of this device is malformed"),
+        };
+        self.revision = Some(revision);
+        self.removed = document.removed.iter().cloned().collect();
+        self.problems.clear();
+        self.apps.clear();
+        for (name, entry) in &document.apps {
+            match name::check_name(name) {
+                Ok(()) => {
+                    let app = DesiredApp {
+                        revision: entry_revision(entry),
+                        spec: AppSpec::parse(&entry["spec"]),
+                    };
+                    self.apps.insert(name.clone(), app);
+                }
+                Err(error) => self.problems.push(format!("the app name {name:?} {error}")),
+            }
+        }
+        self.upgrade = Option::deserialize(&document.agent).unwrap_or_else(|_| {
+            self.problems
+                .push("the version of the agent is malformed".to_owned());
+            None
+        });
+        if cause == Cause::Snapshot {
+            self.snapshots = (self.snapshots + 1).min(ORPHAN_SNAPSHOTS);
+            self.absences.values_mut().for_each(|count| *count += 1);
+            self.absences.retain(|_, count| *count < ORPHAN_SNAPSHOTS);
+        }
+        self.absences
+            .extend(self.apps.keys().map(|name| (name.clone(), 0)));
+    }
+
+    pub fn record_failed_read(&mut self) {
+        self.snapshots = 0;
+    }
+
+    fn refuse(&mut self, problem: &str) {
+        self.record_failed_read();
+        self.problems = vec![problem.to_owned()];
+    }
+
+    /// Whether the device must remove the containers of this app.
+    pub fn must_remove(&self, app: &str) -> bool {
+        let is_orphan = self.snapshots >= ORPHAN_SNAPSHOTS && !self.absences.contains_key(app);
+        !self.apps.contains_key(app) && (self.removed.contains(app) || is_orphan)
+    }
+
+    pub fn spec(&self, app: &str) -> Option<&AppSpec> {
+        self.apps.get(app)?.spec.as_ref().ok()
+    }
+}

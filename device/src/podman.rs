@@ -1,0 +1,236 @@
+//! The few calls of Podman's API that the agent needs. Each error names what has failed.
+
+mod create;
+mod http;
+
+use core::time::Duration;
+use std::path::PathBuf;
+
+use bytes::Bytes;
+use domain::device::image::ImageName;
+use domain::device::pass::{Observed, STOP_GRACE, State};
+use domain::device::spec::Claim;
+use domain::service::Transport;
+use hyper::Method;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use serde_json::{Value as Json, json};
+
+use http::{Call, Error};
+
+/// The labels are the only record of what the agent has created.
+const DEVICE_LABEL: &str = "io.homelab-ops.device";
+const APP_LABEL: &str = "io.homelab-ops.app";
+const HASH_LABEL: &str = "io.homelab-ops.hash";
+
+const PULL_TIMEOUT: Duration = Duration::from_secs(60 * 60);
+
+/// The lines of output that explain an exit.
+const LAST_LINES: usize = 5;
+
+pub(crate) struct Podman {
+    pub(crate) socket: PathBuf,
+    pub(crate) device: String,
+}
+
+impl Podman {
+    /// Lists all containers, also those of other owners.
+    pub(crate) async fn list(&self) -> Result<Vec<Observed>, String> {
+        let listed = self
+            .json(Call::get("containers/json?all=true"))
+            .await
+            .map_err(failed("list the containers"))?;
+        Ok(listed
+            .as_array()
+            .into_iter()
+            .flatten()
+            .map(|container| self.observed(container))
+            .collect())
+    }
+
+    fn observed(&self, container: &Json) -> Observed {
+        let (text, labels) = (
+            |value: &Json| value.as_str().map(str::to_owned),
+            &container["Labels"],
+        );
+        let number = |name: &str| container[name].as_i64().unwrap_or_default();
+        let ports = container["Ports"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .flat_map(|mapping| {
+                let first = mapping["host_port"].as_u64().unwrap_or_default();
+                let transport = if mapping["protocol"] == "udp" {
+                    Transport::Udp
+                } else {
+                    Transport::Tcp
+                };
+                let range = first..first + mapping["range"].as_u64().unwrap_or_default().max(1);
+                range.filter_map(move |port| Some(Claim::Port(port.try_into().ok()?, transport)))
+            });
+        Observed {
+            id: text(&container["Id"]).unwrap_or_default(),
+            name: text(&container["Names"][0]).unwrap_or_default(),
+            app: text(&labels[APP_LABEL]).filter(|_| labels[DEVICE_LABEL] == self.device),
+            hash: text(&labels[HASH_LABEL]),
+            state: match container["State"].as_str() {
+                Some("running") => State::Running,
+                _ if number("StartedAt") <= 0 => State::Created,
+                _ => State::Exited {
+                    code: number("ExitCode").try_into().unwrap_or(-1),
+                },
+            },
+            started_at: number("StartedAt"),
+            restarts: number("Restarts").try_into().unwrap_or_default(),
+            ports: ports.collect(),
+        }
+    }
+
+    /// Pulls an image unless Podman has it.
+    pub(crate) async fn pull(&self, image: &ImageName) -> Result<(), String> {
+        let (name, what) = (escape(&image.name), format!("pull {}", image.name));
+        if self
+            .exists(&format!("images/{name}"))
+            .await
+            .map_err(failed(&what))?
+        {
+            return Ok(());
+        }
+        let verify = if image.is_plain_http {
+            "&tlsVerify=false"
+        } else {
+            ""
+        };
+        let call = Call::post(format!("images/pull?reference={name}&quiet=true{verify}"))
+            .timeout(PULL_TIMEOUT);
+        let answer = self.send(call).await.map_err(failed(&what))?;
+        // The status is 200 also after a failure.
+        let mut reports = serde_json::Deserializer::from_slice(&answer)
+            .into_iter::<Json>()
+            .map_while(Result::ok);
+        match reports.find_map(|report| Some(report["error"].as_str()?.to_owned())) {
+            Some(error) => Err(format!("Podman can't {what}: {error}")),
+            None => Ok(()),
+        }
+    }
+
+    pub(crate) async fn stop(&self, container: &Observed) -> Result<(), String> {
+        let call = Call::post(format!(
+            "containers/{}/stop?timeout={}",
+            container.id,
+            STOP_GRACE.as_secs()
+        ));
+        self.send_unless_gone(call)
+            .await
+            .map_err(failed(&format!("stop container {}", container.name)))
+    }
+
+    /// Removes a container, and keeps its volumes.
+    pub(crate) async fn remove(&self, id: &str) -> Result<(), String> {
+        let call = Call::new(Method::DELETE, format!("containers/{id}?force=true"));
+        self.send_unless_gone(call)
+            .await
+            .map_err(failed("remove a container"))
+    }
+
+    pub(crate) async fn start(&self, name: &str) -> Result<(), String> {
+        let started = self
+            .send(Call::post(format!("containers/{}/start", escape(name))))
+            .await;
+        started
+            .map(drop)
+            .map_err(failed(&format!("start container {name}")))
+    }
+
+    /// Fails unless the container runs.
+    pub(crate) async fn inspect(&self, name: &str) -> Result<(), String> {
+        let container = self
+            .json(Call::get(format!("containers/{name}/json")))
+            .await;
+        let state = &container.map_err(failed(&format!("inspect container {name}")))?["State"];
+        if state["Running"] == true {
+            return Ok(());
+        }
+        Err(format!(
+            "container {name} has exited with code {} right after its start",
+            state["ExitCode"]
+        ))
+    }
+
+    /// Runs a command in a container, and returns its exit code and output.
+    pub(crate) async fn exec(
+        &self,
+        id: &str,
+        command: &[String],
+        timeout: Duration,
+    ) -> Result<(i64, String), String> {
+        let run = async {
+            let settings = json!({ "Cmd": command, "AttachStdout": true, "AttachStderr": true });
+            let created = self
+                .json(Call::post(format!("containers/{id}/exec")).json(&settings))
+                .await?;
+            let session = format!("exec/{}", created["Id"].as_str().unwrap_or_default());
+            let output = self
+                .send(
+                    Call::post(format!("{session}/start"))
+                        .json(&json!({}))
+                        .timeout(timeout),
+                )
+                .await?;
+            let code = self.json(Call::get(format!("{session}/json"))).await?["ExitCode"].as_i64();
+            Ok((code.unwrap_or(-1), demultiplex(&output)))
+        };
+        run.await.map_err(failed("run the health command"))
+    }
+
+    /// Returns the last lines that a container has printed, or nothing after an error.
+    pub(crate) async fn last_output(&self, id: &str) -> String {
+        let logs = self
+            .send(Call::get(format!(
+                "containers/{id}/logs?stdout=true&stderr=true&tail={LAST_LINES}"
+            )))
+            .await;
+        demultiplex(&logs.unwrap_or_default())
+    }
+
+    async fn exists(&self, path: &str) -> Result<bool, Error> {
+        match self.send(Call::get(format!("{path}/exists"))).await {
+            Err(Error::NotFound(_)) => Ok(false),
+            answer => answer.map(|_| true),
+        }
+    }
+
+    async fn send_unless_gone(&self, call: Call) -> Result<(), Error> {
+        match self.send(call).await {
+            Err(Error::NotFound(_)) => Ok(()),
+            answer => answer.map(drop),
+        }
+    }
+
+    async fn json(&self, call: Call) -> Result<Json, Error> {
+        serde_json::from_slice(&self.send(call).await?)
+            .map_err(|_| Error::Failed("its answer is malformed".to_owned()))
+    }
+
+    async fn send(&self, call: Call) -> Result<Bytes, Error> {
+        call.send(&self.socket).await
+    }
+}
+
+fn failed(what: &str) -> impl Fn(Error) -> String {
+    move |error| format!("Podman can't {what}: {error}")
+}
+
+fn escape(text: &str) -> String {
+    utf8_percent_encode(text, NON_ALPHANUMERIC).to_string()
+}
+
+/// Joins the frames of stdout and stderr. Each has a header of eight bytes, which ends with its length.
+fn demultiplex(mut frames: &[u8]) -> String {
+    let mut text = Vec::new();
+    while let Some((&[_, _, _, _, length @ ..], rest)) = frames.split_first_chunk::<8>() {
+        let (frame, rest) = rest.split_at((u32::from_be_bytes(length) as usize).min(rest.len()));
+        text.extend(frame);
+        frames = rest;
+    }
+    String::from_utf8_lossy(&text).trim().to_owned()
+}

@@ -1,0 +1,2 @@
+# Import a device by its name.
+tofu import homelab_device.garage garage

@@ -1,0 +1,4 @@
+import {
+  to = homelab_device_app.feeds
+  id = "feeds"
+}

@@ -1,0 +1,245 @@
+//! `homelab_device` and `homelab_device_app`. Each is one record on the NATS server, so they share their life cycle.
+
+mod app;
+mod app_schema;
+mod change;
+mod device;
+mod server;
+
+use std::marker::PhantomData;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use domain::device::fleet::{Fleet, Record, Records};
+use domain::device::report::Snapshot;
+use domain::device::wait::Subject;
+use nats::Kind;
+use serde::Serialize;
+use tfplugin::{
+    Applied, Attribute, Call, CreateRequest, DeleteRequest, Diagnostic, Diagnostics, ImportRequest,
+    Imported, Plan, ReadRequest, ReadState, Resource, Schema, Severity, UpdateRequest, Value,
+    timeouts_attribute,
+};
+
+pub(crate) use app::DeviceApp;
+pub(crate) use device::Device;
+pub(crate) use server::NatsServer;
+
+/// What differs between the two resources.
+pub(crate) trait Declaration: Send + Sync + 'static {
+    type Settings: Serialize + Clone + Send + Sync;
+    const KIND: Kind;
+    /// The attributes that the record holds. A change of any other one stays in the state.
+    const STORED: &[&str];
+    /// The attributes that come from the devices.
+    const OBSERVED: &[&str];
+
+    fn schema() -> Schema;
+    fn validate(config: &Value) -> Diagnostics;
+    fn settings(
+        config: &Value,
+        previous: Option<&Self::Settings>,
+    ) -> Result<Self::Settings, Diagnostics>;
+    fn subject(name: &str) -> Subject<'_>;
+    fn records(fleet: &Fleet) -> &Records<Self::Settings>;
+    fn records_mut(fleet: &mut Fleet) -> &mut Records<Self::Settings>;
+    /// Whether an apply has work to do although the record is as declared.
+    fn is_unfinished(snapshot: &Snapshot, name: &str) -> bool;
+    /// Sets the observed attributes, and returns a warning for each problem.
+    fn observe(snapshot: &Snapshot, name: &str, state: &mut Value) -> Diagnostics;
+}
+
+pub(crate) struct RecordResource<D> {
+    server: Arc<NatsServer>,
+    declaration: PhantomData<D>,
+}
+
+impl<D: Declaration> RecordResource<D> {
+    pub(crate) fn new(server: Arc<NatsServer>) -> Self {
+        Self {
+            server,
+            declaration: PhantomData,
+        }
+    }
+
+    /// Copies the record into the state, so that the plan shows where it differs from the configuration.
+    fn refresh(snapshot: &Snapshot, state: &mut Value) -> Diagnostics {
+        let name = &name_of(state).to_owned();
+        let (stored, is_unfinished) = (
+            D::records(&snapshot.fleet).get(name),
+            D::is_unfinished(snapshot, name),
+        );
+        match stored.map(|stored| (stored, stored.value())) {
+            Some((stored, _)) if stored.is_unreadable() => {
+                return warning(change::unreadable(D::KIND, name)).into();
+            }
+            Some((_, Some(record)))
+                if state
+                    .attr("owner")
+                    .as_str()
+                    .is_some_and(|owner| owner != record.owner) =>
+            {
+                return change::other_owner(D::KIND, name).into();
+            }
+            Some((stored, Some(record))) => {
+                Self::restore(record, state);
+                state.set_attr("revision", stored.revision.sequence);
+            }
+            // After an interrupted destroy, some devices can still read the app.
+            _ if is_unfinished => {}
+            _ => {
+                *state = Value::Null;
+                return Diagnostics::new();
+            }
+        }
+        if is_unfinished {
+            state.set_attr("revision", Value::Null);
+        }
+        D::observe(snapshot, name, state)
+    }
+
+    fn restore(record: &Record<D::Settings>, state: &mut Value) {
+        state.set_attr("owner", &record.owner);
+        for attribute in D::schema()
+            .attributes
+            .iter()
+            .filter(|one| D::STORED.contains(&one.name.as_str()))
+        {
+            if let Ok(value) = Value::from_json(
+                &record.declaration[&attribute.name],
+                &attribute.value_type(),
+            ) {
+                state.set_attr(&attribute.name, value);
+            }
+        }
+    }
+}
+
+#[async_trait]
+impl<D: Declaration> Resource for RecordResource<D> {
+    fn schema(&self) -> Schema {
+        D::schema().attributes([
+            Attribute::bool("wait").optional().describe(
+                "Whether the apply waits for the devices that are online. The default is `true`. It never waits for the others.",
+            ),
+            timeouts_attribute(&["create", "update", "delete"]),
+            Attribute::string("owner").computed().keep_prior().describe("A random ID that marks this configuration as the owner."),
+            Attribute::number("revision").computed().describe(
+                "The revision of the declaration on the NATS server. Null while an apply has something left to do.",
+            ),
+        ])
+    }
+
+    fn validate(&self, config: &Value, diagnostics: &mut Diagnostics) {
+        diagnostics.extend(D::validate(config));
+    }
+
+    fn plan(&self, plan: &mut Plan<'_>) {
+        if !plan.is_update() {
+            return;
+        }
+        let writes = plan.prior.attr("revision").is_null()
+            || D::STORED.iter().any(|name| plan.attr_changed(name));
+        for name in D::OBSERVED.iter().chain(&["revision"]) {
+            plan.set(
+                name,
+                if writes {
+                    Value::Unknown
+                } else {
+                    plan.prior.attr(name).clone()
+                },
+            );
+        }
+    }
+
+    async fn create(&self, request: CreateRequest, call: &Call) -> Applied {
+        change::apply::<D>(
+            &self.server,
+            &request.config,
+            Value::Null,
+            request.planned,
+            call,
+        )
+        .await
+    }
+
+    async fn read(&self, request: ReadRequest, _call: &Call) -> ReadState {
+        let mut state = request.current;
+        let diagnostics = match self.server.snapshot().await {
+            Ok(snapshot) => Self::refresh(&snapshot, &mut state),
+            // The server may be an app that this very apply repairs.
+            Err(diagnostic) => warning(diagnostic).into(),
+        };
+        ReadState {
+            state,
+            private: Vec::new(),
+            diagnostics,
+        }
+    }
+
+    async fn update(&self, request: UpdateRequest, call: &Call) -> Applied {
+        if !request.planned.attr("revision").is_unknown() {
+            return Applied::new(request.planned);
+        }
+        change::apply::<D>(
+            &self.server,
+            &request.config,
+            request.prior,
+            request.planned,
+            call,
+        )
+        .await
+    }
+
+    async fn delete(&self, request: DeleteRequest, call: &Call) -> Applied {
+        let diagnostics = change::delete::<D>(&self.server, &request.prior, call)
+            .await
+            .unwrap_or_else(Into::into);
+        Applied {
+            diagnostics,
+            ..Applied::new(Value::Null)
+        }
+    }
+
+    async fn import(&self, request: ImportRequest, _call: &Call) -> Imported {
+        let (name, mut state) = (&request.id, Value::object([]));
+        let found = self.server.snapshot().await.and_then(|snapshot| {
+            let record = D::records(&snapshot.fleet).get(name).and_then(|stored| stored.value());
+            record.map(|record| Self::restore(record, &mut state)).ok_or_else(|| {
+                Diagnostic::error(format!("The {} {name:?} cannot be imported", D::KIND.as_str()))
+                    .detail("The NATS server has no readable record of this name. Expected the value of `name`.")
+            })
+        });
+        match found {
+            Ok(()) => Imported {
+                state,
+                private: Vec::new(),
+                diagnostics: Diagnostics::new(),
+            },
+            Err(error) => Imported {
+                state: Value::Null,
+                private: Vec::new(),
+                diagnostics: error.into(),
+            },
+        }
+    }
+}
+
+fn name_of(object: &Value) -> &str {
+    object.attr("name").as_str().unwrap_or_default()
+}
+
+fn warning(diagnostic: Diagnostic) -> Diagnostic {
+    Diagnostic {
+        severity: Severity::Warning,
+        ..diagnostic
+    }
+}
+
+fn finding(finding: domain::agent::report::Finding) -> Diagnostic {
+    let reason = finding
+        .reason
+        .map(|reason| format!("{reason}\n\n"))
+        .unwrap_or_default();
+    Diagnostic::warning(finding.summary).detail(format!("{reason}{}", finding.help))
+}

@@ -1,0 +1,123 @@
+//! `homelab_device_app`: converts its values to a spec, and shows its phase on each device.
+
+use std::collections::BTreeMap;
+
+use domain::app::spec::declared::SpecError;
+use domain::device::declared::{self, DeclaredApp, DeclaredContainer, DeclaredPlacement};
+use domain::device::fleet::{App, Fleet, Records};
+use domain::device::report::Snapshot;
+use domain::device::spec::AppSpec;
+use domain::device::wait::Subject;
+use nats::Kind;
+use serde_json::json;
+use tfplugin::{Diagnostic, Diagnostics, Schema, Value};
+
+use super::{Declaration, finding};
+use crate::diagnose;
+use crate::given::{given, text, texts};
+use crate::resources::app::model;
+
+pub(crate) struct DeviceApp;
+
+impl Declaration for DeviceApp {
+    type Settings = App;
+    const KIND: Kind = Kind::App;
+    const STORED: &[&str] = &["name", "placement", "containers"];
+    const OBSERVED: &[&str] = &["devices"];
+
+    fn schema() -> Schema {
+        super::app_schema::schema()
+    }
+
+    fn validate(config: &Value) -> Diagnostics {
+        match read(config).read() {
+            Err(SpecError::Refused(issues)) => diagnose::issues(&issues),
+            Ok(_) | Err(SpecError::Unknown) => Diagnostics::new(),
+        }
+    }
+
+    fn settings(config: &Value, previous: Option<&App>) -> Result<App, Diagnostics> {
+        let (placement, mut spec) = read(config).read().map_err(|error| match error {
+            SpecError::Refused(issues) => diagnose::issues(&issues),
+            SpecError::Unknown => Diagnostic::error(
+                "The declaration of an app is not known at apply",
+            )
+            .detail(
+                "OpenTofu has sent unknown values during the apply. Please report this as a bug.",
+            )
+            .into(),
+        })?;
+        if let Some(previous) = previous {
+            let previous = AppSpec::parse(&previous.spec)
+                .map_err(|_| super::change::unreadable(Kind::App, super::name_of(config)))?;
+            spec.keep_secrets(&previous);
+        }
+        match declared::check(&spec) {
+            issues if issues.is_empty() => Ok(App {
+                placement,
+                spec: json!(spec),
+            }),
+            issues => Err(diagnose::issues(&issues)),
+        }
+    }
+
+    fn subject(name: &str) -> Subject<'_> {
+        Subject::App(name)
+    }
+
+    fn records(fleet: &Fleet) -> &Records<App> {
+        &fleet.apps
+    }
+
+    fn records_mut(fleet: &mut Fleet) -> &mut Records<App> {
+        &mut fleet.apps
+    }
+
+    fn is_unfinished(snapshot: &Snapshot, name: &str) -> bool {
+        snapshot.fleet.is_app_outdated(name)
+    }
+
+    fn observe(snapshot: &Snapshot, name: &str, state: &mut Value) -> Diagnostics {
+        let (mut devices, mut warnings) = (BTreeMap::new(), Diagnostics::new());
+        for device in snapshot.devices() {
+            let Some(condition) = device.apps.get(name) else {
+                continue;
+            };
+            let shown = Value::object([
+                ("state", device.state().into()),
+                ("phase", condition.phase.as_str().into()),
+                ("last_error", condition.last_error.as_ref().into()),
+            ]);
+            warnings.extend(device.app_problem(name).map(finding));
+            devices.insert(device.name, shown);
+        }
+        if devices.is_empty() {
+            let warning = Diagnostic::warning(format!("No device runs app {name}"));
+            warnings.push(warning.detail(
+                "No `homelab_device` matches its `placement`. Check the name or the labels.",
+            ));
+        }
+        state.set_attr("devices", Value::Map(devices));
+        warnings
+    }
+}
+
+fn read(config: &Value) -> DeclaredApp {
+    let container = |container: &Value| DeclaredContainer {
+        attributes: model::declared(container),
+        secrets: container
+            .attr("secrets_wo")
+            .is_wholly_known()
+            .then(|| model::secrets(container).shared),
+    };
+    DeclaredApp {
+        name: text(config.attr("name")),
+        placement: given(config.attr("placement"), |placement| DeclaredPlacement {
+            device: text(placement.attr("device")),
+            labels: given(placement.attr("labels"), texts),
+        }),
+        containers: given(config.attr("containers"), |containers| {
+            model::read_map(containers, container)
+        }),
+    }
+}

@@ -72,6 +72,7 @@ pub(crate) fn null_write_only(attributes: &[Attribute], value: &mut Value) {
         if attribute.write_only {
             *value = Value::Null;
         }
+        expand_unknown_elements(attribute, value);
         for_each_object(attribute, value, |nested, _, members| {
             let mut object = Value::Object(std::mem::take(members));
             null_write_only(nested, &mut object);
@@ -79,6 +80,23 @@ pub(crate) fn null_write_only(attributes: &[Attribute], value: &mut Value) {
                 *members = kept;
             }
         });
+    }
+}
+
+/// Turns each unknown element of a nested map into an object of unknown values, if it has a write-only attribute.
+/// OpenTofu requires that attribute to be null even then.
+fn expand_unknown_elements(attribute: &Attribute, value: &mut Value) {
+    if let (Kind::Nested(_, nested), Value::Map(elements)) = (&attribute.kind, value)
+        && nested.iter().any(|one| one.write_only)
+    {
+        for element in elements.values_mut().filter(|element| element.is_unknown()) {
+            *element = Value::Object(
+                nested
+                    .iter()
+                    .map(|one| (one.name.clone(), Value::Unknown))
+                    .collect(),
+            );
+        }
     }
 }
 

@@ -160,7 +160,7 @@ pub(crate) const LONG: &[Scenario] = &[
     Scenario {
         name: "a_raspberry_pi_follows_the_guide",
         proves: "An emulated Debian 13 with systemd and rootless Podman follows the guide, survives a power cut without a \
-                 server, takes a good upgrade, and refuses or takes back three bad ones.",
+                 server, takes a good upgrade, and refuses or takes back three bad ones, also through a power cut. It then runs the app as root.",
         group: "device-guide",
         needs: &[Need::Images],
         seconds: 1200,

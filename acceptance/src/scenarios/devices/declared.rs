@@ -44,7 +44,7 @@ resource "homelab_device_app" "web" {{
       image    = {{ reference = "{v1}" }}
       workload = {{ user = "33", working_dir = "/tmp", entrypoint = ["sh", "-c", "trap exit INT; while :; do sleep 1; done"], stop_signal = "SIGINT" }}
       mounts   = {{ etc = {{ source = "/etc", path = "/host", read_only = true }} }}
-      health   = {{ check = {{ exec = {{ command = ["sh", "-c", "test -e /host/passwd && wget -q -O - http://web/version"] }} }}, min_healthy_time = "0s" }}
+      health   = {{ check = {{ exec = {{ command = ["sh", "-c", "test -e /host/passwd && wget -q -O - http://web/version"], timeout = "1m" }} }}, min_healthy_time = "0s" }}
     }}
   }}
 }}

@@ -38,10 +38,10 @@ pub(super) fn run(context: &Context) -> Result<()> {
         "stderr was cut after 64 KiB",
     ])?;
 
-    let slow = "homelabctl device exec pi --timeout 1s -- sh -c 'echo begun; sleep 777 & sleep 777' || echo \"code $?\"";
+    let slow = "homelabctl device exec pi --timeout 3s -- sh -c 'echo begun; sleep 777 & sleep 777' || echo \"code $?\"";
     fleet
         .shell(slow)?
-        .says_all(&["begun", "has killed the command after 1s", "code 124"])?;
+        .says_all(&["begun", "has killed the command after 3s", "code 124"])?;
     wait_until("the command's processes are gone", TIMEOUT, || {
         Ok(!fleet
             .device

@@ -84,6 +84,15 @@ impl Guide {
         self.shell(block(&self.page, part)?)?.succeeded()
     }
 
+    fn wait_for_status(&self, part: &str) -> Result<()> {
+        wait_until(part, TIMEOUT, || {
+            Ok(self
+                .shell("homelabctl device status || true")?
+                .output
+                .contains(part))
+        })
+    }
+
     /// Applies an upgrade of the device's agent.
     fn upgrade(&self, reference: &str) -> Result<Run> {
         let shown = block(&self.page, "agent = {")?;
@@ -133,13 +142,7 @@ fn follow(guide: &Guide, machines: &Machines, program: &Path) -> Result<()> {
         "the password is in {}",
         plain.output
     );
-    let is_online = || {
-        Ok(guide
-            .shell("homelabctl device status || true")?
-            .output
-            .contains("Device garage is online"))
-    };
-    wait_until("the device is online", TIMEOUT, is_online)?;
+    guide.wait_for_status("Device garage is online")?;
     guide
         .site
         .workspace
@@ -156,8 +159,12 @@ fn follow(guide: &Guide, machines: &Machines, program: &Path) -> Result<()> {
         "Device garage is online: web serving.",
         "docker.io/library/caddy",
     ])?;
-    let user = machines.shell(1, "stat -c %U /proc/$(pidof caddy)")?;
-    ensure!(user.trim() == "homelab-device", "the app runs as {user}");
+    let owner = || machines.shell(1, "stat -c %U /proc/$(pidof caddy)");
+    ensure!(
+        owner()? == "homelab-device\n",
+        "the app runs as {}",
+        owner()?
+    );
 
     let member = guide.site.lab.first();
     guide.site.lab.cut(member)?;
@@ -169,21 +176,40 @@ fn follow(guide: &Guide, machines: &Machines, program: &Path) -> Result<()> {
         answers,
     )?;
     guide.site.lab.reconnect(member)?;
-    wait_until("the device is online again", TIMEOUT, is_online)?;
+    guide.wait_for_status("Device garage is online")?;
 
     let app = || machines.shell(1, "pidof caddy");
-    let before = app()?;
     upgrades(guide, machines, program)?;
-    ensure!(
-        app()? == before && answers()?,
-        "an upgrade has restarted the app"
-    );
+    wait_until("the app answers after the upgrades", TIMEOUT, answers)?;
     guide
         .site
         .workspace
         .run_targeted("destroy", "homelab_device_app.web")?
         .succeeded()?;
     ensure!(app().is_err(), "the app still runs");
+
+    fs::remove_file(guide.site.workspace.folder().join("agent_override.tf"))?;
+    guide
+        .site
+        .workspace
+        .run_targeted("apply", "homelab_device.garage")?
+        .succeeded()?;
+    let as_root = block(&guide.page, "device install")?.replace("--allow-exec", "--rootful");
+    guide
+        .shell(&as_root)?
+        .failed()?
+        .says("would leave its containers behind")?;
+    machines.shell(
+        1,
+        "apt-get purge -y homelab-device && ! systemctl is-active homelab-device",
+    )?;
+    guide.shell(&as_root)?.succeeded()?;
+    guide.wait_for_status("Device garage is online")?;
+    guide.site.workspace.apply()?.succeeded()?;
+    ensure!(
+        answers()? && owner()? == "root\n",
+        "the app doesn't run as root"
+    );
     Ok(())
 }
 
@@ -195,6 +221,7 @@ fn upgrades(guide: &Guide, machines: &Machines, program: &Path) -> Result<()> {
             "pid=$(systemctl show -P MainPID homelab-device); echo $pid; readlink /proc/$pid/exe",
         )
     };
+    let app = machines.shell(1, "pidof caddy")?;
     let good = push(guide, &registry, "good", version, &fs::read(program)?)?;
     let digest = good.rsplit(':').next().unwrap_or_default();
     guide.upgrade(&good)?.succeeded()?;
@@ -237,6 +264,28 @@ fn upgrades(guide: &Guide, machines: &Machines, program: &Path) -> Result<()> {
         .workspace
         .expect_changes()?
         .says("The upgrade of device garage has failed")?;
+    ensure!(
+        machines.shell(1, "pidof caddy")? == app,
+        "an upgrade has restarted the app"
+    );
+
+    // The next apply tries again, and the power fails while the broken version is active.
+    let apply = guide.site.workspace.start_apply()?;
+    wait_until("the updater has switched", TIMEOUT, || {
+        Ok(machines
+            .shell(1, "readlink /var/lib/homelab-device-updater/current; sync")?
+            .contains("0.9.0"))
+    })?;
+    machines.control("cut 1")?;
+    apply.interrupt()?;
+    apply.wait()?.failed()?.says("has stopped waiting")?;
+    machines.control("start 1")?;
+    guide.wait_for_status("a restart has interrupted the upgrade")?;
+    ensure!(
+        agent()?.contains(digest),
+        "the device has not returned to its version: {}",
+        agent()?
+    );
     guide.upgrade(&good)?.succeeded().map(drop)
 }
 

@@ -21,16 +21,19 @@ pub const TRIAL_INTERVAL: Duration = Duration::from_secs(2);
 pub struct Progress {
     /// By app.
     failures: BTreeMap<String, Retry>,
-    /// By container ID.
-    trials: BTreeMap<String, Trial>,
+    /// By app and container ID.
+    trials: BTreeMap<(String, String), Trial>,
 }
 
 impl Progress {
     /// Takes a new document. Every app gets an attempt at once, because another app may have made room for it.
     pub fn advance(&mut self, before: &Desired, desired: &Desired) {
         if before.revision != desired.revision {
-            self.failures
-                .retain(|app, _| before.apps.get(app) == desired.apps.get(app));
+            let is_unchanged = |app: &str| before.apps.get(app) == desired.apps.get(app);
+            self.failures.retain(|app, _| is_unchanged(app));
+            // The change may cure a container that it doesn't replace, for example through its database.
+            self.trials
+                .retain(|(app, _), trial| is_unchanged(app) || trial.has_passed());
             self.failures
                 .values_mut()
                 .for_each(|retry| retry.next_at = Moment(0));
@@ -54,13 +57,9 @@ impl Progress {
 
     /// Forgets the apps that are gone, and the containers that are gone or must go.
     pub fn retain(&mut self, desired: &Desired, observed: &[Observed]) {
-        let stays = |one: &Observed| {
-            one.app
-                .as_ref()
-                .is_some_and(|app| !desired.must_remove(app))
-        };
-        self.trials
-            .retain(|id, _| observed.iter().any(|one| one.id == *id && stays(one)));
+        self.trials.retain(|(app, id), _| {
+            !desired.must_remove(app) && observed.iter().any(|one| one.id == *id)
+        });
         let is_leftover =
             |app: &str| desired.must_remove(app) && observed.iter().any(|one| one.belongs_to(app));
         self.failures
@@ -75,7 +74,7 @@ impl Progress {
         check: Result<(), String>,
         now: Moment,
     ) -> bool {
-        let trial = self.trials.entry(container.id.clone()).or_default();
+        let trial = self.trials.entry(trial_key(container)).or_default();
         trial.observe(container, health, check, now);
         trial.take_start(now)
     }
@@ -134,9 +133,16 @@ impl Progress {
             let trial = observed
                 .iter()
                 .find(is_current)
-                .and_then(|one| self.trials.get(&one.id));
+                .and_then(|one| self.trials.get(&trial_key(one)));
             trial.map_or(Condition::STARTING, |trial| trial.condition(name))
         });
         conditions.max().unwrap_or(Condition::STARTING)
     }
+}
+
+fn trial_key(container: &Observed) -> (String, String) {
+    (
+        container.app.clone().unwrap_or_default(),
+        container.id.clone(),
+    )
 }

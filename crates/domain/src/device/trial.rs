@@ -9,10 +9,13 @@ use crate::value::moment::Moment;
 /// The failed checks in a row that make a serving container unhealthy.
 const MISSES: u32 = 3;
 
+/// The start time and the restart count of a container, with its health check. If one of them changes, a new trial begins.
+type Run = (i64, u32, Health);
+
 #[derive(Debug, Clone, Default)]
 pub(super) struct Trial {
-    /// The start time and the restart count of the observed run, and when the device first saw it.
-    run: Option<((i64, u32), Moment)>,
+    /// The observed run, and when the device first saw it.
+    run: Option<(Run, Moment)>,
     healthy_since: Option<Moment>,
     has_passed: bool,
     misses: u32,
@@ -33,8 +36,10 @@ impl Trial {
         check: Result<(), String>,
         now: Moment,
     ) {
-        let run = (container.started_at, container.restarts);
-        if self.run.is_none_or(|(known, _)| known != run) || container.state != State::Running {
+        let run = (container.started_at, container.restarts, health.clone());
+        if self.run.as_ref().is_none_or(|(known, _)| *known != run)
+            || container.state != State::Running
+        {
             *self = Self {
                 run: Some((run, now)),
                 exits: self.exits.take(),
@@ -58,7 +63,7 @@ impl Trial {
                 if now.since(*self.healthy_since.get_or_insert(now)) >= health.min_healthy_time =>
             {
                 *self = Self {
-                    run: self.run,
+                    run: self.run.take(),
                     healthy_since: self.healthy_since,
                     has_passed: true,
                     ..Self::default()
@@ -69,12 +74,9 @@ impl Trial {
                 self.misses += 1;
                 let is_late = self
                     .run
-                    .is_some_and(|(_, since)| now.since(since) >= health.healthy_deadline);
-                if if self.has_passed {
-                    self.misses >= MISSES
-                } else {
-                    is_late
-                } {
+                    .as_ref()
+                    .is_some_and(|(_, since)| now.since(*since) >= health.healthy_deadline);
+                if (self.has_passed && self.misses >= MISSES) || (!self.has_passed && is_late) {
                     self.unhealthy = Some(format!("is not healthy: {why}"));
                     self.has_passed = false;
                 }
@@ -90,6 +92,10 @@ impl Trial {
         let is_due = self.next_start().is_some_and(|at| at <= now);
         self.is_down &= !is_due;
         is_due
+    }
+
+    pub(super) fn has_passed(&self) -> bool {
+        self.has_passed
     }
 
     pub(super) fn next_start(&self) -> Option<Moment> {

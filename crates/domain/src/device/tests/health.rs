@@ -132,3 +132,30 @@ fn an_exited_container_that_must_go_causes_no_busy_loop() {
     device.progress.retain(&desired, &device.observed);
     assert_eq!(device.progress.pause(IDLE, Moment(5000)), IDLE);
 }
+
+#[test]
+fn a_corrected_app_gets_a_new_trial_and_so_does_a_changed_check() {
+    use Phase::{Failed, Serving, Starting};
+    let mut device = Device::new();
+    device.expect_phases(&[(0, false, Starting), (600, false, Failed)]);
+    let [before, after] = [1, 2].map(|sequence| desired(sequence, &[("web", spec_json(WEB))]));
+    device.progress.advance(&before, &after);
+    device.expect_phases(&[(601, true, Starting), (631, true, Serving)]);
+    device.progress.advance(&before, &after);
+    device.expect_phases(&[(632, true, Serving)]);
+
+    let other = Health {
+        min_healthy_time: Duration::ZERO,
+        ..Health::default()
+    };
+    device.progress.observe(
+        &device.observed[0],
+        &other,
+        Err("no answer".to_owned()),
+        Moment(633_000),
+    );
+    assert_eq!(
+        device.progress.reports(&after, &device.observed)["web"].condition,
+        Condition::STARTING
+    );
+}

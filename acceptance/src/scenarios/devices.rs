@@ -1,6 +1,7 @@
 //! Tests devices with a real NATS server and real Podman.
 
 mod declared;
+mod example;
 mod exec;
 pub(crate) mod fleet;
 pub(super) mod guide;
@@ -157,6 +158,14 @@ pub(crate) const LONG: &[Scenario] = &[
         "The device writes a new app, and the end of an old one, when the bucket is back.",
         intent::a_failed_status_write_or_deletion_is_retried,
     ),
+    Scenario {
+        name: "the_example_of_a_device_app_runs",
+        proves: "The example of the reference runs unchanged but for its placement, and Miniflux finds its PostgreSQL by name.",
+        group: "devices",
+        needs: &[Need::Images],
+        seconds: 90,
+        run: example::run,
+    },
     Scenario {
         name: "a_raspberry_pi_follows_the_guide",
         proves: "An emulated Debian 13 with systemd and rootless Podman follows the guide, survives a power cut without a \

@@ -85,7 +85,7 @@ fn tested_blocks(text: &str) -> Vec<String> {
     }
     let (untested, mut tested): (Vec<_>, Vec<_>) = blocks
         .into_iter()
-        // The apps of devices need no Incus. The group `devices` applies them.
+        // The apps of devices need no Incus. `make soak` applies them on a device.
         .partition(|block| {
             block.contains(UNTESTED) || header(block).get(1) == Some(&"homelab_device_app")
         });

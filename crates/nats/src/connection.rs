@@ -54,7 +54,7 @@ impl Connection {
             .min(LONGEST_RECONNECT_PAUSE)
         })
         .event_callback(move |event| {
-            // It is fine if nobody listens.
+            // The send fails only if no request is waiting for an event.
             let _ = sender.send(event);
             async {}
         });

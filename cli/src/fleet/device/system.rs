@@ -139,7 +139,7 @@ pub(super) fn start(account: Account, config: &Config, password: &str) -> Result
     run("systemctl daemon-reload")?;
     run(&format!("systemctl enable {SERVICE} {UPDATER} {TRIGGER}"))?;
     run(&format!("systemctl restart {SERVICE} {TRIGGER}"))?;
-    // A device often loses its power soon after its installation, when somebody carries it to its place.
+    // Users often unplug a device right after its installation, so the files must reach the disk now.
     rustix::fs::sync();
     Ok(())
 }

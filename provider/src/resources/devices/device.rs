@@ -27,7 +27,7 @@ impl Declaration for Device {
         Schema::new(
             0,
             "Manages a device: a machine outside the cluster that runs apps with Podman, such as a Raspberry Pi. It reads them from \
-             the NATS server of the provider block, so nobody connects to it. A destroy removes its apps, and keeps their volumes.",
+             the NATS server of the provider block, and needs no open port. A destroy removes its apps, and keeps their volumes.",
         )
         .attributes([
             Attribute::string("name").required().replace().describe(

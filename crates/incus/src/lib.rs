@@ -35,6 +35,7 @@ mod envelope;
 mod lenient;
 pub mod roots;
 mod sftp;
+mod timeout;
 mod tls;
 mod transport;
 pub mod webhook;

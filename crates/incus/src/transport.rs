@@ -14,21 +14,19 @@ use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 
 use crate::endpoint::Endpoint;
 use crate::envelope::Reply;
 use crate::error::TransportError;
 use crate::request::{Body, Request};
+use crate::timeout::timeout;
 use crate::trust::{Peer, TrustState};
 
 use connect::connect;
 
 pub(crate) use connect::{Duplex, to_socket};
 pub(crate) use websocket::{Messages, WebsocketOpenError, WebsocketReader, WebsocketWriter};
-
-/// A timer of a running process fires at most this late.
-const MAX_TIMER_DELAY: Duration = Duration::from_secs(2);
 
 /// How long a connection may be idle and still be reused. Incus closes idle connections after 30 seconds.
 /// If the client sent a request at that moment, it could not tell whether Incus has executed the request.
@@ -84,15 +82,10 @@ impl ConnectionPool {
         let message = message(request, &self.endpoint)
             .map_err(|error| Failure::NotSent(TransportError::Unwritable(error)))?;
         let exchange = self.send(message, request.max_response_size, &request.sftp, holds);
-        let (began, limit) = (Instant::now(), request.response_timeout);
-        match timeout(limit, exchange).await {
-            Ok(result) => result,
-            // The timer has fired late, so this process was paused. That says nothing about the server.
-            Err(_) if began.elapsed() > limit.saturating_add(MAX_TIMER_DELAY) => {
-                Err(Failure::CutOff(TransportError::AnswerTimeout(limit)))
-            }
-            Err(_) => Err(Failure::TimedOut(TransportError::AnswerTimeout(limit))),
-        }
+        let limit = request.response_timeout;
+        timeout(limit, exchange)
+            .await
+            .unwrap_or(Err(Failure::TimedOut(TransportError::AnswerTimeout(limit))))
     }
 
     async fn send(

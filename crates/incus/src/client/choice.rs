@@ -177,14 +177,14 @@ impl Client {
         request: Request<T>,
     ) -> Result<(T, Option<Peer>), TransportError> {
         let request = request.with_timeout(self.limits.health_check);
-        let reply = link
-            .exchange(&request, &|| true)
-            .await
-            .map_err(|failure| match failure {
-                Failure::NotSent(cause) | Failure::CutOff(cause) | Failure::TimedOut(cause) => {
-                    cause
-                }
-            })?;
+        let mut reply = link.exchange(&request, &|| true).await;
+        // Like any other read, a check gets a second attempt after a broken connection.
+        if matches!(reply, Err(Failure::CutOff(_))) {
+            reply = link.exchange(&request, &|| true).await;
+        }
+        let reply = reply.map_err(|failure| match failure {
+            Failure::NotSent(cause) | Failure::CutOff(cause) | Failure::TimedOut(cause) => cause,
+        })?;
         if !reply.is_from_incus() {
             let status = reply.status.as_u16();
             return Err(TransportError::NotIncus { status });

@@ -15,11 +15,11 @@ use http::uri::Authority;
 use http::{HeaderMap, Method, Request, Response, StatusCode, Uri};
 use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
-use tokio::time::{Instant, timeout_at};
 
 use super::{Error, ProxyError};
 use crate::envelope::Reply;
 use crate::error::TransportError;
+use crate::timeout::timeout;
 
 /// The timeout of a request, including its redirects. A large server's image list has several megabytes.
 const ANSWER_LIMIT: Duration = Duration::from_secs(30);
@@ -51,7 +51,17 @@ impl<'a> FetchRequest<'a> {
 
 /// Sends a request and follows redirects. An error status is returned as `Ok`.
 pub(crate) async fn fetch_url(question: &FetchRequest<'_>) -> Result<Reply, Error> {
-    let until = Instant::now() + ANSWER_LIMIT;
+    timeout(ANSWER_LIMIT, follow_redirects(question))
+        .await
+        .unwrap_or_else(|| {
+            Err(Error::Unreachable {
+                url: question.url.to_owned(),
+                cause: TransportError::AnswerTimeout(ANSWER_LIMIT),
+            })
+        })
+}
+
+async fn follow_redirects(question: &FetchRequest<'_>) -> Result<Reply, Error> {
     let redirected = || Error::Redirected {
         url: question.url.to_owned(),
     };
@@ -64,7 +74,7 @@ pub(crate) async fn fetch_url(question: &FetchRequest<'_>) -> Result<Reply, Erro
     let mut headers = question.headers.clone();
     let mut has_left_server = false;
     for _ in 0..=REDIRECTS {
-        let mut reply = fetch_once(question, &uri, &headers, until).await?;
+        let mut reply = fetch_once(question, &uri, &headers).await?;
         if has_left_server {
             // Drop `WWW-Authenticate`, so that a redirect target can't choose where the credentials are sent.
             reply.headers.remove(WWW_AUTHENTICATE);
@@ -107,7 +117,6 @@ async fn fetch_once(
     question: &FetchRequest<'_>,
     uri: &Uri,
     headers: &HeaderMap,
-    until: Instant,
 ) -> Result<Reply, Error> {
     let url = question.url;
     let proxy = proxy::choose(uri, |name| std::env::var(name).ok());
@@ -133,13 +142,10 @@ async fn fetch_once(
         let (response, _driver) = connect::send(stream, request, question.body.clone()).await?;
         collect(response, question.max_size).await
     };
-    let reply = timeout_at(until, answering)
-        .await
-        .unwrap_or(Err(TransportError::AnswerTimeout(ANSWER_LIMIT)))
-        .map_err(|cause| Error::Unreachable {
-            url: url.to_owned(),
-            cause,
-        })?;
+    let reply = answering.await.map_err(|cause| Error::Unreachable {
+        url: url.to_owned(),
+        cause,
+    })?;
     match (forwarder, reply.status) {
         (Some(proxy), status @ StatusCode::PROXY_AUTHENTICATION_REQUIRED) => {
             let variable = proxy.variable;

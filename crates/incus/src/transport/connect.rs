@@ -9,11 +9,11 @@ use rustls::pki_types::{ServerName, UnixTime};
 use socket2::{SockRef, TcpKeepalive};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
-use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 
 use crate::endpoint::Endpoint;
 use crate::error::TransportError;
+use crate::timeout::timeout;
 use crate::tls;
 use crate::trust::{Peer, TrustState};
 

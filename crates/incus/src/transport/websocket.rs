@@ -5,12 +5,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::stream::{SplitSink, SplitStream};
 use futures_util::{SinkExt, StreamExt};
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, timeout_at};
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::{self, Message};
 
 use crate::envelope::Reply;
 use crate::error::TransportError;
+use crate::timeout::timeout;
 
 use super::ConnectionPool;
 use super::connect::{Duplex, connect};
@@ -48,16 +49,16 @@ impl ConnectionPool {
         let address = format!("ws://{}{path_and_query}", self.endpoint.authority());
         let handshake = tokio_tungstenite::client_async(address, stream);
         match timeout(silence, handshake).await {
-            Ok(Ok((socket, _))) => Ok(Messages {
+            Some(Ok((socket, _))) => Ok(Messages {
                 socket,
                 silence,
                 heard: Instant::now(),
             }),
-            Ok(Err(tungstenite::Error::Http(answer))) => {
+            Some(Err(tungstenite::Error::Http(answer))) => {
                 Err(WebsocketOpenError::Answered(refused(*answer)))
             }
-            Ok(Err(error)) => Err(WebsocketOpenError::Lost(websocket(error))),
-            Err(_) => Err(WebsocketOpenError::Lost(TransportError::AnswerTimeout(
+            Some(Err(error)) => Err(WebsocketOpenError::Lost(websocket(error))),
+            None => Err(WebsocketOpenError::Lost(TransportError::AnswerTimeout(
                 silence,
             ))),
         }

@@ -211,25 +211,36 @@ async fn a_slow_response_times_out() {
 }
 
 #[tokio::test]
-async fn a_read_that_timed_out_while_the_process_was_paused_is_sent_again() {
-    let reads = AtomicUsize::new(0);
-    let only = Server::start(C1, move |line| match line {
-        NAMES if reads.fetch_add(1, Ordering::Relaxed) == 0 => Some(Answer::Hang),
-        NAMES => sync(json!([])),
-        _ => None,
-    });
-    let pause = async {
-        while only.requests().is_empty() {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-        tokio::time::pause();
-        tokio::time::advance(Duration::from_secs(600)).await;
-        tokio::time::resume();
-    };
-    let client = client(&[&only.endpoint]);
-    let (names, ()) = tokio::join!(client.send(profile::names("p")), pause);
-    names.expect("the second answer");
-    assert_eq!(only.requests(), [NAMES, NAMES]);
+async fn a_pause_of_the_process_times_no_request_out() {
+    let limit = Duration::from_millis(500);
+    for paused in ["GET /1.0", "GET /1.0/cluster/members", NAMES] {
+        let only = Server::start(C1, move |line| {
+            if line == paused {
+                // The client runs on this thread too, so it stands still.
+                std::thread::sleep(limit * 2);
+            }
+            profiles(line)
+        });
+        let client = client(&[&only.endpoint]);
+        let names = client.send(profile::names("p").with_timeout(limit)).await;
+        assert_eq!(names.expect(paused), ["web"]);
+        assert_eq!(only.requests(), [NAMES]);
+    }
+}
+
+#[tokio::test]
+async fn an_interrupted_health_check_is_repeated_once() {
+    for (interruptions, succeeds) in [(1, true), (2, false)] {
+        let times = AtomicUsize::new(0);
+        let only = Server::start(C1, move |line| match line {
+            "GET /1.0" if times.fetch_add(1, Ordering::SeqCst) < interruptions => {
+                Some(Answer::CutOff)
+            }
+            _ => profiles(line),
+        });
+        let names = client(&[&only.endpoint]).send(profile::names("p")).await;
+        assert_eq!(names.is_ok(), succeeds, "{names:?}");
+    }
 }
 
 #[tokio::test]

@@ -12,12 +12,12 @@ use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::task::JoinSet;
-use tokio::time::timeout;
 
 use super::proxy::Proxy;
 use crate::error::TransportError;
 use crate::image_server::{Error, ProxyError};
 use crate::roots;
+use crate::timeout::timeout;
 
 /// The timeout of each step of connecting. A live server needs only milliseconds.
 const CONNECT_LIMIT: Duration = Duration::from_secs(5);

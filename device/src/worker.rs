@@ -226,7 +226,9 @@ impl Worker {
                 // `podman network prune` removes the network of a stopped container.
                 let network = self.podman.create_network(app).await;
                 if let Err(error) = network.and(self.podman.start(&container.name).await) {
+                    let error = spec.map_or(error.clone(), |spec| spec.redact(&error));
                     tracing::warn!("app {app}: {error}");
+                    self.progress.record_failed_start(container, &error, now);
                 }
             }
         }

@@ -94,6 +94,11 @@ pub(crate) const LONG: &[Scenario] = &[
         repair::a_container_that_is_stopped_or_deleted_by_hand_comes_back,
     ),
     edge_case(
+        "a_container_that_cannot_start_again_is_reported",
+        "The status names the folder that has vanished, and the container starts when it is back.",
+        repair::a_container_that_cannot_start_again_is_reported,
+    ),
+    edge_case(
         "a_restart_of_the_agent_or_the_device_keeps_the_apps",
         "A restart of the agent touches nothing. After a reboot without a server, the same container runs again.",
         repair::a_restart_of_the_agent_or_the_device_keeps_the_apps,

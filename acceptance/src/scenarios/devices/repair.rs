@@ -50,6 +50,22 @@ pub(super) fn a_container_that_is_stopped_or_deleted_by_hand_comes_back(
     Ok(())
 }
 
+pub(super) fn a_container_that_cannot_start_again_is_reported(context: &Context) -> Result<()> {
+    let fleet = Fleet::with_web(context, "dev-no-start", QUICK_RESYNC)?;
+    fleet.device.shell("mkdir /run/disk")?;
+    let mut mounting = container("v2", 8080);
+    mounting["mounts"] =
+        json!({ "disk": { "source": "/run/disk", "path": "/disk", "read_only": true } });
+    fleet.publish(json!({ "web": entry(2, json!({ "web": mounting })) }), &[])?;
+    fleet.expect_serving(2, "v2")?;
+    fleet
+        .device
+        .shell("mv /run/disk /run/away; podman stop web")?;
+    fleet.wait_for_error("web", &["Podman can't start container web", "/run/disk"])?;
+    fleet.device.shell("mv /run/away /run/disk")?;
+    fleet.expect_serving(2, "v2")
+}
+
 pub(super) fn a_restart_of_the_agent_or_the_device_keeps_the_apps(context: &Context) -> Result<()> {
     let mut fleet = Fleet::with_web(context, "dev-reboot", NO_RESYNC)?;
     fleet.recorder.take();

@@ -79,6 +79,12 @@ impl Progress {
         trial.take_start(now)
     }
 
+    /// Records that Podman has refused the start that [`Progress::observe`] has asked for.
+    pub fn record_failed_start(&mut self, container: &Observed, error: &str, now: Moment) {
+        let trial = self.trials.entry(trial_key(container)).or_default();
+        trial.record_failed_start(error, now);
+    }
+
     /// Returns the pause until the next pass, which is `idle` if nothing is pending.
     pub fn pause(&self, idle: Duration, now: Moment) -> Duration {
         let attempts = self.failures.values().map(|retry| retry.next_at);

@@ -94,6 +94,16 @@ impl Trial {
         is_due
     }
 
+    /// Records why the container is still down. The next observation then doesn't count it as a new exit.
+    pub(super) fn record_failed_start(&mut self, error: &str, now: Moment) {
+        self.is_down = true;
+        self.exits = Some(Retry::after(
+            self.exits.take(),
+            &format!("is down: {error}"),
+            now,
+        ));
+    }
+
     pub(super) fn has_passed(&self) -> bool {
         self.has_passed
     }

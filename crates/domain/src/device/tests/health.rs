@@ -108,6 +108,21 @@ fn a_container_that_keeps_exiting_is_started_with_growing_pauses() {
 }
 
 #[test]
+fn a_failed_start_is_reported_until_the_container_serves_again() {
+    let mut device = Device::new();
+    device.observed[0].state = State::Exited { code: 0 };
+    assert!(!device.look(0, true).0 && device.look(1, true).0);
+    device
+        .progress
+        .record_failed_start(&device.observed[0], "the port is in use", Moment(1000));
+    let failed = Condition::failed("container web is down: the port is in use", false);
+    assert_eq!(device.look(2, true), (false, failed));
+    assert!(device.look(3, true).0);
+    device.observed[0].state = State::Running;
+    device.expect_phases(&[(4, true, Phase::Starting), (34, true, Phase::Serving)]);
+}
+
+#[test]
 fn a_new_document_ends_the_pause_of_a_failed_app() {
     let (mut progress, before) = (Progress::default(), desired(1, &[("web", spec_json(WEB))]));
     progress.record_attempt("web", Err("no image".to_owned()), Moment(0));

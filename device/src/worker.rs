@@ -167,9 +167,8 @@ impl Worker {
 
     async fn execute(&self, app: &str, steps: &[Step<'_>]) -> Result<(), String> {
         for step in steps {
-            // Only a change of this app ends its steps. After any other, a stopped container gets its successor first.
-            let is_outdated = self.latest.borrow().apps.get(app) != self.desired.apps.get(app);
-            if is_outdated || (*self.is_stopping.borrow() && matches!(step, Step::Stop(_))) {
+            let is_stopping = *self.is_stopping.borrow();
+            if step.is_cancelled(app, &self.desired, &self.latest.borrow(), is_stopping) {
                 break;
             }
             match *step {

@@ -45,6 +45,22 @@ pub enum Step<'a> {
     Inspect(&'a str),
 }
 
+impl Step<'_> {
+    /// Whether the pass ends the steps of an app before this one. `planned` is the document that the steps come from.
+    ///
+    /// Only a change of this very app ends them at any step. Otherwise a stopped container gets its successor first.
+    pub fn is_cancelled(
+        &self,
+        app: &str,
+        planned: &Desired,
+        latest: &Desired,
+        is_stopping: bool,
+    ) -> bool {
+        planned.apps.get(app) != latest.apps.get(app)
+            || (is_stopping && matches!(self, Self::Stop(_)))
+    }
+}
+
 impl Observed {
     pub fn belongs_to(&self, app: &str) -> bool {
         self.app.as_deref() == Some(app)

@@ -125,3 +125,18 @@ fn a_stopped_foreign_container_blocks_its_name_but_not_its_port() {
     assert!(steps(WEB, &observed).is_ok());
     assert!(steps(&[("mine", "1", 1)], &observed).is_err());
 }
+
+#[test]
+fn only_a_change_of_its_app_cancels_a_step_after_the_stop() {
+    let (planned, observed) = (desired(1, &[("web", spec_json(WEB))]), running("web", WEB));
+    let cancelled = |latest: &Desired, is_stopping| {
+        [Step::Stop(&observed[0]), Step::Start("web")]
+            .map(|step| step.is_cancelled("web", &planned, latest, is_stopping))
+    };
+    let mut other_change = desired(2, &[("db", spec_json(&[("db", "1", 5432)]))]);
+    other_change.apps.extend(planned.apps.clone());
+    assert_eq!(cancelled(&other_change, false), [false, false]);
+    assert_eq!(cancelled(&planned, true), [true, false]);
+    let own_change = desired(2, &[("web", spec_json(&[("web", "2", 8080)]))]);
+    assert_eq!(cancelled(&own_change, false), [true, true]);
+}

@@ -2,17 +2,17 @@
 
 mod create;
 mod http;
+mod list;
 
 use core::time::Duration;
 use std::path::PathBuf;
 
 use bytes::Bytes;
 use domain::device::image::ImageName;
-use domain::device::pass::{Observed, STOP_GRACE, State};
-use domain::device::spec::Claim;
-use domain::service::Transport;
+use domain::device::pass::{Observed, STOP_GRACE};
 use hyper::Method;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use serde::de::DeserializeOwned;
 use serde_json::{Value as Json, json};
 
 use http::{Call, Error};
@@ -33,58 +33,6 @@ pub(crate) struct Podman {
 }
 
 impl Podman {
-    /// Lists all containers, also those of other owners.
-    pub(crate) async fn list(&self) -> Result<Vec<Observed>, String> {
-        let listed = self
-            .json(Call::get("containers/json?all=true"))
-            .await
-            .map_err(failed("list the containers"))?;
-        Ok(listed
-            .as_array()
-            .into_iter()
-            .flatten()
-            .map(|container| self.observed(container))
-            .collect())
-    }
-
-    fn observed(&self, container: &Json) -> Observed {
-        let (text, labels) = (
-            |value: &Json| value.as_str().map(str::to_owned),
-            &container["Labels"],
-        );
-        let number = |name: &str| container[name].as_i64().unwrap_or_default();
-        let ports = container["Ports"]
-            .as_array()
-            .into_iter()
-            .flatten()
-            .flat_map(|mapping| {
-                let first = mapping["host_port"].as_u64().unwrap_or_default();
-                let transport = if mapping["protocol"] == "udp" {
-                    Transport::Udp
-                } else {
-                    Transport::Tcp
-                };
-                let range = first..first + mapping["range"].as_u64().unwrap_or_default().max(1);
-                range.filter_map(move |port| Some(Claim::Port(port.try_into().ok()?, transport)))
-            });
-        Observed {
-            id: text(&container["Id"]).unwrap_or_default(),
-            name: text(&container["Names"][0]).unwrap_or_default(),
-            app: text(&labels[APP_LABEL]).filter(|_| labels[DEVICE_LABEL] == self.device),
-            hash: text(&labels[HASH_LABEL]),
-            state: match container["State"].as_str() {
-                Some("running") => State::Running,
-                _ if number("StartedAt") <= 0 => State::Created,
-                _ => State::Exited {
-                    code: number("ExitCode").try_into().unwrap_or(-1),
-                },
-            },
-            started_at: number("StartedAt"),
-            restarts: number("Restarts").try_into().unwrap_or_default(),
-            ports: ports.collect(),
-        }
-    }
-
     /// Pulls an image unless Podman has it.
     pub(crate) async fn pull(&self, image: &ImageName) -> Result<(), String> {
         let (name, what) = (escape(&image.name), format!("pull {}", image.name));
@@ -144,7 +92,7 @@ impl Podman {
     /// Fails unless the container runs.
     pub(crate) async fn inspect(&self, name: &str) -> Result<(), String> {
         let container = self
-            .json(Call::get(format!("containers/{name}/json")))
+            .json::<Json>(Call::get(format!("containers/{name}/json")))
             .await;
         let state = &container.map_err(failed(&format!("inspect container {name}")))?["State"];
         if state["Running"] == true {
@@ -166,7 +114,7 @@ impl Podman {
         let run = async {
             let settings = json!({ "Cmd": command, "AttachStdout": true, "AttachStderr": true });
             let created = self
-                .json(Call::post(format!("containers/{id}/exec")).json(&settings))
+                .json::<Json>(Call::post(format!("containers/{id}/exec")).json(&settings))
                 .await?;
             let session = format!("exec/{}", created["Id"].as_str().unwrap_or_default());
             let output = self
@@ -176,7 +124,10 @@ impl Podman {
                         .timeout(timeout),
                 )
                 .await?;
-            let code = self.json(Call::get(format!("{session}/json"))).await?["ExitCode"].as_i64();
+            let code = self
+                .json::<Json>(Call::get(format!("{session}/json")))
+                .await?["ExitCode"]
+                .as_i64();
             Ok((code.unwrap_or(-1), demultiplex(&output)))
         };
         run.await.map_err(failed("run the health command"))
@@ -206,7 +157,7 @@ impl Podman {
         }
     }
 
-    async fn json(&self, call: Call) -> Result<Json, Error> {
+    async fn json<T: DeserializeOwned>(&self, call: Call) -> Result<T, Error> {
         serde_json::from_slice(&self.send(call).await?)
             .map_err(|_| Error::Failed("its answer is malformed".to_owned()))
     }

@@ -9,6 +9,8 @@ mod failure;
 mod history;
 mod logs;
 mod moves;
+#[cfg(target_os = "linux")]
+mod nats_server;
 mod notify;
 mod reboot;
 mod replica;

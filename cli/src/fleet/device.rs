@@ -9,16 +9,14 @@ use std::time::Duration;
 
 use clap::Subcommand;
 use domain::agent::report::Report;
-use domain::device::config::{ADMIN, Login, Server};
 use domain::device::exec::{End, MAX_OUTPUT_BYTES, MAX_TIMEOUT, Reply};
-use domain::device::report::{self, DeviceView};
+use domain::device::report;
 use domain::value::{duration, name};
-use nats::{Error, Operator};
+use nats::Error;
 use reconcile::context::clock;
 
-use super::Result;
-use super::connection::variable;
 use super::status::{NOT_AS_DECLARED, format};
+use super::{Result, nats_server};
 use crate::output::{self, Palette};
 
 /// The exit code of the program `timeout`.
@@ -77,33 +75,8 @@ pub(super) async fn run(command: Command) -> Result<ExitCode> {
     }
 }
 
-pub(super) fn has_server() -> bool {
-    variable("nats_url").is_some()
-}
-
-pub(super) async fn list() -> Result<Vec<DeviceView>> {
-    Ok(connect().await?.snapshot().await?.devices().collect())
-}
-
-async fn connect() -> Result<Operator> {
-    let (Some(url), Some(password)) = (variable("nats_url"), variable("nats_password")) else {
-        return Err(
-            "the NATS server is unknown. Set HOMELAB_NATS_URL and HOMELAB_NATS_PASSWORD".into(),
-        );
-    };
-    let login = Login::new(variable("nats_user").as_deref().unwrap_or(ADMIN), &password);
-    Ok(Operator::open(
-        &Server {
-            url,
-            ca_certificate: variable("nats_ca_certificate"),
-        },
-        &login,
-    )
-    .await?)
-}
-
 async fn status(is_json: bool) -> Result<ExitCode> {
-    let (devices, mut report) = (list().await?, Report::default());
+    let (devices, mut report) = (nats_server::devices().await?, Report::default());
     if devices.is_empty() {
         return Err(
             "the NATS server has no devices. Declare a `homelab_device`, and run `tofu apply`"
@@ -132,7 +105,7 @@ async fn status(is_json: bool) -> Result<ExitCode> {
 
 async fn exec(device: &str, command: Vec<String>, timeout: Duration) -> Result<ExitCode> {
     name::check_name(device).map_err(|error| format!("the device name {device:?} {error}"))?;
-    let reply = connect()
+    let reply = nats_server::connect()
         .await?
         .exec(device, command, timeout)
         .await

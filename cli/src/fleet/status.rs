@@ -132,8 +132,8 @@ impl Scope {
     /// Returns the devices, if the status is about the whole fleet and the user has named a NATS server.
     async fn devices(&self) -> Result<Vec<DeviceView>, String> {
         #[cfg(target_os = "linux")]
-        if self.app.is_none() && self.stack.is_none() && super::device::has_server() {
-            return super::device::list()
+        if self.app.is_none() && self.stack.is_none() && super::nats_server::is_configured() {
+            return super::nats_server::devices()
                 .await
                 .map_err(|error| error.to_string());
         }

@@ -107,6 +107,7 @@ impl Operator {
         record: Option<&Record<T>>,
         expected: u64,
     ) -> Result<u64, Error> {
+        // This also repairs a server that has lost a bucket.
         for bucket in [Bucket::Status, Bucket::Desired, Bucket::Fleet] {
             self.connection.create(bucket).await?;
         }

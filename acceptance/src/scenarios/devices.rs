@@ -8,6 +8,7 @@ pub(super) mod guide;
 mod intent;
 mod module;
 mod recorder;
+mod refusals;
 mod repair;
 mod replacement;
 
@@ -37,7 +38,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "the_module_nats_serves_devices",
-        proves: "One apply of the guide starts the server on Incus, and checks a device's login there. `homelabctl status` \
+        proves: "One apply of the guide starts the server on a member like IncusOS, and checks a device's login there. `homelabctl status` \
                  lists the device next to the cluster, and a second device can be added.",
         group: "devices",
         needs: &[Need::Images],
@@ -162,6 +163,11 @@ pub(crate) const LONG: &[Scenario] = &[
         "a_failed_status_write_or_deletion_is_retried",
         "The device writes a new app, and the end of an old one, when the bucket is back.",
         intent::a_failed_status_write_or_deletion_is_retried,
+    ),
+    edge_case(
+        "a_wrong_setup_of_a_device_is_refused",
+        "`device install` lists all problems at once. An apply refuses a null container, and a server that gives a device too many rights.",
+        refusals::run,
     ),
     Scenario {
         name: "the_example_of_a_device_app_runs",

@@ -138,6 +138,13 @@ impl Fleet {
         Ok(())
     }
 
+    /// Replaces text in the server's configuration.
+    pub(super) fn restart_nats_with(&mut self, from: &str, to: &str) -> Result<()> {
+        self.stop_nats();
+        self.nats_config = self.nats_config.replace(from, to);
+        self.start_nats()
+    }
+
     pub(super) fn stop_nats(&mut self) {
         self.nats = None;
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 
-use crate::lab::{Machines, Registry};
+use crate::lab::{Incus, Machines, Registry};
 use crate::process::{self, tool, wait_until};
 use crate::scenario::Context;
 use crate::scenarios::docs::with_local_modules;
@@ -42,14 +42,14 @@ pub(super) struct Guide {
 
 impl Guide {
     /// Follows the guide until the server runs, and the device is declared.
-    pub(super) fn up(context: &Context, name: &str) -> Result<Self> {
+    pub(super) fn up(context: &Context, name: &str, incus: Incus) -> Result<Self> {
         let page = fs::read_to_string(repository().join(PAGE))?.replace("192.168.1.", "10.99.0.");
         let prelude = format!(
             "homelabctl() {{ {} \"$@\"; }}\n",
             context.programs.homelabctl()?.display()
         );
         let mut guide = Self {
-            site: Site::up(&context.programs, name, 1)?,
+            site: Site::up_with(&context.programs, name, 1, incus)?,
             page: with_local_modules(&page),
             prelude,
         };
@@ -112,7 +112,7 @@ impl Guide {
 pub(super) fn run(context: &Context) -> Result<()> {
     let machines = Machines::new()?;
     machines.control("start 1")?;
-    let mut guide = Guide::up(context, "dev-guide")?;
+    let mut guide = Guide::up(context, "dev-guide", Incus::V7)?;
     guide.site.workspace.set_timeout(TIMEOUT);
     let program = pack(context, &guide)?;
     machines.wait_for_boot(1)?;

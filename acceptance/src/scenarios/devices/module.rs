@@ -1,13 +1,14 @@
-//! Tests the module `nats` on a real Incus, with the configuration of the guide.
+//! Tests the module `nats` on a member that imitates IncusOS, with the configuration of the guide.
 
 use anyhow::{Result, ensure};
 use serde_json::Value;
 
 use super::guide::Guide;
+use crate::lab::Incus;
 use crate::scenario::Context;
 
 pub(super) fn run(context: &Context) -> Result<()> {
-    let mut guide = Guide::up(context, "dev-module")?;
+    let mut guide = Guide::up(context, "dev-module", Incus::Os)?;
     guide
         .shell("homelabctl status || true")?
         .says_all(&["The fleet has no agent", "Device garage is new: no apps."])?;

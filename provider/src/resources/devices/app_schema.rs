@@ -1,6 +1,6 @@
 //! The schema of `homelab_device_app`. A container has a subset of the attributes of `homelab_app`.
 
-use tfplugin::{Attribute, Schema, Type};
+use tfplugin::{Attribute, Diagnostic, Schema, Type, Value};
 
 use crate::given::{validate_no_nulls, validate_whole};
 use crate::resources::app::schema::duration;
@@ -25,7 +25,7 @@ pub(super) fn schema() -> Schema {
         ])
         .required()
         .describe("Where the app runs. Set exactly one of `device` and `labels`."),
-        Attribute::nested_map("containers", container()).required().describe(
+        Attribute::nested_map("containers", container()).required().validate(validate_no_null_container).describe(
             "Up to 32 containers, by name. Podman uses the same name, so no two apps on a device can share one.",
         ),
         Attribute::nested_map("devices", [
@@ -38,6 +38,23 @@ pub(super) fn schema() -> Schema {
         .computed()
         .describe("The devices that the app is placed on, by name."),
     ])
+}
+
+/// OpenTofu 1.11 crashes if a planned map has a null in place of an object with a write-only attribute.
+fn validate_no_null_container(containers: &Value) -> Result<(), Diagnostic> {
+    let nulls = containers
+        .as_map()
+        .into_iter()
+        .flatten()
+        .filter(|(_, container)| container.is_null());
+    let names = Vec::from_iter(nulls.map(|(name, _)| format!("{name:?}")));
+    if names.is_empty() {
+        return Ok(());
+    }
+    Err(Diagnostic::error("A container is null").detail(format!(
+        "These containers are null: {}. Leave them out of the map, for example with `if` in a `for` expression.",
+        names.join(", ")
+    )))
 }
 
 fn text(name: &str) -> Attribute {
@@ -137,4 +154,19 @@ fn health() -> Attribute {
         "How the device decides that the container is healthy. It checks a serving container every 30 seconds, and reports three \
          failures in a row. A change restarts nothing.",
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_null_container_is_refused_and_a_null_attribute_is_not() {
+        let validate = |container: Value| {
+            validate_no_null_container(&Value::Map([("web".to_owned(), container)].into()))
+        };
+        assert!(validate(Value::Null).is_err());
+        assert!(validate(Value::Unknown).is_ok());
+        assert!(validate(Value::object([("files", Value::Null)])).is_ok());
+    }
 }

@@ -45,7 +45,22 @@ fn idle(context: &Context) -> Result<()> {
         100.0 * ratio(Duration::from_nanos(after.1 - before.1), window),
         read_number(&format!("/proc/{pid}/status"), "VmHWM:")? as f64 / 1024.0
     );
+    println!(
+        "Podman's starts for it  about {:.2} % of a core",
+        100.0 * ratio(podman_start(&fleet)?, DEFAULT_RESYNC / 2)
+    );
     Ok(())
+}
+
+/// Returns the processor time of a Podman that starts and lists the containers. Under systemd, an idle Podman exits, so
+/// each pass starts it again. The lab has no systemd.
+fn podman_start(fleet: &Fleet) -> Result<Duration> {
+    const RUNS: u32 = 20;
+    // These two fields are the user and system time of the shell's children, in hundredths of a second.
+    let ticks = fleet.device.shell(&format!(
+        "for _ in $(seq {RUNS}); do podman ps --all >/dev/null; done; awk '{{ print $16 + $17 }}' /proc/$$/stat"
+    ))?;
+    Ok(Duration::from_millis(10) * ticks.parse()? / RUNS)
 }
 
 /// Returns the median time of an apply that changes the app, and waits for all devices.

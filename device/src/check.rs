@@ -37,7 +37,8 @@ pub(crate) async fn preflight(
     if !problems.is_empty() {
         return Err(problems.join("; "));
     }
-    podman.create_network(app).await
+    podman.create_network(app).await?;
+    podman.sync_storage().await
 }
 
 fn bind(claim: &Claim) -> Result<(), String> {

@@ -3,17 +3,20 @@
 mod create;
 mod http;
 mod list;
+mod storage;
 
 use core::time::Duration;
 use std::path::PathBuf;
 
 use bytes::Bytes;
+use domain::device::config::Config;
 use domain::device::image::ImageName;
 use domain::device::pass::{Observed, STOP_GRACE};
 use hyper::Method;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::de::DeserializeOwned;
 use serde_json::{Value as Json, json};
+use tokio::sync::OnceCell;
 
 use http::{Call, Error};
 
@@ -28,11 +31,21 @@ const PULL_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 const LAST_LINES: usize = 5;
 
 pub(crate) struct Podman {
-    pub(crate) socket: PathBuf,
-    pub(crate) device: String,
+    socket: PathBuf,
+    device: String,
+    /// The folder of the images and containers. Podman needs seconds to name it on a slow machine.
+    storage: OnceCell<PathBuf>,
 }
 
 impl Podman {
+    pub(crate) fn new(config: &Config) -> Self {
+        Self {
+            socket: config.podman_socket.clone(),
+            device: config.name.clone(),
+            storage: OnceCell::new(),
+        }
+    }
+
     /// Pulls an image unless Podman has it.
     pub(crate) async fn pull(&self, image: &ImageName) -> Result<(), String> {
         let (name, what) = (escape(&image.name), format!("pull {}", image.name));

@@ -41,10 +41,7 @@ impl Worker {
         is_stopping: watch::Receiver<bool>,
     ) -> Self {
         Self {
-            podman: Podman {
-                socket: config.podman_socket.clone(),
-                device: config.name.clone(),
-            },
+            podman: Podman::new(config),
             idle: config.resync_interval / 2,
             latest,
             is_stopping,

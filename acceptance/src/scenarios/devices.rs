@@ -180,7 +180,8 @@ pub(crate) const LONG: &[Scenario] = &[
     Scenario {
         name: "a_raspberry_pi_follows_the_guide",
         proves: "An emulated Debian 13 with systemd and rootless Podman follows the guide, survives a power cut without a \
-                 server, takes a good upgrade, and refuses or takes back three bad ones, also through a power cut. It then runs the app as root.",
+                 server, takes a good upgrade, and refuses or takes back three bad ones, also through a power cut. \
+                 It then runs the app as root, and keeps its new files through a power cut.",
         group: "device-guide",
         needs: &[Need::Images],
         seconds: 1200,

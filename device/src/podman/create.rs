@@ -55,7 +55,7 @@ impl Podman {
             .await;
     }
 
-    /// Creates a container with its files.
+    /// Creates a container with its files, and waits until they are on the disk.
     pub(crate) async fn create(
         &self,
         app: &str,
@@ -75,7 +75,7 @@ impl Podman {
             );
             self.send(call.body(archive)).await.map_err(failed(&what))?;
         }
-        Ok(())
+        self.sync_storage().await
     }
 
     fn settings(&self, app: &str, name: &str, container: &Container) -> Json {

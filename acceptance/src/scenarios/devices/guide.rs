@@ -1,12 +1,14 @@
 //! Follows the guide "A Raspberry Pi without a cluster" block by block. The device is an emulated machine.
 
+mod upgrades;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 
-use crate::lab::{Incus, Machines, Registry};
+use crate::lab::{Incus, Machines};
 use crate::process::{self, tool, wait_until};
 use crate::scenario::Context;
 use crate::scenarios::docs::with_local_modules;
@@ -18,6 +20,12 @@ use crate::workspace::Run;
 const PAGE: &str = "docs/guides/raspberry-pi.md";
 
 const ADDRESS: &str = "10.99.0.50";
+
+/// Nothing but a sync then writes Podman's files to the disk. The driver `vfs` is the rootless default of Debian 12.
+const WITHOUT_WRITEBACK: &str = r#"set -e
+podman system reset --force
+printf '[storage]\ndriver = "vfs"\nrunroot = "/run/containers/storage"\ngraphroot = "/var/lib/containers/storage"\n' >/etc/containers/storage.conf
+cd /proc/sys/vm; echo 0 >dirty_writeback_centisecs; echo 90 >dirty_ratio; echo 80 >dirty_background_ratio"#;
 
 const TIMEOUT: Duration = Duration::from_secs(900);
 
@@ -179,7 +187,7 @@ fn follow(guide: &Guide, machines: &Machines, program: &Path) -> Result<()> {
     guide.wait_for_status("Device garage is online")?;
 
     let app = || machines.shell(1, "pidof caddy");
-    upgrades(guide, machines, program)?;
+    upgrades::run(guide, machines, program)?;
     wait_until("the app answers after the upgrades", TIMEOUT, answers)?;
     guide
         .site
@@ -203,6 +211,7 @@ fn follow(guide: &Guide, machines: &Machines, program: &Path) -> Result<()> {
         1,
         "apt-get purge -y homelab-device && ! systemctl is-active homelab-device",
     )?;
+    machines.shell(1, WITHOUT_WRITEBACK)?;
     guide.shell(&as_root)?.succeeded()?;
     guide.wait_for_status("Device garage is online")?;
     guide.site.workspace.apply()?.succeeded()?;
@@ -210,83 +219,13 @@ fn follow(guide: &Guide, machines: &Machines, program: &Path) -> Result<()> {
         answers()? && owner()? == "root\n",
         "the app doesn't run as root"
     );
-    Ok(())
-}
-
-fn upgrades(guide: &Guide, machines: &Machines, program: &Path) -> Result<()> {
-    let (registry, version) = (guide.site.lab.registry()?, env!("CARGO_PKG_VERSION"));
-    let agent = || {
-        machines.shell(
-            1,
-            "pid=$(systemctl show -P MainPID homelab-device); echo $pid; readlink /proc/$pid/exe",
-        )
-    };
-    let app = machines.shell(1, "pidof caddy")?;
-    let good = push(guide, &registry, "good", version, &fs::read(program)?)?;
-    let digest = good.rsplit(':').next().unwrap_or_default();
-    guide.upgrade(&good)?.succeeded()?;
-    let running = agent()?;
-    ensure!(running.contains(digest), "the agent is {running}");
-
-    // These are the bytes of the ELF header that name the architecture.
-    let mut foreign = fs::read("/bin/busybox")?;
-    foreign[18..20].copy_from_slice(&183_u16.to_le_bytes());
-    for (reference, error) in [
-        (
-            push(guide, &registry, "foreign", version, &foreign)?,
-            "the program is for aarch64, and the device is x86_64",
-        ),
-        (
-            good.replace(&format!(":{version}@"), ":99.0.0@"),
-            "the tag promises \"homelab-device 99.0.0 x86_64\"",
-        ),
-    ] {
-        guide.upgrade(&reference)?.failed()?.says(error)?;
-        ensure!(
-            agent()? == running,
-            "the old agent was restarted for: {error}"
-        );
-    }
-
-    let broken = "#!/bin/sh\n[ \"$1\" = probe ] && echo homelab-device 0.9.0 x86_64\n";
-    let broken = push(guide, &registry, "broken", "0.9.0", broken.as_bytes())?;
-    guide
-        .upgrade(&broken)?
-        .failed()?
-        .says("the new agent has not reached NATS and Podman")?;
-    ensure!(
-        agent()?.contains(digest),
-        "the device has not returned to its version: {}",
-        agent()?
-    );
-    guide
-        .site
-        .workspace
-        .expect_changes()?
-        .says("The upgrade of device garage has failed")?;
-    ensure!(
-        machines.shell(1, "pidof caddy")? == app,
-        "an upgrade has restarted the app"
-    );
-
-    // The next apply tries again, and the power fails while the broken version is active.
-    let apply = guide.site.workspace.start_apply()?;
-    wait_until("the updater has switched", TIMEOUT, || {
-        Ok(machines
-            .shell(1, "readlink /var/lib/homelab-device-updater/current; sync")?
-            .contains("0.9.0"))
-    })?;
     machines.control("cut 1")?;
-    apply.interrupt()?;
-    apply.wait()?.failed()?.says("has stopped waiting")?;
     machines.control("start 1")?;
-    guide.wait_for_status("a restart has interrupted the upgrade")?;
-    ensure!(
-        agent()?.contains(digest),
-        "the device has not returned to its version: {}",
-        agent()?
-    );
-    guide.upgrade(&good)?.succeeded().map(drop)
+    wait_until(
+        "a new app still has its files after a power cut",
+        TIMEOUT,
+        answers,
+    )
 }
 
 /// Puts the Debian package into the workspace, and returns the agent's program.
@@ -306,25 +245,6 @@ fn pack(context: &Context, guide: &Guide) -> Result<PathBuf> {
             .arg(folder),
     )?;
     Ok(device)
-}
-
-fn push(
-    guide: &Guide,
-    registry: &Registry,
-    name: &str,
-    tag: &str,
-    program: &[u8],
-) -> Result<String> {
-    let [file, archive] =
-        ["program", "image.tar"].map(|name| guide.site.lab.directory().join(name));
-    fs::write(&file, program)?;
-    process::run(
-        packaging("device-image")
-            .arg(file)
-            .arg("amd64")
-            .arg(&archive),
-    )?;
-    registry.push_archive(&archive, name, tag)
 }
 
 fn packaging(script: &str) -> std::process::Command {

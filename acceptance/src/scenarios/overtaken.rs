@@ -16,7 +16,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "a_create_that_was_paused_does_no_harm",
         proves: "An apply is paused after it has written its revision or its rollout record, and another state \
-                 creates the same app. The paused apply then fails. An exclusive app never runs twice, and only one \
+                 creates the same app. The paused apply then fails. The app never runs twice, and only one \
                  state owns the app.",
         group: "overtaken",
         needs: &[],
@@ -43,7 +43,7 @@ const SHORT: Duration = Duration::from_millis(1);
 
 const LONGEST: Duration = Duration::from_secs(60);
 
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy)]
 enum Kind {
     Stateless,
     Exclusive,
@@ -71,13 +71,7 @@ fn creates(context: &Context) -> Result<()> {
             paused.resume()?.wait()?.failed()?.says(FASTER)?;
             Ok(())
         })?;
-        // A stateless app may run two workloads, because the paused apply may already have asked Incus to create one.
-        let most = if kind == Kind::Exclusive { 1 } else { 2 };
-        ensure!(
-            seen.most() <= most,
-            "{name}: {} workloads ran at once",
-            seen.most()
-        );
+        seen.expect_most(1)?;
         expect_serving(&observer, name, 1, VERSION_1)?;
         let address = format!("homelab_app.{name}");
         ensure!(

@@ -134,6 +134,36 @@ async fn an_apply_that_was_paused_does_no_harm() {
     }
 }
 
+/// The paused apply has already passed its fence, so its create reaches Incus after the other apply has ended.
+#[tokio::test(start_paused = true)]
+async fn a_create_that_arrives_after_the_next_apply_leaves_no_workload() {
+    for r#type in [AppType::GenericStateless, AppType::GenericExclusive] {
+        clock::set(Moment(1_800_000_000_000));
+        let mut site = Site::start(20, &IMAGES).await;
+        let is_due = Arc::new(Notify::new());
+        let signal = Arc::clone(&is_due);
+        let slow = site.faulty_socket(Arc::new(move |asked: &RequestView<'_>| {
+            if !asked.line().starts_with("POST /1.0/instances") {
+                return Fate::Answered;
+            }
+            signal.notify_one();
+            Fate::Held(Duration::from_secs(100))
+        }));
+        let spec = spec(r#type, "v1");
+        tokio::select! {
+            biased;
+            () = is_due.notified() => {}
+            ended = apply(&slow, &spec) => panic!("expected a create, but got {ended:?}"),
+        }
+        apply(&site.socket, &spec).await.expect("the second");
+        sleep(Duration::from_secs(200)).await;
+        let list = instance::list("default");
+        let all = cluster(&site.socket).client.send(list).await;
+        let names = Vec::from_iter(all.expect("a list").into_iter().map(|one| one.name));
+        assert_eq!(names.len(), 1, "{type:?}: {names:?}");
+    }
+}
+
 /// The agent finishes and marks a revision while its writer is paused, and the writer never gets Incus's answer.
 #[tokio::test(start_paused = true)]
 async fn a_paused_apply_recognises_its_revision_after_the_agent_has_marked_it() {

@@ -377,8 +377,8 @@ impl<'a> Pass<'a> {
         }
     }
 
-    /// Returns the rollout record, synced with the observation. Keeps the entry of an exclusive workload that Incus
-    /// doesn't list yet, if the result of its create request is unknown.
+    /// Returns the rollout record, synced with the observation. Keeps the entry of a workload that Incus doesn't list
+    /// yet, if the result of its create request is unknown.
     fn synced_record(&self) -> RolloutRecord {
         let mut work = recorded(self.work, self.observation);
         for (place, slot) in &mut work.slots {

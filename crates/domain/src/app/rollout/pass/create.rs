@@ -247,17 +247,15 @@ impl Pass<'_> {
         }
     }
 
-    /// Returns the workload that an interrupted rollout of an exclusive app tried to create, if Incus never listed it.
+    /// Returns the workload that an interrupted rollout tried to create, if Incus never listed it.
     /// Incus may still execute that create request minutes later. The retry therefore uses the same instance name, so
     /// that Incus refuses the late request as a duplicate.
     pub(super) fn unconfirmed_create(&self, place: &Place) -> Option<&WorkloadRecord> {
-        if !self.is_exclusive() {
-            return None;
-        }
         let slot = self.work.slots.get(place)?;
         let mut stored = slot.workloads.iter();
         let last = stored.find(|stored| stored.generation == slot.generation)?;
-        let was_listed = last.trial.is_some() || slot.serving == Some(last.generation);
+        let was_listed =
+            last.uuid.is_some() || last.trial.is_some() || slot.serving == Some(last.generation);
         let mut workloads = self.observation.workloads.iter();
         let is_newer = |one: &Workload| one.name == last.name || one.generation >= last.generation;
         let is_superseded = workloads.any(|one| one.place == *place && is_newer(one));

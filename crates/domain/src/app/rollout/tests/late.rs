@@ -1,4 +1,4 @@
-//! Tests exclusive apps against requests that Incus executes minutes late.
+//! Tests rollouts against requests that Incus executes minutes late.
 
 use std::collections::BTreeMap;
 
@@ -25,8 +25,7 @@ fn the_next_create_takes_the_name_of_one_that_was_cut_off() {
             "g1",
             "create generation 1",
         ),
-        // A stateless app uses a new name. If the late create succeeds, its instance is deleted as a leftover.
-        ("v1 x1", "", "g0", "create generation 1"),
+        ("v1 x1", "", "g0", "create generation 0"),
     ] {
         let there = with_unfinished_create(spec_options(declared), state, unfinished);
         let decision = decide_on(declared, &there);
@@ -36,6 +35,16 @@ fn the_next_create_takes_the_name_of_one_that_was_cut_off() {
         let names: BTreeSet<&String> = made.iter().map(|made| &made.name).collect();
         assert_eq!(names.len(), made.len(), "a workload is recorded twice");
     }
+}
+
+#[test]
+fn a_workload_that_incus_has_listed_does_not_lend_its_name_to_the_next() {
+    let mut there = with_unfinished_create("", "", "g0");
+    there.slot("0").workloads[0].uuid = Some("a-uuid".to_owned());
+    assert_eq!(
+        outcome("v1 x1", &there),
+        "replica 0: create generation 1; again"
+    );
 }
 
 /// A rollback keeps an interrupted create in the rollout record, so that the next create can reuse the instance name.

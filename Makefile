@@ -63,9 +63,12 @@ test: ## Run `make check`, cargo-deny and every scenario; the last line counts a
 	@$(ACCEPTANCE) test
 
 demo: ## Run examples/quickstart step by step in a temporary lab
+	@echo "==> Checking the tools"
 	@LAB_INCUS=7.0 ./acceptance/prerequisites lab
+	@echo "==> Preparing Incus 7.0 and the images"
 	@$(IMAGES)
-	@echo "Building the demo; the first time this takes some minutes."
+	@echo "==> Compiling the provider and the agent; the first time this takes some minutes"
+	@$(filter-out --quiet,$(BUILD)) --bin homelab-agent
 	@$(ACCEPTANCE) demo
 
 scenarios: prerequisites ## Run scenarios by name [ARGS="rollout --test-threads 1"], or list them with ARGS=--describe

@@ -27,7 +27,7 @@ const CATEGORY: &str = "Gardening";
 pub fn run() -> Result<()> {
     interrupt::listen()?;
     lab::check_machine()?;
-    step("Building the provider and the agent; the first time this takes some minutes");
+    step("Packing the agent, and looking for OpenTofu");
     let programs = Programs::find(Build::Debug)?;
     programs.agent()?;
     outcome(&format!("It runs with {}", programs.tofu_description));

@@ -33,7 +33,7 @@ resource "homelab_stack" "feeds" {
   name = "feeds"
 }
 
-# The database has no `service`, so it isn't open to the LAN.
+# The database has no `service`, so no port of the machine leads to it.
 resource "homelab_app" "db" {
   name     = "feeds-db"
   type     = "generic-exclusive"

@@ -38,7 +38,7 @@ resource "homelab_app" "postgres" {
   volumes  = { data = { path = "/var/lib/postgresql/data", size = "50GiB" } }
   health   = { check = { exec = { command = ["pg_isready", "-h", "127.0.0.1"] } } }
 
-  # This opens the database to the LAN. The apps of a `homelab_stack` reach each other without it.
+  # This gives the database a port on the LAN. The apps of a `homelab_stack` reach each other without it.
   service = { ports = ["5432"] }
 
   secrets_wo         = { POSTGRES_PASSWORD = var.database_password }

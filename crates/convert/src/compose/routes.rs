@@ -131,7 +131,7 @@ impl Routes {
                 .comment(advice);
         }
         let mut block = Block::new("locals", &[], locals);
-        block.comments.push("The routes from the labels. Their addresses work only on the stack's member, so the ports stay closed to the LAN.".to_owned());
+        block.comments.push("The routes from the labels. Their addresses are on the bridge of the stack's member, so the proxy must run there.".to_owned());
         vec![block]
     }
 }

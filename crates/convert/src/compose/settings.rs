@@ -24,7 +24,7 @@ const HARMLESS: [(&str, &str); 11] = [
     ("develop", "`develop` is only for `docker compose watch`."),
     (
         "expose",
-        "`expose` opens nothing to the LAN. The apps of a stack reach all ports of each other.",
+        "`expose` publishes no port. The apps of a stack reach all ports of each other.",
     ),
     ("init", "Incus always runs an init process."),
     (

@@ -10,7 +10,7 @@ pub(super) fn schema() -> Schema {
         0,
         "Manages a stack: apps that run on one member, reach each other by name, and can share volumes. An app joins a \
          stack by setting `stack`. A stack that has apps can't be destroyed.\n\n\
-         Stacks are not isolated from each other: all workloads on one member can reach each other by IP.",
+         Stacks are not isolated: other workloads on the member, and LAN hosts with a route to its bridge, reach all their ports.",
     )
     .attributes([
         Attribute::string("name").required().replace().describe(

@@ -78,7 +78,9 @@ pub(crate) async fn health(podman: &Podman, id: &str, container: &Container) -> 
             }
         }
         // A valid spec has neither of the last two.
-        Check::Running {} | Check::Tcp { .. } | Check::HeartbeatFile { .. } => Ok(()),
+        Check::Running {} | Check::Tcp { .. } | Check::Image {} | Check::HeartbeatFile { .. } => {
+            Ok(())
+        }
     }
 }
 

@@ -53,6 +53,14 @@ pub(crate) fn issues(issues: &[Issue]) -> Diagnostics {
     issues.iter().map(diagnostic).collect()
 }
 
+pub(crate) fn warnings(found: &[Issue]) -> Diagnostics {
+    let as_warning = |error| Diagnostic {
+        severity: tfplugin::Severity::Warning,
+        ..error
+    };
+    issues(found).into_iter().map(as_warning).collect()
+}
+
 /// Returns a warning for each workload that was killed because it didn't stop in time.
 pub(crate) fn kills<'a>(kills: impl IntoIterator<Item = &'a Kill>) -> Diagnostics {
     let warning = |kill: &Kill| Diagnostic::warning(kill.summary()).detail(Kill::ADVICE);

@@ -285,6 +285,8 @@ fn app(run: Conformance) -> Conformance {
         "workload.user",
         "workload.working_dir",
         "workload.stop_signal",
+        "workload.init",
+        "workload.hostname",
         // Generated cases repeat app names and aliases, which the provider refuses within one stack.
         "stack",
         "aliases",

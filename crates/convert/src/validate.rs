@@ -99,6 +99,8 @@ fn workload(workload: Reader<'_>) -> DeclaredWorkload {
         user: workload.text("user"),
         working_dir: workload.text("working_dir"),
         stop_signal: workload.text("stop_signal"),
+        init: workload.flag("init"),
+        hostname: workload.text("hostname"),
         stop_grace_period: workload.text("stop_grace_period"),
         shm_size: workload.text("shm_size"),
         tmpfs: workload.objects("tmpfs", |tmpfs| DeclaredTmpfs {
@@ -114,6 +116,7 @@ fn health(health: Reader<'_>) -> DeclaredHealth {
                 command: exec.texts("command"),
                 timeout: exec.text("timeout"),
             }),
+            image: check.object("image", |_| ()),
             ..DeclaredCheck::default()
         }),
         healthy_deadline: health.text("healthy_deadline"),

@@ -3,6 +3,7 @@
 
 pub mod adoption;
 pub mod observation;
+pub mod oci;
 pub mod preflight;
 pub mod render;
 pub mod rollout;

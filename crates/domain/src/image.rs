@@ -5,9 +5,10 @@ pub mod login;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::app::oci::ProcessModel;
 use crate::store::status::AppStatus;
 
-pub use config::ImageConfig;
+pub use config::{Healthcheck, ImageConfig};
 pub use oci::{OciName, Version};
 
 mod config;
@@ -50,6 +51,10 @@ pub struct Image {
     /// The OCI configuration of the image `digest`. It is stored, so that a repair needs no registry.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub config: Option<ImageConfig>,
+    /// The rules for the process of an OCI image.
+    // Older agents ignore an unknown field here, but not elsewhere in a spec.
+    #[serde(default, skip_serializing_if = "ProcessModel::is_default")]
+    pub process_model: ProcessModel,
 }
 
 /// The name of an image.
@@ -100,7 +105,17 @@ impl Image {
             min_age_seconds: None,
             digest: None,
             config: None,
+            process_model: ProcessModel::default(),
         }
+    }
+
+    /// Whether the image is known to have no ENV of this name.
+    pub(crate) fn lacks_variable(&self, name: &str) -> bool {
+        let variables = self
+            .config
+            .as_ref()
+            .and_then(|config| config.variables.as_ref());
+        variables.is_some_and(|variables| !variables.contains(name))
     }
 
     /// Whether both have the same name and server, regardless of the resolved digests.

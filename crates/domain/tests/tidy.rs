@@ -116,6 +116,7 @@ fn domain_imports_only_pure_crates() {
         "serde",
         "serde_json",
         "sha2",
+        "shlex",
         "thiserror",
         "x509-cert",
     ];

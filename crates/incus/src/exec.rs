@@ -1,6 +1,7 @@
 //! Runs a command in an instance, waits for it to exit, and then reads and deletes its two output files.
 
 mod attached;
+mod captured;
 
 use serde_json::Value;
 
@@ -12,6 +13,7 @@ use crate::operation::{self, Operation};
 use crate::request::{Request, path};
 
 pub use attached::{Control, Streams, WindowSize, exec_attached};
+pub use captured::exec_captured;
 
 /// The number of bytes that are kept from the start of stdout and of stderr.
 const OUTPUT_SIZE: usize = 64 << 10;

@@ -11,8 +11,9 @@ use std::net::SocketAddr;
 use std::sync::OnceLock;
 
 use domain::app::observation::{Nics, Observation, Probe, Workload};
+use domain::app::oci::ExecOptions;
 use domain::app::spec::secret::Secrets;
-use domain::app::spec::{CHECK_TIMEOUT, Check};
+use domain::app::spec::{AppSpec, CHECK_TIMEOUT, Check};
 use domain::service::ServiceState;
 use domain::value::moment::Moment;
 use incus::instance::{self, InstanceState};
@@ -31,9 +32,7 @@ pub(crate) struct ProbeTarget {
     /// The time of the workload's last start, by the clock of its member.
     started_at: Option<Moment>,
     nics: Nics,
-    /// The working directory of an OCI container, or empty for other workloads. An exec check passes this directory
-    /// explicitly, because Incus doesn't use it by default.
-    working_dir: String,
+    exec: ExecOptions,
     /// How the check reaches the workload.
     access: Access,
     /// The workload's addresses, once a check has read its state.
@@ -77,17 +76,13 @@ impl Access {
 }
 
 impl ProbeTarget {
-    pub(crate) fn new(workload: &Workload, observation: &Observation) -> Self {
+    pub(crate) fn new(spec: &AppSpec, workload: &Workload, observation: &Observation) -> Self {
         let nics = observation.nics.get(&workload.name);
         Self {
             name: workload.name.clone(),
             started_at: clock::parse(&workload.started_at),
             nics: nics.cloned().unwrap_or_default(),
-            working_dir: observation
-                .working_dirs
-                .get(&workload.name)
-                .cloned()
-                .unwrap_or_default(),
+            exec: spec.exec_options(observation.containers.get(&workload.name)),
             addresses: OnceLock::new(),
             access: observation
                 .service_state
@@ -116,7 +111,8 @@ pub(crate) async fn probe(
         return Some(Probe::Unhealthy(why));
     }
     match check {
-        Check::Running {} => {
+        // Only a restore of an older image leaves `Check::Image` without a HEALTHCHECK to run.
+        Check::Running {} | Check::Image {} => {
             let seen = running(cluster, target).await?;
             Some(seen.map_or_else(Probe::Unhealthy, |_| Probe::Healthy))
         }

@@ -99,7 +99,7 @@ impl Podman {
             "env": container.variables(),
             "entrypoint": process.entrypoint,
             "command": process.command,
-            "user": process.user.map(|user| user.to_string()),
+            "user": process.user.as_ref().map(ToString::to_string),
             "work_dir": process.working_dir,
             // A signal is stored as its number.
             "stop_signal": process.stop_signal,

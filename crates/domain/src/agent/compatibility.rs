@@ -15,10 +15,10 @@ const FIRST_VERSION: &str = "0.1.0";
 /// The first version that can read each setting, by the setting's name.
 pub type Settings = BTreeMap<&'static str, &'static str>;
 
-/// Returns the settings of `spec` that a 0.1.0 agent can't read. Add each new setting here, with its first version.
+/// Returns the settings of `spec` that a 0.1.0 agent can't read.
 pub fn settings(spec: &AppSpec) -> Settings {
-    let names = spec.new_settings().into_iter();
-    names.map(|name| (name, "0.2.0")).collect()
+    let settings = spec.settings().into_iter();
+    settings.map(|one| (one.name, one.since)).collect()
 }
 
 /// Returns the settings that all agents must be able to read before `spec` replaces `published`.

@@ -9,6 +9,7 @@ use super::{Agent, FleetView};
 use crate::agent::tasks::PendingJoin;
 use crate::app::observation::{Observation, Status};
 use crate::app::rollout::Inputs;
+use crate::app::rollout::grace::Grace;
 use crate::app::rollout::phase::{self, Phase};
 use crate::app::rollout::policy::{Limits, Policy, Scope, skipped_places};
 use crate::app::spec::{AppType, Strategy};
@@ -66,7 +67,7 @@ pub enum Task {
         work: Box<RolloutRecord>,
         workload: String,
         /// The time after which the workload is killed.
-        grace: Duration,
+        grace: Grace,
     },
     /// Repairs the hosts files of a stack.
     SyncHosts {

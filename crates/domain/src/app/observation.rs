@@ -15,6 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use crate::app::oci::Container;
 use crate::app::spec::Replicas;
 use crate::app::spec::place::Place;
 use crate::health::Conditions;
@@ -224,9 +225,9 @@ pub struct Observation {
     /// The `boot.host_shutdown_timeout` of the workloads that have one, by instance name.
     #[serde(skip)]
     pub shutdown_timeouts: BTreeMap<String, u64>,
-    /// The working folder of each OCI container, by instance name.
-    #[serde(skip)]
-    pub working_dirs: BTreeMap<String, String>,
+    /// The workloads that are OCI containers, by instance name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub containers: BTreeMap<String, Container>,
     /// The workloads that the agent starts after a boot, instead of Incus.
     #[serde(skip)]
     pub started_by_agent: BTreeSet<String>,

@@ -121,6 +121,7 @@ pub fn check(
     issues.extend(unsupported(spec, &facts.server));
     features::check_low_level(spec, facts, &mut issues);
     issues.extend(facts.forbidden_targeting());
+    issues.extend(spec.check_image_healthcheck());
     issues.extend(
         spec.workload
             .process

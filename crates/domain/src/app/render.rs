@@ -4,6 +4,8 @@ mod agent;
 mod alloy;
 mod disks;
 mod files;
+mod identity;
+mod init;
 mod oci;
 mod river;
 mod root;
@@ -25,7 +27,6 @@ pub use alloy::Api;
 pub(crate) use disks::{disk, disk_path, is_reserved_device, mounts};
 pub(crate) use files::{BOUND_FILES, hidden_files};
 pub use files::{File, Files, parents};
-pub(crate) use oci::sets_stop_signal;
 pub(crate) use root::is_root;
 pub use root::root_disk;
 pub use target::Target;
@@ -162,6 +163,9 @@ pub fn render(
     );
     if spec.image.is_oci() {
         oci::process(&mut rendered, spec, &render_context.target);
+        init::render(&mut rendered, spec, &render_context.target);
+        let name = spec.workload_name(place, generation);
+        identity::render(&mut rendered, spec, &name, &render_context.target);
         oci::skip_dhcpv6(&mut rendered, &render_context.target);
     }
     if let Some(group) = spec.group()

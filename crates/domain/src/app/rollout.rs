@@ -14,6 +14,7 @@
 mod inputs;
 mod pass;
 
+mod backoff;
 pub mod forecast;
 pub mod grace;
 pub mod memory;

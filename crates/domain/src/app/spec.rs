@@ -380,7 +380,7 @@ impl AppSpec {
     fn without_digest(&self) -> AppSpec {
         let mut spec = self.clone();
         (spec.image.digest, spec.secrets_revision) = (None, None);
-        spec.image.config = None;
+        (spec.image.config, spec.image.process_model) = Default::default();
         spec.adopts.clear();
         spec.has_own_bridge = false;
         spec.protection.clear_resolved();

@@ -238,7 +238,7 @@ impl Container {
             Check::Http { port, .. } if self.published(port).is_none() => {
                 problems.push(format!("has a health check of port {port}, but `service.ports` doesn't lead to that port"));
             }
-            Check::Tcp { .. } | Check::HeartbeatFile { .. } => {
+            Check::Tcp { .. } | Check::Image {} | Check::HeartbeatFile { .. } => {
                 problems.push("has a kind of health check that devices don't run".to_owned());
             }
             Check::Running {} | Check::Exec { .. } | Check::Http { .. } => {}

@@ -6,6 +6,7 @@ use std::net::SocketAddrV4;
 use super::{Subject, run_of};
 use crate::agent::FleetView;
 use crate::app::observation::{Nics, Observation, Status, Workload};
+use crate::app::oci::ExecOptions;
 use crate::app::spec::secret::Secrets;
 use crate::app::spec::{AppSpec, AppType, Check};
 use crate::service::Transport;
@@ -40,7 +41,7 @@ pub enum Method {
 pub struct WorkloadCheck {
     pub check: Check,
     pub nics: Nics,
-    pub working_dir: String,
+    pub exec: ExecOptions,
     /// The values to redact in the check's output.
     pub secrets: Secrets,
 }
@@ -146,9 +147,9 @@ fn check(
     let name = &workload.name;
     (spec.health.check != Check::Running {}).then(|| {
         Method::Check(Box::new(WorkloadCheck {
-            check: spec.health.check.clone(),
+            check: spec.effective_check(),
             nics: seen.nics.get(name).cloned().unwrap_or_default(),
-            working_dir: seen.working_dirs.get(name).cloned().unwrap_or_default(),
+            exec: spec.exec_options(seen.containers.get(name)),
             secrets: record.secrets_of(spec).cloned().unwrap_or_default(),
         }))
     })

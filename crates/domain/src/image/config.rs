@@ -1,6 +1,7 @@
 //! The parts of an OCI image's configuration that the provider reads from the registry.
-//! Incus can't supply them: it joins ENTRYPOINT and CMD, and ignores STOPSIGNAL and VOLUME.
+//! Incus can't supply them: it joins ENTRYPOINT and CMD, and ignores STOPSIGNAL, VOLUME and HEALTHCHECK.
 
+use core::time::Duration;
 use std::collections::BTreeSet;
 
 use schemars::JsonSchema;
@@ -25,6 +26,55 @@ pub struct ImageConfig {
     /// The paths of VOLUME, as the image writes them.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub volumes: BTreeSet<String>,
+    /// The names of ENV. Absent if release 0.2.0 has stored this configuration.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub variables: Option<BTreeSet<String>>,
+    /// The image's HEALTHCHECK.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub healthcheck: Option<Healthcheck>,
+}
+
+impl ImageConfig {
+    /// Whether this configuration has ENV and HEALTHCHECK, which release 0.2.0 didn't store.
+    pub fn is_complete(&self) -> bool {
+        self.variables.is_some()
+    }
+}
+
+/// The HEALTHCHECK of an image.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Healthcheck {
+    /// The program and its arguments.
+    pub command: Vec<String>,
+    /// The timeout in milliseconds.
+    #[serde(with = "crate::app::spec::milliseconds")]
+    #[schemars(with = "u64")]
+    pub timeout: Duration,
+}
+
+impl Healthcheck {
+    /// Docker's timeout for a check that names none.
+    const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
+
+    /// Reads Docker's `Test`, such as `["CMD-SHELL", "curl localhost"]`. `shell` is the image's SHELL, or empty. Returns
+    /// `None` for `["NONE"]`.
+    pub fn new(test: &[String], shell: &[String], timeout: Duration) -> Option<Self> {
+        let (form, words) = test.split_first().filter(|(_, words)| !words.is_empty())?;
+        let prefix = match (form.as_str(), shell) {
+            ("CMD", _) => &[],
+            ("CMD-SHELL", []) => &["/bin/sh", "-c"].map(str::to_owned)[..],
+            ("CMD-SHELL", shell) => shell,
+            _ => return None,
+        };
+        Some(Self {
+            command: [prefix, words].concat(),
+            timeout: if timeout.is_zero() {
+                Self::DEFAULT_TIMEOUT
+            } else {
+                Duration::from_secs(timeout.as_secs().max(1))
+            },
+        })
+    }
 }
 
 #[cfg(test)]

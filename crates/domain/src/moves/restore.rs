@@ -54,6 +54,7 @@ impl Restore {
             spec.image = Image {
                 track: spec.image.track,
                 min_age_seconds: spec.image.min_age_seconds,
+                process_model: spec.image.process_model,
                 ..image.clone()
             };
         }

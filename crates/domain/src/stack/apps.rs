@@ -43,7 +43,8 @@ impl StackApp {
                 .workload
                 .process
                 .user
-                .map(|user| user.to_string())
+                .as_ref()
+                .map(ToString::to_string)
                 .or_else(of_image),
         })
     }

@@ -209,11 +209,13 @@ fn describe(inputs: &Inputs<'_>, step: &Step) -> Option<(EventKind, String, Stri
         ),
         Step::Start { name, .. } => {
             let workload = seen.workload(name).filter(|one| one.ever_started)?;
+            let with_code = |reason| inputs.memory.steps.with_exit_code(name, reason);
             let reason = match work.stop_of(workload).map(|stop| &stop.by) {
                 Some(StopCause::Person(person)) => format!("{person} had stopped it"),
-                Some(StopCause::Itself) => "it had ended by itself".to_owned(),
+                Some(StopCause::Itself) => with_code("it had ended by itself"),
                 Some(StopCause::Rollout) => "a change was rolled back".to_owned(),
-                None => "it was stopped".to_owned(),
+                None if work.is_on_trial(workload) => with_code("it had ended during its trial"),
+                None => with_code("it was stopped"),
             };
             (EventKind::Restart, format!("start {name}"), reason)
         }

@@ -1,10 +1,10 @@
 //! Restarts an unhealthy workload.
 
-use core::time::Duration;
-
+use domain::app::rollout::grace::Grace;
 use domain::store::rollout_record::RolloutRecord;
 use incus::instance::{self, Action};
 
+use crate::app::rollout::execute::unguarded;
 use crate::app::rollout::{Rollout, busy_instances};
 use crate::context::Context;
 use crate::error::Error;
@@ -18,7 +18,7 @@ pub(super) async fn run(
     record: &AppRecord,
     work: RolloutRecord,
     workload: &str,
-    grace: Duration,
+    grace: Grace,
 ) -> Result<(), Error> {
     let (cluster, Some(spec)) = (&context.cluster, record.spec()) else {
         return Ok(());
@@ -33,9 +33,19 @@ pub(super) async fn run(
     let mut rollout = Rollout::new(context, spec, record);
     rollout.record(work).await?;
     tracing::warn!("restarting {workload}, because its health check fails");
-    let restart =
-        |force| instance::set_state(&cluster.project, workload, Action::Restart, grace, force);
+    let restart = |force| {
+        instance::set_state(
+            &cluster.project,
+            workload,
+            Action::Restart,
+            grace.period,
+            force,
+        )
+    };
     let fence = rollout.fence();
+    if grace.signal_as.is_some() {
+        return Box::pin(unguarded::restart(&fence, workload, grace)).await;
+    }
     match fence.finish(restart(false)).await {
         Err(Error::Incus(error)) if !(error.is_interrupted() || error.is_busy()) => {
             tracing::warn!("killing {workload}, because it has not stopped: {error}");

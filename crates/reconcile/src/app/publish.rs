@@ -8,10 +8,11 @@ use std::sync::Arc;
 
 use domain::app::adoption;
 use domain::app::observation::Member;
+use domain::app::oci::ProcessModel;
 use domain::app::preflight::Facts;
 use domain::app::rollout::relocation::Relocations;
 use domain::app::spec::secret::{self, PreviousRevision, ResolvedSecrets, Secrets};
-use domain::app::spec::{AppSpec, AppType, agent, file};
+use domain::app::spec::{AppSpec, AppType, Check, agent, file};
 use domain::image::ImageConfig;
 use domain::moves::Unit;
 use domain::protection::upgrade;
@@ -190,6 +191,7 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
     }
     let mut spec = retry_transient(|| image::pin(cluster, spec.clone())).await?;
     image::check_login(cluster, &spec, &before).await?;
+    spec.image.process_model = ProcessModel::for_apply(&spec, &before);
     spec.image.config = image_config(cluster, &spec, &before).await?;
     let mut issues =
         retry_transient(|| preflight::check(cluster, &spec, &before.work, &facts, listing)).await?;
@@ -264,15 +266,22 @@ async fn image_config(
     };
     let earlier = [before.spec(), before.last_good()].into_iter().flatten();
     let mut same = earlier.filter(|earlier| earlier.image.digest.as_ref() == Some(digest));
-    if let Some(recorded) = same.find_map(|earlier| earlier.image.config.clone()) {
-        return Ok(Some(recorded));
+    let recorded = same.find_map(|earlier| earlier.image.config.clone());
+    let is_enough = |config: &ImageConfig| {
+        config.is_complete() || spec.image.process_model == ProcessModel::Incus
+    };
+    if recorded.as_ref().is_some_and(is_enough) {
+        return Ok(recorded);
     }
+    let is_optional = match recorded {
+        Some(_) => spec.health.check != Check::Image {},
+        None => !spec.needs_image_config(),
+    };
     match image::config(cluster, spec, digest).await {
-        // Only warn if the registry can't be read, because the cluster may already have the image. This app would use
-        // only the stop signal from the image's configuration, and that signal is optional.
-        Err(error) if !spec.workload.process.needs_image_config() => {
+        // Only warn if the registry can't be read, because the cluster may already have the image.
+        Err(error) if is_optional => {
             tracing::warn!("{}", error.describe());
-            Ok(None)
+            Ok(recorded)
         }
         config => config,
     }

@@ -7,6 +7,8 @@ use domain::app::rollout::{Conflict, Failure};
 
 #[derive(Debug, thiserror::Error)]
 pub enum RolloutError {
+    #[error(transparent)]
+    UnknownUser(domain::app::oci::UnknownName),
     /// A rollout failed. The old workloads keep serving.
     #[error("generation {} of app {app} failed", failure.record.generation)]
     RolloutFailed { app: String, failure: Box<Failure> },

@@ -68,11 +68,11 @@ impl Checker {
             name: target.workload.clone(),
             started_at: clock::parse(&target.started_at),
             nics: declared.nics.clone(),
-            working_dir: declared.working_dir.clone(),
+            exec: declared.exec.clone(),
             ..ProbeTarget::default()
         };
         match &declared.check {
-            Check::Running {} => Outcome::Passed,
+            Check::Running {} | Check::Image {} => Outcome::Passed,
             Check::Exec { command, timeout } => {
                 let _permit = self.commands.acquire().await;
                 let probe =

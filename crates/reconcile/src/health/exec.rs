@@ -3,8 +3,9 @@
 use core::time::Duration;
 
 use domain::app::observation::Probe;
+use domain::app::spec::Owner;
 use domain::app::spec::secret::{Secrets, redact};
-use incus::exec::{ExecOutcome, exec_recorded};
+use incus::exec::{ExecOutcome, exec_captured, exec_recorded};
 use incus::instance::Command;
 
 use super::ProbeTarget;
@@ -21,6 +22,9 @@ const NOT_FOUND: i64 = 127;
 /// running in the workload.
 const TIMEOUT_MARGIN: Duration = Duration::from_secs(15);
 
+/// The time that Incus gets to start a command, in addition to the command's timeout.
+const START_TIME: Duration = Duration::from_secs(2);
+
 /// Runs the health command and interprets its exit code. Fails if Incus can't run the command.
 pub(super) async fn command(
     cluster: &Cluster,
@@ -29,6 +33,20 @@ pub(super) async fn command(
     timeout: Duration,
     secrets: &Secrets,
 ) -> Result<Probe, incus::Error> {
+    // BusyBox's `timeout` leaves an orphan, so each check would add a zombie. Let Incus end the command instead.
+    if target.exec.lacks_reaper {
+        let command = in_workload(target, command.to_vec());
+        let running = exec_captured(&cluster.client, &cluster.project, &target.name, &command);
+        let outcome = within(timeout + START_TIME, Box::pin(running))
+            .await
+            .transpose()?;
+        let outcome = outcome.unwrap_or(ExecOutcome {
+            return_code: TIMED_OUT,
+            stdout: String::new(),
+            stderr: String::new(),
+        });
+        return Ok(answer(&outcome, timeout, secrets));
+    }
     let result = match run(cluster, target, bound(command, timeout), timeout).await {
         // The workload lacks either the command or `timeout`. Retry without `timeout`, although nothing can then stop a
         // command that hangs.
@@ -52,13 +70,20 @@ async fn run(
     command: Vec<String>,
     timeout: Duration,
 ) -> Option<Result<ExecOutcome, incus::Error>> {
-    let command = Command {
-        command,
-        folder: target.working_dir.clone(),
-        ..Command::default()
-    };
+    let command = in_workload(target, command);
     let running = exec_recorded(&cluster.client, &cluster.project, &target.name, &command);
     within(timeout + TIMEOUT_MARGIN, running).await
+}
+
+fn in_workload(target: &ProbeTarget, command: Vec<String>) -> Command {
+    let (user, group) = target.exec.user.unwrap_or(Owner::ROOT).ids();
+    Command {
+        command,
+        folder: target.exec.working_dir.clone(),
+        user,
+        group,
+        ..Command::default()
+    }
 }
 
 async fn within<T>(limit: Duration, running: impl Future<Output = T>) -> Option<T> {

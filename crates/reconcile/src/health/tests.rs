@@ -159,7 +159,7 @@ fn target() -> ProbeTarget {
         access: Access::Direct,
         name: "web-g1".to_owned(),
         started_at: None,
-        working_dir: String::new(),
+        exec: ExecOptions::default(),
         nics: Nics::of(&config.map(map).into(), &devices, false),
     }
 }

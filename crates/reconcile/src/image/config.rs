@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use domain::app::spec::AppSpec;
 use domain::image::OciName;
-use domain::image::{ImageConfig, Protocol};
+use domain::image::{Healthcheck, ImageConfig, Protocol};
 use incus::image_server::{self, oci};
 use tokio::time::{Duration, Instant};
 
@@ -83,7 +83,11 @@ pub async fn config(
 
 fn convert(config: oci::Config) -> ImageConfig {
     let if_set = |text: String| (!text.is_empty()).then_some(text);
+    let names = config.env.iter().filter_map(|one| one.split('=').next());
+    let timeout = Duration::from_nanos(config.healthcheck.timeout);
     ImageConfig {
+        variables: Some(names.map(str::to_owned).collect()),
+        healthcheck: Healthcheck::new(&config.healthcheck.test, &config.shell, timeout),
         entrypoint: config.entrypoint,
         cmd: config.cmd,
         user: if_set(config.user),

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use domain::app::spec::STOP_GRACE;
+use domain::app::rollout::grace::Grace;
 use domain::member::observation::Candidate;
 use domain::member::spec::{Address, MemberSpec};
 use domain::member::step::Step;
@@ -15,6 +15,7 @@ use incus::storage::{create_pool, delete_pool, volume};
 use incus::{Fingerprint, network};
 
 use super::{join, observe};
+use crate::app::rollout::execute::{delete, unguarded};
 use crate::context::Context;
 use crate::context::fence::Fence;
 use crate::error::{Error, StepError};
@@ -93,9 +94,19 @@ pub(super) async fn execute(
             ignore_not_found(incus.send(volume::delete(pool, volume).target(name)).await)
         }
         Step::DeleteWorkload { workload, .. } => {
-            return crate::app::rollout::execute::delete(&incus, workload, STOP_GRACE)
+            let seen = match cluster
+                .client
+                .send(incus::instance::get(&cluster.project, workload))
                 .await
-                .map(drop);
+            {
+                Err(error) if error.is_not_found() => return Ok(()),
+                seen => seen?,
+            };
+            let grace = Grace::of_instance(
+                &seen.expanded_config.unwrap_or_default(),
+                &seen.last_used_at,
+            );
+            return delete(&incus, workload, grace).await.map(drop);
         }
         Step::SetServer { name, config } => incus.send(patch_config(config).target(name)).await,
         Step::SetOs {
@@ -109,6 +120,7 @@ pub(super) async fn execute(
         }
         Step::Evacuate { name } => {
             crate::service::hand_over(cluster, Some(name), None).await;
+            Box::pin(unguarded::restart_all(&incus, name)).await?;
             incus.finish(member::evacuate(name)).await.map(drop)
         }
         Step::Restore { name } => {

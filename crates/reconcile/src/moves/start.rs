@@ -1,5 +1,8 @@
 //! The phases of a move that unlock the entries, and roll the apps out on the member that has the live data.
 
+use std::collections::BTreeSet;
+
+use domain::app::observation::Status;
 use domain::app::rollout::PROBE_INTERVAL;
 use domain::moves::Phase;
 use domain::moves::{MoveRecord, Unit};
@@ -90,21 +93,27 @@ impl Mover<'_> {
         Ok(())
     }
 
-    /// Waits until a workload of `app` on the member with the live data has passed a health check.
+    /// Waits until a workload of `app` on the member with the live data has passed a health check, or keeps exiting. In
+    /// that case it may need an app that starts after it.
     async fn until_healthy(&self, app: &str) {
-        loop {
+        let mut starts = BTreeSet::new();
+        // An old workload and the first start account for two start times.
+        while starts.len() <= 2 {
             sleep(PROBE_INTERVAL).await;
-            let listing = observe::list(&self.context.cluster).await;
-            let workloads =
-                listing.map(|listing| listing.of_app(app, &RolloutRecord::default()).workloads);
-            let is_up = |one: &domain::app::observation::Workload| {
-                one.member.as_deref() == Some(self.record.home())
-                    && one.status == domain::app::observation::Status::Running
-                    && one.healthy_since.is_some()
+            let Ok(listing) = observe::list(&self.context.cluster).await else {
+                continue;
             };
-            if workloads.is_ok_and(|workloads| workloads.iter().any(is_up)) {
+            let mut workloads = listing.of_app(app, &RolloutRecord::default()).workloads;
+            workloads.retain(|one| {
+                one.ever_started && one.member.as_deref() == Some(self.record.home())
+            });
+            if workloads
+                .iter()
+                .any(|one| one.status == Status::Running && one.healthy_since.is_some())
+            {
                 return;
             }
+            starts.extend(workloads.into_iter().map(|one| one.started_at));
         }
     }
 }

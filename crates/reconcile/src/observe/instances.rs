@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use domain::app::observation::{ListedInstance, Nics, Power, is_relevant_key};
+use domain::app::oci::Container;
 use domain::app::render::{PROTECTION, SHUTDOWN_TIMEOUT};
 use domain::app::spec::key;
 use incus::instance::{self, Instance};
@@ -73,7 +74,10 @@ fn nics(instance: &Instance) -> Nics {
 
 fn seen(mut instance: Instance) -> ListedInstance {
     // Read these keys from the expanded config, because a profile may set them.
-    for key in [PROTECTION, SHUTDOWN_TIMEOUT] {
+    for key in [PROTECTION, SHUTDOWN_TIMEOUT]
+        .into_iter()
+        .chain(Container::INHERITED_KEYS)
+    {
         let expanded = instance
             .expanded_config
             .as_ref()

@@ -101,7 +101,7 @@ async fn plan_request(
                 )
                 .await
                 {
-                    Err(_) if !spec.workload.process.needs_image_config() => {}
+                    Err(_) if !spec.needs_image_config() => {}
                     config => restored.config = config?,
                 }
             }

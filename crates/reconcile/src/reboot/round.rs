@@ -9,6 +9,7 @@ use incus::os;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{RebootError, aim, needs_reboot};
+use crate::app::rollout::execute::unguarded;
 use crate::context::fence::Fence;
 use crate::context::{Context, clock};
 use crate::error::Error;
@@ -183,6 +184,8 @@ impl<'a> Round<'a> {
             None,
         )
         .await;
+        let fence = Fence::new(self.context).with_task(&name);
+        Box::pin(unguarded::restart_all(&fence, member)).await?;
         if cluster
             .client
             .send(aim(os::environment(), snapshot, member))
@@ -190,10 +193,7 @@ impl<'a> Round<'a> {
             .is_some()
         {
             self.say(format!("Rebooting {member}"));
-            Fence::new(self.context)
-                .with_task(&name)
-                .send(aim(os::reboot(), snapshot, member))
-                .await?;
+            fence.send(aim(os::reboot(), snapshot, member)).await?;
         } else {
             self.say(format!("Member {member} doesn't run IncusOS. Reboot it now, for example with `systemctl reboot`"));
         }

@@ -233,6 +233,8 @@ fn workload(workload: &Value) -> DeclaredWorkload {
         user: text(workload.attr("user")),
         working_dir: text(workload.attr("working_dir")),
         stop_signal: text(workload.attr("stop_signal")),
+        init: flag(workload.attr("init")),
+        hostname: text(workload.attr("hostname")),
         stop_grace_period: text(workload.attr("stop_grace_period")),
         shm_size: text(workload.attr("shm_size")),
         tmpfs: given(workload.attr("tmpfs"), |all| read_map(all, tmpfs)),
@@ -242,6 +244,7 @@ fn workload(workload: &Value) -> DeclaredWorkload {
 fn check(check: &Value) -> DeclaredCheck {
     DeclaredCheck {
         running: given(check.attr("running"), |_| ()),
+        image: given(check.attr("image"), |_| ()),
         exec: given(check.attr("exec"), |exec| DeclaredExec {
             command: given(exec.attr("command"), list),
             timeout: text(exec.attr("timeout")),

@@ -7,6 +7,7 @@ mod moves;
 use domain::app::COMPUTED_ATTRIBUTES;
 use domain::app::adoption::{self, Refusal};
 use domain::app::observation::Observation;
+use domain::app::oci;
 use domain::app::rollout::Inputs;
 use domain::app::rollout::forecast;
 use domain::app::rollout::phase;
@@ -44,7 +45,8 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
             return;
         }
     };
-    let environment = spec.iter().flat_map(|spec| &spec.workload.environment);
+    let not_oci = spec.iter().filter(|spec| !spec.image.is_oci());
+    let environment = not_oci.flat_map(|spec| &spec.workload.environment);
     let empty = environment.filter(|(_, value)| value.is_empty());
     let empty: Vec<&str> = empty.map(|(name, _)| name.as_str()).collect();
     if !empty.is_empty() {
@@ -142,6 +144,15 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>) {
     let has_failed = !same && private.as_ref().is_some_and(|seen| seen.has_failed(&spec));
     let is_new = new_image || has_failed;
     let mut spec = with_planned_digest(spec, plan.prior, is_new, private.as_ref());
+    if let Some(seen) = &private {
+        let mut planned = spec.clone();
+        planned.image.digest = seen.replacement_digest(&spec).or(planned.image.digest);
+        plan.diagnostics
+            .extend(diagnose::warnings(&oci::warnings::of_workloads(
+                &planned,
+                &seen.observation,
+            )));
+    }
     if same
         && private.as_ref().is_none_or(|seen| {
             nothing_to_do(&spec, seen)

@@ -177,7 +177,7 @@ fn health() -> Attribute {
         ),
         duration("interval").describe(
             "How often the agent runs the check after the rollout, and connects to the app's endpoints. Three failures \
-             in a row make a workload unhealthy, and two successes healthy. If unset, it is `30s` for `exec` and \
+             in a row make a workload unhealthy, and two successes healthy. If unset, it is `30s` for `exec`, `image` and \
              `heartbeat_file`, and `10s` for other checks. A change starts no rollout.",
         ),
         Attribute::string("on_failure").optional().describe(
@@ -190,12 +190,16 @@ fn health() -> Attribute {
     .describe("How the provider and the agent decide that a workload is healthy.")
 }
 
-fn checks() -> [Attribute; 5] {
+fn checks() -> [Attribute; 6] {
     let port = || Attribute::number("port").required();
     [
         Attribute::single("running", [])
             .optional()
             .describe("Healthy while the instance is running. Write `running = {}`."),
+        Attribute::single("image", []).optional().describe(
+            "Healthy when the HEALTHCHECK of the OCI image passes. It runs as the user of the process, with the image's \
+             timeout. Write `image = {}`.",
+        ),
         Attribute::single("exec", [
             Attribute::list("command", Type::String).required().validate(validate_no_nulls).describe(
                 "The program and its arguments. It runs inside the workload.",
@@ -203,8 +207,8 @@ fn checks() -> [Attribute; 5] {
             duration("timeout").describe("How long the command may run before the check fails; `5s` if unset."),
         ])
         .optional()
-        .describe("Healthy when a command exits with 0. If the image has the program `timeout`, the provider uses it to stop a \
-            command that hangs."),
+        .describe("Healthy when a command exits with 0. It runs as root. The provider stops a command that hangs; \
+            under an init, that needs the program `timeout` in the image."),
         Attribute::single("http", [
             port().describe("The port, from 1 to 65535."),
             Attribute::string("path").optional().describe(

@@ -79,6 +79,7 @@ fn kind(check: &Check) -> &'static str {
     match check {
         Check::Running {} => "running",
         Check::Exec { .. } => "exec",
+        Check::Image {} => "image",
         Check::Http { .. } => "http",
         Check::Tcp { .. } => "tcp",
         Check::HeartbeatFile { .. } => "heartbeat_file",

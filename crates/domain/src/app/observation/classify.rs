@@ -8,6 +8,7 @@ use super::{
     Workload,
 };
 use crate::address::ANNOUNCED;
+use crate::app::oci::Container;
 use crate::app::preflight::is_true;
 use crate::app::render::{PROTECTION, SHUTDOWN_TIMEOUT};
 use crate::app::spec::agent::VERSION_KEY;
@@ -77,10 +78,13 @@ pub(super) fn of_app(
                 observation
                     .shutdown_timeouts
                     .extend(timeout.map(|seconds| (workload.name.clone(), seconds)));
-                let folder = value("oci.cwd").cloned();
+                let container = instance
+                    .config
+                    .as_ref()
+                    .and_then(|config| Container::of(config, &instance.started_at));
                 observation
-                    .working_dirs
-                    .extend(folder.map(|folder| (workload.name.clone(), folder)));
+                    .containers
+                    .extend(container.map(|container| (workload.name.clone(), container)));
                 let is_started_by_agent = value(crate::protection::autostart::KEY).is_some();
                 if is_started_by_agent {
                     observation.started_by_agent.insert(workload.name.clone());

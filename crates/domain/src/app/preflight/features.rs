@@ -68,14 +68,26 @@ pub(super) fn check_low_level(spec: &AppSpec, facts: &Facts, issues: &mut Vec<Is
     if !facts.forbids_low_level() {
         return;
     }
-    let signal = spec.workload.process.stop_signal.map(|_| {
-        let mut path = attribute("workload");
-        path.push(Step::Attribute("stop_signal"));
-        (path, "A stop signal")
-    });
+    let process = &spec.workload.process;
+    let settings = [
+        (
+            process.stop_signal.is_some(),
+            "stop_signal",
+            "A stop signal",
+        ),
+        (process.hostname.is_some(), "hostname", "A host name"),
+        (
+            process.init == Some(false),
+            "init",
+            "A program as process 1",
+        ),
+    ];
+    let settings = settings.into_iter().filter(|(is_set, ..)| *is_set);
+    let settings =
+        settings.map(|(_, name, what)| ([attribute("workload"), attribute(name)].concat(), what));
     let files = hidden_files(spec, &Target::new(spec, facts)).into_iter();
     let files = files.map(|path| (element("files", path), "A file inside a volume or a mount"));
-    for (path, what) in signal.into_iter().chain(files) {
+    for (path, what) in settings.chain(files) {
         issues.push(Issue::new(
             path,
             format!("The project {:?} forbids raw.lxc", facts.project),

@@ -1,6 +1,7 @@
 //! Tests how the process, files and NICs of a container are rendered.
 
 use super::*;
+use crate::app::oci::exit::LOGGING;
 use crate::app::spec::secret::Secret;
 use crate::app::spec::{Extension, File as DeclaredFile, FileSource, Mode, Owner, Volume};
 use crate::image::ImageConfig;
@@ -97,18 +98,24 @@ fn image_stop_signal_is_added_unless_overridden_or_forbidden() {
             false,
             Some("lxc.tty.max = 1\nlxc.signal.halt = SIGINT"),
         ),
-        (Some("lxc.signal.halt=SIGHUP"), false, None),
+        (
+            Some("lxc.signal.halt=SIGHUP"),
+            false,
+            Some("lxc.signal.halt=SIGHUP"),
+        ),
         (None, true, None),
     ] {
         let target = Target {
-            profile_raw_lxc: of_profile.map(str::to_owned),
+            profile_config: BTreeMap::from_iter(
+                of_profile.map(|text| ("raw.lxc".to_owned(), text.to_owned())),
+            ),
             forbids_low_level,
             ..Target::default()
         };
         let config = rendered(&postgres(), target).config;
         assert_eq!(
-            config.get("raw.lxc").map(String::as_str),
-            expected,
+            config.get("raw.lxc").cloned(),
+            expected.map(|lines| format!("{lines}\n{LOGGING}")),
             "{of_profile:?}"
         );
     }
@@ -148,7 +155,7 @@ fn a_file_inside_a_volume_stays_in_the_root_disk_and_is_bound() {
         ]
     );
     let entry = r"lxc.mount.entry = .homelab/files/0 data/my\040app.conf none bind,relative,create=file 0 0";
-    assert_eq!(rendered.config["raw.lxc"], entry);
+    assert_eq!(rendered.config["raw.lxc"], format!("{entry}\n{LOGGING}"));
     let variables: Vec<_> = rendered
         .config
         .keys()

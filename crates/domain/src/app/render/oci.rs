@@ -1,20 +1,13 @@
 //! Renders the process settings and the NICs of an OCI container.
 
 use super::{Rendered, Target, alloy};
-use crate::app::spec::{AppSpec, AppType, Extension, Signal};
-
-const ENTRYPOINT: &str = "oci.entrypoint";
-const STOP_SIGNAL: &str = "lxc.signal.halt";
-
-/// Whether a `raw.lxc` sets the stop signal.
-pub(crate) fn sets_stop_signal(raw_lxc: &str) -> bool {
-    let mut keys = raw_lxc.lines().filter_map(|line| line.split_once('='));
-    keys.any(|(key, _)| key.trim() == STOP_SIGNAL)
-}
+use crate::app::oci::User;
+use crate::app::oci::init::ENTRYPOINT;
+use crate::app::spec::{AppSpec, AppType, Extension};
 
 pub(super) fn process(rendered: &mut Rendered, spec: &AppSpec, target: &Target) {
     let (process, image) = (&spec.workload.process, spec.image.config.as_ref());
-    let user = process.user;
+    let user = process.user.as_ref().and_then(User::ids);
     let mut arguments = process.arguments(image);
     if spec.r#type == AppType::Alloy
         && target.has(Extension::OCI_PROCESS)
@@ -40,13 +33,6 @@ pub(super) fn process(rendered: &mut Rendered, spec: &AppSpec, target: &Target) 
         keys.into_iter()
             .filter_map(|(key, value)| Some((key.to_owned(), value?))),
     );
-    // Incus ignores the image's STOPSIGNAL, so pass the signal to LXC through `raw.lxc`.
-    let of_image: Option<Signal> = image
-        .and_then(|image| image.stop_signal.as_ref()?.parse().ok())
-        .filter(|_| !target.forbids_low_level && !sets_stop_signal(rendered.raw_lxc(target)));
-    if let Some(signal) = process.stop_signal.or(of_image) {
-        rendered.append_raw_lxc(target, &format!("{STOP_SIGNAL} = {signal}"));
-    }
 }
 
 /// Quotes words as a POSIX shell reads them, which is how Incus splits `oci.entrypoint`.

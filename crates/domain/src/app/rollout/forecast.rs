@@ -163,6 +163,7 @@ impl Simulation<'_> {
             Step::SetSpecHash { .. }
             | Step::StampHealthy { .. }
             | Step::ClearHealthy { .. }
+            | Step::ReadExitCode { .. }
             | Step::ReadOutput { .. } => None,
         }
     }
@@ -236,6 +237,7 @@ impl Simulation<'_> {
             Step::PinAddress { .. }
             | Step::SetCheckProxy { .. }
             | Step::Forward { .. }
+            | Step::ReadExitCode { .. }
             | Step::ReadOutput { .. } => {}
             Step::SetSpecHash {
                 name,

@@ -1,19 +1,68 @@
 //! Computes a workload's stop grace period, and records the workloads that were killed for exceeding it.
 
 use core::time::Duration;
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::app::observation::{Observation, Workload};
+use crate::app::observation::{Observation, Status, Workload};
+use crate::app::oci::Container;
+use crate::app::oci::init::Init;
 use crate::app::render::SHUTDOWN_TIMEOUT;
-use crate::app::spec::{AppSpec, MAX_STOP_GRACE, STOP_GRACE};
+use crate::app::spec::{AppSpec, MAX_STOP_GRACE, Owner, STOP_GRACE};
 use crate::value::duration;
 use crate::value::moment::Moment;
+
+/// How a workload gets its time to stop.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Grace {
+    /// The time after which the workload is killed.
+    pub period: Duration,
+    /// Set if a stop by Incus would cut the period short. This user then sends the signal from inside the workload.
+    pub signal_as: Option<Owner>,
+}
+
+impl Grace {
+    /// Kills the workload at once.
+    pub const NONE: Self = Self {
+        period: Duration::ZERO,
+        signal_as: None,
+    };
+
+    /// Reads the grace period from the expanded config of an instance.
+    pub fn of_instance(config: &BTreeMap<String, String>, started_at: &str) -> Self {
+        let seconds = config
+            .get(SHUTDOWN_TIMEOUT)
+            .and_then(|text| text.parse().ok());
+        Self::new(seconds, Container::of(config, started_at).as_ref())
+    }
+
+    fn new(seconds: Option<u64>, container: Option<&Container>) -> Self {
+        let seconds = seconds.filter(|seconds| *seconds > 0);
+        Self {
+            period: seconds
+                .map_or(STOP_GRACE, Duration::from_secs)
+                .min(MAX_STOP_GRACE),
+            signal_as: container
+                .filter(|one| one.init == Init::UnguardedLxc)
+                .map(|one| one.user),
+        }
+    }
+}
+
+impl From<Duration> for Grace {
+    fn from(period: Duration) -> Self {
+        Self {
+            period,
+            ..Self::NONE
+        }
+    }
+}
 
 /// Returns the time that a workload gets to stop before it is killed.
 ///
 /// The new spec takes precedence, so a longer grace period already applies to the workload being replaced.
-pub fn grace_period(spec: &AppSpec, observation: &Observation, workload: &Workload) -> Duration {
+pub fn grace_period(spec: &AppSpec, observation: &Observation, workload: &Workload) -> Grace {
     let of_config = || spec.workload.config.get(SHUTDOWN_TIMEOUT)?.parse().ok();
     let observed = || observation.shutdown_timeouts.get(&workload.name).copied();
     let seconds = spec
@@ -21,10 +70,19 @@ pub fn grace_period(spec: &AppSpec, observation: &Observation, workload: &Worklo
         .stop_grace_seconds
         .or_else(of_config)
         .or_else(observed);
-    let seconds = seconds.filter(|seconds| *seconds > 0);
-    seconds
-        .map_or(STOP_GRACE, Duration::from_secs)
-        .min(MAX_STOP_GRACE)
+    Grace::new(seconds, observation.containers.get(&workload.name))
+}
+
+/// Returns the names of the app's running workloads on `member` whose grace period a stop by Incus would cut short.
+pub fn unguarded_on(member: &str, spec: &AppSpec, seen: &Observation) -> Vec<(String, Grace)> {
+    let is_there = |one: &&Workload| {
+        one.status == Status::Running && one.member.as_deref().is_none_or(|name| name == member)
+    };
+    let there = seen.workloads.iter().filter(is_there);
+    there
+        .map(|one| (one.name.clone(), grace_period(spec, seen, one)))
+        .filter(|(name, grace)| grace.signal_as.is_some() && !seen.ephemeral.contains(name))
+        .collect()
 }
 
 /// A workload that was killed because it didn't stop within its grace period.
@@ -41,7 +99,8 @@ pub struct Kill {
 impl Kill {
     /// Advice for the user after a kill.
     pub const ADVICE: &str = "The workload may have lost unwritten data. Raise `workload.stop_grace_period`, or set \
-        `workload.stop_signal` to the signal that the program expects.";
+        `workload.stop_signal` to the signal that the program expects. If the program of an OCI image has no handler for \
+        any signal, set `workload.init = true`.";
 
     /// Describes the kill in one sentence, without a full stop.
     pub fn summary(&self) -> String {
@@ -82,7 +141,9 @@ mod tests {
                 .shutdown_timeouts
                 .extend(observed.map(|seconds| (workload.name.clone(), seconds)));
             assert_eq!(
-                grace_period(&spec, &observation, &workload).as_secs(),
+                grace_period(&spec, &observation, &workload)
+                    .period
+                    .as_secs(),
                 expected,
                 "{declared:?} {key:?} {observed:?}"
             );

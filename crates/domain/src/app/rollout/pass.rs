@@ -3,6 +3,7 @@
 
 mod address;
 mod create;
+mod exited;
 mod failure;
 mod migrate;
 mod missing;
@@ -16,7 +17,7 @@ use core::time::Duration;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
-use super::grace::grace_period;
+use super::grace::{Grace, grace_period};
 use super::slot::{self, Slot, Trial};
 use super::step::{DeleteReason, Step};
 use super::{Conflict, Decision, Next, PROBE_INTERVAL};
@@ -130,7 +131,14 @@ impl<'a> Pass<'a> {
     /// Starts a stopped workload that should be running.
     fn start_stopped(&self, _place: &Place, slot: &Slot<'a>) -> Option<Decision> {
         match slot {
-            Slot::Stopped { workload, served } => Some(self.start(workload, *served)),
+            Slot::Stopped { workload, served } => {
+                Some(self.after_exit_code(workload, self.start(workload, *served)))
+            }
+            Slot::OnTrial {
+                candidate,
+                trial: Trial::Running { .. },
+                ..
+            } => self.restart_candidate(candidate),
             _ => None,
         }
     }
@@ -352,7 +360,7 @@ impl<'a> Pass<'a> {
         // A failed stateless candidate is killed at once. An exclusive one gets its grace period, because its
         // predecessor will reuse its data.
         let grace = |workload| match reason {
-            DeleteReason::Failed if !self.is_exclusive() => Duration::ZERO,
+            DeleteReason::Failed if !self.is_exclusive() => Grace::NONE,
             _ => grace_period(self.spec, self.observation, workload),
         };
         let steps = workloads

@@ -378,15 +378,15 @@ impl<'a> Inputs<'a> {
                 workload: candidate,
                 served: candidate.healthy_since.is_some(),
             },
-            Status::Stopped => on_trial(Trial::Failed(ENDED.to_owned())),
+            Status::Stopped => on_trial(self.trial_after_exit(candidate)),
             Status::Unknown | Status::Lost => Slot::Unknown(candidate),
         }
     }
 
     /// Classifies a workload that this process started and later saw stopped.
     ///
-    /// `proven` means that the workload has already passed its trial. An unproven workload fails at once, because
-    /// nothing would restart it. A proven workload that is stopped gets one more start. A proven workload that Incus
+    /// `proven` means that the workload has already passed its trial. An unproven workload fails, unless it is due
+    /// for a restart. A proven workload that is stopped gets one more start. A proven workload that Incus
     /// lists as running must pass a health check, because it may still be shutting down.
     fn classify_exited(
         &self,
@@ -402,7 +402,14 @@ impl<'a> Inputs<'a> {
             },
             Status::Running if proven && probe == Some(&Probe::Healthy) => Slot::Converged,
             Status::Running if proven => on_trial(self.trial_of(candidate)),
-            _ => on_trial(Trial::Failed(ENDED.to_owned())),
+            _ => on_trial(self.trial_after_exit(candidate)),
+        }
+    }
+
+    fn trial_after_exit(&self, candidate: &Workload) -> Trial {
+        match self.next_restart(candidate) {
+            Some(_) => self.trial_of(candidate),
+            None => Trial::Failed(self.memory.steps.with_exit_code(&candidate.name, ENDED)),
         }
     }
 
@@ -421,13 +428,8 @@ impl<'a> Inputs<'a> {
         if is_sustained && probe == Some(&Probe::Healthy) {
             return Trial::Passed;
         }
-        // If the rollout record has no start time for this trial, the trial starts now.
-        let began_at = self
-            .work
-            .trial_since(&candidate.place, candidate.generation)
-            .unwrap_or(self.now);
         let health = &self.spec.health;
-        let healthy_by = began_at.plus(health.healthy_deadline);
+        let healthy_by = self.trial_start(candidate).plus(health.healthy_deadline);
         if self.now < healthy_by {
             return Trial::Running { healthy_by };
         }

@@ -2,11 +2,12 @@
 //! must be safe to execute twice.
 
 use core::fmt;
-use core::time::Duration;
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
+use super::grace::Grace;
 use crate::app::observation::{ObservedVolume, Workload};
+use crate::app::oci::exit::ExitCode;
 use crate::app::spec::place::Place;
 use crate::app::spec::{AppSpec, Owner, Volume};
 use crate::service::Nic;
@@ -85,8 +86,7 @@ pub enum Step {
         place: Place,
         generation: u64,
         name: String,
-        /// The time after which the workload is killed.
-        grace: Duration,
+        grace: Grace,
     },
     /// Remove the fixed addresses from a stopped workload. Incus refuses to start an instance whose address another
     /// instance has, even a stopped one.
@@ -146,13 +146,14 @@ pub enum Step {
         /// Whether the start itself failed. The error is then in Incus's start log, not on the console.
         never_ran: bool,
     },
+    /// Read the exit code of a stopped OCI container, before a start or a delete erases it.
+    ReadExitCode { name: String },
     /// Stop a workload and delete it.
     Delete {
         place: Place,
         generation: u64,
         name: String,
-        /// The time after which the workload is killed.
-        grace: Duration,
+        grace: Grace,
         reason: DeleteReason,
     },
 }
@@ -169,7 +170,7 @@ impl Step {
         }
     }
 
-    pub fn delete(workload: &Workload, reason: DeleteReason, grace: Duration) -> Step {
+    pub fn delete(workload: &Workload, reason: DeleteReason, grace: Grace) -> Step {
         Step::Delete {
             place: workload.place.clone(),
             generation: workload.generation,
@@ -179,7 +180,7 @@ impl Step {
         }
     }
 
-    /// Whether the rollout record must be stored before this step. Only health stamps and output reads don't need that.
+    /// Whether the rollout record must be stored before this step. Only health stamps and reads don't need that.
     pub fn needs_record(&self) -> bool {
         match self {
             Step::Create { .. }
@@ -196,9 +197,10 @@ impl Step {
             | Step::SetCheckProxy { .. }
             | Step::Forward { .. }
             | Step::Delete { .. } => true,
-            Step::StampHealthy { .. } | Step::ClearHealthy { .. } | Step::ReadOutput { .. } => {
-                false
-            }
+            Step::StampHealthy { .. }
+            | Step::ClearHealthy { .. }
+            | Step::ReadOutput { .. }
+            | Step::ReadExitCode { .. } => false,
         }
     }
 }
@@ -211,6 +213,8 @@ pub enum StepOutput {
     Killed,
     /// The end of a failed workload's output.
     Console(String),
+    /// The exit code of a stopped workload.
+    Exited(ExitCode),
     /// The candidates that didn't answer after a forward was switched to them.
     Unreachable(Vec<String>),
 }
@@ -342,6 +346,7 @@ impl fmt::Display for Step {
             Step::Forward { .. } => write!(formatter, "service: update the network forwards"),
             Step::StampHealthy { name, .. } => write!(formatter, "{name}: healthy"),
             Step::ClearHealthy { name, .. } => write!(formatter, "{name}: not healthy"),
+            Step::ReadExitCode { name } => write!(formatter, "{name}: read the exit code"),
             Step::ReadOutput { name, .. } => write!(formatter, "{name}: keep the last output"),
             Step::Delete {
                 place,

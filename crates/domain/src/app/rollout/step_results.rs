@@ -4,6 +4,7 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::app::observation::Observation;
+use crate::app::oci::exit::ExitCode;
 use crate::app::rollout::grace::Kill;
 use crate::app::rollout::step::{Step, StepOutput};
 use crate::app::spec::Strategy;
@@ -28,6 +29,10 @@ pub struct StepResults {
     started: BTreeSet<String>,
     /// The workloads that this process started and later saw stopped.
     pub(super) exited: BTreeSet<String>,
+    /// How often this process has started a workload again after it exited, by instance name.
+    pub(super) restarts: BTreeMap<String, u32>,
+    /// The exit code of each workload's latest run, once it was read. `None` if the log has no code.
+    pub(super) exit_codes: BTreeMap<String, Option<ExitCode>>,
     /// The workloads that this process has moved to another member.
     pub(super) migrated: BTreeSet<String>,
     /// Candidates that did not answer after the app's network forward was pointed to them.
@@ -100,7 +105,11 @@ impl StepResults {
         match step {
             Step::Create { name, .. } | Step::Start { name, .. } => {
                 self.started.insert(name.clone());
-                self.exited.remove(name);
+                self.exit_codes.remove(name);
+                if self.exited.remove(name) {
+                    *self.restarts.entry(name.clone()).or_default() += 1;
+                    self.failed_starts.remove(name);
+                }
             }
             Step::Migrate { name, .. } => {
                 self.migrated.insert(name.clone());
@@ -116,13 +125,27 @@ impl StepResults {
                 Step::Stop { name, grace, .. } | Step::Delete { name, grace, .. },
                 StepOutput::Killed,
             ) => {
-                self.killed.insert(name.clone(), *grace);
+                self.killed.insert(name.clone(), grace.period);
             }
             (Step::ReadOutput { name, .. }, StepOutput::Console(text)) => {
                 self.outputs.insert(name.clone(), text);
             }
+            (Step::ReadExitCode { name }, StepOutput::Exited(code)) => {
+                self.exit_codes.insert(name.clone(), Some(code));
+            }
+            (Step::ReadExitCode { name }, _) => {
+                self.exit_codes.insert(name.clone(), None);
+            }
             (_, StepOutput::Unreachable(names)) => self.unreachable.extend(names),
             _ => {}
+        }
+    }
+
+    /// Appends the exit code of a workload to `reason`, if it is known.
+    pub(crate) fn with_exit_code(&self, name: &str, reason: &str) -> String {
+        match self.exit_codes.get(name) {
+            Some(Some(code)) => format!("{reason} with {code}"),
+            _ => reason.to_owned(),
         }
     }
 
@@ -187,6 +210,8 @@ impl StepResults {
                 self.failed_creates.insert(name.clone(), failed);
             }
             Step::Start { name, .. } => self.record_failed_start(name, error),
+            // A log that can't be read must not delay a start.
+            Step::ReadExitCode { .. } => self.record_success(step, StepOutput::None),
             // A console is briefly unreadable while its container stops. If it stays unreadable, store the error as the
             // output, so that the workload's own failure is still reported.
             Step::ReadOutput { name, .. } if too_often => {
@@ -261,7 +286,7 @@ mod tests {
             place: Place::FIRST,
             generation: 0,
             name: "web-g0".to_owned(),
-            grace: core::time::Duration::ZERO,
+            grace: Duration::ZERO.into(),
         };
         results.record_success(&stop, StepOutput::None);
         assert_eq!(observe_status(&mut results, Status::Stopped), (1, 0));

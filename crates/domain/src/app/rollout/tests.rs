@@ -4,6 +4,7 @@
 mod bridges;
 mod cases;
 mod exclusive;
+mod exits;
 mod forecasts;
 mod health;
 mod late;

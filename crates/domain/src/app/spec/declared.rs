@@ -141,6 +141,8 @@ pub struct DeclaredWorkload {
     pub user: Given<String>,
     pub working_dir: Given<String>,
     pub stop_signal: Given<String>,
+    pub init: Given<bool>,
+    pub hostname: Given<String>,
     pub stop_grace_period: Given<String>,
     pub shm_size: Given<String>,
     pub tmpfs: Given<BTreeMap<String, Given<DeclaredTmpfs>>>,
@@ -159,6 +161,7 @@ pub struct DeclaredHealth {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DeclaredCheck {
     pub running: Given<()>,
+    pub image: Given<()>,
     pub exec: Given<DeclaredExec>,
     pub http: Given<DeclaredHttp>,
     pub tcp: Given<DeclaredTcp>,

@@ -122,6 +122,7 @@ fn hashed_image(image: &Image) -> Image {
         track: _,
         min_age_seconds: _,
         config: _,
+        process_model: _,
     } = image;
     Image {
         server: server.clone(),
@@ -191,6 +192,8 @@ fn hashed_whole(
         user: _,
         working_dir: _,
         stop_signal: _,
+        init: _,
+        hostname: _,
     }: Process,
     Volume {
         class: _,

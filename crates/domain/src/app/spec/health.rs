@@ -53,7 +53,9 @@ impl Health {
     /// Returns the time between two checks after the rollout. Checks that go through Incus cost more, and run less often.
     pub fn check_interval(&self) -> Duration {
         let default = match self.check {
-            Check::Exec { .. } | Check::HeartbeatFile { .. } => Duration::from_secs(30),
+            Check::Exec { .. } | Check::Image {} | Check::HeartbeatFile { .. } => {
+                Duration::from_secs(30)
+            }
             Check::Running {} | Check::Http { .. } | Check::Tcp { .. } => Duration::from_secs(10),
         };
         self.interval
@@ -111,6 +113,8 @@ pub enum Check {
         /// The absolute path of the file in the workload.
         path: String,
     },
+    /// Passes if the HEALTHCHECK of the OCI image does.
+    Image {},
 }
 
 impl Check {
@@ -118,7 +122,10 @@ impl Check {
     pub fn port(&self) -> Option<u16> {
         match self {
             Check::Http { port, .. } | Check::Tcp { port } => Some(*port),
-            Check::Running {} | Check::Exec { .. } | Check::HeartbeatFile { .. } => None,
+            Check::Running {}
+            | Check::Exec { .. }
+            | Check::Image {}
+            | Check::HeartbeatFile { .. } => None,
         }
     }
 }

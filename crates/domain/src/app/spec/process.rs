@@ -6,7 +6,7 @@ use core::str::FromStr;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::Owner;
+use crate::app::oci::{User, UserName};
 use crate::image::ImageConfig;
 use crate::value::issue::{Issue, Step};
 
@@ -22,19 +22,33 @@ pub struct Process {
     pub command: Option<Vec<String>>,
     /// Replaces the image's USER.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub user: Option<Owner>,
+    pub user: Option<User>,
     /// Replaces the image's WORKDIR.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub working_dir: Option<String>,
     /// Replaces the image's STOPSIGNAL.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stop_signal: Option<Signal>,
+    /// Whether the program runs under an init, instead of as process 1.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub init: Option<bool>,
+    /// Replaces the name of the instance as the host name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hostname: Option<String>,
 }
 
 impl Process {
     /// Whether no field is overridden.
     pub fn is_default(&self) -> bool {
         *self == Self::default()
+    }
+
+    /// Returns the user, unless it is written as numbers.
+    pub fn user_name(&self) -> Option<&UserName> {
+        match self.user.as_ref()? {
+            User::Named(name) => Some(name),
+            User::Ids(_) => None,
+        }
     }
 
     /// Whether the command line depends on the image's ENTRYPOINT, which only the registry knows.
@@ -103,6 +117,11 @@ const REALTIME: core::ops::RangeInclusive<u8> = 34..=64;
 /// A Linux signal, by its number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Signal(u8);
+
+impl Signal {
+    pub(crate) const TERM: Self = Self(15);
+    pub(crate) const PWR: Self = Self(30);
+}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(

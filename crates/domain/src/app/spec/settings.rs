@@ -1,6 +1,6 @@
 //! The settings of a declaration that need a newer agent or a newer Incus.
 
-use super::{AppSpec, Process, SHM};
+use super::{AppSpec, Check, Process, SHM};
 use crate::value::issue::Step;
 
 /// An app attribute that was added after release 0.1.0 of this project.
@@ -10,6 +10,8 @@ pub struct Setting {
     pub name: &'static str,
     /// The Incus API extension that the setting needs.
     pub extension: Option<Extension>,
+    /// The first version of the agent that can read the setting.
+    pub since: &'static str,
 }
 
 /// An API extension of Incus.
@@ -53,16 +55,34 @@ impl AppSpec {
             user,
             working_dir,
             stop_signal,
+            init,
+            hostname,
         } = &self.workload.process;
         let tmpfs = &self.workload.tmpfs;
-        let setting = |name, extension| Setting { name, extension };
+        let setting = |name, extension| Setting {
+            name,
+            extension,
+            since: "0.2.0",
+        };
+        let recent = |setting| Setting {
+            since: "0.3.0",
+            ..setting
+        };
+        let has_user_name = self.workload.process.user_name().is_some();
         let process = |name| setting(name, Some(Extension::OCI_PROCESS));
         let memory = |name| setting(name, Some(Extension::TMPFS));
         let plain = |name| setting(name, None);
         [
             (entrypoint.is_some(), process("workload.entrypoint")),
             (command.is_some(), process("workload.command")),
-            (user.is_some(), process("workload.user")),
+            (user.is_some() && !has_user_name, process("workload.user")),
+            (has_user_name, recent(process("workload.user"))),
+            (init.is_some(), recent(plain("workload.init"))),
+            (hostname.is_some(), recent(plain("workload.hostname"))),
+            (
+                self.health.check == Check::Image {},
+                recent(plain("health.check.image")),
+            ),
             (working_dir.is_some(), process("workload.working_dir")),
             (stop_signal.is_some(), plain("workload.stop_signal")),
             (
@@ -116,7 +136,8 @@ impl AppSpec {
     }
 
     /// Returns the names of the declared attributes that an agent of release 0.1.0 can't read.
-    pub fn new_settings(&self) -> Vec<&'static str> {
+    #[cfg(test)]
+    pub(crate) fn new_settings(&self) -> Vec<&'static str> {
         self.settings()
             .into_iter()
             .map(|setting| setting.name)

@@ -27,6 +27,24 @@ pub struct Config {
     /// The paths that the Dockerfile declares with `VOLUME`, as the keys of a map.
     #[serde(deserialize_with = "null_as_empty")]
     pub volumes: BTreeMap<String, IgnoredAny>,
+    /// The variables, as `NAME=value`.
+    #[serde(deserialize_with = "null_as_empty")]
+    pub env: Vec<String>,
+    #[serde(deserialize_with = "null_as_empty")]
+    pub shell: Vec<String>,
+    #[serde(deserialize_with = "null_as_empty")]
+    pub healthcheck: Healthcheck,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub struct Healthcheck {
+    /// `CMD`, `CMD-SHELL` or `NONE`, and then the command.
+    #[serde(deserialize_with = "null_as_empty")]
+    pub test: Vec<String>,
+    /// In nanoseconds.
+    #[serde(deserialize_with = "null_as_empty")]
+    pub timeout: u64,
 }
 
 /// An OCI manifest or an OCI index. Only a manifest sets `config`, and only an index sets `manifests`.

@@ -1,13 +1,16 @@
 //! Turns each step into Incus requests. Decisions belong in `domain::app::rollout`, where tests need no cluster. A step
 //! may run twice: deletes treat 404 as success, and the next observation shows whether a create or start has worked.
 
+mod container;
 mod files;
 mod owners;
 mod power;
 mod released;
+pub(crate) mod unguarded;
 
 use std::collections::BTreeMap;
 
+use domain::app::oci::exit::{self, ExitCode};
 use domain::app::preflight::split_addresses;
 use domain::app::render::{Files, RenderContext, render};
 use domain::app::rollout::step::{AttachedVolume, Step, StepOutput, without_volume};
@@ -70,6 +73,7 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
             // If the workload was created stopped, write its files and then start it.
             if !starts {
                 files::write(fence, name, &files).await?;
+                Box::pin(container::prepare(template, name)).await?;
                 template.start(name, volumes).await?;
             }
         }
@@ -150,6 +154,7 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
             if *with_files {
                 let (_, files) = template.post(place, *generation, name, &[], None);
                 files::write(fence, name, &files).await?;
+                Box::pin(container::prepare(template, name)).await?;
             }
             template.start(name, volumes).await?;
         }
@@ -193,11 +198,18 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
             // a misleading device error, while the console shows the real cause.
             if *never_ran && output.iter().all(|text| tail(text).is_empty()) {
                 let log = template.spec.workload.kind.start_log();
-                output = read(instance::log_file(project, name, log)).await;
+                output = read(instance::log_file(project, name, log))
+                    .await
+                    .map(|log| exit::without_info(&log));
             }
             // Redact before truncating, because `redact` would miss a secret that is cut in half.
             let output = redact(&output?, &template.render.secrets);
             return Ok(StepOutput::Console(tail(&output)));
+        }
+        Step::ReadExitCode { name } => {
+            let log = instance::log_file(project, name, template.spec.workload.kind.start_log());
+            let code = ExitCode::from_log(&client.send(log).await?);
+            return Ok(code.map_or(StepOutput::None, StepOutput::Exited));
         }
         Step::Delete { name, grace, .. } => {
             return delete(fence, name, *grace).await;
@@ -311,7 +323,10 @@ impl Template<'_> {
         // Incus may execute a create request late, when another generation is already running. So set `start` in the
         // request only if the app allows two generations to run at once.
         let may_overlap = self.spec.strategy() == Strategy::BlueGreen;
-        post.start = rendered.files.0.is_empty() && self.spec.stack.is_none() && may_overlap;
+        post.start = rendered.files.0.is_empty()
+            && self.spec.stack.is_none()
+            && !container::needs_preparation(self)
+            && may_overlap;
         (post, rendered.files)
     }
 }

@@ -7,7 +7,7 @@ use super::type_specific::same_size;
 use crate::given::validate_no_nulls;
 
 /// Returns the attributes of `workload` that configure the process and the in-memory file systems.
-pub(super) fn process() -> [Attribute; 8] {
+pub(super) fn process() -> [Attribute; 10] {
     let arguments = |name| {
         Attribute::list(name, Type::String)
             .optional()
@@ -21,8 +21,16 @@ pub(super) fn process() -> [Attribute; 8] {
         ),
         arguments("entrypoint").describe("Replaces the ENTRYPOINT of an OCI image, and drops its CMD."),
         Attribute::string("user").optional().describe(
-            "The numeric user that the process of an OCI image runs as: `472`, or `472:473` with a group. Without a \
-             group, the image's group is used.",
+            "The user that the process of an OCI image runs as: `www-data`, `472`, or `472:473` with a group. A name gets \
+             its group and `HOME` from the image's `/etc/passwd`. A number keeps the image's group and `HOME`.",
+        ),
+        Attribute::string("hostname").optional().describe(
+            "The host name of an OCI container, also in `$HOSTNAME`. The default is the name of the workload, which changes \
+             with each generation. Other apps don't resolve this name; see `aliases`.",
+        ),
+        Attribute::bool("init").optional().describe(
+            "Whether the program of an OCI image runs under an init, which reaps orphans and sends `SIGTERM` to all \
+             processes. By default the program is process 1, as under Docker. Setting either value starts a rollout.",
         ),
         Attribute::string("working_dir").optional().describe("Replaces the WORKDIR of an OCI image."),
         Attribute::string("stop_signal").optional().describe(

@@ -176,7 +176,7 @@ impl<'a> Pass<'a> {
         }
     }
 
-    /// Returns a `ReadOutput` step for each failed candidate whose output has not been read yet.
+    /// Returns the steps that read the output and the exit code of each failed candidate, unless they are known.
     fn read_output_steps(&self, failed: &[&Workload]) -> Vec<Step> {
         let unread = |candidate: &&&Workload| {
             let outputs = &self.memory.steps.outputs;
@@ -186,7 +186,13 @@ impl<'a> Pass<'a> {
             name: candidate.name.clone(),
             never_ran: self.memory.steps.start_error(&candidate.name).is_some(),
         };
-        failed.iter().filter(unread).map(keep).collect()
+        let codes = failed.iter().filter_map(|one| self.read_exit_code(one));
+        failed
+            .iter()
+            .filter(unread)
+            .map(keep)
+            .chain(codes)
+            .collect()
     }
 
     /// Appends the candidate's last output to the reason for its failure.

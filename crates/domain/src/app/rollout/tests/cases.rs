@@ -410,7 +410,7 @@ fn secret_versions_error_length_and_grace_periods() {
         let [Step::Delete { grace, .. }] = decision.steps.as_slice() else {
             panic!("{:?}", decision.steps);
         };
-        assert_eq!(*grace, Duration::from_secs(expected), "{state}");
+        assert_eq!(grace.period, Duration::from_secs(expected), "{state}");
     }
 }
 

@@ -20,6 +20,7 @@ pub(super) fn read(given: &Given<DeclaredCheck>, issues: &mut Vec<Issue>) -> Opt
     };
     let ways = [
         ("running", state(&check.running)),
+        ("image", state(&check.image)),
         ("exec", state(&check.exec)),
         ("http", state(&check.http)),
         ("tcp", state(&check.tcp)),
@@ -59,7 +60,7 @@ fn not_exactly_one(set: &[&str]) -> Issue {
         format!(
             "{seen}. Expected one of them: `running = {{}}` (the instance runs), `exec = {{ command = [\"…\"] }}` (a command \
              inside it ends with 0), `http = {{ port = 80 }}` (a web server answers), `tcp = {{ port = 22 }}` (a port accepts \
-             connections), or `heartbeat_file = {{ path = \"/…\" }}` (a file is updated regularly)."
+             connections), `image = {{}}` (the HEALTHCHECK of the image passes), or `heartbeat_file = {{ path = \"/…\" }}` (a file is updated regularly)."
         ),
     )
 }
@@ -68,6 +69,7 @@ fn not_exactly_one(set: &[&str]) -> Issue {
 fn read_one(check: &DeclaredCheck, issues: &mut Vec<Issue>) -> Option<Check> {
     let DeclaredCheck {
         running,
+        image,
         exec,
         http,
         tcp,
@@ -75,6 +77,9 @@ fn read_one(check: &DeclaredCheck, issues: &mut Vec<Issue>) -> Option<Check> {
     } = check;
     if running.known().is_some() {
         return Some(Check::Running {});
+    }
+    if image.known().is_some() {
+        return Some(Check::Image {});
     }
     if let Given::Known(exec) = exec {
         return read_exec(exec, issues);

@@ -32,6 +32,16 @@ impl Declared {
             .optional(Some)
             .map(|set| set.unwrap_or(&absent));
         let process = declared.and_then(|declared| process::read(declared, issues));
+        if process
+            .as_ref()
+            .is_some_and(|process| process.user_name().is_some())
+        {
+            issues.push(Issue::new(
+                attribute_path(&["workload", "user"]),
+                "A device needs the user as numbers",
+                "Write a user such as \"472\", or a user and a group such as \"472:473\".",
+            ));
+        }
         let health = health::read(&self.health, None, issues);
         let service = service::read(&self.service, None, issues);
         let volumes = read_each(&self.volumes, |name, volume| {

@@ -6,13 +6,17 @@ use super::health::attribute_path;
 use super::parse::{absolute_path, parsed};
 use super::workload::read_list;
 use super::{Declared, DeclaredWorkload};
-use crate::app::render::{SHUTDOWN_TIMEOUT, sets_stop_signal};
+use crate::app::oci::raw_lxc;
+use crate::app::render::SHUTDOWN_TIMEOUT;
 use crate::app::spec::process::argument_error;
 use crate::app::spec::{MAX_STOP_GRACE, Process};
 use crate::image::Image;
 use crate::value::duration;
 use crate::value::given::Given;
 use crate::value::issue::{Issue, Step};
+
+/// The longest host name that Linux accepts.
+const MAX_HOSTNAME_LENGTH: usize = 64;
 
 /// Reads the process, and refuses what Incus can't run.
 pub(super) fn read_for_incus(
@@ -43,17 +47,40 @@ pub(super) fn read(workload: &DeclaredWorkload, issues: &mut Vec<Issue>) -> Opti
         at("stop_signal"),
         issues,
     );
+    let hostname = workload
+        .hostname
+        .optional(|text| read_hostname(text, issues));
     let process = Process {
         entrypoint: entrypoint?,
         command: command?,
         user: user?,
         working_dir: working_dir?,
         stop_signal: stop_signal?,
+        init: workload.init.optional(|init| Some(*init))?,
+        hostname: hostname?,
     };
     if process.entrypoint.is_some() {
         issues.extend(process.check_program(None));
     }
     Some(process)
+}
+
+fn read_hostname(text: &str, issues: &mut Vec<Issue>) -> Option<String> {
+    let is_label = |label: &str| {
+        label.starts_with(|first: char| first.is_ascii_alphanumeric())
+            && label
+                .chars()
+                .all(|one| one.is_ascii_alphanumeric() || "-_".contains(one))
+    };
+    if text.len() <= MAX_HOSTNAME_LENGTH && text.split('.').all(is_label) {
+        return Some(text.to_owned());
+    }
+    issues.push(Issue::new(
+        attribute_path(&["workload", "hostname"]),
+        "The host name is not valid",
+        format!("Expected up to {MAX_HOSTNAME_LENGTH} letters, digits, `-`, `_` and dots, such as \"broker\" or \"mail.example.org\"."),
+    ));
+    None
 }
 
 /// Reads `stop_grace_period`, rounded up because Incus accepts only whole seconds.
@@ -102,10 +129,8 @@ fn check_raw_keys(workload: &DeclaredWorkload, issues: &mut Vec<Issue>) {
     let Some(config) = workload.config.known() else {
         return;
     };
-    let sets_signal = config
-        .get("raw.lxc")
-        .and_then(Given::known)
-        .is_some_and(|text| sets_stop_signal(text));
+    let raw = config.get(raw_lxc::KEY).and_then(Given::known);
+    let sets = |key| raw.is_some_and(|text| raw_lxc::get(text, key).is_some());
     for (name, is_set, key) in [
         ("entrypoint", workload.entrypoint.is_set(), "oci.entrypoint"),
         ("command", workload.command.is_set(), "oci.entrypoint"),
@@ -114,8 +139,18 @@ fn check_raw_keys(workload: &DeclaredWorkload, issues: &mut Vec<Issue>) {
         ("working_dir", workload.working_dir.is_set(), "oci.cwd"),
         (
             "stop_signal",
-            workload.stop_signal.is_set() && sets_signal,
-            "raw.lxc",
+            workload.stop_signal.is_set() && sets(raw_lxc::STOP_SIGNAL),
+            raw_lxc::KEY,
+        ),
+        (
+            "hostname",
+            workload.hostname.is_set() && sets(raw_lxc::HOSTNAME),
+            raw_lxc::KEY,
+        ),
+        (
+            "init",
+            workload.init.is_set() && sets(raw_lxc::EXECUTE_COMMAND),
+            raw_lxc::KEY,
         ),
         (
             "stop_grace_period",
@@ -135,8 +170,21 @@ fn check_raw_keys(workload: &DeclaredWorkload, issues: &mut Vec<Issue>) {
 
 /// Refuses the OCI-only attributes if the image is not an OCI image.
 pub(super) fn check_image(declared: &Declared, image: Option<&Image>, issues: &mut Vec<Issue>) {
-    let (Some(workload), Some(false)) = (declared.workload.known(), image.map(Image::is_oci))
-    else {
+    if image.is_none_or(Image::is_oci) {
+        return;
+    }
+    let check = declared
+        .health
+        .known()
+        .and_then(|health| health.check.known());
+    if check.is_some_and(|check| check.image.is_set()) {
+        issues.push(Issue::new(
+            attribute_path(&["health", "check", "image"]),
+            "Only an OCI image has a HEALTHCHECK",
+            "The image doesn't come from an OCI registry. Set `image.reference`, or choose another check.",
+        ));
+    }
+    let Some(workload) = declared.workload.known() else {
         return;
     };
     for (name, is_set) in [
@@ -145,6 +193,8 @@ pub(super) fn check_image(declared: &Declared, image: Option<&Image>, issues: &m
         ("user", workload.user.is_set()),
         ("working_dir", workload.working_dir.is_set()),
         ("stop_signal", workload.stop_signal.is_set()),
+        ("init", workload.init.is_set()),
+        ("hostname", workload.hostname.is_set()),
     ] {
         if is_set {
             issues.push(Issue::new(

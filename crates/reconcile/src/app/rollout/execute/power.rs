@@ -2,9 +2,11 @@
 
 use core::time::Duration;
 
+use domain::app::rollout::grace::Grace;
 use domain::app::rollout::step::StepOutput;
 use incus::instance::{self, Action};
 
+use super::unguarded::{self, Termination};
 use crate::context::fence::Fence;
 use crate::error::Error;
 
@@ -26,9 +28,9 @@ pub(super) async fn start(fence: &Fence<'_>, name: &str) -> Result<(), Error> {
 pub(crate) async fn stop(
     fence: &Fence<'_>,
     name: &str,
-    grace: Duration,
+    grace: impl Into<Grace>,
 ) -> Result<StepOutput, Error> {
-    let error = match stop_or_kill(fence, name, grace).await? {
+    let error = match stop_or_kill(fence, name, grace.into()).await? {
         Ok(stopped) => return Ok(stopped),
         Err(error) => error,
     };
@@ -43,10 +45,10 @@ pub(crate) async fn stop(
 pub(crate) async fn delete(
     fence: &Fence<'_>,
     name: &str,
-    grace: Duration,
+    grace: impl Into<Grace>,
 ) -> Result<StepOutput, Error> {
     // Ignore a failed stop. If the workload still runs, Incus refuses the delete below, and we return that error.
-    let stopped = stop_or_kill(fence, name, grace)
+    let stopped = stop_or_kill(fence, name, grace.into())
         .await?
         .unwrap_or(StepOutput::None);
     match fence
@@ -64,12 +66,28 @@ pub(crate) async fn delete(
 async fn stop_or_kill(
     fence: &Fence<'_>,
     name: &str,
-    grace: Duration,
+    grace: Grace,
 ) -> Result<Result<StepOutput, incus::Error>, Error> {
-    let stop =
-        |force| instance::set_state(&fence.cluster().project, name, Action::Stop, grace, force);
+    let stop = |force| {
+        instance::set_state(
+            &fence.cluster().project,
+            name,
+            Action::Stop,
+            grace.period,
+            force,
+        )
+    };
     let mut forced = StepOutput::None;
-    if !grace.is_zero() {
+    if let Some(user) = grace.signal_as {
+        match Box::pin(unguarded::terminate(fence, name, user, grace.period)).await? {
+            Termination::Ended => {}
+            Termination::TimedOut => forced = StepOutput::Killed,
+            Termination::Impossible => {
+                tracing::warn!("{name} gets only one second to stop, because it can't run /bin/sh")
+            }
+        }
+    }
+    if !grace.period.is_zero() && forced == StepOutput::None {
         match fence.finish(stop(false)).await {
             Ok(_) => return Ok(Ok(StepOutput::None)),
             // Incus refused the graceful stop, or the grace period is over, so kill the workload below.

@@ -64,12 +64,12 @@ impl<'a> Passes<'_, 'a> {
         self.memory.health.probes.clear();
         let candidates = rollout::to_probe(&self.inputs(observation)).into_iter();
         let candidates: Vec<ProbeTarget> = candidates
-            .map(|one| ProbeTarget::new(one, observation))
+            .map(|one| ProbeTarget::new(spec, one, observation))
             .collect();
         let (dialer, secrets) = (self.rollout.context.dialer(), &self.rollout.secrets);
         let check = |target: ProbeTarget| async move {
             let probe =
-                health::probe(cluster, dialer, &target, &spec.health.check, secrets).await?;
+                health::probe(cluster, dialer, &target, &spec.effective_check(), secrets).await?;
             Some((target, probe))
         };
         let results: Vec<_> = stream::iter(candidates.into_iter().map(check))

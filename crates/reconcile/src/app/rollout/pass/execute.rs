@@ -182,6 +182,7 @@ fn lanes(steps: &[Step], observation: &Observation) -> Vec<Vec<Step>> {
         | Step::PinAddress { name, .. }
         | Step::SetCheckProxy { name, .. }
         | Step::ClearHealthy { name, .. }
+        | Step::ReadExitCode { name }
         | Step::ReadOutput { name, .. } => observation
             .workload(name)
             .map(|workload| workload.place.clone()),

@@ -51,7 +51,7 @@ fn database(change: impl FnOnce(&mut Declared, &mut DeclaredWorkload)) -> Declar
 fn all_faults_of_a_container_are_refused_at_once() {
     let declared = database(|app, workload| {
         workload.command = list(&["run", "it's \"x\" y", "a\nb"]);
-        workload.user = known("nobody");
+        workload.user = known("no body");
         workload.working_dir = known("srv");
         workload.stop_signal = known("SIGNAP");
         workload.stop_grace_period = known("2h");

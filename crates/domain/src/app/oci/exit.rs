@@ -1,0 +1,42 @@
+//! Reads a program's exit code from the log of LXC. Incus reports it nowhere else.
+
+use core::fmt;
+
+/// The lines of `raw.lxc` that make LXC log the exit code.
+///
+/// Each `incus exec` reads the container's configuration file again, and would add 5 KiB to a log that only a restart
+/// rotates. So a hook lowers the level in that file, after the container's monitor has read it.
+pub(crate) const LOGGING: &str = r#"lxc.log.level = info
+lxc.hook.start-host = /bin/sh -c 'echo lxc.log.level = warn >>"$LXC_CONFIG_FILE" || true'"#;
+
+/// The exit code of a program. As in a shell, a signal gives 128 plus its number.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ExitCode(pub u8);
+
+impl ExitCode {
+    /// Returns `None` if the program has not started, or if the log lacks its end, as after a power cut.
+    pub fn from_log(log: &str) -> Option<Self> {
+        let number_after = |phrase: &str| -> Option<u8> {
+            let line = log.lines().rfind(|line| line.contains(phrase))?;
+            line.rsplit_once('(')?.1.strip_suffix(')')?.parse().ok()
+        };
+        // LXC logs no code for a success. It only runs the stop hook of Incus.
+        let has_ended = log.contains(" stopns\"") && !log.contains("Failed to spawn container");
+        number_after("> ended on error")
+            .or_else(|| number_after("> ended on signal")?.checked_add(128))
+            .or(has_ended.then_some(0))
+            .map(Self)
+    }
+}
+
+impl fmt::Display for ExitCode {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "exit code {}", self.0)
+    }
+}
+
+/// Removes the lines that [`LOGGING`] adds, so that the cause of a failed start stands out.
+pub fn without_info(log: &str) -> String {
+    let is_info = |line: &str| matches!(line.split_whitespace().nth(3), Some("INFO" | "NOTICE"));
+    Vec::from_iter(log.lines().filter(|line| !is_info(line))).join("\n")
+}

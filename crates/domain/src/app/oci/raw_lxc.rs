@@ -1,0 +1,36 @@
+//! Reads and writes the syntax of LXC's configuration, which the key `raw.lxc` holds.
+
+use crate::app::spec::argument_error;
+
+pub(crate) const KEY: &str = "raw.lxc";
+
+pub(crate) const STOP_SIGNAL: &str = "lxc.signal.halt";
+pub(crate) const HOSTNAME: &str = "lxc.uts.name";
+pub(crate) const LOG_LEVEL: &str = "lxc.log.level";
+
+/// The command that LXC runs as process 1.
+pub(crate) const INIT_COMMAND: &str = "lxc.init.cmd";
+
+/// The command that LXC runs under its own init. It takes precedence over [`INIT_COMMAND`], unless it is empty.
+pub(crate) const EXECUTE_COMMAND: &str = "lxc.execute.cmd";
+
+/// Returns the value of the last line that sets `key`.
+pub(crate) fn get<'a>(text: &'a str, key: &str) -> Option<&'a str> {
+    let mut lines = text.lines().filter_map(|line| line.split_once('='));
+    let (_, value) = lines.rfind(|(name, _)| name.trim() == key)?;
+    Some(value.trim())
+}
+
+/// Writes a command line as a value. Returns `None` if LXC's syntax can't express an argument.
+pub(crate) fn command(arguments: &[String]) -> Option<String> {
+    let quote = |argument: &String| {
+        let quote = ["'", "\""].into_iter().find(|one| !argument.contains(one));
+        let quote = quote.unwrap_or_default();
+        argument_error(argument)
+            .is_none()
+            .then(|| format!("{quote}{argument}{quote}"))
+    };
+    let words: Option<Vec<String>> = arguments.iter().map(quote).collect();
+    // LXC removes one pair of quotes around a whole value.
+    Some(format!("\"{}\"", words?.join(" ")))
+}

@@ -1,0 +1,64 @@
+//! Tests what follows when the program of an OCI container exits.
+
+use super::*;
+use crate::app::oci::Container;
+use crate::app::oci::exit::ExitCode;
+use crate::app::rollout::step::StepOutput;
+use crate::store::history::Author;
+
+/// Returns the state after the rollout has read the exit code 78 of `web-0-g1`.
+fn exited(state: &str) -> Fixture {
+    let (mut there, name) = (fixture(state), "web-0-g1".to_owned());
+    let keys = [
+        ("oci.entrypoint", "app"),
+        ("raw.lxc", "lxc.log.level = info"),
+    ];
+    let keys = keys.map(|(key, value)| (key.to_owned(), value.to_owned()));
+    let container = Container::of(&keys.into(), "").expect("a container");
+    there.observation.containers.insert(name.clone(), container);
+    let read = Step::ReadExitCode { name };
+    assert!(decide_on("v2 x1", &there).steps.contains(&read), "{state}");
+    there
+        .memory
+        .steps
+        .record_success(&read, StepOutput::Exited(ExitCode(78)));
+    there
+}
+
+#[test]
+fn a_first_generation_starts_again_with_growing_pauses_and_keeps_its_deadline() {
+    let mut there = exited("0 g1 v2 stopped, trial 0 g1 5s");
+    let began = |work: &RolloutRecord| work.trial_since(&Place::FIRST, 1);
+    let mut decision = decide_on("v2 x1", &there);
+    assert!(matches!(decision.steps[..], [Step::Start { .. }]));
+    assert_eq!(began(&decision.work), began(&there.work));
+    let author = Author {
+        name: "me".to_owned(),
+        at: NOW,
+    };
+    decision
+        .work
+        .record_decision(&there.inputs(&spec("v2 x1")), &decision.steps, &author);
+    assert_eq!(
+        decision.work.events[0].reason.as_deref(),
+        Some("it had ended during its trial with exit code 78")
+    );
+
+    there.memory.steps.restarts.insert("web-0-g1".to_owned(), 2);
+    let decision = decide_on("v2 x1", &there);
+    assert!(decision.steps.is_empty() && matches!(decision.next, Next::Wait(_)));
+}
+
+#[test]
+fn an_exit_fails_with_its_code_in_an_upgrade_and_after_the_last_restart() {
+    for state in [
+        "0 g0 v1 running healthy, 0 g1 v2 stopped kept, trial 0 g1 5s",
+        "0 g1 v2 stopped kept, trial 0 g1 2m",
+    ] {
+        let failure = decide_on("v2 x1", &exited(state)).work.failure;
+        assert_eq!(
+            failure.expect(state).error,
+            "it ended by itself with exit code 78; its last output:\nkept"
+        );
+    }
+}

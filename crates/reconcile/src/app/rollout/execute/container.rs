@@ -1,0 +1,66 @@
+//! Gives a stopped OCI container what depends on its instance: the hosts file, and the ids of a named user.
+
+use domain::app::oci::{UserName, hosts};
+use domain::app::render::Files;
+use incus::file::{self, Content};
+use incus::instance;
+
+use super::{Template, files};
+use crate::cluster::Cluster;
+use crate::error::{Error, RolloutError};
+
+/// The number of bytes that are read of `/etc/passwd` and of `/etc/group`.
+const MAX_SIZE: usize = 1 << 20;
+
+pub(super) fn needs_preparation(template: &Template<'_>) -> bool {
+    hosts::is_managed(template.spec, &template.render.target)
+        || template.spec.workload.process.user_name().is_some()
+}
+
+pub(super) async fn prepare(template: &Template<'_>, name: &str) -> Result<(), Error> {
+    if !needs_preparation(template) {
+        return Ok(());
+    }
+    let (fence, spec, target) = (&template.fence, template.spec, &template.render.target);
+    let cluster = fence.cluster();
+    let instance = cluster
+        .client
+        .send(instance::get(&cluster.project, name))
+        .await?;
+    // Another process has started the workload. A new file would not be the mounted one.
+    if instance.status != "Stopped" {
+        return Ok(());
+    }
+    if let Some(user) = spec.workload.process.user_name() {
+        let passwd = read(cluster, name, UserName::PASSWD).await?;
+        let groups = read(cluster, name, UserName::GROUP).await?;
+        let keys = user
+            .resolve(spec, &passwd, &groups)
+            .map_err(RolloutError::UnknownUser)?;
+        fence
+            .send(instance::patch_config(
+                &cluster.project,
+                name,
+                &keys,
+                &instance.description,
+            ))
+            .await?;
+    }
+    if hosts::is_managed(spec, target) {
+        let config = instance.expanded_config.unwrap_or_default();
+        let devices = instance.expanded_devices.unwrap_or_default();
+        let file = hosts::file(spec, target, name, &config, &devices);
+        files::write(fence, name, &Files(vec![file])).await?;
+    }
+    Ok(())
+}
+
+/// Reads a file of the image. Treats anything but a regular file as empty.
+async fn read(cluster: &Cluster, name: &str, path: &str) -> Result<String, Error> {
+    let request = file::get(&cluster.project, name, path).with_size_limit(MAX_SIZE);
+    match cluster.client.send(request).await.map(|file| file.content) {
+        Ok(Content::Regular(bytes)) => Ok(String::from_utf8_lossy(&bytes).into_owned()),
+        Err(error) if !error.is_not_found() => Err(error.into()),
+        _ => Ok(String::new()),
+    }
+}

@@ -7,6 +7,7 @@ mod endpoints;
 mod handover;
 mod host;
 mod marks;
+pub mod netfilter;
 mod observe;
 mod tracker;
 mod write;
@@ -50,6 +51,13 @@ pub(crate) struct Shared {
     hosts: tokio::sync::Mutex<BTreeMap<Option<String>, (Ipv4Addr, Instant)>>,
     /// One lock per member. A task holds the lock while it reads, changes and writes a network forward of that member.
     writing: tokio::sync::Mutex<BTreeMap<Option<String>, Arc<tokio::sync::Mutex<()>>>>,
+}
+
+impl Shared {
+    async fn lock_forwards(&self, member: &Option<String>) -> tokio::sync::OwnedMutexGuard<()> {
+        let lock = Arc::clone(self.writing.lock().await.entry(member.clone()).or_default());
+        lock.lock_owned().await
+    }
 }
 
 /// Whether network forwards may exist for an app: it declares a `service`, or its rollout record has `has_forwards`.

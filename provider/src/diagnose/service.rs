@@ -6,7 +6,7 @@ use domain::service::bridge::FIREWALL_ADVICE;
 use domain::service::check::Outage;
 use domain::value::duration;
 use reconcile::service::SilentEndpoint;
-use reconcile::service::bridge::NoNetfilter;
+use reconcile::service::netfilter::NoNetfilter;
 use tfplugin::Diagnostic;
 
 /// Warns about the downtime while a service replaces a `proxy` device.

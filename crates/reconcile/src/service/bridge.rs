@@ -8,9 +8,8 @@ use domain::app::spec::AppSpec;
 use domain::service::bridge;
 use domain::service::check_proxy::{self, CheckProxy};
 use incus::network::{self, Network};
-use incus::os;
 
-use super::owner;
+use super::{netfilter, owner};
 use crate::cluster::Cluster;
 use crate::context::fence::Fence;
 use crate::devices;
@@ -19,28 +18,6 @@ use crate::observe::Listing;
 
 /// Only this project can have bridges.
 const PROJECT: &str = "default";
-
-/// The reason why workloads can't reach services on their own bridge and member.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum NoNetfilter {
-    /// IncusOS never loads `br_netfilter`, and Incus doesn't warn there.
-    IncusOs,
-    /// Incus warns that these members lack `br_netfilter`. It warns only on a member that has a network forward.
-    Members(Vec<String>),
-}
-
-/// Returns `None` if the members have `br_netfilter`, or if Incus doesn't say.
-pub async fn without_netfilter(cluster: &Cluster) -> Option<NoNetfilter> {
-    let client = &cluster.client;
-    match tokio::join!(
-        client.send(os::environment()),
-        client.send(network::without_netfilter())
-    ) {
-        (Ok(Some(_)), _) => Some(NoNetfilter::IncusOs),
-        (_, Ok(members)) if !members.is_empty() => Some(NoNetfilter::Members(members)),
-        _ => None,
-    }
-}
 
 /// Returns the config of a bridge for an app that gets an address. `None` if the app needs no bridge, or can't get one.
 pub(crate) async fn own_config(
@@ -53,21 +30,22 @@ pub(crate) async fn own_config(
         .members
         .iter()
         .any(|member| member.status == MemberStatus::Offline)
-        || without_netfilter(cluster).await.is_none()
     {
         return Ok(None);
     }
-    let Some(nic) = super::network(cluster, listing)
-        .await?
-        .declared_nic(spec, &facts.profiles)
-    else {
+    let seen = super::network(cluster, listing).await?;
+    let Some(nic) = seen.declared_nic(spec, &facts.profiles) else {
         return Ok(None);
     };
     let shared = cluster
         .client
         .send(network::get(&cluster.project, &nic.network))
         .await?;
-    Ok(bridge::own_config(&nic, &shared.config, facts))
+    let Some(config) = bridge::own_config(&nic, &shared.config, facts) else {
+        return Ok(None);
+    };
+    let is_needed = Box::pin(netfilter::is_missing(cluster, &seen, &nic.network)).await?;
+    Ok(is_needed.then_some(config))
 }
 
 /// Adds or removes the proxy device through which a rollout checks a workload on its app's own bridge.

@@ -8,7 +8,6 @@
 use core::time::Duration;
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
-use std::sync::Arc;
 
 use domain::service::routes::Route;
 use domain::service::{ForwardKey, Port, Rule, Share, check, stable_hash};
@@ -175,17 +174,7 @@ impl<'a> Writer<'a> {
             address,
         } = self.listen;
         let (project, address) = (&cluster.project, &address.to_string());
-        let lock = Arc::clone(
-            cluster
-                .reads
-                .services
-                .writing
-                .lock()
-                .await
-                .entry(member.clone())
-                .or_default(),
-        );
-        let guard = lock.lock().await;
+        let guard = cluster.reads.services.lock_forwards(member).await;
         let build = || async {
             let before = self.read().await?;
             self.admit(before.as_ref(), &share.rules)?;
@@ -208,7 +197,7 @@ impl<'a> Writer<'a> {
                 // during the handover, so that other apps don't wait.
                 drop(guard);
                 self.hand_over().await;
-                let _guard = lock.lock().await;
+                let _guard = cluster.reads.services.lock_forwards(member).await;
                 self.recreate(share).await
             }
             // Another process has created or deleted the forward since the read.

@@ -8,7 +8,7 @@ use domain::app::spec::AppType;
 use domain::service::bridge::Neighbour;
 use reconcile::cluster::Cluster;
 use reconcile::observe::snapshot::{Snapshot, read_basic};
-use reconcile::service::bridge::{NoNetfilter, without_netfilter};
+use reconcile::service::netfilter::{NoNetfilter, without_netfilter};
 use reconcile::service::silent_endpoints;
 use reconcile::store::AppRecord;
 use tfplugin::{Applied, Call, Diagnostic, Diagnostics, Value};

@@ -1,0 +1,90 @@
+//! Finds out whether the members have the kernel module `br_netfilter`.
+
+use std::net::Ipv4Addr;
+
+use domain::service::Network;
+use incus::network::forward::{self, ForwardPut};
+use incus::{network, os};
+
+use super::on;
+use crate::cluster::Cluster;
+use crate::error::Error;
+
+/// The dummy address of RFC 7600, to which nobody sends.
+const PROBE_ADDRESS: Ipv4Addr = Ipv4Addr::new(192, 0, 0, 8);
+
+/// The reason why workloads can't reach services on their own bridge and member.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum NoNetfilter {
+    /// IncusOS never loads `br_netfilter`, and Incus doesn't warn there.
+    IncusOs,
+    /// Incus warns that these members lack `br_netfilter`. It warns only on a member that has a network forward.
+    Members(Vec<String>),
+}
+
+/// Returns `None` if the members have `br_netfilter`, or if Incus doesn't say.
+pub async fn without_netfilter(cluster: &Cluster) -> Option<NoNetfilter> {
+    let client = &cluster.client;
+    match tokio::join!(
+        client.send(os::environment()),
+        client.send(network::without_netfilter())
+    ) {
+        (Ok(Some(_)), _) => Some(NoNetfilter::IncusOs),
+        (_, Ok(members)) if !members.is_empty() => Some(NoNetfilter::Members(members)),
+        _ => None,
+    }
+}
+
+/// Whether a member lacks `br_netfilter`. Unlike [`without_netfilter`], this also knows about members without a forward.
+/// It writes to Incus for that, so a plan must not call it.
+pub(super) async fn is_missing(
+    cluster: &Cluster,
+    seen: &Network,
+    bridge: &str,
+) -> Result<bool, Error> {
+    let client = &cluster.client;
+    if matches!(client.send(os::environment()).await, Ok(Some(_))) {
+        return Ok(true);
+    }
+    match client
+        .send(network::without_netfilter())
+        .await
+        .map_err(Error::from)
+    {
+        Ok(_) => {}
+        Err(error) if error.is_unanswered() => return Err(error),
+        // This client may not read warnings.
+        Err(_) => return Ok(false),
+    }
+    for member in seen.hosts.keys() {
+        probe(cluster, bridge, member).await?;
+    }
+    Ok(!client.send(network::without_netfilter()).await?.is_empty())
+}
+
+/// Creates and deletes a forward without ports. Incus then checks the module, and its warning stays.
+async fn probe(cluster: &Cluster, bridge: &str, member: &Option<String>) -> Result<(), Error> {
+    let (project, address) = (&cluster.project, &PROBE_ADDRESS.to_string());
+    let empty = ForwardPut {
+        description: "homelab checks for br_netfilter with this forward, and deletes it."
+            .to_owned(),
+        ..ForwardPut::default()
+    };
+    let _writing = cluster.reads.services.lock_forwards(member).await;
+    for request in [
+        forward::create(project, bridge, address, &empty),
+        forward::delete(project, bridge, address),
+    ] {
+        // Incus refuses if another apply uses the forward, or has left it behind. It has then checked already.
+        if let Err(error) = cluster
+            .client
+            .send(on(request, member))
+            .await
+            .map_err(Error::from)
+            && error.is_unanswered()
+        {
+            return Err(error);
+        }
+    }
+    Ok(())
+}

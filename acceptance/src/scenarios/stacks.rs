@@ -1,5 +1,6 @@
 //! Tests stacks: their placement on one member, their private names, and their shared volumes.
 
+mod first_content;
 mod names;
 mod resource;
 mod shared;
@@ -47,6 +48,15 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         needs: &[Need::Incus7, Need::Registry],
         seconds: 25,
         run: shared::writers,
+    },
+    Scenario {
+        name: "a_new_shared_volume_gets_the_files_and_the_owner_of_an_image",
+        proves: "Through another member, the first image with files fills a volume once, also if two apps start at once. A declared \
+             owner and mode stay. An owner changes although the endpoint has a volume of the same name.",
+        group: "stacks",
+        needs: &[Need::Images],
+        seconds: 40,
+        run: first_content::run,
     },
 ];
 

@@ -5,6 +5,7 @@
 pub mod admit;
 pub mod apps;
 pub mod declared;
+pub mod first_content;
 pub mod hosts;
 pub mod observed;
 pub mod step;

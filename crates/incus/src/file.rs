@@ -92,9 +92,20 @@ pub fn append(project: &str, instance: &str, file: &str, bytes: Bytes) -> Reques
 
 /// Sets the user and the group of an existing file or folder.
 pub fn chown(project: &str, instance: &str, file: &str, owner: (u32, u32)) -> Request<()> {
+    set_owner_and_mode(project, instance, file, Some(owner), None)
+}
+
+/// Sets the owner (user and group) and the mode of an existing file or folder. `None` keeps the current value.
+pub fn set_owner_and_mode(
+    project: &str,
+    instance: &str,
+    file: &str,
+    owner: Option<(u32, u32)>,
+    mode: Option<u32>,
+) -> Request<()> {
     let doing = format!("setting the owner of {file} in instance {instance}");
     let url = path(&["instances", instance, "sftp"]);
-    crate::sftp::setstat(url, doing, file, Some(owner), None).project(project)
+    crate::sftp::setstat(url, doing, file, owner, mode).project(project)
 }
 
 /// Reads a text file whose size is unknown in advance, such as one in `/proc`. [`get`] returns such a file empty.
@@ -120,7 +131,7 @@ fn at<T>(request: Request<T>, project: &str, file: &str) -> Request<T> {
 }
 
 /// Parses a file response. The `x-incus-type` header determines how the body is interpreted.
-fn read(reply: &Reply) -> Result<File, ResponseError> {
+pub(crate) fn read(reply: &Reply) -> Result<File, ResponseError> {
     let body = envelope::raw(reply)?;
     let content = match header(&reply.headers, "x-incus-type") {
         "directory" => Content::Folder(envelope::list(reply)?),

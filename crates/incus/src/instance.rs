@@ -17,7 +17,7 @@ mod etag;
 mod state;
 
 pub use etag::{InstanceWithEtag, get_with_etag, remove_devices};
-pub use state::{Address, Counters, InstanceState, InterfaceState};
+pub use state::{Address, Counters, DiskState, InstanceState, InterfaceState};
 
 /// A container or virtual machine.
 ///

@@ -92,6 +92,7 @@ pub fn list(project: &str) -> Request<Vec<Network>> {
 }
 
 /// Lists the names of all networks and host interfaces. [`list`] omits some interfaces if Open vSwitch is missing.
+/// Incus 6.0.4 ignores `Request::target` here, and lists the interfaces of the member that answers.
 pub fn names(project: &str) -> Request<Vec<String>> {
     let read = |reply: &envelope::Reply| {
         let urls: Vec<String> = envelope::list(reply)?;
@@ -99,6 +100,22 @@ pub fn names(project: &str) -> Request<Vec<String>> {
         Ok(urls.iter().filter_map(name).collect())
     };
     Request::get(path(&["networks"]), "listing the network interfaces", read).project(project)
+}
+
+/// Lists the interface names of a machine's network cards. Add `Request::target` to choose the member.
+pub fn card_names() -> Request<Vec<String>> {
+    let read = |reply: &envelope::Reply| {
+        let resources: serde_json::Value = envelope::metadata(reply)?;
+        let cards = resources["network"]["cards"]
+            .as_array()
+            .into_iter()
+            .flatten();
+        let ports = cards.filter_map(|card| card["ports"].as_array()).flatten();
+        Ok(ports
+            .filter_map(|port| Some(port["id"].as_str()?.to_owned()))
+            .collect())
+    };
+    Request::get(path(&["resources"]), "listing the network cards", read)
 }
 
 /// Lists the members that have an unacknowledged warning about the missing kernel module `br_netfilter`.
@@ -164,6 +181,15 @@ pub fn delete(project: &str, name: &str) -> Request<()> {
 mod tests {
     use super::*;
     use crate::envelope::tests::reply;
+
+    #[test]
+    fn each_port_of_a_network_card_is_an_interface() {
+        let body = r#"{"type":"sync","metadata":{"network":{"cards":[{},{"ports":[{"id":"eno1"},{"id":"eno2"}]}]}}}"#;
+        assert_eq!(
+            (card_names().read)(&reply(200, body)).expect("names"),
+            ["eno1", "eno2"]
+        );
+    }
 
     #[test]
     fn only_open_warnings_about_netfilter_name_a_member() {

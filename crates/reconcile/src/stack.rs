@@ -10,6 +10,7 @@
 
 pub(crate) mod app;
 mod destroy;
+mod first_content;
 pub(crate) mod hosts;
 mod moves;
 pub(crate) mod observe;
@@ -245,6 +246,7 @@ async fn execute(context: &Context, spec: &StackSpec, step: &Step) -> Result<(),
             let keys = [
                 (stack::KEY, spec.name.as_str()),
                 (key::VOLUME, volume),
+                (key::NEW, "true"),
                 (key::PROJECT, &cluster.project),
                 // Map file owners at mount time. Otherwise two containers that start at once may both chown the files.
                 ("security.shifted", "true"),

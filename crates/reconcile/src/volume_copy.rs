@@ -10,7 +10,7 @@ use incus::storage::copy::{self, CopySource};
 use incus::storage::volume;
 
 use crate::app::rollout::execute;
-use crate::app::volume::{Location, configure};
+use crate::app::volume::{Location, configure, used_bytes};
 use crate::cluster::Cluster;
 use crate::context::fence::Fence;
 use crate::error::Error;
@@ -242,14 +242,9 @@ pub(crate) async fn spaces(
                 .iter()
                 .filter(|_| is_full_copy || !is_copy_on_write(&driver))
             {
-                let used = cluster
-                    .client
-                    .send(on(
-                        copy::volume_space(&cluster.project, &pool, &volume.name),
-                        &volume.member,
-                    ))
-                    .await;
-                data += used.map_or(0, |space| space.used.max(0).unsigned_abs());
+                data += Box::pin(used_bytes(cluster, location(volume)))
+                    .await
+                    .unwrap_or(0);
             }
             Some(PoolSpace {
                 pool,

@@ -229,7 +229,7 @@ impl Facts {
 }
 
 /// Whether Incus treats this config value as true.
-pub(crate) fn is_true(text: &str) -> bool {
+pub fn is_true(text: &str) -> bool {
     matches!(text.to_lowercase().as_str(), "true" | "1" | "yes" | "on")
 }
 

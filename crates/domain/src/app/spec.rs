@@ -72,7 +72,7 @@ pub mod key {
     pub const READY: &str = "user.homelab-ops.ready";
     /// On a storage volume: the name under which the app declares it in `volumes`, such as `data`.
     pub const VOLUME: &str = "user.homelab-ops.volume";
-    /// Marks a storage volume with which no workload has started yet. Set only for apps with an OCI image.
+    /// Marks a storage volume that may still get its first content from an OCI image.
     pub const NEW: &str = "user.homelab-ops.new";
     /// The Incus project whose workloads use a storage volume. Needed because projects can share one set of volumes.
     pub const PROJECT: &str = "user.homelab-ops.project";

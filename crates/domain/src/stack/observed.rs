@@ -39,6 +39,9 @@ pub struct ObservedVolume {
     pub owner: Option<Owner>,
     /// The mode that the provider set last.
     pub mode: Option<Mode>,
+    /// Whether the volume may still get its [first content](super::first_content). No plan needs this.
+    #[serde(skip)]
+    pub is_new: bool,
 }
 
 /// A volume or a workload, and its member.

@@ -19,6 +19,16 @@ pub struct InstanceState {
     /// The network interfaces by name; none when stopped.
     #[serde(deserialize_with = "null_as_empty")]
     pub network: BTreeMap<String, InterfaceState>,
+    /// The disks whose usage the storage driver knows, by device name.
+    #[serde(deserialize_with = "null_as_empty")]
+    pub disk: BTreeMap<String, DiskState>,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
+#[serde(default)]
+pub struct DiskState {
+    /// In bytes; 0 or negative if the storage driver doesn't know.
+    pub usage: i64,
 }
 
 /// One network interface of an instance.

@@ -28,11 +28,18 @@ pub struct Space {
     pub total: i64,
 }
 
-#[derive(Default, Deserialize)]
+/// The state of a volume, or the resources of a pool.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
-struct Usage {
+pub struct Usage {
     #[serde(alias = "space")]
     usage: Option<Space>,
+}
+
+impl Usage {
+    pub fn space(self) -> Space {
+        self.usage.unwrap_or_default()
+    }
 }
 
 fn volume(pool: &str, name: &str, below: &[&str]) -> String {
@@ -118,7 +125,7 @@ pub fn rename(project: &str, pool: &str, name: &str, new_name: &str) -> Request<
         .json(json!({ "name": new_name }))
 }
 
-/// Reads how much space a volume uses.
+/// Reads how much space a volume uses on the member that answers. Incus ignores `Request::target` here.
 pub fn volume_space(project: &str, pool: &str, name: &str) -> Request<Space> {
     let doing = format!("reading the usage of the custom volume {name} of pool {pool}");
     Request::get(volume(pool, name, &["state"]), doing, space).project(project)
@@ -134,7 +141,5 @@ pub fn pool_space(pool: &str) -> Request<Space> {
 }
 
 fn space(reply: &envelope::Reply) -> Result<Space, envelope::ResponseError> {
-    Ok(envelope::metadata::<Usage>(reply)?
-        .usage
-        .unwrap_or_default())
+    Ok(envelope::metadata::<Usage>(reply)?.space())
 }

@@ -1,12 +1,15 @@
 //! Custom storage volumes: `/1.0/storage-pools/POOL/volumes/custom`.
 //! Two members may have volumes of the same name. `Request::target` selects one of them.
+//! The two SFTP requests are an exception: Incus relays them only without a target, and so only for a unique name.
 
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
 use serde_json::json;
 
+use super::copy::Usage;
 use crate::envelope;
+use crate::file::{self, File};
 use crate::lenient::{null_as_empty, texts};
 use crate::request::{Request, path};
 
@@ -28,6 +31,19 @@ pub struct Volume {
     /// The URLs of the objects that use the volume.
     #[serde(deserialize_with = "null_as_empty")]
     pub used_by: Vec<String>,
+    /// Only [`get_with_state`] reads this.
+    pub state: Option<Usage>,
+}
+
+impl Volume {
+    /// Returns the names of the instances of `project` that have this volume as a disk.
+    pub fn instances<'a>(&'a self, project: &'a str) -> impl Iterator<Item = &'a str> {
+        self.used_by.iter().filter_map(move |url| {
+            let rest = url.strip_prefix("/1.0/instances/")?;
+            let (name, of) = rest.split_once("?project=").unwrap_or((rest, "default"));
+            (of == project).then_some(name)
+        })
+    }
 }
 
 /// Lists the custom volumes of a pool on all members and in all projects.
@@ -51,6 +67,20 @@ pub fn get(project: &str, pool: &str, name: &str) -> Request<Volume> {
     let doing = format!("reading the custom volume {name} of pool {pool}");
     let path = path(&["storage-pools", pool, "volumes", "custom", name]);
     Request::get(path, doing, envelope::metadata).project(project)
+}
+
+/// Reads a custom volume with the space that it uses. Incus 6.0.4 leaves [`Volume::state`] out.
+pub fn get_with_state(project: &str, pool: &str, name: &str) -> Request<Volume> {
+    get(project, pool, name).recursive()
+}
+
+/// Reads the entries and the owner of a custom volume's root folder. Incus 6.0.4 lacks this request.
+pub fn top_folder(project: &str, pool: &str, name: &str) -> Request<File> {
+    let doing = format!("listing the files of the custom volume {name} of pool {pool}");
+    let path = path(&["storage-pools", pool, "volumes", "custom", name, "files"]);
+    Request::get(path, doing, file::read)
+        .project(project)
+        .query("path", "/")
 }
 
 /// Sets the given config keys of a custom volume and keeps the others. Pass the current `description`, because Incus
@@ -142,6 +172,17 @@ mod tests {
             .map(|volume| volume.location.as_str())
             .collect();
         assert_eq!(places, ["m1", "m2"]);
+    }
+
+    #[test]
+    fn a_volume_names_its_usage_and_the_instances_of_a_project() {
+        let body = r#"{"type":"sync","metadata":{"state":{"usage":{"used":4096,"total":0}},
+            "used_by":["/1.0/profiles/p","/1.0/instances/a","/1.0/instances/b?project=home"]}}"#;
+        let volume =
+            (get_with_state("home", "local", "data").read)(&reply(200, body)).expect("a volume");
+        assert_eq!(volume.state.map(|state| state.space().used), Some(4096));
+        assert!(volume.instances("default").eq(["a"]));
+        assert!(volume.instances("home").eq(["b"]));
     }
 
     #[test]

@@ -3,16 +3,20 @@
 //! Incus applies the keys `initial.uid`, `initial.gid` and `initial.mode` only when it creates a volume. We still
 //! update these keys on each change, so that listing the volumes shows the owner and mode that we last set.
 
+mod relay;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use domain::app::spec::{Mode, Owner};
+use domain::app::spec::{Mode, Owner, key};
 use incus::Request;
 use incus::instance::Instance;
 use incus::storage::volume;
 
 use crate::context::fence::Fence;
 use crate::error::Error;
+
+pub(crate) use relay::{sftp_location, used_bytes};
 
 const UID: &str = "initial.uid";
 const GID: &str = "initial.gid";
@@ -70,13 +74,36 @@ pub(crate) async fn set_owner(
     owner: Option<Owner>,
     mode: Option<Mode>,
 ) -> Result<(), Error> {
+    set_top_folder(fence, at, owner, mode).await?;
+    configure(fence, at, &initial_keys(owner, mode)).await
+}
+
+/// Like [`set_owner`], but leaves the volume's keys unchanged.
+pub(crate) async fn set_top_folder(
+    fence: &Fence<'_>,
+    at: Location<'_>,
+    owner: Option<Owner>,
+    mode: Option<Mode>,
+) -> Result<(), Error> {
+    let cluster = fence.cluster();
+    let (ids, bits) = (owner.map(Owner::ids), mode.map(|mode| mode.0));
+    let Some(at) = sftp_location(cluster, at).await? else {
+        let (workload, path) = relay::running_writer(cluster, at).await?;
+        return fence
+            .send(incus::file::set_owner_and_mode(
+                &cluster.project,
+                &workload,
+                &path,
+                ids,
+                bits,
+            ))
+            .await;
+    };
     if owner.is_some() {
         wait_for_id_map(fence, at).await?;
     }
-    let (ids, bits) = (owner.map(Owner::ids), mode.map(|mode| mode.0));
-    let request = volume::set_top_folder(&fence.cluster().project, at.pool, at.name, ids, bits);
-    fence.send(at.aim(request)).await?;
-    configure(fence, at, &initial_keys(owner, mode)).await
+    let request = volume::set_top_folder(&cluster.project, at.pool, at.name, ids, bits);
+    fence.send(at.aim(request)).await
 }
 
 /// Waits for Incus to end a volume's SFTP server, if that server shows host ids instead of container ids.
@@ -101,6 +128,16 @@ pub(crate) fn process_user(instance: &Instance) -> Option<Owner> {
         uid,
         gid: id("oci.gid"),
     })
+}
+
+/// Removes the key [`key::NEW`] from a volume.
+pub(crate) async fn unmark_new(fence: &Fence<'_>, at: Location<'_>) -> Result<(), Error> {
+    configure(
+        fence,
+        at,
+        &Keys::from([(key::NEW.to_owned(), String::new())]),
+    )
+    .await
 }
 
 /// Sets keys of a volume. Its other keys and its description stay.

@@ -140,11 +140,22 @@ async fn address_on_linux(
 ) -> Result<Option<Ipv4Addr>, Error> {
     let listed = |name: &String| networks.iter().find(|one| one.name == *name);
     let type_of = |name: &String| listed(name).map_or("", |one| one.r#type.as_str());
-    let is_nic = |name: &String| matches!(type_of(name), "physical" | "bond" | "vlan");
-    let mut names = cluster
-        .client
-        .send(network::names(&cluster.project))
-        .await?;
+    let (client, project) = (&cluster.client, &cluster.project);
+    let mut names = client.send(on(network::names(project), member)).await?;
+    // Incus 6.0.4 lists the interfaces of the endpoint, whose cards may have other names than those of `member`.
+    let mut cards = Vec::new();
+    if member.is_some() {
+        // A restricted client may not ask.
+        cards = client
+            .send(on(network::card_names(), member))
+            .await
+            .unwrap_or_default();
+        names.retain(|name| !cards.contains(name));
+        names.extend_from_slice(&cards);
+    }
+    let is_nic = |name: &String| {
+        cards.contains(name) || matches!(type_of(name), "physical" | "bond" | "vlan")
+    };
     names.retain(|name| listed(name).is_none_or(|one| !one.managed && one.r#type != "loopback"));
     let mut found = Vec::new();
     for name in &names {

@@ -2,6 +2,7 @@
 
 use domain::app::observation::Observation;
 use domain::app::preflight::Facts;
+use domain::app::render::RenderContext;
 use domain::app::rollout::has_every_workload;
 use domain::app::spec::{AppSpec, Extension};
 use domain::stack::apps::{self, StackApp};
@@ -10,8 +11,9 @@ use domain::stack::{StackSpec, step};
 use domain::store::rollout_record::RolloutRecord;
 use domain::value::issue::{Issue, Step};
 use incus::instance;
+use tokio::sync::OwnedMutexGuard;
 
-use super::{hosts, location, observe};
+use super::{first_content, hosts, location, observe};
 use crate::app::volume;
 use crate::cluster::Cluster;
 use crate::context::fence::Fence;
@@ -74,37 +76,49 @@ pub(crate) async fn of_rollout(
     Ok(found.ok().cloned())
 }
 
-/// Prepares a stopped workload for its start: writes the stack's host names into its hosts file. If the workload writes
-/// to a shared volume without an owner, makes the workload's user the owner of that volume.
+/// Prepares a stopped workload for its start: writes the stack's host names into its hosts file, and gives its shared
+/// volumes their first owner and content.
+///
+/// If the start will fill a volume, returns the stack's lock. Hold it until the workload runs, so that no other app
+/// starts with a part of the files, or sets an owner that the copy then replaces.
 pub(crate) async fn before_start(
     fence: &Fence<'_>,
     spec: &AppSpec,
-    stack: &StackSpec,
+    render: &RenderContext,
     name: &str,
-) -> Result<(), Error> {
+) -> Result<Option<OwnedMutexGuard<()>>, Error> {
+    let Some(stack) = &render.stack else {
+        return Ok(None);
+    };
     let cluster = fence.cluster();
     let instance = cluster
         .client
         .send(instance::get(&cluster.project, name))
         .await?;
-    let user = volume::process_user(&instance);
-    hosts::write(fence, name, &instance.config.unwrap_or_default()).await?;
-    let Some(user) = user.filter(|_| !spec.stack_volumes.is_empty()) else {
-        return Ok(());
-    };
-    if cluster
-        .server()
-        .await?
-        .api_extensions
-        .iter()
-        .any(|one| one == Extension::VOLUME_SFTP.name)
-    {
-        let lock = cluster.reads.stacks.of(&stack.name);
-        let _guard = lock.lock().await;
-        let observed = observe::volumes(cluster, &stack.name).await?;
-        for unowned in step::unowned(spec, stack, &observed) {
-            volume::set_owner(fence, location(unowned), Some(user), None).await?;
+    hosts::write(fence, name, &instance.config.clone().unwrap_or_default()).await?;
+    let user =
+        volume::process_user(&instance).filter(|_| render.target.has(Extension::VOLUME_SFTP));
+    let can_fill = spec.image.is_oci() && render.target.has(Extension::INITIAL_COPY);
+    if spec.stack_volumes.is_empty() || (user.is_none() && !can_fill) {
+        return Ok(None);
+    }
+    let guard = cluster.reads.stacks.of(&stack.name).lock_owned().await;
+    let mut observed = observe::volumes(cluster, &stack.name).await?;
+    let unowned = step::unowned(spec, stack, &observed);
+    if user.is_some() && !unowned.is_empty() {
+        for shared in unowned {
+            volume::set_owner(fence, location(shared), user, None).await?;
+        }
+        observed = observe::volumes(cluster, &stack.name).await?;
+    }
+    let mut fills = false;
+    for (device, mount) in &spec.stack_volumes {
+        if let Some(shared) = observed.volume(stack, &mount.volume)
+            && shared.is_new
+            && can_fill
+        {
+            fills |= first_content::prepare(fence, &instance, device, shared).await?;
         }
     }
-    Ok(())
+    Ok(fills.then_some(guard))
 }

@@ -57,6 +57,10 @@ impl SharedVolumes {
                     .and_then(|size| disk::parse_size(size)),
                 owner,
                 mode,
+                is_new: one
+                    .config
+                    .get(key::NEW)
+                    .is_some_and(|text| !text.is_empty()),
             });
         }
         for (pool, one) in volumes

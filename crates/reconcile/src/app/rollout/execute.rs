@@ -16,7 +16,7 @@ use domain::app::render::{Files, RenderContext, render};
 use domain::app::rollout::step::{AttachedVolume, Step, StepOutput, without_volume};
 use domain::app::spec::place::Place;
 use domain::app::spec::secret::redact;
-use domain::app::spec::{AppSpec, AppType, Strategy, Volume, VolumeClass, key};
+use domain::app::spec::{AppSpec, AppType, Mode, Strategy, Volume, VolumeClass, key};
 use domain::service::Nic;
 use incus::Request;
 use incus::instance::{self, InstancePost, Source};
@@ -247,15 +247,8 @@ fn on<T>(request: Request<T>, member: Option<&str>) -> Request<T> {
 impl Template<'_> {
     /// Starts a workload. Before that, sets the owners of its volumes and, for an app in a stack, calls `before_start`.
     async fn start(&self, name: &str, volumes: &[AttachedVolume]) -> Result<(), Error> {
-        if let Some(stack) = &self.render.stack {
-            Box::pin(stack::app::before_start(
-                &self.fence,
-                self.spec,
-                stack,
-                name,
-            ))
-            .await?;
-        }
+        let in_stack = stack::app::before_start(&self.fence, self.spec, self.render, name);
+        let _stack_lock = Box::pin(in_stack).await?;
         let owners = Owners {
             fence: &self.fence,
             target: &self.render.target,
@@ -292,7 +285,9 @@ impl Template<'_> {
                 .size
                 .map(|size| ("size".to_owned(), size.to_string())),
         );
-        config.extend(crate::app::volume::initial_keys(declared.owner, None));
+        // As under Docker, if the image lacks the folder. With the default of Incus, only the owner could list it.
+        let mode = self.spec.image.is_oci().then_some(Mode(0o755));
+        config.extend(crate::app::volume::initial_keys(declared.owner, mode));
         let request = volume::create(pool, name, &config).project(&self.fence.cluster().project);
         // Volumes in a shared pool belong to no member, so the request takes no target.
         let member = member.filter(|_| declared.class == VolumeClass::Local);

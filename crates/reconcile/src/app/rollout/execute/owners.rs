@@ -2,11 +2,9 @@
 //!
 //! An OCI image may give its user as a name, such as `postgres`. The uid is then known only once the instance exists.
 
-use std::collections::BTreeMap;
-
 use domain::app::render::{Target, parents};
 use domain::app::rollout::step::{AttachedVolume, OwnerChange};
-use domain::app::spec::{Extension, Owner, key};
+use domain::app::spec::{Extension, Owner};
 use incus::{file, instance};
 
 use super::files::create_folder;
@@ -37,28 +35,34 @@ impl Owners<'_> {
                 }
                 self.chown(&change.path, owner).await?;
             }
-            if self.target.has(Extension::VOLUME_SFTP) {
+            if self.has_sftp(at).await? {
                 volume::set_owner(self.fence, at, Some(owner), None).await?;
             }
         }
         Ok(())
     }
 
-    /// If Incus lacks SFTP for volumes, sets each volume's owner through the file API of the running workload. In any
+    /// If SFTP doesn't reach a volume, sets the volume's owner through the file API of the running workload. In any
     /// case, removes the config key `key::NEW` from new volumes.
     pub(super) async fn after_start(&self) -> Result<(), Error> {
         for (at, change) in self.changes() {
-            if !self.target.has(Extension::VOLUME_SFTP)
+            if !self.has_sftp(at).await?
                 && let Some(owner) = self.owner(change).await?
             {
                 self.chown(&change.path, owner).await?;
             }
             if change.is_new {
-                let unmarked = BTreeMap::from([(key::NEW.to_owned(), String::new())]);
-                volume::configure(self.fence, at, &unmarked).await?;
+                volume::unmark_new(self.fence, at).await?;
             }
         }
         Ok(())
+    }
+
+    async fn has_sftp(&self, at: Location<'_>) -> Result<bool, Error> {
+        Ok(self.target.has(Extension::VOLUME_SFTP)
+            && volume::sftp_location(self.fence.cluster(), at)
+                .await?
+                .is_some())
     }
 
     fn changes(&self) -> impl Iterator<Item = (Location<'_>, &OwnerChange)> {

@@ -48,6 +48,8 @@ pub enum Kind {
     App,
     /// Serves its version on port 80 and on this port.
     On(u16),
+    /// Serves like [`Kind::App`], and declares this path as a VOLUME.
+    WithVolume(&'static str),
     /// Records the Alloy files that exist at its start, then serves like [`Kind::App`].
     Collector,
     /// Prints a line and exits.
@@ -70,7 +72,7 @@ impl Image {
         let archive = folder.join(format!("{version}.tar"));
         super::remove_folder(&root)?;
         let init = match kind {
-            Kind::App | Kind::On(_) => image::INIT,
+            Kind::App | Kind::On(_) | Kind::WithVolume(_) => image::INIT,
             Kind::Collector => image::COLLECTOR_INIT,
             Kind::Broken => "#!/bin/sh\necho broken on purpose\nsleep 1\nexit 1\n",
         };
@@ -89,6 +91,9 @@ impl Image {
         let mut process = json!({ "Entrypoint": start, "Env": environment });
         if let Kind::Collector = kind {
             process["Cmd"] = json!(["run", "/etc/alloy/config.alloy"]);
+        }
+        if let Kind::WithVolume(path) = kind {
+            process["Volumes"] = json!({ path: {} });
         }
         let config = json!({
             "architecture": architecture()?,

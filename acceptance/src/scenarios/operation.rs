@@ -2,18 +2,30 @@
 
 pub(super) mod notifications;
 mod updates;
+mod volumes;
 
 use crate::scenario::{Need, Scenario};
 
-pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
-    name: "the_agent_updates_an_app_and_tells_ntfy",
-    proves: "Under load, a tag moves to a good image, to a broken one and back. No connection is lost, the broken image is \
+pub(super) const SCENARIOS: &[Scenario] = &[
+    Scenario {
+        name: "the_agent_updates_an_app_and_tells_ntfy",
+        proves: "Under load, a tag moves to a good image, to a broken one and back. No connection is lost, the broken image is \
              tried once, every plan is empty, and ntfy gets a test and both results.",
-    group: "operation",
-    needs: &[Need::Incus7, Need::Registry, Need::Ntfy],
-    seconds: 120,
-    run: updates::moving_tag,
-}];
+        group: "operation",
+        needs: &[Need::Incus7, Need::Registry, Need::Ntfy],
+        seconds: 120,
+        run: updates::moving_tag,
+    },
+    Scenario {
+        name: "an_image_that_moves_its_volume_waits_for_a_person",
+        proves: "A tag moves to an image whose VOLUME is only partly covered. The plan of `follow` warns. With `auto`, the agent \
+             names the path, and updates the app only after a volume covers it.",
+        group: "operation",
+        needs: &[Need::Incus7, Need::Registry],
+        seconds: 60,
+        run: volumes::moved_volume,
+    },
+];
 
 /// The slow scenarios. `make soak` runs them.
 pub(crate) const LONG: &[Scenario] = &[

@@ -9,11 +9,13 @@ mod record;
 mod report;
 #[cfg(test)]
 mod tests;
+mod volumes;
 
 pub use decide::{Step, next_step};
 pub use lookup::{Lookup, LookupFailure, LookupRecord};
 pub use record::{Pending, Rejection, UpdateRecord};
 pub(crate) use report::{note, report_lookups};
+pub use volumes::{check_volumes, describe_finished};
 
 use core::time::Duration;
 

@@ -6,7 +6,8 @@ use domain::protection::upgrade;
 use domain::store::history::EventKind;
 use domain::store::{AppRecord, Fleet};
 use domain::update::{
-    Lookup, LookupFailure, LookupRecord, Pending, Step, UpdateRecord, short_digest,
+    Lookup, LookupFailure, LookupRecord, Pending, Step, UpdateRecord, check_volumes,
+    describe_finished, short_digest,
 };
 use incus::image_server;
 
@@ -109,12 +110,13 @@ pub(crate) async fn run(context: &Context, record: &AppRecord, step: Step) -> Re
         },
         Step::Finish { digest } => {
             if update.stored.pending.take().is_some() {
+                let facts = retry_transient(|| preflight::known_facts(&context.cluster)).await?;
                 update.stored.rejected.retain(|one| one.digest != digest);
                 update.store().await?;
                 update
                     .log(
                         format!("was updated to image {}", short_digest(&digest)),
-                        spec.image.reference.as_str(),
+                        &describe_finished(spec, &facts),
                     )
                     .await;
             }
@@ -149,6 +151,7 @@ impl Update<'_> {
             retry_transient(|| snapshot::read_basic(cluster)),
             retry_transient(|| preflight::facts(cluster))
         )?;
+        check_volumes(&spec, self.spec, &facts).map_err(Error::refused)?;
         let issues = retry_transient(|| {
             preflight::check(cluster, &spec, &record.work, &facts, &seen.listing)
         })

@@ -90,9 +90,10 @@ impl<'a> Tofu<'a> {
         let shown = self.succeed(&["show", "-json", &file]).await?;
         // An error of the parser could quote a secret.
         let plan = json_lines(&shown).find_map(|line| serde_json::from_value(line).ok());
-        let plan = plan.ok_or(
+        let mut plan: Plan = plan.ok_or(
             "`tofu show -json` has printed a plan that this version of homelabctl can't read",
         )?;
+        json_lines(&output).for_each(|line| plan.add_diagnostic(&line["diagnostic"]));
         Ok(Some(SavedPlan { plan, folder }))
     }
 

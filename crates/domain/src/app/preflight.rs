@@ -6,6 +6,7 @@ pub mod dry_run;
 mod exclusive;
 mod existing_volumes;
 mod features;
+pub mod image_volumes;
 mod kept_address;
 mod listeners;
 mod member;

@@ -6,6 +6,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use crate::app::COMPUTED_ATTRIBUTES;
+use crate::app::preflight::image_volumes::NEEDS_PERSON;
 use crate::app::spec::AppType;
 use crate::image::{Image, OciName};
 use crate::store::Fleet;
@@ -36,6 +37,9 @@ pub struct Plan {
     _planned_values: serde::de::IgnoredAny,
     #[serde(default)]
     resource_changes: Vec<ResourceChange>,
+    /// The summaries of the warnings about data that the plan may lose.
+    #[serde(skip)]
+    losses: Vec<String>,
 }
 
 #[derive(Deserialize)]
@@ -60,6 +64,14 @@ struct Change {
 }
 
 impl Plan {
+    /// Adds a diagnostic of `tofu plan -json`. The saved plan has none.
+    pub fn add_diagnostic(&mut self, diagnostic: &Value) {
+        let text = |key: &str| diagnostic[key].as_str().unwrap_or_default();
+        if text("detail").contains(NEEDS_PERSON) {
+            self.losses.push(text("summary").to_owned());
+        }
+    }
+
     /// Describes all changes, such as `update homelab_app.web`.
     pub fn summary(&self) -> String {
         let changes = Vec::from_iter(
@@ -99,7 +111,9 @@ impl Plan {
                 _ => Some(format!("the plan would {verb} {address}")),
             }
         };
-        self.changes().filter_map(obstacle).collect()
+        let losses = self.losses.iter().filter(|_| approval == Approval::Routine);
+        let losses = losses.map(|summary| format!("the plan warns: {summary}"));
+        self.changes().filter_map(obstacle).chain(losses).collect()
     }
 
     /// Returns the resources that the plan changes, each with a verb.

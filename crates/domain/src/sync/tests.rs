@@ -380,3 +380,14 @@ fn output_loses_the_password_and_the_logins_of_other_urls() {
         "*** is wrong for git::https://***@other/module and http://host me@host https://host/web@sha256:1"
     );
 }
+
+#[test]
+fn a_plan_that_warns_about_moved_data_is_not_routine() {
+    use crate::app::preflight::image_volumes::NEEDS_PERSON;
+    let mut plan: Plan = serde_json::from_value(json!({ "planned_values": {} })).expect("a plan");
+    plan.add_diagnostic(&json!({ "summary": "A cache is lost", "detail": "Add a tmpfs." }));
+    plan.add_diagnostic(&json!({ "summary": "Data is lost", "detail": NEEDS_PERSON }));
+    let obstacles = |approval| plan.obstacles(approval, &fleet(), at(0)).join("; ");
+    assert_eq!(obstacles(Approval::Routine), "the plan warns: Data is lost");
+    assert_eq!(obstacles(Approval::All), "");
+}

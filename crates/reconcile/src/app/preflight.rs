@@ -91,12 +91,6 @@ pub async fn known_facts(cluster: &Cluster) -> Result<Arc<Facts>, Error> {
 /// Longest name of a storage volume, from Incus 6.0.5 on.
 const VOLUME_NAME_LENGTH: usize = 64;
 
-fn limits_volume_names(version: &str) -> bool {
-    let mut numbers = version.split('.').map(|number| number.parse().unwrap_or(0));
-    let mut next = || numbers.next().unwrap_or(0);
-    (next(), next(), next()) >= (6_u32, 0_u32, 5_u32)
-}
-
 async fn read_facts(cluster: &Cluster) -> Result<Facts, Error> {
     let (limits, profiles, pools, groups, networks, instances) = tokio::try_join!(
         limits(cluster),
@@ -128,7 +122,7 @@ async fn read_facts(cluster: &Cluster) -> Result<Facts, Error> {
             .into_iter()
             .map(|one| (one.name, one.devices))
             .collect(),
-        volume_name_length: limits_volume_names(&server.version).then_some(VOLUME_NAME_LENGTH),
+        volume_name_length: (server.version_numbers() >= [6, 0, 5]).then_some(VOLUME_NAME_LENGTH),
         pools,
         storage_pool: cluster.storage_pool().to_owned(),
         shared_pool: cluster.shared_pool.clone(),

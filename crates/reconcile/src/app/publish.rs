@@ -9,7 +9,7 @@ use std::sync::Arc;
 use domain::app::adoption;
 use domain::app::observation::Member;
 use domain::app::oci::ProcessModel;
-use domain::app::preflight::Facts;
+use domain::app::preflight::{Facts, image_volumes};
 use domain::app::rollout::relocation::Relocations;
 use domain::app::spec::secret::{self, PreviousRevision, ResolvedSecrets, Secrets};
 use domain::app::spec::{AppSpec, AppType, Check, agent, file};
@@ -199,6 +199,8 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
         &spec,
         resolved.secrets().unwrap_or(&Secrets::default()),
     ));
+    let last_good = before.last_good().filter(|_| !wanted.is_new);
+    issues.extend(image_volumes::check(&spec, last_good, &facts));
     issues.extend(upgrade::check_image(&spec, fleet));
     let mut relocations = Relocations::new();
     if !wanted.is_new && issues.is_empty() {

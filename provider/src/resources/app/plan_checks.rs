@@ -2,11 +2,13 @@
 
 use core::time::Duration;
 
+use domain::app::preflight::image_volumes::{Loss, losses};
 use domain::app::preflight::unsupported;
 use domain::app::spec::AppSpec;
+use domain::image::Track;
 use reconcile::app::preflight;
 use reconcile::cluster::Cluster;
-use reconcile::image;
+use reconcile::{image, store};
 use tfplugin::{Diagnostic, Diagnostics, Value};
 use tokio::time::timeout;
 
@@ -21,10 +23,13 @@ const TIME_LIMIT: Duration = Duration::from_secs(15);
 /// Rejects settings that the server doesn't support, and warns about data that a new generation would lose.
 pub(super) async fn check(session: &Session, spec: Option<&AppSpec>, prior: &Value) -> Diagnostics {
     let before = declared(prior).spec().ok();
+    // A followed tag brings a new image without a new declaration.
+    let follows = |spec: &AppSpec| spec.image.track == Track::Follow;
     let is_changed = |spec: &&AppSpec| {
-        before
-            .as_ref()
-            .is_none_or(|before| !before.declares_same(spec))
+        follows(spec)
+            || before
+                .as_ref()
+                .is_none_or(|before| !before.declares_same(spec))
     };
     let spec = spec
         .filter(is_changed)
@@ -32,14 +37,16 @@ pub(super) async fn check(session: &Session, spec: Option<&AppSpec>, prior: &Val
     let (Some(spec), Ok(cluster)) = (spec, session.cluster()) else {
         return Diagnostics::new();
     };
-    let same_image = before.filter(|before| before.names_same_image(spec));
+    let same_image = before.filter(|before| before.names_same_image(spec) && !follows(spec));
     let digest = same_image.and(prior.attr("image_digest").as_str());
-    let (errors, warning) = tokio::join!(
+    let checks = tokio::join!(
         timeout(TIME_LIMIT, features(&cluster, spec)),
         timeout(TIME_LIMIT, volumes(session, &cluster, spec, digest)),
     );
-    let errors = errors.ok().flatten().into_iter().flatten();
-    errors.chain(warning.ok().flatten()).collect()
+    let finished = <[_; 2]>::from(checks)
+        .into_iter()
+        .filter_map(|check| check.ok()?);
+    finished.flatten().collect()
 }
 
 async fn features(cluster: &Cluster, spec: &AppSpec) -> Option<Diagnostics> {
@@ -55,7 +62,7 @@ async fn volumes(
     cluster: &Cluster,
     spec: &AppSpec,
     digest: Option<&str>,
-) -> Option<Diagnostic> {
+) -> Option<Diagnostics> {
     if !spec.image.is_oci() {
         return None;
     }
@@ -67,18 +74,29 @@ async fn volumes(
         },
     };
     let config = image::config(cluster, spec, &digest).await.ok()??;
-    let paths = spec.uncovered_volumes(&config.volumes);
-    let first = paths.first()?;
-    let paths: Vec<String> = paths.iter().map(|path| format!("{path:?}")).collect();
-    let summary = format!(
-        "Each upgrade of app {} loses the data in {}",
-        spec.name,
-        paths.join(", ")
-    );
-    let detail = format!(
-        "The image declares this path as a VOLUME, but the app mounts nothing there. To keep the data, use \
-         `type = \"generic-exclusive\"` with `volumes = {{ data = {{ path = {first:?} }} }}`. If the data is only a cache, \
-         ignore this warning or add the path to `workload.tmpfs`."
-    );
-    Some(Diagnostic::warning(summary).detail(detail).at("image"))
+    if config.volumes.is_empty() {
+        return None;
+    }
+    let mut spec = spec.clone();
+    (spec.image.digest, spec.image.config) = (Some(digest), Some(config));
+    let facts = preflight::known_facts(cluster).await.ok()?;
+    // Most apps have no loss, and their plan needn't read the fleet.
+    losses(&spec, None, &facts).first()?;
+    let record = store::read_fleet(cluster).await.ok()?.app(&spec.name);
+    let diagnose = |loss: Loss| {
+        let issue = loss.issue(&spec.name);
+        let diagnostic = if loss.is_refused() {
+            Diagnostic::error(issue.summary)
+        } else {
+            Diagnostic::warning(issue.summary)
+        };
+        diagnostic.detail(issue.detail).at("image")
+    };
+    let last_good = record.last_good().filter(|_| !record.is_destroyed());
+    Some(
+        losses(&spec, last_good, &facts)
+            .into_iter()
+            .map(diagnose)
+            .collect(),
+    )
 }

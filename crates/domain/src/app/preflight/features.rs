@@ -17,6 +17,14 @@ pub struct ServerInfo {
     pub is_restricted: bool,
 }
 
+impl ServerInfo {
+    /// Returns the major, minor and patch number of the version.
+    pub fn version_numbers(&self) -> [u32; 3] {
+        let mut numbers = self.version.split(|letter: char| !letter.is_ascii_digit());
+        [(); 3].map(|()| numbers.next().and_then(|one| one.parse().ok()).unwrap_or(0))
+    }
+}
+
 /// Reports the settings that this server doesn't support. This check can run during a plan, because it depends only on
 /// the Incus version and on whether Incus is clustered, and an apply changes neither.
 pub fn unsupported(spec: &AppSpec, server: &ServerInfo) -> Vec<Issue> {

@@ -3,6 +3,7 @@
 mod container;
 mod dry_run;
 mod exclusive;
+mod image_volumes;
 mod projects;
 mod protected;
 

@@ -189,17 +189,3 @@ fn dhcpv6_is_off_only_on_bridges_without_ipv6() {
         assert_eq!(settings, is_off.then_some(("eth0", "none")), "{network}");
     }
 }
-
-#[test]
-fn volumes_of_the_image_count_as_covered_by_any_mount_around_or_inside_them() {
-    let mut spec = postgres();
-    for path in ["/var/lib", "/srv/app/uploads"] {
-        spec.workload
-            .tmpfs
-            .insert(path.to_owned(), crate::app::spec::Tmpfs::default());
-    }
-    let of_image = ["/var/lib/data/", "/srv/app", "/var/library"]
-        .map(str::to_owned)
-        .into();
-    assert_eq!(spec.uncovered_volumes(&of_image), ["/var/library"]);
-}

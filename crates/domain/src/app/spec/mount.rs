@@ -67,16 +67,4 @@ impl AppSpec {
         let devices = self.workload.devices.values().filter_map(disk_path);
         paths.map(String::as_str).chain(devices).collect()
     }
-
-    /// Returns the image's VOLUME paths on which nothing is mounted. Data there is lost when the workload is replaced.
-    pub fn uncovered_volumes<'a>(&self, of_image: &'a BTreeSet<String>) -> Vec<&'a str> {
-        let mounted = self.mount_points();
-        // A mount at `/data/db` also covers the VOLUME `/data`, because the user has chosen which part to keep.
-        let is_covered = |path: &str| {
-            let mut mounted = mounted.iter();
-            mounted.any(|point| is_within(path, point) || is_within(point, path))
-        };
-        let paths = of_image.iter().map(String::as_str);
-        paths.filter(|path| !is_covered(path)).collect()
-    }
 }

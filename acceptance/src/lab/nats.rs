@@ -85,7 +85,8 @@ impl Nats {
             .with_safe_default_protocol_versions()?
             .with_root_certificates(roots)
             .with_no_client_auth();
-        let inbox = format!("_INBOX.{user}.{}", tcp.local_addr()?.port());
+        // The device `pi` may answer here, as the server does.
+        let inbox = format!("_INBOX.{user}.{}.from.pi", tcp.local_addr()?.port());
         let stream = StreamOwned::new(
             ClientConnection::new(Arc::new(config), ADDRESS.try_into()?)?,
             tcp,

@@ -30,7 +30,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "a_command_on_a_device_is_bounded",
         proves: "`device exec` passes output, errors and the exit code on, truncates output, and kills all processes after \
-                 its time limit. It refuses a device that is offline, busy or doesn't allow it, and a user who is no administrator.",
+                 its time limit. It refuses a device that is offline, busy or doesn't allow it, and a user who is no administrator. \
+                 Another device can't send a command. A server with the rights of version 0.2 still works.",
         group: "devices",
         needs: &[Need::Registry],
         seconds: 15,

@@ -112,10 +112,18 @@ impl Connection {
         subscribed.map_err(|error| Error::failed(subject, error))
     }
 
+    /// Returns a request with a reply subject to which this device may publish, and no other one.
+    pub(crate) fn request_for(&self, device: &str) -> Request {
+        Request::new().inbox(format!("{}.from.{device}", self.client.new_inbox()))
+    }
+
     /// Returns the answer of a device, or `None` if it is offline.
     pub(crate) async fn ping(&self, device: &str) -> Result<Option<Pong>, Error> {
         let subject = ping_subject(device);
-        match self.request(&subject, Request::new(), PING_TIMEOUT).await {
+        match self
+            .request(&subject, self.request_for(device), PING_TIMEOUT)
+            .await
+        {
             Ok(answer) => Ok(parse(&subject, &answer).ok()),
             Err(Error::NoResponders(_) | Error::TimedOut(_)) => Ok(None),
             Err(error) => Err(error),

@@ -3,7 +3,6 @@
 use core::time::Duration;
 use std::collections::BTreeSet;
 
-use async_nats::Request;
 use domain::device::config::{Login, Server};
 use domain::device::exec::{self, Reply};
 use domain::device::fleet::{Fleet, Record};
@@ -173,7 +172,9 @@ impl Operator {
         };
         let (subject, request) = (
             exec_subject(device),
-            Request::new().payload(json!(request).to_string().into()),
+            self.connection
+                .request_for(device)
+                .payload(json!(request).to_string().into()),
         );
         match self
             .connection

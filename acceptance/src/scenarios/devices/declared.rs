@@ -150,6 +150,9 @@ fn expect_private_secrets(fleet: &Fleet) -> Result<()> {
         "$KV.homelab_desired.pi",
         "$KV.homelab_status.shed",
         "homelab.exec.shed",
+        "_INBOX.admin.1.2",
+        "_INBOX.admin.1.from.shed",
+        "_INBOX.device-shed.1.2",
     ];
     for subject in [get("desired", "shed"), get("fleet", "app.door")]
         .into_iter()

@@ -7,6 +7,11 @@ use super::fleet::{Fleet, NO_RESYNC, TIMEOUT, password};
 use crate::process::wait_until;
 use crate::scenario::Context;
 
+/// The rights with which the device `pi` answers.
+const NEW_RIGHTS: &str = r#""_INBOX.admin.*.from.pi"
+          "_INBOX.device-pi.>"
+        ]"#;
+
 pub(super) fn run(context: &Context) -> Result<()> {
     let mut fleet = Fleet::up(context, "dev-exec")?;
     let touch = "homelabctl device exec pi -- touch /run/refused";
@@ -61,7 +66,27 @@ pub(super) fn run(context: &Context) -> Result<()> {
         .request("homelab.exec.pi", &late.to_string())?
         .json();
     ensure!(answer.to_string().contains("too late"), "{answer}");
-    fleet.device.shell("test ! -e /run/refused").map(drop)
+    expect_no_right_from_a_reply_subject(&fleet)?;
+    fleet.device.shell("test ! -e /run/refused")?;
+
+    // A server may still have the rights of version 0.2.
+    fleet.restart_nats_with(NEW_RIGHTS, "]\nallow_responses: true")?;
+    fleet.kill_agent()?;
+    fleet.start_agent_with(json!({ "allow_exec": true }))?;
+    wait_for_answer(&fleet, "homelabctl device exec pi -- echo ready", "ready\n")
+}
+
+fn expect_no_right_from_a_reply_subject(fleet: &Fleet) -> Result<()> {
+    let mut shed = fleet.nats()?.connect("device-shed", &password("shed"))?;
+    shed.subscribe("homelab.ping.shed")?;
+    shed.publish("homelab.ping.shed", "homelab.exec.pi", "")?;
+    shed.receive()?;
+    let answer = shed.request("homelab.exec.pi", "");
+    ensure!(
+        answer.is_err_and(|error| error.to_string().contains("Permissions Violation")),
+        "device shed may send commands to device pi"
+    );
+    Ok(())
 }
 
 fn wait_for_answer(fleet: &Fleet, command: &str, part: &str) -> Result<()> {

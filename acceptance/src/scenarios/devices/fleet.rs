@@ -140,6 +140,10 @@ impl Fleet {
 
     /// Replaces text in the server's configuration.
     pub(super) fn restart_nats_with(&mut self, from: &str, to: &str) -> Result<()> {
+        ensure!(
+            self.nats_config.contains(from),
+            "the configuration lacks {from}"
+        );
         self.stop_nats();
         self.nats_config = self.nats_config.replace(from, to);
         self.start_nats()

@@ -72,9 +72,11 @@ pub(crate) async fn check(session: &Session, spec: Option<&AppSpec>) -> Diagnost
         missing.extend(settings::networks(&spec.workload, &inventory.facts));
         missing.extend(image(session, &cluster, inventory, spec).await);
     }
+    let of_projects = session.warn_unrestricted_projects(&cluster).await;
     let warnings = missing.into_iter().map(as_warning);
     warnings
         .chain(settings::config(&spec.workload, &inventory.keys))
+        .chain(of_projects)
         .collect()
 }
 

@@ -82,7 +82,7 @@ impl Provider for Homelab {
             ),
             Attribute::string("fleet_project").optional().describe(
                 "The Incus project in which the provider keeps its own records; `homelab` if unset. The first apply \
-                 creates this project. The provider never deletes it.",
+                 creates this project, and forbids instances in it unless it is also `project`. The provider never deletes it.",
             ),
             Attribute::string("storage_pool").optional().describe(
                 "The storage pool for root disks and local volumes. If unset, the provider uses the pool `local` if it exists, \

@@ -144,6 +144,20 @@ impl Session {
     .collect()
     }
 
+    /// Returns a warning for each project that gives root to a restricted certificate, only once.
+    pub(crate) async fn warn_unrestricted_projects(&self, cluster: &Cluster) -> Vec<Diagnostic> {
+        if !self.first_time("unrestricted projects") {
+            return Vec::new();
+        }
+        // A failed check must not fail the plan.
+        let issues = reconcile::store::project::check_certificate(cluster).await;
+        issues
+            .into_iter()
+            .flatten()
+            .map(diagnose::warning)
+            .collect()
+    }
+
     /// Whether this is the first call with the key `what`. Used to show a warning only once per process.
     pub(crate) fn first_time(&self, what: &str) -> bool {
         self.told

@@ -12,7 +12,7 @@ use crate::scenario::{Context, Need, Scenario};
 pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
     name: "a_restricted_certificate_rolls_apps_out",
     proves: "A certificate for two projects creates, upgrades and destroys apps. Without `restricted.cluster.target=allow` \
-             the apply names that setting.",
+             the apply names that setting. A new fleet project takes no instances, and the plan warns about an open one.",
     group: "restricted",
     needs: &[Need::Incus7],
     seconds: 40,
@@ -23,9 +23,20 @@ fn run(context: &Context, incus: Incus) -> Result<()> {
     let lab = Lab::up_with("restricted", 2, incus)?;
     let (observer, client) = (lab.observer(), ClientCertificate::new(2200)?);
     let shared = json!({ "features.images": "false", "features.profiles": "true", "features.storage.volumes": "true" });
-    for name in ["apps", "homelab"] {
-        observer.post("/1.0/projects", &json!({ "name": name, "config": shared }))?;
-    }
+    observer.post(
+        "/1.0/projects",
+        &json!({ "name": "apps", "config": shared }),
+    )?;
+    // An administrator's first apply creates the fleet project.
+    let mut first = context.workspace("restricted-first")?;
+    first.enter(&lab);
+    first.deploy("resource \"homelab_stack\" \"first\" { name = \"first\" }\n")?;
+    let instance = json!({ "name": "stray", "source": { "type": "none" }, "devices": { "root": { "type": "disk", "path": "/", "pool": POOL } } });
+    let created = observer.post("/1.0/instances?project=homelab", &instance);
+    ensure!(
+        format!("{created:?}").contains("maximum number of instances"),
+        "the fleet project takes instances: {created:?}"
+    );
     let root = json!({ "devices": { "root": { "type": "disk", "path": "/", "pool": POOL } } });
     observer.request("PATCH", "/1.0/profiles/default?project=apps", Some(&root))?;
     let restrict = |target: &str| {
@@ -78,6 +89,17 @@ fn run(context: &Context, incus: Incus) -> Result<()> {
         instances.len() == 3 && instances.iter().all(is_new),
         "{instances:#?}"
     );
+    workspace.expect_empty_plan()?.says_not("gives root")?;
+    // Earlier releases have created the fleet project like this.
+    let mut fleet = observer.get("/1.0/projects/homelab")?;
+    (
+        fleet["config"]["restricted"],
+        fleet["config"]["limits.instances"],
+    ) = (json!(""), json!(""));
+    observer.request("PUT", "/1.0/projects/homelab", Some(&fleet))?;
+    workspace
+        .expect_empty_plan()?
+        .says("incus project set homelab restricted=true limits.instances=0")?;
     workspace.destroy()?.succeeded()?;
     ensure!(
         observer.instances("apps")?.is_empty(),

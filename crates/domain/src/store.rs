@@ -4,6 +4,7 @@ pub mod entry;
 pub mod history;
 pub mod hold;
 pub mod lead;
+pub mod project;
 pub mod rollout_record;
 pub mod run;
 pub mod schema;

@@ -16,6 +16,8 @@ use crate::request::Request;
 pub struct Server {
     /// Whether the server trusts this client: `trusted` or `untrusted`. An untrusted client gets a reduced response.
     pub auth: String,
+    /// How the client has logged in, such as `unix` or `tls`.
+    pub auth_user_method: String,
     #[serde(deserialize_with = "null_as_empty")]
     pub api_extensions: Vec<String>,
     /// Always `1.0`.

@@ -9,12 +9,12 @@ pub mod history;
 pub mod hold;
 pub mod lead;
 pub(crate) mod note;
+pub mod project;
 pub(crate) mod run;
 pub mod sync;
 pub(crate) mod task;
 mod tombstone;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use domain::app::spec::secret::Secrets;
@@ -22,7 +22,6 @@ use domain::store::entry::{self, Applied, Document, Entry, Kind, RevisionName};
 use domain::store::rollout_record::RolloutRecord;
 use domain::value::moment::Moment;
 use incus::profile::{self, ProfilePut};
-use incus::project;
 
 use crate::cluster::Cluster;
 use crate::context::clock;
@@ -308,7 +307,7 @@ async fn create(cluster: &Cluster, name: &RevisionName, keys: Keys) -> Result<()
             .await
         {
             Ok(()) => return Ok(()),
-            Err(error) if error.is_not_found() => create_project(cluster).await?,
+            Err(error) if error.is_not_found() => project::create(cluster).await?,
             // The loser of a race gets 500 or 409, so after any error read the profile to see who won.
             Err(error) => match cluster
                 .client
@@ -334,34 +333,6 @@ async fn create(cluster: &Cluster, name: &RevisionName, keys: Keys) -> Result<()
         .client
         .send(profile::create(project, &profile_name, &put))
         .await?)
-}
-
-/// Creates the fleet project. It has its own profiles, and shares everything else with the project `default`.
-async fn create_project(cluster: &Cluster) -> Result<(), Error> {
-    let off = [
-        "images",
-        "networks",
-        "networks.zones",
-        "storage.buckets",
-        "storage.volumes",
-    ]
-    .map(|feature| (format!("features.{feature}"), "false".to_owned()));
-    let mut config = BTreeMap::from(off);
-    config.insert("features.profiles".to_owned(), "true".to_owned());
-    let description = "Desired state of the fleet, kept by homelab.";
-    let name = &cluster.fleet_project;
-    match cluster
-        .client
-        .send(project::create(name, description, &config))
-        .await
-    {
-        Ok(()) => Ok(()),
-        // The project may exist despite the error: another process created it, or only the response was lost.
-        Err(error) => match cluster.client.send(project::get(name)).await {
-            Ok(_) => Ok(()),
-            Err(_) => Err(error.into()),
-        },
-    }
 }
 
 /// The names of all revisions and records.

@@ -32,7 +32,7 @@ pub(crate) async fn write_backup_secrets(
         BackupSecrets::VERSION_KEY,
         &secrets.version,
     )?);
-    super::create_project(cluster).await?;
+    super::project::create(cluster).await?;
     replace(cluster, &BackupSecrets::profile_name(unit), keys).await
 }
 

@@ -63,6 +63,8 @@ impl App {
                     remade: remade(&cluster, &name, &look).await,
                 };
                 self.observe((&name, seen), &cluster, &look, looked_up, &mut read);
+                read.diagnostics
+                    .extend(self.session.warn_unrestricted_projects(&cluster).await);
                 if look.fleet.agent().is_some_and(|(agent, _)| agent == name)
                     && let Ok(server) = cluster.server().await
                 {

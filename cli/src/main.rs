@@ -41,7 +41,7 @@ enum Command {
     /// Convert a Compose project or a fleet repository to HCL
     ///
     /// The report on stderr lists what was guessed and what you must still do. After an error, the command writes
-    /// nothing. It never overwrites a file, copies no secret, and doesn't contact Incus.
+    /// nothing. It never overwrites a file, leaves out the secrets that it recognises, and doesn't contact Incus.
     Convert(convert::Convert),
     /// Reach the machines of remote sites through WireGuard, without root
     ///

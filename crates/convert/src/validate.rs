@@ -112,6 +112,7 @@ fn workload(workload: Reader<'_>) -> DeclaredWorkload {
 fn health(health: Reader<'_>) -> DeclaredHealth {
     DeclaredHealth {
         check: health.object("check", |check| DeclaredCheck {
+            running: check.object("running", |_| ()),
             exec: check.object("exec", |exec| DeclaredExec {
                 command: exec.texts("command"),
                 timeout: exec.text("timeout"),

@@ -3,6 +3,7 @@
 
 mod fields;
 mod parse;
+mod spaces;
 #[cfg(test)]
 mod tests;
 

@@ -2,18 +2,25 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Result;
 use super::app::App;
 use super::context::{Context, entries};
 use super::select::Absence;
 use super::settings::ONE_SHOT;
+use super::{Result, health};
 use crate::hcl::Expr;
 use crate::yaml::{Fields, Node};
 
 struct Dependency {
     service: String,
     is_required: bool,
-    waits_for_exit: bool,
+    condition: Condition,
+}
+
+#[derive(PartialEq, Eq)]
+enum Condition {
+    Started,
+    Healthy,
+    Completed,
 }
 
 pub(super) fn convert(
@@ -26,9 +33,16 @@ pub(super) fn convert(
         let lists = ["depends_on", "links"].map(|key| apps[index].fields.take(key));
         let mut needed = BTreeSet::new();
         for (key, node) in lists.into_iter().flatten().flat_map(entries) {
-            let other = read(key, node, context)
-                .and_then(|dependency| resolve(&dependency, node, apps, absent, context));
-            needed.extend(context.report.ok(other).flatten());
+            let result = read(key, node, context).and_then(|dependency| {
+                if let Some(other) = resolve(&dependency, node, apps, absent, context)? {
+                    needed.insert(other);
+                    if dependency.condition == Condition::Healthy {
+                        health::require(&mut apps[other], &node.location);
+                    }
+                }
+                Ok(())
+            });
+            context.report.ok(result);
         }
         if !needed.is_empty() {
             let addresses = Expr::list(
@@ -57,7 +71,7 @@ fn read(key: Option<&str>, node: &Node, context: &mut Context<'_>) -> Result<Dep
         return Ok(Dependency {
             service,
             is_required: true,
-            waits_for_exit: false,
+            condition: Condition::Started,
         });
     };
     let mut fields = Fields::of(node)?;
@@ -70,15 +84,19 @@ fn read(key: Option<&str>, node: &Node, context: &mut Context<'_>) -> Result<Dep
             "An app keeps running while another one is upgraded.",
         )
     });
-    let waits_for_exit = condition
+    let condition = match condition
         .map(|node| context.value(node))
         .transpose()?
         .as_deref()
-        == Some("service_completed_successfully");
+    {
+        Some("service_healthy") => Condition::Healthy,
+        Some("service_completed_successfully") => Condition::Completed,
+        _ => Condition::Started,
+    };
     Ok(Dependency {
         service: service.to_owned(),
         is_required: required.map_or(Ok(true), |node| context.flag(node))?,
-        waits_for_exit,
+        condition,
     })
 }
 
@@ -92,7 +110,7 @@ fn resolve(
 ) -> Result<Option<usize>> {
     let service = dependency.service.as_str();
     match (apps.iter().position(|app| app.service == service), absent.get(service)) {
-        (Some(other), _) if dependency.waits_for_exit => {
+        (Some(other), _) if dependency.condition == Condition::Completed => {
             return Err(apps[other].refuse(&node.location, "runs once, but the agent would start it again and again", ONE_SHOT));
         }
         (Some(other), _) => return Ok(Some(other)),

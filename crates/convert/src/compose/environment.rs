@@ -5,6 +5,7 @@ use super::app::App;
 use super::context::{Context, entries, last_wins};
 use super::dotenv::{self, Format, Pair};
 use super::interpolate::Scope;
+use super::network;
 use super::secrets::{KnownSecrets, Program, conceal_places, is_secret};
 use super::variables::VariableKind;
 use crate::yaml::{Fields, Node, Value};
@@ -166,6 +167,7 @@ pub(super) fn write(
             continue;
         }
         let mut value = known.conceal(&value, &location, &mut context.variables);
+        network::warn_of_docker_dns(value.as_str(), &location, context);
         let length = value.as_str().trim_end_matches('\n').len();
         if length < value.as_str().len() {
             value = value.slice(0..length);

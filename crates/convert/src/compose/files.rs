@@ -9,6 +9,7 @@ pub(super) use declared::Declarations;
 use super::Result;
 use super::app::App;
 use super::context::Context;
+use super::network;
 use super::secrets::is_secret;
 use super::text::Text;
 use super::variables::VariableKind;
@@ -58,8 +59,8 @@ pub(super) fn from_path(
     };
     let name = target.rsplit('/').next().unwrap_or_default();
     let text = str::from_utf8(&bytes).ok();
-    let has_secret =
-        is_secret(name, "") || name.contains("htpasswd") || has_secret(text.unwrap_or_default());
+    network::warn_of_docker_dns(text.unwrap_or_default(), location, context);
+    let has_secret = has_secret_name(name) || has_secret(text.unwrap_or_default());
     let mut file = match (has_secret, text.is_some()) {
         (true, true) => {
             context.report.todo(location, "The file has a secret, so OpenTofu reads the original and stores nothing of it. Keep it there, and raise `secrets_wo_version` after each change.");
@@ -92,6 +93,17 @@ pub(super) fn from_path(
         file.set("mode", "0755");
     }
     Ok(file)
+}
+
+/// Whether [`from_path`] accepts a file.
+pub(super) fn can_convert(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    input::read_bytes(path)
+        .is_ok_and(|bytes| str::from_utf8(&bytes).is_ok() || !has_secret_name(&name))
+}
+
+fn has_secret_name(file: &str) -> bool {
+    is_secret(file, "") || ["passw", "pwfile"].iter().any(|word| file.contains(word))
 }
 
 /// Returns `None` if the file is missing.

@@ -18,8 +18,15 @@ use crate::yaml::{Fields, Node};
 /// The shortest `timeout` and `interval` that the provider accepts.
 const SHORTEST: Duration = Duration::from_secs(1);
 
+enum Test {
+    Command(Vec<Text>),
+    /// A `healthcheck` without a `test` changes only the times of the image's HEALTHCHECK.
+    OfImage,
+    Disabled,
+}
+
 pub(super) struct Check {
-    command: Vec<Text>,
+    test: Test,
     timeout: Option<Duration>,
     interval: Option<Duration>,
     start_period: Option<Duration>,
@@ -29,17 +36,19 @@ pub(super) struct Check {
 pub(super) fn read(app: &mut App<'_>, context: &mut Context<'_>) -> Option<Check> {
     let mut check = app.convert("healthcheck", context, |_, node, context| {
         parse(node, context)
-    })??;
-    conceal_arguments(
-        &mut check.command,
-        &format!("{}_PASSWORD", app.label.to_uppercase()),
-        &check.location,
-        &mut context.variables,
-    );
+    })?;
+    if let Test::Command(command) = &mut check.test {
+        conceal_arguments(
+            command,
+            &format!("{}_PASSWORD", app.label.to_uppercase()),
+            &check.location,
+            &mut context.variables,
+        );
+    }
     Some(check)
 }
 
-fn parse(node: &Node, context: &mut Context<'_>) -> Result<Option<Check>> {
+fn parse(node: &Node, context: &mut Context<'_>) -> Result<Check> {
     let mut fields = Fields::of(node)?;
     let [test, disable] = ["test", "disable"].map(|key| fields.take(key));
     let [timeout, interval, start_period] = ["timeout", "interval", "start_period"].map(|key| {
@@ -57,11 +66,20 @@ fn parse(node: &Node, context: &mut Context<'_>) -> Result<Option<Check>> {
         context.report.ignore(&ignored.location, "A rollout repeats a health check until its deadline, and the agent counts three failures.");
     }
     fields.finish(&mut context.report);
-    let Some(test) = test.filter(|_| disable.is_none() || context.is_on(disable) != Ok(true))
-    else {
-        context.report.ignore(&node.location, NO_CHECK);
-        return Ok(None);
-    };
+    Ok(Check {
+        location: test.unwrap_or(node).location.clone(),
+        test: match test {
+            _ if context.is_on(disable)? => Test::Disabled,
+            Some(test) => parse_test(test, context)?,
+            None => Test::OfImage,
+        },
+        timeout,
+        interval,
+        start_period,
+    })
+}
+
+fn parse_test(test: &Node, context: &mut Context<'_>) -> Result<Test> {
     let words = if test.items().is_ok() {
         command::words(test, context)?
     } else {
@@ -73,23 +91,21 @@ fn parse(node: &Node, context: &mut Context<'_>) -> Result<Option<Check>> {
     {
         Some(("CMD", rest)) => rest.to_vec(),
         Some(("CMD-SHELL", rest)) => [&["/bin/sh".into(), "-c".into()], rest].concat(),
-        Some(("NONE", _)) => {
-            context.report.ignore(&node.location, NO_CHECK);
-            return Ok(None);
-        }
+        Some(("NONE", _)) => return Ok(Test::Disabled),
         _ => return Err(test.error("The list of `test` must begin with CMD, CMD-SHELL or NONE.")),
     };
-    Ok(Some(Check {
-        command,
-        timeout,
-        interval,
-        start_period,
-        location: test.location.clone(),
-    }))
+    Ok(Test::Command(command))
 }
 
-const NO_CHECK: &str =
-    "The app counts as healthy while it runs. Incus doesn't run the HEALTHCHECK of an image.";
+/// Gives an app the HEALTHCHECK of its image, unless it has a check.
+pub(super) fn require(app: &mut App<'_>, location: &Location) {
+    let health = app.body.child("health");
+    if health.get("check").is_none() {
+        health
+            .set("check", Object::default().with("image", Object::default()))
+            .origin(location);
+    }
+}
 
 pub(super) fn write(
     app: &mut App<'_>,
@@ -98,7 +114,7 @@ pub(super) fn write(
     context: &mut Context<'_>,
 ) {
     let Some(Check {
-        command,
+        test,
         timeout,
         interval,
         start_period,
@@ -107,10 +123,55 @@ pub(super) fn write(
     else {
         return;
     };
+    let (kind, settings) = match test {
+        Test::Command(command) => (
+            "exec",
+            exec(app, &command, timeout, &location, known, context),
+        ),
+        Test::OfImage => {
+            if timeout.is_some() {
+                context.report.warn(
+                    &location,
+                    "The image's HEALTHCHECK keeps its own `timeout`. Add a `test` to change that.",
+                );
+            }
+            ("image", Object::default())
+        }
+        Test::Disabled => ("running", Object::default()),
+    };
+    let health = app.body.child("health");
+    health
+        .set("check", Object::default().with(kind, settings))
+        .origin(&location);
+    if let Some(interval) = interval {
+        health.set("interval", duration::format(interval));
+    }
+    if let Some(start_period) = start_period {
+        health.set(
+            "healthy_deadline",
+            duration::format(HEALTHY_DEADLINE.saturating_add(start_period)),
+        );
+    }
+}
+
+fn exec(
+    app: &mut App<'_>,
+    command: &[Text],
+    timeout: Option<Duration>,
+    location: &Location,
+    known: &KnownSecrets,
+    context: &mut Context<'_>,
+) -> Object {
+    if app.node.get("user").is_some() {
+        context.report.warn(
+            location,
+            "The health check runs as root, not as `user`. Files that it creates belong to root.",
+        );
+    }
     let mut words = Vec::from_iter(
         command
             .iter()
-            .map(|word| known.conceal(word, &location, &mut context.variables)),
+            .map(|word| known.conceal(word, location, &mut context.variables)),
     );
     if words.iter().any(|word| context.variables.has_secret(word))
         && !shell::move_script_secrets(&mut words, app, context)
@@ -124,17 +185,5 @@ pub(super) fn write(
     if let Some(timeout) = timeout {
         exec.set("timeout", duration::format(timeout));
     }
-    let health = app.body.child("health");
-    health
-        .set("check", Object::default().with("exec", exec))
-        .origin(&location);
-    if let Some(interval) = interval {
-        health.set("interval", duration::format(interval));
-    }
-    if let Some(start_period) = start_period {
-        health.set(
-            "healthy_deadline",
-            duration::format(HEALTHY_DEADLINE.saturating_add(start_period)),
-        );
-    }
+    exec
 }

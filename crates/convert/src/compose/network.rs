@@ -42,18 +42,7 @@ pub(super) fn convert(
     for app in apps.iter_mut() {
         let names = names.entry(app.service).or_default();
         names.insert(0, (app.service.to_owned(), app.node.location.clone()));
-        for key in ["container_name", "hostname"] {
-            let Some((text, node)) = app.convert(key, context, |_, node, context| {
-                Ok((context.text(node)?, node))
-            }) else {
-                continue;
-            };
-            context.report.ignore(&node.location, "A workload is named after its app. In a stack, `container_name` and `hostname` become aliases.");
-            names.extend(
-                text.known()
-                    .map(|name| (name.to_owned(), node.location.clone())),
-            );
-        }
+        read_names(app, names, context);
         let joined = app.convert("networks", context, |_, node, context| {
             read_networks(node, names, context)
         });
@@ -107,6 +96,44 @@ pub(super) fn convert(
         );
     }
     write_aliases(apps, &names, context);
+}
+
+/// Converts `hostname`, and adds it and `container_name` to `names`.
+fn read_names(app: &mut App<'_>, names: &mut Vec<Name>, context: &mut Context<'_>) {
+    let mut read = |node: &Node, context: &mut Context<'_>| {
+        context.text(node).inspect(|text| {
+            names.extend(
+                text.known()
+                    .map(|name| (name.to_owned(), node.location.clone())),
+            )
+        })
+    };
+    app.convert("container_name", context, |_, node, context| {
+        context.report.ignore(
+            &node.location,
+            "A workload is named after its app. In a stack, `container_name` becomes an alias.",
+        );
+        read(node, context)
+    });
+    app.convert("hostname", context, |app, node, context| {
+        let name = read(node, context)?;
+        if !name.as_str().is_empty() {
+            app.workload()
+                .set("hostname", context.public(&name, &node.location)?)
+                .origin(&node.location);
+        }
+        Ok(())
+    });
+}
+
+/// Warns if a config file or a variable names the DNS server of Docker, as nginx does with `resolver`.
+pub(super) fn warn_of_docker_dns(text: &str, location: &Location, context: &mut Context<'_>) {
+    if text
+        .split(|letter: char| !letter.is_ascii_digit() && letter != '.')
+        .any(|word| word == "127.0.0.11")
+    {
+        context.report.warn(location, "A workload has no DNS server at 127.0.0.11. The names of its stack are in /etc/hosts. In nginx, remove `resolver` and write the name into `proxy_pass`.");
+    }
 }
 
 /// Reports what a network loses, and returns whether it is in the LAN.

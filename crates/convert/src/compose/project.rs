@@ -76,6 +76,7 @@ pub(super) fn convert(document: &Node, context: &mut Context<'_>) -> Result<Vec<
     );
     let file = Location::of_file(&context.options.file);
     context.report.todo(&file, "Add a `provider \"homelab\"` block, unless Incus runs on this machine. Deploy the agent, which restarts apps.");
+    context.report.todo(&file, "Compose also keeps the data in each VOLUME of an image, but the converter reads no images. Add a volume for each path that `tofu plan` warns of.");
     Ok(blocks)
 }
 

@@ -1,6 +1,7 @@
 //! Recognises secrets by the name of their variable, by their place in a text, and by their value.
 
 mod places;
+mod urls;
 
 use std::collections::HashSet;
 
@@ -63,7 +64,9 @@ pub(super) fn is_secret(name: &str, value: &str) -> bool {
         .any(|word| value.eq_ignore_ascii_case(word));
     let is_path = value.starts_with("/run/secrets/")
         || value.starts_with('/') && [".pem", ".key"].iter().any(|end| value.ends_with(end));
-    is_secret_name(name) && !is_switch && !is_path
+    // Some apps get their own address as `WEBHOOK_URL`.
+    let is_own_address = name.eq_ignore_ascii_case("WEBHOOK_URL") && urls::is_only_a_host(value);
+    is_secret_name(name) && !is_switch && !is_path && !is_own_address
 }
 
 /// Whether a variable is a secret, or has one inside, as a URL with a login does.
@@ -85,10 +88,15 @@ fn is_secret_name(name: &str) -> bool {
         WORDS.contains(word) || ENDINGS.iter().any(|end| word.ends_with(end)) && *word != "BYPASS"
     };
     // The URL of a webhook is a secret, because it works without a login.
-    let is_webhook = words.contains(&"WEBHOOK") && matches!(*last, "WEBHOOK" | "URL");
+    let is_webhook = words
+        .iter()
+        .any(|word| matches!(*word, "WEBHOOK" | "WEBHOOKS" | "HOOK"))
+        && matches!(
+            *last,
+            "WEBHOOK" | "WEBHOOKS" | "URL" | "URLS" | "URI" | "ENDPOINT"
+        );
     let is_public = upper == "PWD" || words.contains(&"PUBLIC") || DESCRIPTIONS.contains(last);
-    is_webhook && words.len() > 2
-        || !is_public && (words.iter().any(is_secret_word) || LAST_WORDS.contains(last))
+    is_webhook || !is_public && (words.iter().any(is_secret_word) || LAST_WORDS.contains(last))
 }
 
 /// Replaces the secrets inside a longer text, such as a URL or a script. New variables are named after `name`.

@@ -8,7 +8,6 @@ use super::Result;
 use super::app::App;
 use super::context::Context;
 use super::text::Text;
-use super::variables::VariableKind;
 use crate::hcl::Object;
 use crate::yaml::Node;
 
@@ -18,7 +17,7 @@ pub(super) const FLATTEN: &str =
 pub(super) const ONE_SHOT: &str = "Run it by hand with `homelabctl exec`";
 
 /// The settings that need no equivalent, and why.
-const HARMLESS: [(&str, &str); 11] = [
+const HARMLESS: [(&str, &str); 10] = [
     ("annotations", "Annotations have no effect on a workload."),
     ("attach", NO_TERMINAL),
     ("develop", "`develop` is only for `docker compose watch`."),
@@ -26,7 +25,6 @@ const HARMLESS: [(&str, &str); 11] = [
         "expose",
         "`expose` publishes no port. The apps of a stack reach all ports of each other.",
     ),
-    ("init", "Incus always runs an init process."),
     (
         "logging",
         "Incus keeps the output. Read it with `homelabctl logs`.",
@@ -118,6 +116,7 @@ pub(super) fn convert(app: &mut App<'_>, context: &mut Context<'_>) {
     app.convert("restart", context, restart);
     app.convert("scale", context, replicas);
     app.convert("user", context, user);
+    app.convert("init", context, init);
     app.convert("working_dir", context, |app, node, context| {
         let folder = clean_path(&context.text(node)?);
         app.workload()
@@ -207,36 +206,27 @@ pub(super) fn replicas(app: &mut App<'_>, node: &Node, context: &mut Context<'_>
     Ok(())
 }
 
+fn init(app: &mut App<'_>, node: &Node, context: &mut Context<'_>) -> Result<()> {
+    let is_on = context.flag(node)?;
+    if is_on {
+        context.report.warn(&node.location, "The init also signals child processes at a stop, and keeps the workload running until all have ended.");
+    }
+    app.workload().set("init", is_on).origin(&node.location);
+    Ok(())
+}
+
 fn user(app: &mut App<'_>, node: &Node, context: &mut Context<'_>) -> Result<()> {
     let text = context.text(node)?;
-    let id = |part: Text| match part.as_str() {
-        "root" => Some("0".into()),
-        "nobody" | "nogroup" => Some("65534".into()),
-        name => (part.known().is_none() || name.parse::<u32>().is_ok()).then_some(part),
-    };
-    let ids: Option<Vec<Text>> = text
-        .split(|letter| letter == ':')
-        .into_iter()
-        .map(id)
-        .collect();
-    let user = match ids {
-        Some(ids) if ids.is_empty() => return Ok(()),
-        Some(ids) if text.as_str() == "root" => {
-            context.public(&Text::join([&ids[0], &ids[0]], ":"), &node.location)?
-        }
-        Some(ids) => context.public(&Text::join(&ids, ":"), &node.location)?,
-        None => {
-            let description = format!(
-                "Incus needs the user {} as numbers, such as \"33:33\". Run `id` in the old container.",
-                context.variables.describe_unknown(&text)
-            );
-            context.variables.ask(
-                &format!("{}_user", app.label),
-                VariableKind::Required(description),
-                &node.location,
-            )
-        }
-    };
+    if text.as_str().is_empty() {
+        return Ok(());
+    }
+    if !text
+        .as_str()
+        .starts_with(|first: char| first.is_alphabetic() || first == '_')
+    {
+        context.report.warn(&node.location, "A numeric user keeps the image's HOME, and the image's group unless you name one. If the image has a name for this user, write that.");
+    }
+    let user = context.public(&text, &node.location)?;
     app.workload().set("user", user).origin(&node.location);
     Ok(())
 }

@@ -1,6 +1,8 @@
 //! Converts `volumes`, `secrets` and `configs` to volumes, mounts and files.
 
 mod classify;
+mod content;
+mod folders;
 mod parse;
 
 use std::collections::HashMap;
@@ -19,6 +21,7 @@ use crate::hcl::{Expr, Names, Object};
 use crate::report::Location;
 use crate::yaml::Fields;
 use classify::{Purpose, classify};
+use content::Content;
 use parse::Mount;
 
 /// How many parents of a folder are compared with the other folders.
@@ -58,11 +61,13 @@ pub(super) fn convert(
             });
         }
         let mounts = last_wins(mounts, |mount| mount.target.clone());
-        all.push(Vec::from_iter(
+        let mut mounts = Vec::from_iter(
             mounts
                 .into_iter()
                 .map(|mount| (classify(&mount, context), mount)),
-        ));
+        );
+        folders::trim(&mut mounts);
+        all.push(mounts);
     }
     for (purpose, _) in all.iter().flatten() {
         if let Purpose::Volume { key, .. } = purpose {
@@ -94,6 +99,9 @@ fn add(
         location,
         ..
     } = mount;
+    if *is_read_only && matches!(purpose, Purpose::File(_) | Purpose::ConfigFolder(_)) {
+        context.report.ignore(location, "Root in the workload can change its copy of a read-only file. Your file stays as it is.");
+    }
     match purpose {
         Purpose::DockerSocket => {
             return Err(app.refuse(
@@ -138,20 +146,8 @@ fn add(
             );
         }
         Purpose::ConfigFolder(found) => {
-            let mut guess =
-                Some("The folder has config files. If the app writes to it, use a volume instead.");
-            for (source, path) in found {
-                let path = format!("{target}/{path}");
-                let file = files::from_path(
-                    app,
-                    &source,
-                    &path,
-                    |text| known.are_in(text),
-                    location,
-                    context,
-                )?;
-                files::add(app, &path, file, guess.take(), location, context);
-            }
+            let guess = "The folder has config files. The image's own files there stay visible. If the app writes to it, use a volume instead.";
+            folders::add(app, &found, guess, mount, known, context)?;
         }
         Purpose::HostFile(source) => {
             let device = Object::default()
@@ -173,10 +169,10 @@ fn add(
                 .with("path", target.as_str());
             if *is_read_only {
                 folder.set("read_only", true);
-            } else if is_system {
-                folder.set("shift", false);
             }
-            let guess = "The folder stays a folder of the member, which must have it. On IncusOS, use a volume instead.";
+            // Docker shows the owners of the host. The provider's default does that only for a writable folder.
+            folder.set("shift", !is_system);
+            let guess = "The folder stays a folder of the member, which must have it. On NFS, SMB or FUSE, it needs `shift = false`. On IncusOS, use a volume instead.";
             let name = app
                 .device_names
                 .claim(&host_label(last_name(target), "host"), '-');
@@ -188,13 +184,22 @@ fn add(
             app.bind_to_member(location);
             context.report.guess(location, guess);
         }
-        Purpose::Volume { key, name } => volumes.add(app, &key, &name, mount, context),
+        Purpose::Volume { key, name, content } => {
+            let volume = volumes.add(app, &key, &name, mount, context);
+            if let Content::Config(found) = &content {
+                let guess =
+                    "The folder has config files. A volume keeps what the app adds to them.";
+                folders::add(app, found, guess, mount, known, context)?;
+            }
+            report_content(&content, &volume, mount, context);
+        }
     }
     Ok(())
 }
 
 impl Volumes<'_> {
     /// Adds a volume of the app. It belongs to the stack if it has several mounts, or a read-only one.
+    /// Returns its name in Incus.
     fn add(
         &mut self,
         app: &mut App<'_>,
@@ -202,7 +207,7 @@ impl Volumes<'_> {
         wanted: &str,
         mount: &Mount,
         context: &mut Context<'_>,
-    ) {
+    ) -> String {
         let wanted = host_label(wanted, "data");
         let name = app.device_names.claim(&wanted, '-');
         let mut volume = Object::default().with("path", mount.target.as_str());
@@ -237,15 +242,20 @@ impl Volumes<'_> {
                 context.report.warn(&mount.location, "The folder is inside another one of this project, but the two volumes share no files.");
             }
         }
-        context.report.todo(
-            &mount.location,
-            format!("Copy the existing data into the volume {in_incus}, which starts empty."),
-        );
-        let guide = "The guide \"Convert Compose files\" has the commands that copy existing data.";
-        context
-            .report
-            .todo(&Location::of_file(&context.options.file), guide);
+        in_incus
     }
+}
+
+/// Says what a new volume lacks.
+fn report_content(content: &Content, volume: &str, mount: &Mount, context: &mut Context<'_>) {
+    let (report, location, target) = (&mut context.report, &mount.location, &mount.target);
+    match content {
+        Content::Unknown => report.todo(location, format!("Copy the existing data into the volume {volume}, which starts empty.")),
+        Content::Config(_) => report.warn(location, format!("Each upgrade resets your config files in {target}, and the app can't rename them. If the app edits them, remove them from `files` and copy them into the volume {volume}.")),
+        Content::LeftBehind => report.warn(location, format!("The app starts without your files in {target}, so it may run with its default settings and without a login. Copy them into the volume {volume} before you open its ports.")),
+    }
+    let guide = "The guide \"Convert Compose files\" has the commands that copy existing data.";
+    report.todo(&Location::of_file(&context.options.file), guide);
 }
 
 /// The provider can't mount the member's time zone into each image, and most programs read `TZ`.

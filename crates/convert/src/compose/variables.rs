@@ -227,7 +227,7 @@ impl Variable {
             }
             (VariableKind::Input(input), Some(_)) => report.todo(
                 &origin,
-                format!("{set} with the secret {input}. The converter copies no secret."),
+                format!("{set} with the secret {input}. The converter doesn't copy it."),
             ),
             (VariableKind::Input(input), None) => {
                 report.todo(&origin, format!("{set}. {input} has no value here."))

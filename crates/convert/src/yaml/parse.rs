@@ -1,12 +1,12 @@
 //! Builds the tree from the parser's events. Resolves aliases and merge keys, within limits.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::path::Path;
 use std::rc::Rc;
 
 use serde_saphyr::granit_parser::{Event, Parser, ScalarStyle, StrInput, Tag};
 
-use super::{Entry, Node, Value};
+use super::{Entry, Node, Value, spaces};
 use crate::input::{self, MAX_BYTES};
 use crate::report::{Diagnostic, Location};
 
@@ -23,6 +23,7 @@ pub(super) fn parse(text: &str, file: &Location) -> Result<Vec<Node>, Diagnostic
     let mut builder = Builder {
         parser: Parser::new_from_str(text),
         file,
+        odd_spaces: spaces::find(text),
         anchors: HashMap::new(),
         size: 0,
         alias_size: 0,
@@ -43,6 +44,8 @@ pub(super) fn parse(text: &str, file: &Location) -> Result<Vec<Node>, Diagnostic
 struct Builder<'a> {
     parser: Parser<'a, StrInput<'a>>,
     file: &'a Location,
+    /// The lines that have a no-break space or the like where YAML needs a plain one.
+    odd_spaces: BTreeMap<usize, char>,
     anchors: HashMap<usize, Anchored>,
     /// The bytes and nodes so far, with aliases expanded.
     size: usize,
@@ -63,6 +66,11 @@ impl<'a> Builder<'a> {
             let (event, span) = match self.parser.next_event() {
                 None => return Ok((Event::StreamEnd, self.file.clone())),
                 Some(result) => result.map_err(|error| {
+                    if let Some((line, space)) =
+                        self.odd_spaces.range(..=error.marker().line()).next()
+                    {
+                        return spaces::error(&self.file.with_line(*line), *space);
+                    }
                     let location = self.file.with_line(error.marker().line());
                     Diagnostic::error(
                         &location,
@@ -74,6 +82,18 @@ impl<'a> Builder<'a> {
                     )
                 })?,
             };
+            if let Event::Scalar(text, style, ..) = &event {
+                let lines = span.start.line()..=span.end.line().max(span.start.line());
+                // Quotes and blocks may hold any space.
+                for (line, space) in self
+                    .odd_spaces
+                    .extract_if(lines, |_, space| text.contains(*space))
+                {
+                    if *style == ScalarStyle::Plain {
+                        return Err(spaces::error(&self.file.with_line(line), space));
+                    }
+                }
+            }
             if event.is_node()
                 || matches!(
                     event,

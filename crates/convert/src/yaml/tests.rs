@@ -89,3 +89,22 @@ fn keys_that_no_reader_took_are_errors() {
         ]
     );
 }
+
+#[test]
+fn a_no_break_space_is_named_where_it_breaks_the_structure() {
+    for text in [
+        "a:\n  b:~c\n",
+        "a:\n  b:~c\n  d: e\n",
+        "a: b\nc:~d\ne: f\n",
+        "a:\n~~b: c\n",
+        "a:\n  -~b\n",
+        "a:\n  b~: c\n",
+        "a:\n  b:~\n    c: d\n",
+    ] {
+        let error = document(&text.replace('~', "\u{a0}")).expect_err(text);
+        assert!(error.contains("no-break space (U+00A0)"), "{text}: {error}");
+    }
+    for text in ["a: b:~c\n", "a: |\n  b:~c\nd: e\n", "- a~b\n", "a: '~'\n"] {
+        document(&text.replace('~', "\u{a0}")).expect(text);
+    }
+}

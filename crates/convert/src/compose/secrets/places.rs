@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::ops::Range;
 
-use super::{is_secret, is_secret_name};
+use super::{is_secret, is_secret_name, urls};
 
 /// The programs whose short options take a password.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -37,6 +37,17 @@ pub(super) fn takes_secret(option: &str, program: Program) -> bool {
 
 /// Returns the places of secrets in ascending order. They may overlap.
 pub(super) fn find(text: &str, program: Program) -> Vec<Range<usize>> {
+    let mut found = [
+        in_words(text, program),
+        inline_settings(text),
+        private_keys(text),
+    ]
+    .concat();
+    found.sort_by_key(|range| (range.start, Reverse(range.end)));
+    found
+}
+
+fn in_words(text: &str, program: Program) -> Vec<Range<usize>> {
     let mut found = Vec::new();
     let (mut start, mut previous) = (0, "");
     for word in text.split_inclusive(char::is_whitespace) {
@@ -56,7 +67,7 @@ pub(super) fn find(text: &str, program: Program) -> Vec<Range<usize>> {
                 login.map(|colon| colon + 1)
             };
             found.extend(offset.map(|offset| value_at(text, start + offset)));
-            found.extend(in_url(trimmed).map(|range| start + range.start..start + range.end));
+            found.extend(urls::find(trimmed).map(|range| start + range.start..start + range.end));
             previous = trimmed;
         }
         start += word.len();
@@ -64,16 +75,66 @@ pub(super) fn find(text: &str, program: Program) -> Vec<Range<usize>> {
     found.extend(assignments(text));
     // `$NAME` is left for the shell of the container.
     found.retain(|range| !range.is_empty() && !text[range.clone()].starts_with('$'));
-    found.sort_by_key(|range| range.start);
     found
 }
 
-/// Like [`find`] for a config file, which can also have `password: x`, `token = "x"` or a private key.
+/// Finds the values in `{"password": "x"}`, `['password'] = "x"` and `X-Api-Key: x`, where more text may follow.
+fn inline_settings(text: &str) -> Vec<Range<usize>> {
+    let (mut found, mut end) = (Vec::new(), 0);
+    for (at, separator) in text.match_indices([':', '=']) {
+        let before = text[..at].trim_end_matches([' ', '\t', '"', '\'', '\\', ']']);
+        let (name, after) = (last_word(before), &text[at + 1..]);
+        let is_header = name.starts_with(['X', 'x']) && name[1..].starts_with('-')
+            || name.eq_ignore_ascii_case("authorization");
+        // `auth:9091` is a host with its port.
+        let is_setting = before.len() < at
+            || separator == ":" && (is_header || after.starts_with([' ', '"', '\'']));
+        // A script compares with `[ "$PASSWORD" = x ]`.
+        let is_variable = before[..before.len() - name.len()].ends_with("\"$");
+        if at >= end && is_setting && !is_variable && is_secret_name(name) {
+            let value = inline_value(text, at + 1);
+            let secret = &text[value.clone()];
+            end = value.end;
+            if !secret.is_empty() && !secret.starts_with('$') && is_secret(name, secret) {
+                found.push(value);
+            }
+        }
+    }
+    found
+}
+
+/// Returns the value that follows `start`, without its quotes and without a scheme such as `Bearer`.
+fn inline_value(text: &str, start: usize) -> Range<usize> {
+    let rest = text[start..].trim_start_matches([' ', '\t', '>', '[']);
+    let quote = ["\"", "'", "\\\""]
+        .into_iter()
+        .find(|quote| rest.starts_with(quote));
+    let rest = &rest[quote.map_or(0, str::len)..];
+    let rest = ["Bearer ", "Basic ", "Token "]
+        .iter()
+        .find_map(|scheme| rest.strip_prefix(scheme))
+        .unwrap_or(rest);
+    let length = match quote {
+        Some(quote) => rest
+            .match_indices(quote)
+            .map(|(at, _)| at)
+            .find(|at| !rest[..*at].ends_with('\\')),
+        // The value of a header without a space is one word of a command.
+        None if start + rest.len() == text.len() => {
+            rest.find([' ', '"', '\'', ',', '{', '}', '\n'])
+        }
+        None => rest.find(['"', '\'', ',', ';', '{', '}', '\n']),
+    };
+    let start = text.len() - rest.len();
+    start..start + rest[..length.unwrap_or(rest.len())].trim_end().len()
+}
+
+/// Like [`find`] for a config file, where a value reaches to the end of its line or its block.
 pub(super) fn find_in_config(text: &str) -> Vec<Range<usize>> {
     let mut found = private_keys(text);
     let mut start = 0;
     for line in text.split_inclusive('\n') {
-        let places = find(line, Program::Other).into_iter();
+        let places = in_words(line, Program::Other).into_iter();
         found.extend(places.map(|range| start + range.start..start + range.end));
         start += line.len();
     }
@@ -150,21 +211,6 @@ fn private_keys(text: &str) -> Vec<Range<usize>> {
         found.push(start..end);
     }
     found
-}
-
-/// Finds the password in `scheme://user:password@host`, and in Go's `user:password@tcp(host)`.
-fn in_url(word: &str) -> Option<Range<usize>> {
-    let start = word
-        .find("://")
-        .map(|at| at + 3)
-        .or(word.contains("@tcp(").then_some(0))?;
-    let login = &word[start..start + word[start..].rfind('@')?];
-    let (user, password) = login.split_once(':')?;
-    // In `host:8080/path?mail=a@b`, the colon comes before a port.
-    let is_port = password
-        .split_once(['/', '?'])
-        .is_some_and(|(port, _)| port.parse::<u16>().is_ok());
-    (!user.contains('/') && !is_port).then(|| start + user.len() + 1..start + login.len())
 }
 
 /// Finds the values in `name=value` whose name marks a secret.

@@ -1,10 +1,8 @@
 //! Guesses what a mount is for. A Compose file doesn't say whether `./x` is a file, a config folder, data or media.
 
-use std::fs;
 use std::path::Path;
 
-use domain::app::spec::file::{MAX_FILE_BYTES, MAX_FILES};
-
+use super::content::{ConfigFile, Content, has_word, is_data_file, looks_like_file};
 use super::last_name;
 use super::parse::{Mount, Source};
 use crate::compose::context::Context;
@@ -14,35 +12,6 @@ use crate::compose::text::Text;
 
 /// The prefix of the key of a volume that replaces a folder.
 pub(super) const FOLDER: &str = "folder ";
-
-const CONFIG_EXTENSIONS: [&str; 24] = [
-    "cfg",
-    "cnf",
-    "conf",
-    "crt",
-    "css",
-    "env",
-    "hcl",
-    "html",
-    "ini",
-    "js",
-    "json",
-    "key",
-    "pem",
-    "php",
-    "properties",
-    "py",
-    "sh",
-    "sql",
-    "template",
-    "toml",
-    "txt",
-    "xml",
-    "yaml",
-    "yml",
-];
-
-const DATA_EXTENSIONS: [&str; 4] = ["db", "sqlite", "sqlite3", "log"];
 
 /// The folders below `/etc` in which well-known images keep their data.
 const DATA_IN_ETC: [&str; 5] = [
@@ -104,8 +73,7 @@ pub(super) enum Purpose {
     TimeZone,
     Device(Text),
     File(Text),
-    /// The path of each file, on the host and inside the folder.
-    ConfigFolder(Vec<(Text, String)>),
+    ConfigFolder(Vec<ConfigFile>),
     HostFile(Text),
     HostFolder {
         source: Text,
@@ -115,6 +83,7 @@ pub(super) enum Purpose {
     Volume {
         key: String,
         name: String,
+        content: Content,
     },
 }
 
@@ -123,10 +92,12 @@ pub(super) fn classify(mount: &Mount, context: &Context<'_>) -> Purpose {
         Source::Anonymous(service) => Purpose::Volume {
             key: format!("anonymous {service} {}", mount.target),
             name: last_name(&mount.target).to_owned(),
+            content: Content::Unknown,
         },
         Source::Named(name) => Purpose::Volume {
             key: format!("named {name}"),
             name: name.clone(),
+            content: Content::Unknown,
         },
         Source::Path(path) => of_host(path, mount).unwrap_or_else(|| of_user(path, mount, context)),
     }
@@ -170,37 +141,21 @@ fn of_user(source: &Text, mount: &Mount, context: &Context<'_>) -> Purpose {
         |local| !local.is_dir(),
     );
     if is_file {
-        let is_data = has_extension(target, &DATA_EXTENSIONS) || last_name(target) == "acme.json";
-        return if is_data && !mount.is_read_only {
+        return if is_data_file(target) && !mount.is_read_only {
             Purpose::DataFile
         } else {
             Purpose::File(source.clone())
         };
     }
     let is_relative = source.as_str().starts_with('.');
-    let is_for_config = (target.starts_with("/etc/") || target.starts_with("/docker-entrypoint"))
-        && !DATA_IN_ETC.contains(&target);
-    let files = local
-        .filter(|_| is_relative && (mount.is_read_only || is_for_config))
-        .and_then(|local| list(&local));
-    if let Some(files) = files.filter(|files| {
-        mount.is_read_only
-            || files
-                .iter()
-                .all(|file| looks_like_file(file) && !has_extension(file, &DATA_EXTENSIONS))
-    }) {
-        return Purpose::ConfigFolder(
-            files
-                .into_iter()
-                .map(|file| (Text::join([source, &file.as_str().into()], "/"), file))
-                .collect(),
-        );
-    }
+    let content = match Content::of(source, local.as_deref(), mount) {
+        Content::Config(files) if mount.is_read_only || is_only_for_config(target, &files) => {
+            return Purpose::ConfigFolder(files);
+        }
+        content => content,
+    };
     let described = context.variables.describe_unknown(&path);
-    let lower = format!("{}/{}", described.to_lowercase(), last_name(target));
-    let is_media = lower
-        .split(|letter: char| !letter.is_alphanumeric())
-        .any(|word| MEDIA.contains(&word));
+    let is_media = has_word(&described, &MEDIA) || has_word(last_name(target), &MEDIA);
     if !is_relative && !source.as_str().starts_with('~') && (is_media || mount.is_read_only) {
         return Purpose::HostFolder {
             source: path,
@@ -213,44 +168,13 @@ fn of_user(source: &Text, mount: &Mount, context: &Context<'_>) -> Purpose {
     Purpose::Volume {
         key: format!("{FOLDER}{}", described.trim_start_matches("./")),
         name: name.to_owned(),
+        content,
     }
 }
 
-fn looks_like_file(path: &str) -> bool {
-    has_extension(path, &CONFIG_EXTENSIONS)
-        || has_extension(path, &DATA_EXTENSIONS)
-        || last_name(path) == "Caddyfile"
-}
-
-fn has_extension(path: &str, extensions: &[&str]) -> bool {
-    last_name(path)
-        .rsplit_once('.')
-        .is_some_and(|(_, extension)| extensions.contains(&extension))
-}
-
-/// Lists the files of a folder and its subfolders, unless it has none, or more than an app can have.
-fn list(root: &Path) -> Option<Vec<String>> {
-    let (mut files, mut folders) = (Vec::new(), vec![String::new()]);
-    let (mut entries, mut bytes) = (0, 0);
-    while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(root.join(&folder)).ok()? {
-            let entry = entry.ok()?;
-            let (path, metadata) = (
-                format!("{folder}{}", entry.file_name().to_str()?),
-                fs::metadata(entry.path()).ok()?,
-            );
-            entries += 1;
-            if metadata.is_dir() {
-                folders.push(format!("{path}/"));
-            } else if !path.ends_with(".gitkeep") && !path.ends_with(".gitignore") {
-                bytes += metadata.len();
-                files.push(metadata.is_file().then_some(path)?);
-            }
-            if entries > MAX_FILES || bytes > MAX_FILE_BYTES as u64 {
-                return None;
-            }
-        }
-    }
-    files.sort();
-    (!files.is_empty()).then_some(files)
+/// Whether an app is unlikely to store anything next to these files.
+fn is_only_for_config(target: &str, files: &[ConfigFile]) -> bool {
+    (target.starts_with("/etc/") || target.starts_with("/docker-entrypoint"))
+        && !DATA_IN_ETC.contains(&target)
+        && files.iter().all(|file| looks_like_file(&file.target))
 }

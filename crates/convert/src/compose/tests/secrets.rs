@@ -121,3 +121,79 @@ fn a_secret_in_the_content_of_a_config_stays_out() {
             .lacks("hunter22");
     }
 }
+
+#[test]
+fn webhooks_tokens_in_urls_and_inline_settings_stay_out() {
+    for (variable, kept) in [
+        (
+            "WEBHOOK_URL=https://chat.example.org/hooks/hunter22",
+            "var.webhook_url",
+        ),
+        (
+            "DISCORD_WEBHOOK=https://example.org/1/hunter22",
+            "var.discord_webhook",
+        ),
+        (
+            "A=https://discord.com/api/webhooks/1/hunter22",
+            "/api/webhooks/${var.",
+        ),
+        (
+            "A=discord://hunter22@1,tgram://1:hunter22/2",
+            "},tgram://${var.",
+        ),
+        (
+            "A=https://hunter22@example.org/a.git",
+            "}@example.org/a.git",
+        ),
+        (
+            r#"A={"auth": {"password": "a\"hunter22"}, "port": 1}"#,
+            r#"}\"}, \"port\": 1}"#,
+        ),
+        (
+            r#"A=rails['smtp_password'] = "hunter22"; port = 1"#,
+            "; port = 1",
+        ),
+        ("A=array('secret' => 'hunter22')", "}')"),
+        (
+            r#"A=curl -H "X-Api-Key: hunter22" localhost"#,
+            r#"}\" localhost"#,
+        ),
+        ("A=curl -H X-Api-Key:hunter22 localhost", "} localhost"),
+        (
+            r#"A=curl -d "{\"token\":\"hunter22\"}" localhost"#,
+            " localhost",
+        ),
+        ("A=Authorization: Basic hunter22", "Basic ${var."),
+    ] {
+        service(&format!("environment: [{variable:?}]"))
+            .has("secrets_wo = {")
+            .has(kept)
+            .lacks("hunter22");
+    }
+    for test in [
+        r#"[CMD, curl, -H, "X-Api-Key: hunter22", localhost]"#,
+        r#"'curl -H "X-Api-Key: hunter22" localhost'"#,
+    ] {
+        service(&format!("healthcheck: {{test: {test}}}"))
+            .has("localhost")
+            .lacks("hunter22");
+    }
+}
+
+#[test]
+fn addresses_and_names_of_users_are_no_secrets() {
+    for variable in [
+        "WEBHOOK_URL=https://flows.example.org/",
+        "A=http://auth:9091/verify",
+        "A=postgresql://feeds@db/feeds",
+        "A=ssh://git@example.org/a.git",
+        "A=https://example.org/@name",
+        r#"A={"auth": false}"#,
+        "A=Authorization: Bearer $$TOKEN",
+        r#"A=[ "$$PASSWORD" = unset ]"#,
+    ] {
+        service(&format!("environment: [{variable:?}]"))
+            .has("environment = {")
+            .lacks("secrets_wo");
+    }
+}

@@ -39,8 +39,8 @@ fn mounts_are_told_apart_and_each_guess_is_reported() {
         |_| {},
     )
     .has(r#"`mounts`. data = { path = "/data" }"#)
-    .has(r#""/etc/app/sub/a.yml" = { content = file("${path.module}/files/conf/sub/a.yml") }"#)
-    .has(r#"media = { source = "/mnt/media", path = "/media", read_only = true }"#)
+    .has(r#""/etc/app/sub/a.yml" = { content = file("${path.module}/files/conf/sub/a.yml")"#)
+    .has(r#"media = { source = "/mnt/media" path = "/media" read_only = true shift = true }"#)
     .has("TZ = var.time_zone")
     .has("file(var.gone_yml_path)")
     .reports(Severity::Todo, 5, "into the volume demo-web-data")
@@ -74,7 +74,7 @@ fn raw_keys_and_devices_take_what_has_no_attribute() {
             "network_mode: host\nports: ['80']",
             r#"nictype = "macvlan""#,
         ),
-        ("user: www-data", "user = var.web_user"),
+        ("user: www-data", r#"user = "www-data""#),
     ] {
         service(settings).has(hcl).lacks("service =");
     }
@@ -152,4 +152,44 @@ fn the_usual_port_of_incus_gets_a_warning() {
         4,
         "Incus usually listens on port 8443",
     );
+}
+
+#[test]
+fn the_host_name_and_the_init_are_kept() {
+    service("hostname: broker\ninit: true")
+        .has(r#"hostname = "broker""#)
+        .has("init = true");
+    service("hostname: a b").reports(Severity::Error, 4, "host name");
+}
+
+#[test]
+fn the_check_of_the_image_runs_where_compose_relies_on_it() {
+    let waiting = |condition| {
+        format!("  other: {{image: a, depends_on: {{web: {{condition: service_{condition}}}}}}}\n")
+    };
+    file(&(web("") + &waiting("healthy"))).has("check = { image = {} }");
+    file(&(web("") + &waiting("started")))
+        .has("depends_on")
+        .lacks("check =");
+    file(&(web("healthcheck: {test: a}") + &waiting("healthy")))
+        .has("exec = {")
+        .lacks("image = {}");
+    service("healthcheck: {interval: 7s}")
+        .has("check = { image = {} }")
+        .has(r#"interval = "7s""#);
+    for off in ["disable: true", "test: [NONE]"] {
+        service(&format!("healthcheck: {{{off}}}")).has("check = { running = {} }");
+    }
+}
+
+#[test]
+fn the_dns_server_of_docker_gets_a_warning() {
+    service("environment: {RESOLVER: '127.0.0.11:53'}").reports(
+        Severity::Warning,
+        4,
+        "no DNS server",
+    );
+    service("environment: {HOST: 127.0.0.110}")
+        .has("HOST")
+        .lacks("no DNS server");
 }

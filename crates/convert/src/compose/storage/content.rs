@@ -1,0 +1,178 @@
+//! Looks into a mounted folder, and tells config files from data.
+
+use std::fs::{self, Metadata};
+use std::path::Path;
+
+use domain::app::spec::file::{MAX_FILE_BYTES, MAX_FILES};
+
+use super::last_name;
+use super::parse::Mount;
+use crate::compose::files::can_convert;
+use crate::compose::text::Text;
+
+const CONFIG_EXTENSIONS: [&str; 24] = [
+    "cfg",
+    "cnf",
+    "conf",
+    "crt",
+    "css",
+    "env",
+    "hcl",
+    "html",
+    "ini",
+    "js",
+    "json",
+    "key",
+    "pem",
+    "php",
+    "properties",
+    "py",
+    "sh",
+    "sql",
+    "template",
+    "toml",
+    "txt",
+    "xml",
+    "yaml",
+    "yml",
+];
+
+const DATA_EXTENSIONS: [&str; 4] = ["db", "sqlite", "sqlite3", "log"];
+
+/// The words in the names of folders that the user fills.
+const CONFIG_WORDS: [&str; 12] = [
+    "cfg",
+    "conf",
+    "config",
+    "configs",
+    "configuration",
+    "etc",
+    "htdocs",
+    "html",
+    "settings",
+    "site",
+    "static",
+    "www",
+];
+
+/// The words in the names of folders that the app fills.
+const DATA_WORDS: [&str; 10] = [
+    "backup", "backups", "cache", "data", "database", "db", "logs", "state", "storage", "uploads",
+];
+
+/// What the source of a mount holds.
+pub(super) enum Content {
+    /// The converter sees no files there.
+    Unknown,
+    Config(Vec<ConfigFile>),
+    /// Files that the user must copy.
+    LeftBehind,
+}
+
+pub(super) struct ConfigFile {
+    pub(super) source: Text,
+    pub(super) target: String,
+    pub(super) metadata: Metadata,
+}
+
+impl Content {
+    /// `local` is the folder on this machine, if it exists.
+    pub(super) fn of(source: &Text, local: Option<&Path>, mount: &Mount) -> Self {
+        let names = [source.as_str().trim_end_matches('/'), &mount.target].map(last_name);
+        let is_named = |words| names.iter().any(|name| has_word(name, words));
+        let Some(local) = local else {
+            return if is_named(&CONFIG_WORDS) {
+                Self::LeftBehind
+            } else {
+                Self::Unknown
+            };
+        };
+        let is_config = |path: &str| {
+            let fits = is_named(&CONFIG_WORDS) || looks_like_file(path) && !is_named(&DATA_WORDS);
+            let is_data = is_data_file(path)
+                || path
+                    .rsplit_once('/')
+                    .is_some_and(|(folder, _)| has_word(folder, &DATA_WORDS));
+            mount.is_read_only || fits && !is_data && can_convert(&local.join(path))
+        };
+        match list(local) {
+            Some(files) if files.is_empty() => Self::Unknown,
+            Some(files)
+                if source.as_str().starts_with('.')
+                    && files.iter().all(|(path, _)| is_config(path)) =>
+            {
+                let files = files.into_iter().map(|(path, metadata)| ConfigFile {
+                    source: Text::join([source, &path.as_str().into()], "/"),
+                    target: format!("{}/{path}", mount.target),
+                    metadata,
+                });
+                Self::Config(files.collect())
+            }
+            _ => Self::LeftBehind,
+        }
+    }
+}
+
+impl ConfigFile {
+    /// Returns the owner that the file has under Docker, unless that is root.
+    #[cfg(unix)]
+    pub(super) fn owner(&self) -> Option<String> {
+        use std::os::unix::fs::MetadataExt as _;
+        let (user, group) = (self.metadata.uid(), self.metadata.gid());
+        (user != 0).then(|| format!("{user}:{group}"))
+    }
+
+    #[cfg(not(unix))]
+    pub(super) fn owner(&self) -> Option<String> {
+        None
+    }
+}
+
+pub(super) fn has_word(text: &str, words: &[&str]) -> bool {
+    text.to_lowercase()
+        .split(|letter: char| !letter.is_alphanumeric())
+        .any(|word| words.contains(&word))
+}
+
+pub(super) fn is_data_file(path: &str) -> bool {
+    has_extension(path, &DATA_EXTENSIONS) || last_name(path) == "acme.json"
+}
+
+pub(super) fn looks_like_file(path: &str) -> bool {
+    has_extension(path, &CONFIG_EXTENSIONS)
+        || has_extension(path, &DATA_EXTENSIONS)
+        || last_name(path) == "Caddyfile"
+}
+
+fn has_extension(path: &str, extensions: &[&str]) -> bool {
+    last_name(path)
+        .rsplit_once('.')
+        .is_some_and(|(_, extension)| extensions.contains(&extension))
+}
+
+/// Lists the files of a folder and its subfolders, unless it has more than an app can have.
+fn list(root: &Path) -> Option<Vec<(String, Metadata)>> {
+    let (mut files, mut folders) = (Vec::new(), vec![String::new()]);
+    let (mut entries, mut bytes) = (0, 0);
+    while let Some(folder) = folders.pop() {
+        for entry in fs::read_dir(root.join(&folder)).ok()? {
+            let entry = entry.ok()?;
+            let (path, metadata) = (
+                format!("{folder}{}", entry.file_name().to_str()?),
+                fs::metadata(entry.path()).ok()?,
+            );
+            entries += 1;
+            if metadata.is_dir() {
+                folders.push(format!("{path}/"));
+            } else if !path.ends_with(".gitkeep") && !path.ends_with(".gitignore") {
+                bytes += metadata.len();
+                files.push(metadata.is_file().then_some((path, metadata))?);
+            }
+            if entries > MAX_FILES || bytes > MAX_FILE_BYTES as u64 {
+                return None;
+            }
+        }
+    }
+    files.sort_by(|(one, _), (other, _)| one.cmp(other));
+    Some(files)
+}

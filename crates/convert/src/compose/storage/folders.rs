@@ -1,0 +1,79 @@
+//! Turns the config files of mounted folders into `files`.
+
+use std::collections::HashSet;
+use std::path::{Path, PathBuf};
+
+use domain::app::spec::file::{MAX_FILE_BYTES, MAX_FILES};
+
+use super::classify::Purpose;
+use super::content::{ConfigFile, Content};
+use super::parse::Mount;
+use crate::compose::app::App;
+use crate::compose::context::Context;
+use crate::compose::secrets::KnownSecrets;
+use crate::compose::{Result, files};
+
+/// Drops the files that another mount of the app hides. A volume gets no files if the app would have too many.
+pub(super) fn trim(mounts: &mut [(Purpose, Mount)]) {
+    let targets =
+        HashSet::<PathBuf>::from_iter(mounts.iter().map(|(_, mount)| mount.target.clone().into()));
+    let (mut count, mut bytes) = (0, 0);
+    for (purpose, mount) in mounts.iter_mut() {
+        match purpose {
+            Purpose::ConfigFolder(files)
+            | Purpose::Volume {
+                content: Content::Config(files),
+                ..
+            } => {
+                files.retain(|file| {
+                    Path::new(&file.target)
+                        .ancestors()
+                        .find(|path| targets.contains(*path))
+                        == Some(Path::new(&mount.target))
+                });
+                count += files.len();
+                bytes += files.iter().map(|file| file.metadata.len()).sum::<u64>();
+            }
+            Purpose::File(_) => count += 1,
+            _ => {}
+        }
+    }
+    if count > MAX_FILES || bytes > MAX_FILE_BYTES as u64 {
+        for (purpose, _) in mounts {
+            if let Purpose::Volume {
+                content: content @ Content::Config(_),
+                ..
+            } = purpose
+            {
+                *content = Content::LeftBehind;
+            }
+        }
+    }
+}
+
+/// Adds the files of one folder. `guess` becomes the comment of the first.
+pub(super) fn add(
+    app: &mut App<'_>,
+    found: &[ConfigFile],
+    guess: &str,
+    mount: &Mount,
+    known: &KnownSecrets,
+    context: &mut Context<'_>,
+) -> Result<()> {
+    let (mut guess, location) = (Some(guess), &mount.location);
+    for one in found {
+        let mut file = files::from_path(
+            app,
+            &one.source,
+            &one.target,
+            |text| known.are_in(text),
+            location,
+            context,
+        )?;
+        if let Some(owner) = one.owner().filter(|_| !mount.is_read_only) {
+            file.set("owner", owner);
+        }
+        files::add(app, &one.target, file, guess.take(), location, context);
+    }
+    Ok(())
+}

@@ -1,0 +1,64 @@
+//! Tests that an app gets the files of its folders, or that the report warns.
+
+use super::*;
+
+fn mounted(volumes: &str, names: &[&str]) -> Outcome {
+    let compose = web(&format!("volumes: [{volumes}]"));
+    let mut files = vec![("compose.yaml", compose.as_str())];
+    files.extend(names.iter().map(|name| (*name, "text")));
+    project(&files, |_| {})
+}
+
+#[test]
+fn a_writable_config_folder_keeps_its_files_and_what_the_app_adds() {
+    for (source, target, file) in [
+        ("config", "/app/config", "app.conf"),
+        ("broker", "/mosquitto/config", "acl"),
+        ("broker", "/mosquitto", "config/mosquitto.conf"),
+        ("html", "/usr/share/nginx/html", "logo.png"),
+    ] {
+        mounted(
+            &format!("./{source}:{target}"),
+            &[&format!("{source}/{file}")],
+        )
+        .has(&format!(r#"{source} = {{ path = "{target}" }}"#))
+        .has(&format!(
+            r#""{target}/{file}" = {{ content = file("${{path.module}}/files/{source}/{file}")"#
+        ))
+        .reports(Severity::Warning, 4, "Each upgrade resets");
+    }
+}
+
+#[test]
+fn files_that_stay_behind_get_a_warning() {
+    let many = Vec::from_iter((0..120).map(|number| format!("{}/{number}.conf", number % 2)));
+    for (volumes, files) in [
+        ("./config:/config", vec!["config/app.yml", "config/app.db"]),
+        ("./data:/app/data", vec!["data/users.json"]),
+        ("./app:/app", vec!["app/state/users.json"]),
+        ("/not/here/config:/app", vec![]),
+        ("./0:/a, ./1:/b", many.iter().map(String::as_str).collect()),
+    ] {
+        mounted(volumes, &files)
+            .has("volumes = {")
+            .lacks("files = {")
+            .reports(Severity::Warning, 4, "starts without your files");
+    }
+}
+
+#[test]
+fn a_mount_inside_a_config_folder_hides_its_file() {
+    mounted(
+        "./b.conf:/config/a.conf, ./config:/config",
+        &["b.conf", "config/a.conf"],
+    )
+    .has("files/b.conf")
+    .lacks("files/config/a.conf");
+}
+
+#[test]
+fn anonymous_volumes_are_kept_apart() {
+    mounted("/a/data, {type: volume, target: /b/data}", &[])
+        .has(r#"data = { path = "/a/data" }"#)
+        .has(r#"data-2 = { path = "/b/data" }"#);
+}

@@ -66,6 +66,7 @@ fn long() -> impl Iterator<Item = Scenario> {
         scenarios::status_page::LONG,
         scenarios::later::LONG,
         scenarios::convert_compose::LONG,
+        scenarios::real::LONG,
         scenarios::moves::LONG,
         scenarios::protection::LONG,
         scenarios::reboots::LONG,

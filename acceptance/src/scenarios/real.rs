@@ -7,6 +7,7 @@ pub(crate) mod miniflux;
 mod prometheus;
 pub(crate) mod proxy;
 pub(crate) mod site;
+mod stops;
 mod tutorial;
 
 use crate::scenario::{Need, Scenario};
@@ -58,4 +59,22 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 120,
         run: tutorial::run,
     },
+    Scenario {
+        name: "redis_saves_a_million_keys_in_an_upgrade",
+        proves: "Redis gets the seconds that it needs to save at its stop, and so does a service under s6. nginx runs.",
+        group: "real",
+        needs: &[Need::Images],
+        seconds: 40,
+        run: stops::upgrade,
+    },
 ];
+
+pub(crate) const LONG: &[Scenario] = &[Scenario {
+    name: "real_programs_stop_cleanly_in_upgrades_moves_and_reboots",
+    proves: "In an upgrade, a move and a reboot, Redis saves a million keys, MariaDB needs no crash recovery, s6 ends \
+             its service, and nginx returns.",
+    group: "real",
+    needs: &[Need::Images],
+    seconds: 180,
+    run: stops::upgrade_move_and_reboot,
+}];

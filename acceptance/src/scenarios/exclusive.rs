@@ -47,6 +47,14 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         run: addresses::follow,
     },
     Scenario {
+        name: "an_exclusive_app_without_a_service_needs_no_dhcp_client",
+        proves: "An exclusive app that takes no address from its bridge is created and upgraded.",
+        group: "exclusive",
+        needs: &[],
+        seconds: 10,
+        run: addresses::without_dhcp,
+    },
+    Scenario {
         name: "ctrl_c_restarts_a_stopped_exclusive_app",
         proves: "Ctrl-C arrives after an exclusive app was stopped for its successor. The apply restarts the old \
                  workload, and the next apply replaces it.",

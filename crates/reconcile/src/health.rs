@@ -56,7 +56,7 @@ enum Access {
 impl Access {
     fn to(workload: &Workload, nics: Option<&Nics>, service_state: &ServiceState) -> Self {
         let is_unrouted = service_state.unrouted.contains(&workload.member);
-        if (is_unrouted || service_state.nic.is_some())
+        if (is_unrouted || service_state.needs_lease)
             && !service_state.leases.contains_key(&workload.name)
         {
             return Access::NoLease;

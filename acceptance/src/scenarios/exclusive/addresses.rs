@@ -4,7 +4,7 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 
 use super::super::{App, expect_serving};
-use crate::lab::{BROKEN, VERSION_1, VERSION_2};
+use crate::lab::{BROKEN, NETWORK, VERSION_1, VERSION_2};
 use crate::observer::Observer;
 use crate::scenario::Context;
 use crate::workspace::Workspace;
@@ -87,4 +87,19 @@ fn expect_address(observer: &Observer, image: &str) -> Result<()> {
         "{instance:#}"
     );
     Ok(())
+}
+
+pub(super) fn without_dhcp(context: &Context) -> Result<()> {
+    let lab = context.single()?;
+    let workspace = context.workspace_on(&lab, "exclusive-no-dhcp", "validate-no-dhcp")?;
+    for image in [VERSION_1, VERSION_2] {
+        let mut app = App::new("unleased", 1, image);
+        // The test app runs its DHCP client only on eth0.
+        app.more = format!(
+            "  workload = {{ devices = {{ eth0 = {{ type = \"nic\", network = \"{NETWORK}\", name = \"lan\" }} }} }}\n"
+        );
+        workspace.deploy(&app.exclusive_hcl())?;
+        expect_serving(&lab.observer(), "unleased", 1, image)?;
+    }
+    workspace.destroy_after_empty_plan()
 }

@@ -231,6 +231,8 @@ pub struct ServiceState {
     pub neighbours: Vec<(Option<String>, Link)>,
     /// The current address of each running workload.
     pub leases: BTreeMap<String, Ipv4Addr>,
+    /// Whether a workload is unhealthy without an address, because a forward or a name in its stack leads there.
+    pub needs_lease: bool,
     /// Whether a workload has just started and has no address yet.
     pub awaits_lease: bool,
     /// The workloads whose connections have drained.

@@ -100,6 +100,8 @@ impl Tracker {
                 service_state
                     .network
                     .nic(spec, &service_state.owner, &facts.profiles);
+            service_state.needs_lease =
+                service_state.nic.is_some() && (spec.service.is_some() || spec.stack.is_some());
             service_state.neighbours = neighbours(facts, listing, observation);
             service_state.taken = service_state
                 .neighbours

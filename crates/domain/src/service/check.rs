@@ -284,12 +284,22 @@ impl ServiceContext<'_> {
 
     /// Reports the existing forwards and `proxy` devices that conflict with the forward at `listen`.
     pub fn conflicts(&self, spec: &AppSpec, listen: &ForwardKey) -> Vec<Issue> {
+        self.conflicts_of(spec, listen, spec.ports())
+    }
+
+    /// Whether the forward at `listen` can get a temporary port for a health check. The app's own ports don't matter:
+    /// with a `service.address`, another app may have the same ones on the member.
+    pub fn allows_check_port(&self, spec: &AppSpec, listen: &ForwardKey) -> bool {
+        self.conflicts_of(spec, listen, &[]).is_empty()
+    }
+
+    fn conflicts_of(&self, spec: &AppSpec, listen: &ForwardKey, ports: &[Port]) -> Vec<Issue> {
         let mut issues = Vec::new();
         let forwards = self.network.forwards.iter();
         for (at, forward) in
             forwards.filter(|(at, _)| at.member == listen.member && at.address == listen.address)
         {
-            issues.extend(check_forward(at, forward, self.owner, spec.ports()));
+            issues.extend(check_forward(at, forward, self.owner, ports));
             if at.network != listen.network
                 && forward.shares.keys().any(|other| other != self.owner)
             {
@@ -309,7 +319,7 @@ impl ServiceContext<'_> {
                 .filter_map(|(name, one)| Some((name, host_ports(one)?)))
             {
                 let device = format!("the proxy device {name:?} of {whose}");
-                let taken = spec.ports().iter().filter(|port| proxy.listens_on(**port));
+                let taken = ports.iter().filter(|port| proxy.listens_on(**port));
                 issues.extend(taken.map(|port| {
                     in_use(
                         *port,

@@ -252,7 +252,7 @@ impl Tracker {
                 owner: &service_state.owner,
             };
             if service_state.is_on_own_bridge(observation, &workload.name)
-                || site.conflicts(spec, &listen).is_empty()
+                || site.allows_check_port(spec, &listen)
             {
                 self.unrouted.insert(listen.member);
             }

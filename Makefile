@@ -10,7 +10,7 @@ ACCEPTANCE = $(BUILD) && $${CARGO_TARGET_DIR:-target}/debug/acceptance
 IMAGES = ./acceptance/rootfs-7.0 && ./acceptance/images/build
 
 .PHONY: check fuzz sim docs install release help
-.PHONY: test demo scenarios soak bench lab-up lab-down prerequisites lab-prerequisites
+.PHONY: test demo scenarios earlier-scenarios soak bench lab-up lab-down prerequisites lab-prerequisites
 
 ##@ These need no root, no Incus and, once cargo has the dependencies, no network
 
@@ -73,6 +73,9 @@ demo: ## Run examples/quickstart step by step in a temporary lab
 
 scenarios: prerequisites ## Run scenarios by name [ARGS="rollout --test-threads 1"], or list them with ARGS=--describe
 	@$(ACCEPTANCE) scenarios $(ARGS)
+
+earlier-scenarios: prerequisites ## Run the scenarios of an earlier release against today's programs: RELEASE=COMMIT [ARGS=rollout]
+	@./acceptance/earlier-scenarios $(or $(RELEASE),$(error Name a commit or a tag, such as RELEASE=052d7a3)) $(ARGS)
 
 # It covers an app's create, rollout, in-place upgrade, scaling and destroy, and a member's bootstrap, join and removal.
 soak: prerequisites ## Kill the provider before and after every request; slow [ARGS="roll join"]

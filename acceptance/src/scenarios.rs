@@ -6,6 +6,7 @@ pub(crate) mod agent;
 mod app;
 mod collector;
 mod containers;
+mod contract;
 pub(crate) mod convert_compose;
 mod convert_fleet;
 mod ctl;
@@ -77,6 +78,7 @@ pub use kills::{AppOperation, KillOutcome, sweep};
 pub fn all() -> Vec<Scenario> {
     let groups: &[&[Scenario]] = &[
         real::SCENARIOS,
+        contract::SCENARIOS,
         network::SCENARIOS,
         machines::SCENARIOS,
         seeds::SCENARIOS,

@@ -67,8 +67,19 @@ impl S3 {
 
     /// Sends a signed request without a body for a bucket or an object, and returns the body of the answer.
     pub fn request(&self, method: &str, path: &str) -> Result<String> {
+        self.send(&["--request", method], path)
+    }
+
+    /// Stores a file as an object.
+    pub fn upload(&self, path: &str, file: &Path) -> Result<()> {
+        self.send(&["--upload-file", &file.to_string_lossy()], path)
+            .map(drop)
+    }
+
+    fn send(&self, options: &[&str], path: &str) -> Result<String> {
         let mut curl = self.beside(&["curl", "--silent", "--show-error", "--fail"]);
-        curl.args(["--max-time", "60", "--config", "-", "--request", method])
+        curl.args(["--max-time", "60", "--config", "-"])
+            .args(options)
             .args(["--aws-sigv4", "aws:amz:us-east-1:s3"])
             .args(["--header", "x-amz-content-sha256: UNSIGNED-PAYLOAD"])
             .arg(format!("{}/{path}", S3::endpoint()));

@@ -3,6 +3,7 @@
 mod backups;
 mod copies;
 mod failover;
+mod restic;
 pub(crate) mod site;
 mod upgrade;
 
@@ -11,16 +12,27 @@ use crate::scenario::{Need, Scenario};
 const WITH_COPIES: &[Need] = &[Need::Images, Need::LoopDevices];
 const WITH_BACKUPS: &[Need] = &[Need::Images, Need::LoopDevices, Need::S3];
 
-pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
-    name: "postgresql_survives_a_bad_upgrade_and_a_power_cut",
-    proves: "`restore` undoes an upgrade that damaged the data, and can itself be undone. A backup reaches an S3 \
+pub(super) const SCENARIOS: &[Scenario] = &[
+    Scenario {
+        name: "postgresql_survives_a_bad_upgrade_and_a_power_cut",
+        proves: "`restore` undoes an upgrade that damaged the data, and can itself be undone. A backup reaches an S3 \
              server. After a power cut and `fence-confirm`, PostgreSQL answers from its copy within 30 s, and \
              nothing starts on the member that returns.",
-    group: "data",
-    needs: WITH_BACKUPS,
-    seconds: 240,
-    run: upgrade::and_power_cut,
-}];
+        group: "data",
+        needs: WITH_BACKUPS,
+        seconds: 240,
+        run: upgrade::and_power_cut,
+    },
+    Scenario {
+        name: "backups_see_every_change_and_survive_a_mistaken_restore",
+        proves: "A backup has a file that changed with the same size and mtime, and a stale lock doesn't stop it. \
+             Neither a later backup of the day nor a restore deletes it.",
+        group: "data",
+        needs: WITH_BACKUPS,
+        seconds: 90,
+        run: restic::changes_and_retention,
+    },
+];
 
 /// The other failures. `make soak` runs them.
 pub(crate) const LONG: &[Scenario] = &[

@@ -13,6 +13,7 @@ mod point;
 mod record;
 pub mod report;
 pub mod restic;
+pub mod retention;
 pub mod snapshot;
 mod spec;
 pub mod standby;

@@ -59,7 +59,7 @@ pub(super) fn attributes(subject: &str) -> [Attribute; 5] {
         Attribute::single("backup", [
             Attribute::string("repository").required().describe("A remote repository of restic, such as `s3:https://s3.example.net/homelab`. The agent creates it if it is missing."),
             every("backups"),
-            Attribute::single("keep", keep).optional().describe("How many backups to keep; 7 daily, 4 weekly and 6 monthly ones if unset."),
+            Attribute::single("keep", keep).optional().describe("How many backups to keep; 7 daily, 4 weekly and 6 monthly ones if unset. All backups of the last 48 hours stay too, unless `last` is the only rule."),
             Attribute::single("image", [Attribute::string("reference").required().describe("A public OCI image with the programs `restic` (0.17 or later), `sleep` and `timeout`.")])
                 .optional().describe("The image that runs restic; `restic/restic:0.18.0` if unset."),
         ]).optional().describe(format!("Lets the agent make encrypted, incremental backups of the {subject}'s volumes with restic. Needs `backup_secrets_wo`.")),

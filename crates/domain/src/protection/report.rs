@@ -93,8 +93,12 @@ pub fn add(
         let delete = format!("`incus storage volume delete {pool} {name}{target}`");
         let look = format!("`homelabctl snapshots {}`", unit.argument());
         if Role::Rescue.set_of(volume).is_some() && !view.fleet.moves.contains_key(&unit) {
+            let pause = view
+                .fleet
+                .backup(&unit)
+                .map_or("", |_| " Until then, the agent deletes no old backups.");
             let help = format!(
-                "It holds data that is no longer in use; see {look}. When you no longer need it, run {delete}."
+                "It holds data that is no longer in use; see {look}. When you no longer need it, run {delete}.{pause}"
             );
             report.problems.push(
                 Finding::new(

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Backup, Images, Point, PointKind};
+use super::{Backup, Images, Point, PointKind, retention};
 use crate::app::preflight::{Devices, devices_of_profiles};
 use crate::image::{Image, ImageReference, ImageServer, Protocol};
 use crate::moves::{Site, Unit};
@@ -17,6 +17,9 @@ pub const NO_REPOSITORY: i64 = 10;
 const OPEN_TIMEOUT_SECONDS: &str = "60";
 const DATA_TAG: &str = "data:";
 const IMAGE_TAG: &str = "image:";
+/// Marks a backup that has compared the ctime of files. Version 0.2 didn't, and may have stored a new ctime with old
+/// content. So the backup after one without this tag reads all files.
+const CTIME_TAG: &str = "compared:ctime";
 const SHORT_ID: usize = 8;
 
 pub type Command = Vec<String>;
@@ -47,15 +50,33 @@ pub fn init() -> Command {
     words(&["timeout", OPEN_TIMEOUT_SECONDS, "restic", "init"])
 }
 
-/// `time` is the time of `point`, as `2026-01-31 12:00:00` in UTC.
-pub fn backup(unit: &Unit, point: &Point, data_id: &str, time: &str) -> Command {
-    // The inodes of a clone can differ from those of the last one, although the files are the same.
+/// Deletes the locks that no restic has renewed for 30 minutes.
+pub fn unlock() -> Command {
+    words(&["timeout", OPEN_TIMEOUT_SECONDS, "restic", "unlock"])
+}
+
+/// Interrupts restic, so that it deletes its lock, and waits until it has exited.
+pub fn interrupt() -> Command {
+    let script = r#"for process in /proc/[0-9]*; do
+        while read -r name <"$process/comm" && [ "$name" = restic ]; do kill -INT "${process#/proc/}"; sleep 1; done
+    done"#;
+    words(&["sh", "-c", script])
+}
+
+/// `time` is the time of `point`, as `2026-01-31 12:00:00` in UTC. `parent_tags` are those of the unit's newest backup.
+pub fn backup(
+    unit: &Unit,
+    point: &Point,
+    data_id: &str,
+    time: &str,
+    parent_tags: &[String],
+) -> Command {
+    // Don't add `--ignore-inode`: restic would also ignore the ctime, and miss a change that keeps size and mtime.
     let mut command = words(&[
         "restic",
         "backup",
         "--json",
         "--quiet",
-        "--ignore-inode",
         "--retry-lock",
         "10m",
         "--group-by",
@@ -65,7 +86,11 @@ pub fn backup(unit: &Unit, point: &Point, data_id: &str, time: &str) -> Command 
         format!("--host={}", unit.key()),
         format!("--time={time}"),
         format!("--tag={DATA_TAG}{data_id}"),
+        format!("--tag={CTIME_TAG}"),
     ]);
+    if !parent_tags.iter().any(|tag| tag == CTIME_TAG) {
+        command.push("--force".to_owned());
+    }
     command.extend(
         point
             .images
@@ -77,8 +102,8 @@ pub fn backup(unit: &Unit, point: &Point, data_id: &str, time: &str) -> Command 
     command
 }
 
-/// Returns the commands that delete the old backups of this data, and of no other.
-pub fn prune(unit: &Unit, backup: &Backup, data_id: &str) -> [Command; 2] {
+/// Deletes the old backups of this data, and of no other.
+pub fn prune(unit: &Unit, backup: &Backup, data_id: &str) -> Command {
     let mut forget = words(&[
         "restic",
         "forget",
@@ -93,13 +118,8 @@ pub fn prune(unit: &Unit, backup: &Backup, data_id: &str) -> [Command; 2] {
         format!("--host={}", unit.key()),
         format!("--tag={DATA_TAG}{data_id}"),
     ]);
-    forget.extend(
-        backup
-            .keep
-            .iter()
-            .map(|(rule, count)| format!("--keep-{rule}={count}")),
-    );
-    [words(&["restic", "unlock"]), forget]
+    forget.extend(retention::options(backup));
+    forget
 }
 
 pub fn check() -> Command {

@@ -197,10 +197,10 @@ fn the_retention_covers_only_the_backups_of_this_data() {
         .0
         .and_then(|protection| protection.backup)
         .expect("a backup");
-    let [_, forget] = restic::prune(&db(), &backup, "new");
+    let forget = restic::prune(&db(), &backup, "new");
     assert!(
         forget.join(" ").ends_with(
-            "--host=app-db --tag=data:new --keep-daily=7 --keep-monthly=6 --keep-weekly=4"
+            "--host=app-db --tag=data:new --keep-daily=7 --keep-monthly=6 --keep-weekly=4 --keep-within=48h"
         ),
         "{forget:?}"
     );
@@ -216,7 +216,7 @@ fn a_backup_names_the_images_of_its_time() {
         images: [("db".to_owned(), image)].into(),
         ..stored("id", &[])
     };
-    let command = restic::backup(&db(), &point, "id", "2026-01-31 12:00:00");
+    let command = restic::backup(&db(), &point, "id", "2026-01-31 12:00:00", &[]);
     let tags = Vec::from_iter(
         command
             .iter()

@@ -39,7 +39,7 @@ pub async fn list(context: &Context, site: &Site, unit: &Unit) -> Result<Vec<Poi
             code: restic::NO_REPOSITORY,
             ..
         })) => Ok(Vec::new()),
-        listed => listed,
+        listed => listed.map(|stored| stored.points),
     };
     restic.end(listed).await
 }

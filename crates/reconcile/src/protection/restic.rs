@@ -11,6 +11,7 @@ use domain::protection::{Backup, Point, restic};
 use incus::exec::exec_recorded_up_to;
 use incus::instance::{self, Command, InstancePost, Source};
 use serde::Deserialize;
+use tokio::time::timeout;
 
 use crate::app::rollout::execute;
 use crate::context::clock;
@@ -22,7 +23,9 @@ use crate::volume_copy::on;
 /// The longest life of a container, even if the process that has started it is killed.
 const LIFETIME: Duration = crate::moves::TIMEOUT;
 /// The limit for restic's list of backups, which has about 1 KiB for each.
-const MAX_OUTPUT: usize = 4 << 20;
+const MAX_OUTPUT: usize = 16 << 20;
+/// The time that restic gets to delete its lock before its container is killed.
+const GRACE: Duration = Duration::from_secs(10);
 const QUOTED_LINES: usize = 3;
 
 pub(super) type Device = BTreeMap<String, String>;
@@ -43,6 +46,25 @@ pub(super) struct Restic<'a> {
     backup: &'a Backup,
     secrets: &'a Secrets,
     name: String,
+}
+
+/// The backups of a unit in its repository.
+pub(super) struct Stored {
+    /// Oldest first.
+    pub(super) points: Vec<Point>,
+    pub(super) newest_tags: Vec<String>,
+}
+
+/// Lets a restic that still runs in this container delete its lock. A lock that stays blocks backups for 30 minutes.
+pub(super) async fn interrupt(fence: &Fence<'_>, container: &str) {
+    let command = Command {
+        command: restic::interrupt(),
+        folder: "/".to_owned(),
+        ..Command::default()
+    };
+    let request = instance::exec(&fence.cluster().project, container, &command);
+    // The container may be gone, or have no shell. The caller deletes it in any case.
+    let _ = timeout(GRACE, Box::pin(fence.finish(request))).await;
 }
 
 /// Returns the device that mounts `source` at the path of the live volume `live`.
@@ -204,25 +226,26 @@ impl Restic<'_> {
             &command,
             MAX_OUTPUT,
         );
-        let outcome = self
-            .fence
-            .context
-            .deadline
+        let deadline = &self.fence.context.deadline;
+        let ended = deadline
             .wait_for(self.unit.name(), "waiting for restic", running)
-            .await??;
+            .await;
+        if !matches!(ended, Ok(Ok(_))) {
+            interrupt(self.fence, &self.name).await;
+        }
+        let outcome = ended??;
         match outcome.return_code {
             0 => Ok(outcome.stdout),
             code => Err(RolloutError::Restic {
                 command: verb,
                 code,
-                output: quote(&redact(&outcome.stderr, self.secrets)),
+                output: quote(code, &redact(&outcome.stderr, self.secrets)),
             }
             .into()),
         }
     }
 
-    /// Lists the unit's backups, oldest first.
-    pub(super) async fn list(&self) -> Result<Vec<Point>, Error> {
+    pub(super) async fn list(&self) -> Result<Stored, Error> {
         #[derive(Deserialize)]
         struct Snapshot {
             id: String,
@@ -238,17 +261,21 @@ impl Restic<'_> {
                     MAX_OUTPUT >> 20
                 ))
             })?;
-        Ok(listed
-            .iter()
-            .filter_map(|one| {
-                restic::point(&one.id, clock::parse(&one.time)?, &one.paths, &one.tags)
-            })
-            .collect())
+        let newest = listed.iter().max_by_key(|one| clock::parse(&one.time));
+        Ok(Stored {
+            newest_tags: newest.map(|one| one.tags.clone()).unwrap_or_default(),
+            points: listed
+                .iter()
+                .filter_map(|one| {
+                    restic::point(&one.id, clock::parse(&one.time)?, &one.paths, &one.tags)
+                })
+                .collect(),
+        })
     }
 }
 
 /// Returns the lines of restic's errors that name the cause. After retries, that is the first line and not the last.
-fn quote(stderr: &str) -> String {
+fn quote(code: i64, stderr: &str) -> String {
     let message = |line: &str| {
         let json: serde_json::Value = serde_json::from_str(line).unwrap_or_default();
         json["message"]
@@ -267,7 +294,9 @@ fn quote(stderr: &str) -> String {
     if lines.len() > QUOTED_LINES {
         lines.drain(1..=lines.len() - QUOTED_LINES);
     }
-    if lines.is_empty() {
+    if lines.is_empty() && code > 128 {
+        format!("signal {} has killed it", code - 128)
+    } else if lines.is_empty() {
         "no output. The image needs the programs restic, sleep and timeout".to_owned()
     } else {
         lines.join("; ")
@@ -280,7 +309,7 @@ mod tests {
     fn an_error_keeps_its_first_cause_and_its_end() {
         let stderr = "retrying: connection refused\nretrying 2\nretrying 3\n\nsignal received\n{\"message\":\"Fatal: context canceled\"}\n";
         assert_eq!(
-            super::quote(stderr),
+            super::quote(1, stderr),
             "retrying: connection refused; signal received; Fatal: context canceled"
         );
     }

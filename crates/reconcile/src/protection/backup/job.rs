@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use domain::moves::{Site, Unit};
-use domain::protection::{Activity, Backup, Point, PointKind, restic};
+use domain::protection::{Activity, Backup, Point, PointKind, restic, retention};
 use domain::volume_copy::{DATA_OF, Role, VolumeCopy};
 use futures_util::FutureExt as _;
 use tokio::time::Instant;
@@ -14,7 +14,7 @@ use crate::context::retry::retry_transient;
 use crate::context::{Context, clock};
 use crate::error::{Error, RolloutError};
 use crate::protection::record;
-use crate::protection::restic::{Container, Device, Restic, disk};
+use crate::protection::restic::{Container, Device, Restic, Stored, disk, interrupt};
 use crate::protection::snapshot::{self, Subject, log_leftover};
 use crate::{moves, observe, store, volume_copy};
 
@@ -104,17 +104,17 @@ impl Job<'_> {
         subject
             .record
             .backup
-            .check_series(unit, &subject.data_id, &stored)
+            .check_series(unit, &subject.data_id, &stored.points)
             .map_err(Error::refused)?;
         let point = subject.point(unit, PointKind::Backup);
         let disks = self.clone_volumes(&mut subject, &point).await?;
         let restic = self.start(&subject.site, disks).await?;
-        let result = self.upload(&restic, &subject, point, began).await;
+        let result = self.upload(&restic, &subject, &stored, point, began).await;
         restic.end(result).await
     }
 
     /// Returns the unit's backups. Creates the repository, unless it has been opened before.
-    async fn open(&self, restic: &Restic<'_>, subject: &Subject) -> Result<Vec<Point>, Error> {
+    async fn open(&self, restic: &Restic<'_>, subject: &Subject) -> Result<Stored, Error> {
         let repository = &self.backup.repository;
         if !subject
             .record
@@ -192,6 +192,7 @@ impl Job<'_> {
         &self,
         restic: &Restic<'_>,
         subject: &Subject,
+        stored: &Stored,
         point: Point,
         began: Instant,
     ) -> Result<(), Error> {
@@ -206,8 +207,16 @@ impl Job<'_> {
             .chars()
             .take("2026-01-31 12:00:00".len())
             .collect();
+        // A killed prune or check leaves a lock that blocks all backups. A server that forbids deletions still gets one.
+        log_leftover(unit, restic.run(restic::unlock()).await.map(drop));
         let summary = restic
-            .run(restic::backup(unit, &point, &subject.data_id, &time))
+            .run(restic::backup(
+                unit,
+                &point,
+                &subject.data_id,
+                &time,
+                &stored.newest_tags,
+            ))
             .await?;
         let summary: serde_json::Value = summary
             .lines()
@@ -230,8 +239,11 @@ impl Job<'_> {
         })
         .await?;
         let maintain = async {
-            for command in restic::prune(unit, backup, &subject.data_id) {
-                restic.run(command).await?;
+            restic.run(restic::unlock()).await?;
+            if !retention::is_paused(&subject.site, unit, stored.points.len()) {
+                restic
+                    .run(restic::prune(unit, backup, &subject.data_id))
+                    .await?;
             }
             if subject.record.backup.is_check_due(clock::now()) {
                 restic.run(restic::check()).await?;
@@ -261,6 +273,7 @@ impl Job<'_> {
                 .and_then(|config| config.get(BACKUP_OF))
                 == Some(&owner)
             {
+                interrupt(&self.fence, &instance.name).await;
                 execute::delete(&self.fence, &instance.name, Duration::ZERO).await?;
             }
         }

@@ -42,7 +42,7 @@ mod pulls;
 pub(crate) mod real;
 pub(crate) mod reboots;
 mod refusals;
-mod releases;
+pub(crate) mod releases;
 mod replicas;
 mod restricted;
 mod rollout;

@@ -70,6 +70,7 @@ fn long() -> impl Iterator<Item = Scenario> {
         scenarios::moves::LONG,
         scenarios::protection::LONG,
         scenarios::reboots::LONG,
+        scenarios::releases::LONG,
         scenarios::operation::LONG,
         scenarios::sync::LONG,
         scenarios::shared_storage::LONG,

@@ -9,6 +9,7 @@ mod intent;
 mod module;
 mod recorder;
 mod refusals;
+pub(super) mod release;
 mod repair;
 mod replacement;
 

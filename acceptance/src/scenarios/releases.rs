@@ -6,7 +6,9 @@
 pub(super) mod agents;
 mod fleet;
 mod interface;
+mod points;
 mod restore;
+mod servers;
 
 use std::fs;
 use std::path::PathBuf;
@@ -38,6 +40,25 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         run: |context| fleet::taken_over(context, &SECOND),
     },
     Scenario {
+        name: "a_fleet_of_the_third_release_is_taken_over_as_it_is",
+        proves: "The current build opens the state and cluster of the third release, with a stack, automatic updates and \
+                 the module `proxy`. The plan changes only the agents. The stack's snapshot, rescue volumes, backup and \
+                 copy can be restored.",
+        group: "releases",
+        needs: &[Need::X86, Need::Images, Need::S3],
+        seconds: 150,
+        run: |context| fleet::taken_over(context, &THIRD),
+    },
+    Scenario {
+        name: "a_device_of_the_third_release_is_taken_over_as_it_is",
+        proves: "The plan is empty for the state and the NATS buckets of the third release. The current agent gives the \
+                 containers the same labels and volumes. An upgrade and a destroy work.",
+        group: "releases",
+        needs: &[Need::Registry],
+        seconds: 20,
+        run: super::devices::release::taken_over,
+    },
+    Scenario {
         name: "the_interface_of_earlier_releases_still_exists",
         proves: "Every resource, attribute, function, module variable and homelabctl option of each earlier release \
                  still exists with the same type. No input has become required.",
@@ -51,20 +72,34 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         },
     },
     Scenario {
-        name: "one_apply_upgrades_the_agents_and_adds_a_new_setting",
-        proves: "With the agents of the last release, an apply of the app alone refuses `files`. One apply of everything \
-                 upgrades the agents and adds `files` without a lost connection. The last release then leaves the app alone.",
+        name: "an_upgrade_from_the_last_release_restarts_no_workload",
+        proves: "One apply replaces the agents of the last release without a lost connection. System and OCI containers \
+                 keep their processes and their settings, also when the last release applies again. A new setting is \
+                 refused while the old agents run.",
         group: "releases",
-        needs: &[Need::History],
+        needs: &[Need::History, Need::Registry],
         seconds: 120,
-        run: agents::upgraded,
+        run: agents::restarts_nothing,
     },
 ];
 
-struct Release {
+/// `make soak` runs these.
+pub(crate) const LONG: &[Scenario] = &[Scenario {
+    name: "one_apply_upgrades_the_agents_and_adds_a_new_setting",
+    proves: "With the agents of the second release, an apply of the app alone refuses `files`. One apply of everything \
+                 upgrades the agents and adds `files` without a lost connection. That release then leaves the app alone.",
+    group: "releases",
+    needs: &[Need::History],
+    seconds: 120,
+    run: agents::upgraded,
+}];
+
+pub(super) struct Release {
     folder: &'static str,
     /// The version that the release reported.
     version: &'static str,
+    /// Whether the fleet has OCI images and a protected stack. It then needs Incus 7.0 and [`servers::Servers`].
+    has_stack: bool,
     /// The alias of the fixture's image.
     image: &'static str,
     /// The resources that the current build's first plan changes.
@@ -79,6 +114,7 @@ struct Release {
 const FIRST: Release = Release {
     folder: "first-release",
     version: "0.1.0",
+    has_stack: false,
     image: "first/v1",
     changes: &["homelab_app.failed"],
     warnings: &[],
@@ -89,13 +125,25 @@ const FIRST: Release = Release {
 const SECOND: Release = Release {
     folder: "second-release",
     version: "0.1.0",
+    has_stack: false,
     image: "second/v1",
     changes: &["homelab_app.agent", "homelab_app.failed"],
     warnings: &["App failed is on hold", "looking into it"],
     endpoints: &["10.99.0.220:80", "10.99.0.12:8080"],
 };
 
-const RELEASES: [Release; 2] = [FIRST, SECOND];
+/// Commit 052d7a3.
+pub(super) const THIRD: Release = Release {
+    folder: "third-release",
+    version: "0.2.0",
+    has_stack: true,
+    image: "third:v1",
+    changes: &["homelab_app.agent"],
+    warnings: &[],
+    endpoints: &["10.99.0.220:80", "10.99.0.11:443"],
+};
+
+const RELEASES: [Release; 3] = [FIRST, SECOND, THIRD];
 
 fn fixtures() -> PathBuf {
     repository().join("acceptance/fixtures")
@@ -106,12 +154,25 @@ impl Release {
         fixtures().join(self.folder).join(name)
     }
 
-    fn text(&self, name: &str) -> Result<String> {
+    pub(super) fn text(&self, name: &str) -> Result<String> {
         let path = self.path(name);
         fs::read_to_string(&path).with_context(|| format!("reading {}", path.display()))
     }
 
-    fn json(&self, name: &str) -> Result<Value> {
+    /// Reads a configuration, and points the sources of its modules to the current ones.
+    fn configuration(&self, name: &str) -> Result<String> {
+        let mut text = self.text(name)?;
+        for module in ["fleet", "cluster", "nats", "proxy"] {
+            let path = repository().join("modules").join(module);
+            text = text.replace(
+                &format!("{:?}", module.to_uppercase()),
+                &format!("{path:?}"),
+            );
+        }
+        Ok(text)
+    }
+
+    pub(super) fn json(&self, name: &str) -> Result<Value> {
         serde_json::from_str(&self.text(name)?)
             .with_context(|| format!("parsing {name} of {}", self.folder))
     }

@@ -161,7 +161,7 @@ pub(crate) const LONG: &[Scenario] = &[
     },
     Scenario {
         name: "agents_are_upgraded_while_a_member_is_offline",
-        proves: "One apply upgrades the agents of the last release under load while a member is off, without a lost \
+        proves: "One apply upgrades the agents of the second release under load while a member is off, without a lost \
                  connection. When the member returns, it gets a new agent, and all agents check their workloads.",
         group: "service",
         needs: &[Need::History],

@@ -11,6 +11,7 @@ use crate::process::{tool, wait_until};
 use crate::scenario::Context;
 use crate::scenarios::agent::site::AGENT_TIMEOUT;
 use crate::scenarios::endpoint;
+use crate::tofu::earlier;
 
 pub(super) fn planned(context: &Context, incus: Incus, driver: &str) -> Result<()> {
     let db = Database::up(context, &format!("moves-{driver}"), incus, driver)?;
@@ -112,7 +113,7 @@ pub(super) fn older_provider(context: &Context) -> Result<()> {
         .replace("placement =", "# placement =")
         .replace("pool =", "class = \"local\", pool =");
     site.deploy(&text)?;
-    let older = Context::new(crate::tofu::earlier::programs(&context.programs)?);
+    let older = Context::new(earlier::programs(earlier::SECOND, &context.programs)?);
     older.programs.agent()?;
     site.workspace.use_provider_of(&older.programs)?;
     let apply_older = |text: &str| {

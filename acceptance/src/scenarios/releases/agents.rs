@@ -1,9 +1,10 @@
-//! Tests an upgrade from the real provider and agents of the last release.
+//! Tests upgrades from the real providers and agents of earlier releases.
 
 use anyhow::{Context as _, Result, ensure};
 
-use crate::lab::{Lab, VERSION_1};
+use crate::lab::{Incus, Lab, VERSION_1};
 use crate::scenario::Context;
+use crate::scenarios::adoption::InstanceSnapshot;
 use crate::scenarios::agent::site::{Site, quick_agent};
 use crate::scenarios::service::address::{WEB, app, client};
 use crate::scenarios::service::client::expect_no_loss;
@@ -11,8 +12,66 @@ use crate::tofu::earlier;
 
 const FILES: &str = "files = { \"/www/added\" = { content = \"by the upgrade\" } }\n  service =";
 
+/// A stack with an exclusive and a stateless app of an OCI image.
+const STACK: &str = r#"
+resource "homelab_stack" "wiki" {
+  name                    = "wiki"
+  member                  = "m2"
+  snapshot_before_upgrade = true
+}
+
+resource "homelab_app" "wiki" {
+  for_each = { db = "generic-exclusive", front = "generic-stateless" }
+  name     = each.key
+  type     = each.value
+  replicas = 1
+  stack    = homelab_stack.wiki.name
+  image    = { reference = "http://10.99.0.254:5000/wiki:v1" }
+  volumes  = each.key == "db" ? { data = { path = "/data" } } : null
+  health   = { min_healthy_time = "1s" }
+}
+"#;
+
+pub(super) fn restarts_nothing(context: &Context) -> Result<()> {
+    let earlier = Context::new(earlier::programs(earlier::LAST, &context.programs)?);
+    let lab = Lab::up_with("upgrade-last", 3, Incus::V7)?;
+    lab.connect_default_profile()?;
+    let registry = lab.registry()?;
+    registry.push("wiki", "v1", "v1", "started")?;
+    let fleet = quick_agent() + &app("web", 2, VERSION_1, WEB) + STACK;
+    let mut site = Site::new(&earlier, lab, &fleet)?;
+    let web = client(&site, WEB)?;
+    expect_agents(&site, "0.2.0")?;
+    let workloads = ["web-0-g0", "web-1-g0", "db-g0", "front-g0"];
+    let before = InstanceSnapshot::of(&site.observer, &workloads)?;
+
+    site.switch_to(context)?;
+    site.declare(&fleet.replace(
+        "volumes  =",
+        "workload = { hostname = \"wiki\" }\n  volumes =",
+    ))?
+    .run_targeted("apply", "homelab_app.wiki")?
+    .failed()?
+    .says("needs version 0.3.0 to read `workload.hostname`")?;
+    let attempts = web.load_during(|| {
+        site.deploy(&fleet)?.says("0 added, 1 changed")?;
+        site.wait_until_settled()
+    });
+    expect_no_loss("the upgrade", &attempts?).with_context(|| site.logs())?;
+    expect_agents(&site, env!("CARGO_PKG_VERSION"))?;
+    site.workspace.expect_empty_plan()?;
+    before.is_untouched(&site.observer)?;
+
+    // Imitate a colleague who still has the last release.
+    site.switch_to(&earlier)?;
+    site.deploy(&fleet)?
+        .says("The agent is newer than the provider")?;
+    expect_agents(&site, env!("CARGO_PKG_VERSION"))?;
+    before.is_untouched(&site.observer)
+}
+
 pub(super) fn upgraded(context: &Context) -> Result<()> {
-    let earlier = Context::new(earlier::programs(&context.programs)?);
+    let earlier = Context::new(earlier::programs(earlier::SECOND, &context.programs)?);
     let before = quick_agent() + &app("web", 2, VERSION_1, WEB);
     let mut site = Site::new(&earlier, Lab::up("upgrade", 3)?, &before)?;
     let web = client(&site, WEB)?;
@@ -42,7 +101,7 @@ pub(super) fn upgraded(context: &Context) -> Result<()> {
     ensure!(web.get("/added")? == "by the upgrade");
     workspace.expect_empty_plan()?;
 
-    // Imitate a colleague who applies the old configuration with the last release. The app must not change.
+    // Imitate a colleague who applies the old configuration with the earlier release. The app must not change.
     let published = revisions(&site)?;
     site.switch_to(&earlier)?;
     site.deploy(&before)?
@@ -50,14 +109,14 @@ pub(super) fn upgraded(context: &Context) -> Result<()> {
         .says("cannot read app web")?;
     ensure!(
         revisions(&site)? == published,
-        "the last release published a revision"
+        "the earlier release published a revision"
     );
     ensure!(web.get("/added")? == "by the upgrade");
     Ok(())
 }
 
 pub(crate) fn upgraded_without_a_member(context: &Context) -> Result<()> {
-    let earlier = Context::new(earlier::programs(&context.programs)?);
+    let earlier = Context::new(earlier::programs(earlier::SECOND, &context.programs)?);
     let fleet = quick_agent() + &app("web", 2, VERSION_1, WEB);
     let mut site = Site::new(&earlier, Lab::up("upgrade-off", 3)?, &fleet)?;
     let web = client(&site, WEB)?;

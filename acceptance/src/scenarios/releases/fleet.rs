@@ -10,10 +10,11 @@ use super::super::agent::site::AGENT_TIMEOUT;
 use super::super::endpoint;
 use super::super::service::client::Client;
 use super::super::service::site::forwards;
-use super::Release;
-use super::restore::restore;
+use super::restore::{restore, upload};
+use super::servers::Servers;
+use super::{Release, points};
 use crate::lab::{Incus, Lab, POOL};
-use crate::observer::Observer;
+use crate::observer::{Observer, Workload};
 use crate::process::wait_until;
 use crate::scenario::Context;
 use crate::workspace::Workspace;
@@ -21,21 +22,32 @@ use crate::workspace::Workspace;
 const LEFT: &str = "/data/left";
 
 pub(super) fn taken_over(context: &Context, release: &Release) -> Result<()> {
-    let lab = Lab::up_with(release.folder.trim_end_matches("-release"), 3, Incus::V6)?;
+    let incus = if release.has_stack {
+        Incus::V7
+    } else {
+        Incus::V6
+    };
+    let lab = Lab::up_with(release.folder.trim_end_matches("-release"), 3, incus)?;
+    let servers = release
+        .has_stack
+        .then(|| Servers::start(&lab, release))
+        .transpose()?;
     let observer = lab.observer();
     let instances = restore(context, &observer, release)?;
-    leave(&observer, "db-g1")?;
+    let db = observer.only_workload("db")?;
+    leave(&observer, &db.name)?;
     let names: Vec<&str> = instances.iter().map(String::as_str).collect();
     let before = InstanceSnapshot::of(&observer, &names)?;
 
     let mut workspace = context.workspace(release.folder)?;
-    workspace.inside(lab.operator()?);
+    workspace.enter(&lab);
     workspace.set("HOMELAB_ENDPOINTS", &endpoint(&lab.first().socket()));
     // The fixture's state pins the certificate of the cluster on which it was recorded. Pin the lab's instead.
     let server = observer.server_info("certificate_fingerprint")?;
     workspace.set("HOMELAB_SERVER_FINGERPRINTS", &server);
-    let text = release.text("fleet.tf")?;
+    let text = release.configuration("fleet.tf")?;
     workspace.write("main.tf", &text)?;
+    workspace.run(&["get", "-no-color"])?.succeeded()?;
     fs::copy(
         release.path("state.json"),
         workspace.folder().join("terraform.tfstate"),
@@ -48,20 +60,28 @@ pub(super) fn taken_over(context: &Context, release: &Release) -> Result<()> {
     before.is_untouched(&observer)?;
     expect_at_rest(&lab, &workspace, release)?;
 
+    let successor = |one: &Workload| format!("web-{}-g{}", one.ordinal, one.generation + 1);
+    let web: Vec<String> = observer.workloads("web")?.iter().map(successor).collect();
     let rolled = text.replace("STEP = \"2\"", "STEP = \"3\"");
     workspace.write("main.tf", &rolled)?;
     workspace.apply()?.succeeded()?;
-    expect_workloads(&observer, "web", &["web-0-g2", "web-1-g2"])?;
-    expect_workloads(&observer, "db", &["db-g2"])?;
-    let marker = observer.read_file("db-g2", LEFT)?;
+    expect_workloads(&observer, "web", &web)?;
+    let db = format!("db-g{}", db.generation + 1);
+    expect_workloads(&observer, "db", std::slice::from_ref(&db))?;
+    let marker = observer.read_file(&db, LEFT)?;
     ensure!(marker == "kept", "the data is gone: {marker:?}");
     expect_at_rest(&lab, &workspace, release)?;
 
     let scaled = rolled.replace("replicas = 2", "replicas = 1");
     workspace.write("main.tf", &scaled)?;
     workspace.apply()?.succeeded()?;
-    expect_workloads(&observer, "web", &["web-0-g2"])?;
+    expect_workloads(&observer, "web", &web[..1])?;
     expect_at_rest(&lab, &workspace, release)?;
+
+    if release.has_stack {
+        points::restore_each(context, &workspace, &observer, release)?;
+        points::delete_rescue_volumes(&observer)?;
+    }
 
     // Remove only the apps. The members and the network stay.
     let (others, _) = text.split_once("locals {").context("apps come last")?;
@@ -76,20 +96,14 @@ pub(super) fn taken_over(context: &Context, release: &Release) -> Result<()> {
     let left = observer.list(&forwards())?;
     ensure!(left.is_empty(), "forwards are left: {left:#?}");
     workspace.expect_empty_plan()?;
+    drop(servers);
     lab.down()
 }
 
 /// Writes a file into the volume of an instance.
 fn leave(observer: &Observer, instance: &str) -> Result<()> {
     let path = format!("/1.0/instances/{instance}/files?path={LEFT}");
-    let headers = [
-        ("Content-Type", "application/octet-stream"),
-        ("X-Incus-type", "file"),
-    ];
-    let (status, content) = observer.exchange("POST", &path, &headers, b"kept")?;
-    let content = String::from_utf8_lossy(&content);
-    ensure!(status == 200, "{path}: {status} {content}");
-    Ok(())
+    upload(observer, &path, &[("X-Incus-type", "file")], b"kept")
 }
 
 /// Checks that a plan changes exactly the resources in [`Release::changes`].
@@ -119,7 +133,7 @@ fn expect_at_rest(lab: &Lab, workspace: &Workspace, release: &Release) -> Result
     Ok(())
 }
 
-fn expect_workloads(observer: &Observer, app: &str, names: &[&str]) -> Result<()> {
+fn expect_workloads(observer: &Observer, app: &str, names: &[String]) -> Result<()> {
     let workloads = observer.workloads(app)?;
     let found: Vec<&str> = workloads.iter().map(|one| one.name.as_str()).collect();
     ensure!(

@@ -8,7 +8,6 @@ use serde_json::{Map, Value};
 use super::Release;
 use crate::process::{run, tool};
 use crate::scenario::Context;
-use crate::tofu::repository;
 
 pub(super) fn kept(context: &Context, release: &Release) -> Result<()> {
     let before = release.json("interface.json")?;
@@ -51,12 +50,7 @@ pub(super) fn kept(context: &Context, release: &Release) -> Result<()> {
         release.folder
     );
 
-    let module = |name: &str| repository().join("modules").join(name);
-    let modules = release
-        .text("modules.tf")?
-        .replace("FLEET", &module("fleet").to_string_lossy())
-        .replace("CLUSTER", &module("cluster").to_string_lossy());
-    workspace.write("main.tf", &modules)?;
+    workspace.write("main.tf", &release.configuration("modules.tf")?)?;
     workspace.run(&["get", "-no-color"])?.succeeded()?;
     workspace.validate()?.succeeded().map(drop)
 }

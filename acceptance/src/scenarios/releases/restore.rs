@@ -1,6 +1,6 @@
 //! Restores the objects of a release fixture into a fresh cluster.
 
-use std::thread;
+use std::{fs, thread};
 
 use anyhow::{Result, anyhow, ensure};
 use serde_json::{Value, json};
@@ -17,10 +17,11 @@ pub(super) fn restore(
     observer: &Observer,
     release: &Release,
 ) -> Result<Vec<String>> {
-    lab::give_image(observer, release.image, &release.path("image.tar.xz"))?;
-    let kept = release.json("incus.json")?;
+    if !release.has_stack {
+        lab::give_image(observer, release.image, &release.path("image.tar.xz"))?;
+    }
+    let kept = objects(release)?;
     let list = |kind: &str| kept[kind].as_array().cloned().unwrap_or_default();
-    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     for group in list("groups").iter().filter(|group| *group != "default") {
         let group = json!({ "name": group });
         observer.post("/1.0/cluster/groups", &group)?;
@@ -33,6 +34,19 @@ pub(super) fn restore(
         }
         observer.request_and_wait("PUT", &path, Some(&wanted))?;
     }
+    for network in list("networks") {
+        for member in list("members") {
+            let path = format!("/1.0/networks?target={}", text(&member["server_name"]));
+            observer.post(
+                &path,
+                &json!({ "name": network["name"], "type": network["type"] }),
+            )?;
+        }
+        observer.post("/1.0/networks", &network)?;
+    }
+    for image in list("images") {
+        observer.post("/1.0/images", &image)?;
+    }
     observer.post("/1.0/projects", &kept["project"])?;
     let profiles = format!("/1.0/profiles?project={}", text(&kept["project"]["name"]));
     for profile in list("profiles") {
@@ -41,7 +55,10 @@ pub(super) fn restore(
     for volume in list("volumes") {
         let member = text(&volume["location"]);
         let path = format!("/1.0/storage-pools/{POOL}/volumes/custom?target={member}");
-        observer.post(&path, &volume)?;
+        match volume["export"].as_str() {
+            Some(export) => upload(observer, &path, &[], &fs::read(release.path(export))?)?,
+            None => observer.post(&path, &volume)?,
+        }
     }
     for forward in list("forwards") {
         let path = format!("{}?target={}", forwards(), text(&forward["location"]));
@@ -51,16 +68,21 @@ pub(super) fn restore(
     let instances = list("instances");
     let (apps, agents): (Vec<_>, Vec<_>) = instances
         .iter()
-        .partition(|one| image(one) == release.image);
+        .partition(|one| !image(one).starts_with("homelab-agent/"));
     if !agents.is_empty() {
         give_agent(context, observer, release)?;
     }
     for instance in &instances {
         ensure!(instance["status"] == "Running", "{instance}");
         let mut new = instance.clone();
-        new["source"] = json!({ "type": "image", "alias": image(instance) });
+        if new["source"].is_null() {
+            new["source"] = json!({ "type": "image", "alias": image(instance) });
+        }
         let path = format!("/1.0/instances?target={}", text(&instance["location"]));
         observer.post(&path, &new)?;
+        for file in instance["files"].as_array().into_iter().flatten() {
+            write_file(observer, &text(&instance["name"]), file)?;
+        }
     }
     let start =
         |one: &Value| observer.change_state(&text(&one["name"]), &json!({ "action": "start" }));
@@ -76,6 +98,50 @@ pub(super) fn restore(
             .try_for_each(|start| start.join().map_err(|_| anyhow!("a start panicked"))?)
     })?;
     Ok(apps.iter().map(|one| text(&one["name"])).collect())
+}
+
+/// Reads the fixture's objects. Each build of the lab's images gives restic another digest, so this puts in today's.
+fn objects(release: &Release) -> Result<Value> {
+    let kept = release.json("incus.json")?;
+    let Some(recorded) = kept["restic"].as_str() else {
+        return Ok(kept);
+    };
+    let tag = "registry/docker/registry/v2/repositories/restic/restic/_manifests/tags/0.18.0/current/link";
+    let today = fs::read_to_string(lab::images().join(tag))?;
+    Ok(serde_json::from_str(
+        &kept.to_string().replace(recorded, &today),
+    )?)
+}
+
+fn text(value: &Value) -> String {
+    value.as_str().unwrap_or_default().to_owned()
+}
+
+/// Creates a file or a folder that the release had put into a workload.
+fn write_file(observer: &Observer, instance: &str, file: &Value) -> Result<()> {
+    let [path, kind, uid, gid, mode, content] =
+        ["path", "type", "uid", "gid", "mode", "content"].map(|key| text(&file[key]));
+    let headers = [
+        ("X-Incus-type", kind.as_str()),
+        ("X-Incus-uid", &uid),
+        ("X-Incus-gid", &gid),
+        ("X-Incus-mode", &mode),
+    ];
+    let path = format!("/1.0/instances/{instance}/files?path={path}");
+    upload(observer, &path, &headers, content.as_bytes())
+}
+
+pub(super) fn upload(
+    observer: &Observer,
+    path: &str,
+    headers: &[(&str, &str)],
+    content: &[u8],
+) -> Result<()> {
+    let headers = [headers, &[("Content-Type", "application/octet-stream")]].concat();
+    let (status, answer) = observer.exchange("POST", path, &headers, content)?;
+    let answer: Value = serde_json::from_slice(&answer)?;
+    ensure!(status < 300, "{path}: {status} {answer}");
+    observer.wait_for_operation(answer).map(drop)
 }
 
 /// Imports the current agent image under the alias that `release` used, because the old image is too large for a

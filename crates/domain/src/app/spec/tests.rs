@@ -5,9 +5,10 @@ use serde_json::Value;
 use super::AppSpec;
 
 /// The app specs of each earlier release, with their hashes. Together they use every field of a spec.
-const DECLARATIONS: [&str; 2] = [
+const DECLARATIONS: [&str; 3] = [
     include_str!("../../../../../acceptance/fixtures/first-release/declarations.json"),
     include_str!("../../../../../acceptance/fixtures/second-release/declarations.json"),
+    include_str!("../../../../../acceptance/fixtures/third-release/declarations.json"),
 ];
 
 impl super::Volume {
@@ -29,7 +30,7 @@ fn the_hash_of_a_declaration_never_changes() {
     let cases =
         DECLARATIONS.map(|text| serde_json::from_str::<Vec<Value>>(text).expect("a fixture"));
     assert!(
-        cases[0].len() > 30 && cases[1].len() > 5,
+        cases[0].len() > 30 && cases[1].len() > 5 && cases[2].len() > 4,
         "a fixture is incomplete"
     );
     for case in cases.concat() {

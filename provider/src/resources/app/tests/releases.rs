@@ -6,9 +6,10 @@ use serde_json::Value as Json;
 use super::*;
 
 /// Sample configurations that cover each `homelab_app` attribute, with the spec that a release published for each.
-const DECLARATIONS: [&str; 2] = [
+const DECLARATIONS: [&str; 3] = [
     include_str!("../../../../../acceptance/fixtures/first-release/declarations.json"),
     include_str!("../../../../../acceptance/fixtures/second-release/declarations.json"),
+    include_str!("../../../../../acceptance/fixtures/third-release/declarations.json"),
 ];
 
 #[test]
@@ -21,13 +22,15 @@ fn a_declaration_is_published_as_earlier_releases_did() {
         .filter(|case| !case["declared"].is_null())
     {
         let object = state::from_declaration(&schema::schema(), &case["declared"]);
-        let spec = model::declared(&object)
+        let mut spec = model::declared(&object)
             .spec()
             .expect("a sound declaration");
         let mut published: AppSpec =
             serde_json::from_value(case["spec"].clone()).expect("a document");
-        // Ignore the two fields that only an apply sets. Also ignore the agent's image, which differs by release.
+        // Ignore the fields that only an apply sets. Also ignore the agent's image, which differs by release.
         (published.image.digest, published.secrets_revision) = (None, None);
+        published.image.config = None;
+        spec.protection = spec.protection.with_resolved_of(&published.protection);
         assert_eq!(
             spec.with_agent_of(&published),
             published,

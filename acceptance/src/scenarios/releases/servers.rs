@@ -1,0 +1,55 @@
+//! The servers outside the cluster that a fleet with OCI images and backups needs.
+
+use std::fs;
+
+use anyhow::{Context as _, Result};
+use serde_json::json;
+
+use super::Release;
+use crate::lab::{Lab, Mirror, Registry, S3};
+use crate::process::{run, tool};
+
+/// Dropping this stops the servers.
+pub(super) struct Servers {
+    _mirror: Mirror,
+    _registry: Registry,
+    _s3: S3,
+}
+
+impl Servers {
+    /// Serves the fixture's image and its backups. Adds what the image needs to the profile `default`.
+    pub(super) fn start(lab: &Lab, release: &Release) -> Result<Self> {
+        // The members and skopeo see only the lab's folder.
+        let [busybox, image, backups] =
+            ["busybox", "image.tar", "backups"].map(|name| lab.directory().join(name));
+        run(tool("cp", &["/bin/busybox"]).arg(&busybox))?;
+        let disk = json!({ "type": "disk", "source": busybox, "path": "/bin/busybox", "readonly": "true" });
+        let profile = json!({ "devices": { "busybox": disk } });
+        lab.observer()
+            .request("PATCH", "/1.0/profiles/default", Some(&profile))?;
+        lab.connect_default_profile()?;
+
+        let registry = lab.registry()?;
+        let packed = image.with_extension("tar.xz");
+        fs::copy(release.path("image.tar.xz"), &packed)?;
+        run(tool("unxz", &[]).arg(packed))?;
+        let (repository, tag) = release.image.split_once(':').context("no tag")?;
+        for tag in [tag, "latest"] {
+            registry.push_archive(&image, repository, tag)?;
+        }
+
+        let s3 = lab.s3(&lab.directory().join("s3"))?;
+        s3.request("PUT", "backups")?;
+        fs::create_dir(&backups)?;
+        let mut unpack = tool("tar", &["-xvf"]);
+        unpack.arg(release.path("backups.tar.xz"));
+        for object in run(unpack.current_dir(&backups))?.lines() {
+            s3.upload(&format!("backups/{object}"), &backups.join(object))?;
+        }
+        Ok(Self {
+            _mirror: lab.mirror()?,
+            _registry: registry,
+            _s3: s3,
+        })
+    }
+}

@@ -146,7 +146,9 @@ fn add(
             );
         }
         Purpose::ConfigFolder(found) => {
-            let guess = "The folder has config files. The image's own files there stay visible. If the app writes to it, use a volume instead.";
+            let guess = &format!(
+                "{target} seems to hold config files. The image's own files there stay visible. If the app writes to it, use a volume instead."
+            );
             folders::add(app, &found, guess, mount, known, context)?;
         }
         Purpose::HostFile(source) => {
@@ -185,10 +187,11 @@ fn add(
             context.report.guess(location, guess);
         }
         Purpose::Volume { key, name, content } => {
-            let volume = volumes.add(app, &key, &name, mount, context);
+            let volume = volumes.add(app, &key, &name, &content, mount, context);
             if let Content::Config(found) = &content {
-                let guess =
-                    "The folder has config files. A volume keeps what the app adds to them.";
+                let guess = &format!(
+                    "{target} seems to hold config files. A volume keeps what the app adds to them."
+                );
                 folders::add(app, found, guess, mount, known, context)?;
             }
             report_content(&content, &volume, mount, context);
@@ -205,6 +208,7 @@ impl Volumes<'_> {
         app: &mut App<'_>,
         key: &str,
         wanted: &str,
+        content: &Content,
         mount: &Mount,
         context: &mut Context<'_>,
     ) -> String {
@@ -231,9 +235,14 @@ impl Volumes<'_> {
             .set(&name, volume)
             .origin(&mount.location);
         if let Some(folder) = key.strip_prefix(classify::FOLDER) {
-            let guess = "The folder seems to hold the app's own data, so it becomes a volume. If people or other programs fill it, use `mounts`.";
-            attribute.comment(guess);
-            context.report.guess(&mount.location, guess);
+            if !matches!(content, Content::Config(_)) {
+                let guess = format!(
+                    "{} seems to hold the app's own data, so it becomes a volume. If people or other programs fill it, use `mounts`.",
+                    mount.target
+                );
+                attribute.comment(&guess);
+                context.report.guess(&mount.location, guess);
+            }
             let mut parents = folder
                 .match_indices('/')
                 .take(MAX_DEPTH)
@@ -250,7 +259,7 @@ impl Volumes<'_> {
 fn report_content(content: &Content, volume: &str, mount: &Mount, context: &mut Context<'_>) {
     let (report, location, target) = (&mut context.report, &mount.location, &mount.target);
     match content {
-        Content::Unknown => report.todo(location, format!("Copy the existing data into the volume {volume}, which starts empty.")),
+        Content::Unknown => report.todo(location, format!("Copy the existing data into the volume {volume}.")),
         Content::Config(_) => report.warn(location, format!("Each upgrade resets your config files in {target}, and the app can't rename them. If the app edits them, remove them from `files` and copy them into the volume {volume}.")),
         Content::LeftBehind => report.warn(location, format!("The app starts without your files in {target}, so it may run with its default settings and without a login. Copy them into the volume {volume} before you open its ports.")),
     }

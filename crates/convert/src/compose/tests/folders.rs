@@ -25,6 +25,8 @@ fn a_writable_config_folder_keeps_its_files_and_what_the_app_adds() {
         .has(&format!(
             r#""{target}/{file}" = {{ content = file("${{path.module}}/files/{source}/{file}")"#
         ))
+        .reports(Severity::Guess, 4, target)
+        .lacks("own data")
         .reports(Severity::Warning, 4, "Each upgrade resets");
     }
 }

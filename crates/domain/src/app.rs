@@ -8,6 +8,7 @@ pub mod preflight;
 pub mod render;
 pub mod rollout;
 pub mod spec;
+pub mod unpack;
 
 /// The attributes of a `homelab_app` that the provider sets.
 pub const COMPUTED_ATTRIBUTES: [&str; 10] = [

@@ -7,6 +7,7 @@ mod pass;
 mod permit;
 mod remove;
 pub(crate) mod reservation;
+mod unpack;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -152,6 +153,9 @@ impl<'a> Rollout<'a> {
             architecture: image.architecture.clone(),
             create,
         };
+        self.deadline()
+            .run_step(Box::pin(self.unpack_image(&target)))
+            .await;
         let result = Passes::run(self, Goal::Declared(&target)).await;
         drop(image);
         if let Err(Error::Incus(error)) = &result

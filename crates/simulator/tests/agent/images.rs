@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use domain::image::{ImageServer, Protocol};
 use serde_json::{Value, json};
-use simulator::server::Fate;
+use simulator::server::{Driver, Fate};
 use tokio::time::sleep;
 
 use crate::fixtures::upload;
@@ -140,4 +140,29 @@ async fn a_pulled_image_stays_while_another_project_uses_it() {
         .await;
     site.deploy("local", "v2").await;
     assert_eq!(image_changes(&site).len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn incus_unpacks_a_new_image_before_an_exclusive_app_stops() {
+    const UNPACKED: &str = "DELETE /1.0/instances/homelab-unpack-";
+    let site = Site::on_driver(3, Driver::Btrfs).await;
+    let is_left = || String::from_utf8_lossy(&site.control.instances()).contains("homelab-unpack-");
+    site.deploy("db", "v1").await;
+    site.requests();
+    // A refused delete leaves the instance behind, as a killed apply would.
+    site.disturb_all(UNPACKED, Fate::Refused("busy"));
+    site.deploy("db", "v2").await;
+    let requests = site.requests();
+    let first = |prefix| {
+        requests
+            .iter()
+            .position(|(_, line)| line.starts_with(prefix))
+            .expect(prefix)
+    };
+    assert!(first(UNPACKED) < first("PUT /1.0/instances/db-g0/state"));
+    assert!(is_left());
+
+    site.disturb(|_, _| Fate::Answered);
+    site.destroy("db").await.expect("a destroy");
+    assert!(!is_left());
 }

@@ -9,6 +9,7 @@ use domain::app::rollout::phase::Phase;
 use domain::app::rollout::{Decision, Next, removal};
 use domain::app::spec::place::Place;
 use domain::app::spec::{AppType, Volume};
+use domain::app::unpack;
 use domain::moves::Unit;
 use domain::store::entry::Kind;
 use domain::store::rollout_record::RolloutRecord;
@@ -38,6 +39,8 @@ pub(super) struct Removal {
     /// The volumes to keep, because they may be copies of the app's data.
     copies: Vec<ObservedVolume>,
     late: LateCreates,
+    /// Whether an interrupted rollout has left the instance that unpacks an image.
+    has_unpacker: bool,
 }
 
 impl Rollout<'_> {
@@ -66,8 +69,12 @@ impl Rollout<'_> {
             volumes,
             copies: Vec::new(),
             late: LateCreates::new(&self.work),
+            has_unpacker: false,
         };
         Passes::run(&mut self, Goal::Removed(&mut removal)).await?;
+        if removal.has_unpacker {
+            Box::pin(self.delete_unpacker()).await;
+        }
         if self.spec.r#type == AppType::Agent {
             retry_transient(|| store::lead::clear(self.cluster())).await?;
             retry_transient(|| Box::pin(protection::autostart::restore(self.context))).await?;
@@ -104,6 +111,8 @@ impl Removal {
         // Read Incus's operations before its instances, so that a create that ends in between is not missed.
         let busy = busy_instances(cluster, app, work).await?;
         let listing = observe::list(cluster).await?;
+        let unpacker = unpack::instance_name(app);
+        self.has_unpacker = listing.instances.iter().any(|one| one.name == unpacker);
         let mut observation = listing.of_app(app, work);
         if service::concerns(rollout.spec, work) {
             let mut network = service::network(cluster, &listing).await?;

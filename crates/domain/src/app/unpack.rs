@@ -1,0 +1,43 @@
+//! Decides where Incus unpacks a new image before an exclusive app stops for its upgrade.
+//!
+//! On btrfs and ZFS, the first instance of an image unpacks it, and later instances are clones. Incus has no request
+//! that only unpacks. So a rollout creates and deletes an instance that never runs.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::observation::{Observation, Status};
+use super::preflight::Facts;
+use super::render::{RenderContext, is_root};
+use super::spec::{AppSpec, Strategy};
+use crate::service::stable_hash;
+use crate::volume_copy::is_copy_on_write;
+
+/// Returns the name of the instance that unpacks the images of `app`.
+pub fn instance_name(app: &str) -> String {
+    format!("homelab-unpack-{:08x}", stable_hash(app))
+}
+
+/// Returns the root disk of the app's workloads, if unpacking early shortens the app's outage.
+pub fn root_disk<'a>(
+    spec: &'a AppSpec,
+    render: &'a RenderContext,
+    facts: &Facts,
+) -> Option<&'a BTreeMap<String, String>> {
+    let added = render.root_disk.iter().map(|(_, disk)| disk);
+    let mut devices = added
+        .chain(spec.workload.devices.values())
+        .chain(render.target.profile_devices.values());
+    let disk = devices.find(|device| is_root(device))?;
+    let pool = facts.pools.get(disk.get("pool")?)?;
+    (spec.strategy() == Strategy::StopReplace && is_copy_on_write(&pool.driver)).then_some(disk)
+}
+
+/// Returns the members on which an outdated workload runs. Incus doesn't say whether they have unpacked the image.
+pub fn members(spec: &AppSpec, seen: &Observation) -> BTreeSet<Option<String>> {
+    let hash = spec.hash();
+    let outdated = seen
+        .workloads
+        .iter()
+        .filter(|one| one.status == Status::Running && one.spec != hash);
+    outdated.map(|one| one.member.clone()).collect()
+}

@@ -184,6 +184,7 @@ async fn volume(
         ("POST", []) => storage::rename_volume(incus, call, pool, name),
         ("DELETE", []) => storage::delete_volume(incus, call, pool, name).await,
         ("GET", ["state"]) => space::of_volume(incus, call, pool, name),
+        ("GET", ["sftp"]) => Err(no_route()),
         ("GET", ["snapshots"]) => snapshot::list(incus, call, pool, name),
         ("POST", ["snapshots"]) => snapshot::create(incus, call, pool, name),
         ("GET", ["snapshots", one]) => snapshot::get(incus, call, pool, (name, one)),

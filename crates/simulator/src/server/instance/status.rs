@@ -5,11 +5,13 @@ use serde_json::{Map, Value, json};
 use super::super::Incus;
 use super::super::answer::{Answer, HandlerResult};
 use super::super::state::{Key, NEVER};
+use super::super::storage::space;
 use super::{Instance, Power};
 
 pub(in super::super) fn state(incus: &Incus, of: &Key) -> HandlerResult {
     let mut state = incus.state();
-    let instance = state.instance(of)?;
+    state.instance(of)?;
+    let instance = &state.instances[of];
     let (status, status_code) = instance.power.shown();
     let is_up = instance.power != Power::Stopped;
     let started_at = if is_up {
@@ -24,7 +26,7 @@ pub(in super::super) fn state(incus: &Incus, of: &Key) -> HandlerResult {
         Value::Null
     };
     Ok(Answer::sync(&json!({
-        "status": status, "status_code": status_code, "disk": {},
+        "status": status, "status_code": status_code, "disk": space::of_disks(&state, &of.0, instance),
         "memory": {
             "usage": used, "usage_peak": used, "total": total, "swap_usage": 0, "swap_usage_peak": 0,
         },

@@ -1,12 +1,13 @@
 //! The space that volumes and pools use, and full pools.
 
-use serde_json::json;
+use serde_json::{Value, json};
 
+use super::Volume;
 use super::record::Place;
-use super::{Volume, find};
 use crate::server::Incus;
 use crate::server::answer::{Answer, ApiError, HandlerResult};
 use crate::server::call::Call;
+use crate::server::instance::Instance;
 use crate::server::state::State;
 
 /// The size of one record in a volume, and of each member's pool.
@@ -41,10 +42,35 @@ pub(in crate::server) fn of_volume(
     name: &str,
 ) -> HandlerResult {
     let state = incus.state();
-    let used = size(&state.volumes[find(&state, call, pool, name)?]);
+    // Incus doesn't relay this request, and ignores its target.
+    let asked = call.asked.as_deref().unwrap_or(state.first());
+    let here = state.volume_at(&Place::new(&state, call, pool, name, asked)?);
+    let missing = || {
+        let project = call.project();
+        ApiError::new(
+            404,
+            format!(
+                "Storage volume {name:?} in project {project:?} of type \"custom\" does not exist on pool {pool:?}: Storage volume not found"
+            ),
+        )
+    };
+    let used = size(here.ok_or_else(missing)?);
     Ok(Answer::sync(
         &json!({ "usage": { "used": used, "total": 0 } }),
     ))
+}
+
+/// Returns the usage of the custom volumes of an instance, by device name.
+pub(in crate::server) fn of_disks(state: &State, project: &str, instance: &Instance) -> Value {
+    let disks = instance.expanded.1.iter().filter_map(|(name, device)| {
+        let mut attached = state
+            .volumes
+            .iter()
+            .filter(|one| one.project == project && one.is_attached_to(instance));
+        let volume = attached.find(|one| device.get("source") == Some(&one.name))?;
+        Some((name.clone(), json!({ "usage": size(volume), "total": 0 })))
+    });
+    Value::Object(disks.collect())
 }
 
 pub(in crate::server) fn of_pool(incus: &Incus, call: &Call, pool: &str) -> HandlerResult {

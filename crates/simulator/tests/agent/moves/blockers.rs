@@ -82,3 +82,15 @@ async fn a_member_that_is_evacuated_during_the_copy_gets_nothing() {
         .describe();
     assert!(error.contains("Member m2 is not online"), "{error}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_size_of_data_on_another_member_than_the_endpoints_counts() {
+    let site = with_db_on_m1().await;
+    move_to(&site, db(), "m3").await.expect("a move");
+    site.control.write("db-g1", 0..20_000);
+    let error = move_to(&site, db(), "m2")
+        .await
+        .expect_err("no space")
+        .describe();
+    assert!(error.contains("has too little space"), "{error}");
+}

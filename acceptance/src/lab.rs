@@ -77,6 +77,8 @@ static LIVE: Mutex<Vec<Record>> = Mutex::new(Vec::new());
 pub struct Lab {
     record: Record,
     members: Vec<Member>,
+    /// The index of [`Lab::gateway`].
+    gateway: usize,
     guard: Option<guard::Guard>,
 }
 
@@ -89,7 +91,9 @@ impl Lab {
 
     /// Starts a lab with the given Incus release.
     pub fn up_with(slug: &str, members: usize, incus: Incus) -> Result<Lab> {
-        Lab::make(slug, &vec![incus; members], |lab| lab.provision(members))
+        let mut lab = Lab::make(slug, &vec![incus; members], |lab| lab.provision(members))?;
+        lab.gateway = usize::from(members >= 3);
+        Ok(lab)
     }
 
     /// Starts a cluster of `members` daemons, and a second cluster of one daemon on the same network. That extra daemon
@@ -133,6 +137,7 @@ impl Lab {
         let record = Record::create(slug, daemons)?;
         let members = record.members.iter().cloned().map(Member::new);
         let mut lab = Lab {
+            gateway: 0,
             guard: None,
             members: members.collect(),
             record,
@@ -218,6 +223,19 @@ impl Lab {
 
     pub fn first(&self) -> &Member {
         &self.members[0]
+    }
+
+    /// Returns the member to which the programs under test connect. In a cluster of three or more, that is the second
+    /// member. The first workload goes to the first member, so Incus must relay the requests about it.
+    pub fn gateway(&self) -> &Member {
+        &self.members[self.gateway]
+    }
+
+    /// Makes the first member the gateway, for a scenario that stops the second.
+    #[must_use]
+    pub fn through_first(mut self) -> Lab {
+        self.gateway = 0;
+        self
     }
 
     pub fn member(&self, name: &str) -> Result<&Member> {

@@ -155,7 +155,7 @@ impl Context {
         Workspace::new(&self.programs, name)
     }
 
-    /// Creates a workspace whose provider uses the socket of the lab's first member, and the fleet project `fleet`.
+    /// Creates a workspace whose provider uses the socket of the lab's gateway, and the fleet project `fleet`.
     pub fn workspace_on(&self, lab: &Lab, name: &str, fleet: &str) -> Result<Workspace> {
         let block = provider_for(lab, fleet);
         Ok(self.workspace(name)?.with_provider_block(block))
@@ -173,9 +173,12 @@ impl Context {
         self.programs.with_host(&terraform)
     }
 
-    /// Starts a proxy in front of the first member of a lab.
+    /// Starts a proxy in front of the gateway of a lab.
     pub fn proxy(&self, name: &str, lab: &Lab) -> Result<Proxy> {
-        Proxy::start(&self.file(&format!("{name}.socket")), &lab.first().socket())
+        Proxy::start(
+            &self.file(&format!("{name}.socket")),
+            &lab.gateway().socket(),
+        )
     }
 
     /// Returns a path in the temporary folder of this run.

@@ -144,9 +144,9 @@ pub fn provider(endpoints: &[String], fleet: &str) -> String {
     )
 }
 
-/// Returns a provider block that uses the socket of the lab's first member.
+/// Returns a provider block that uses the socket of the lab's gateway.
 pub fn provider_for(lab: &Lab, fleet: &str) -> String {
-    provider(&[endpoint(&lab.first().socket())], fleet)
+    provider(&[endpoint(&lab.gateway().socket())], fleet)
 }
 
 pub fn endpoint(socket: &Path) -> String {

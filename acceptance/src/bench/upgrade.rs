@@ -11,13 +11,14 @@ use anyhow::{Context as _, Result, anyhow};
 use serde_json::json;
 
 use super::{median, ratio};
-use crate::lab::POOL;
 use crate::process::{self, tool, wait_until};
 use crate::scenario::Context;
 use crate::scenarios::real::site::Site;
 use crate::scenarios::service::client::Client;
 
 const ROUNDS: usize = 5;
+
+const POOL: &str = "data";
 
 const TAGS: [&str; 2] = ["17.5", "17.6"];
 
@@ -32,16 +33,55 @@ resource "homelab_app" "db" {
   replicas = 1
   image    = { reference = "postgres:17.5" }
   volumes  = { data = { path = "/var/lib/postgresql/data" } }
-  workload = { environment = { POSTGRES_PASSWORD = "bench" } }
+  workload = { user = "USER", environment = { POSTGRES_PASSWORD = "bench" } }
   service  = { ports = ["5432"] }
   health   = { check = { exec = { command = ["pg_isready", "-h", "127.0.0.1"] } }, min_healthy_time = "2s" }
 }
 "#;
 
+struct Case {
+    title: &'static str,
+    members: usize,
+    /// The driver of the pool for root disks and volumes.
+    driver: &'static str,
+    /// The id of the user and the group as which the container starts.
+    user: u32,
+}
+
+/// In both cases PostgreSQL runs on the first member. In the cluster, the provider connects to the second.
+const CASES: [Case; 2] = [
+    Case {
+        title: "on one server",
+        members: 1,
+        driver: "dir",
+        user: 0,
+    },
+    Case {
+        title: "on three members with btrfs, without root",
+        members: 3,
+        driver: "btrfs",
+        user: 999,
+    },
+];
+
 pub(super) fn run(context: &Context) -> Result<()> {
-    let site = Site::up(&context.programs, "bench", 1)?;
-    site.workspace.deploy(APP)?;
-    let (app, peer) = (site.client("db")?, launch_peer(&site)?);
+    CASES.iter().try_for_each(|case| measure(context, case))
+}
+
+fn measure(context: &Context, case: &Case) -> Result<()> {
+    let Case {
+        title,
+        driver,
+        user,
+        ..
+    } = *case;
+    let site = Site::up(&context.programs, &format!("bench-{driver}"), case.members)?;
+    site.lab.add_pool(POOL, driver, &json!({}))?;
+    let app = APP.replace("USER", &format!("{user}:{user}"));
+    site.workspace.deploy(&format!(
+        "provider \"homelab\" {{ storage_pool = {POOL:?} }}{app}"
+    ))?;
+    let (app, peer) = (site.client("db")?, launch_peer(&site, case)?);
     let (mut upgrades, mut restarts) = (Vec::new(), Vec::new());
     for round in 0..ROUNDS {
         let (old, new) = (TAGS[round % 2], TAGS[(round + 1) % 2]);
@@ -54,7 +94,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
     }
     let (upgrade, restart) = (median(upgrades), median(restarts));
     println!(
-        "Upgrade: PostgreSQL is unreachable for {upgrade:.1?}, {:.2} times the {restart:.1?} of `incus stop` and `incus start` \
+        "Upgrade {title}: PostgreSQL is unreachable for {upgrade:.1?}, {:.2} times the {restart:.1?} of `incus stop` and `incus start` \
          (aim: at most 0.5)",
         ratio(upgrade, restart)
     );
@@ -62,16 +102,18 @@ pub(super) fn run(context: &Context) -> Result<()> {
 }
 
 /// Starts the baseline PostgreSQL as `incus launch` would, and adds a route from the LAN to that instance.
-fn launch_peer(site: &Site) -> Result<Client> {
+fn launch_peer(site: &Site, case: &Case) -> Result<Client> {
     let observer = site.lab.observer();
+    let user = case.user.to_string();
     let instance = json!({
         "name": "peer",
         "start": true,
         "source": { "type": "image", "mode": "pull", "protocol": "oci", "server": "https://docker.io", "alias": "postgres:17" },
-        "config": { "environment.POSTGRES_PASSWORD": "bench" },
+        "config": { "environment.POSTGRES_PASSWORD": "bench", "oci.uid": user, "oci.gid": user },
         "devices": { "root": { "type": "disk", "path": "/", "pool": POOL } },
     });
-    observer.post("/1.0/instances", &instance)?;
+    let target = if case.members > 1 { "?target=m1" } else { "" };
+    observer.post(&format!("/1.0/instances{target}"), &instance)?;
     let state = observer.get("/1.0/instances/peer/state")?;
     let address = state["network"]["eth0"]["addresses"][0]["address"].as_str();
     let address = address.context("the peer has no address")?;
@@ -83,7 +125,7 @@ fn launch_peer(site: &Site) -> Result<Client> {
 
 fn set_state(site: &Site, action: &str) -> Result<()> {
     let state = json!({ "action": action, "timeout": -1 });
-    site.lab.observer().change_state("peer", &state)
+    site.lab.gateway().observer().change_state("peer", &state)
 }
 
 /// Returns the longest gap between successful probes, from before `change` until PostgreSQL is ready again.

@@ -47,6 +47,7 @@ impl Lab {
         let mut lab = Lab {
             record: Record::create(slug, &[Incus::V7; 2])?,
             members: Vec::new(),
+            gateway: 0,
             guard: None,
         };
         lab.guard = Some(register_lab(&lab.record)?);

@@ -73,12 +73,18 @@ pub(super) fn lay_out_network(place: &Host) -> Result<()> {
     let network = namespace(place);
     process::in_network(&network, || {
         fs::write("/proc/sys/net/ipv4/conf/all/arp_ignore", "1")?;
-        // The folder exists only if the kernel has `br_netfilter`. With these settings, the module does nothing.
-        for setting in fs::read_dir("/proc/sys/net/bridge").into_iter().flatten() {
-            fs::write(setting?.path(), "0")?;
-        }
+        disable_bridge_netfilter()?;
         run_with_input(&mut tool("nft", &["-f", "-"]), FIREWALL).map(drop)
     })
+}
+
+/// Makes `br_netfilter` do nothing in the current network namespace.
+fn disable_bridge_netfilter() -> Result<()> {
+    // The folder exists only if the kernel has the module.
+    for setting in fs::read_dir("/proc/sys/net/bridge").into_iter().flatten() {
+        fs::write(setting?.path(), "0")?;
+    }
+    Ok(())
 }
 
 fn add_veth(place: &Host) -> Result<()> {
@@ -99,6 +105,11 @@ fn add_veth(place: &Host) -> Result<()> {
 }
 
 impl Member {
+    /// Makes a member of plain Linux behave as if `br_netfilter` were not loaded.
+    pub fn disable_bridge_netfilter(&self) -> Result<()> {
+        process::in_network(&self.network(), disable_bridge_netfilter)
+    }
+
     /// Deletes the interface that has the address and creates it again, as IncusOS does after a change of its network.
     pub fn recreate_interface(&self) -> Result<()> {
         run_ip(self.place(), &[&format!("link delete _v{BRIDGE}")])?;

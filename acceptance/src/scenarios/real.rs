@@ -6,6 +6,7 @@ mod feeds;
 pub(crate) mod miniflux;
 mod prometheus;
 pub(crate) mod proxy;
+mod readme;
 pub(crate) mod site;
 mod stops;
 mod tutorial;
@@ -32,13 +33,14 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         run: feeds::run,
     },
     Scenario {
-        name: "prometheus_runs_as_nobody_with_its_config_file",
-        proves: "Prometheus gets its file, its arguments and a volume that it can write. The plan shows the changed lines of \
-                 the file. A broken file fails the rollout, and the old one returns.",
+        name: "the_readme_example_and_prometheus_run_on_another_member",
+        proves: "The README's example passes `tofu init` and `tofu apply` as printed, on m3 of three members like IncusOS, \
+                 through m1. There Prometheus runs as nobody, with its file, its arguments and a volume that it can write. \
+                 The plan shows the changed lines of the file. A broken file fails the rollout, and the old one returns.",
         group: "real",
         needs: &[Need::Images],
-        seconds: 50,
-        run: prometheus::run,
+        seconds: 140,
+        run: readme::run,
     },
     Scenario {
         name: "the_proxy_gets_a_certificate_and_keeps_it",

@@ -80,7 +80,7 @@ fn rebooting(
 }
 
 fn by_command(context: &Context) -> Result<()> {
-    let lab = Lab::up_with("reboots", 3, Incus::Os)?;
+    let lab = Lab::up_with("reboots", 3, Incus::Os)?.through_first();
     let member = format!(
         r#"
 resource "homelab_cluster_member" "m2" {{
@@ -159,7 +159,7 @@ fn by_agent(context: &Context) -> Result<()> {
             "health = {{ min_healthy_time = \"2s\" }}\nreboot_members = true\nmaintenance = {{ {window} }}\n"
         )) + &app("web", 2, VERSION_1, WEB)
     };
-    let lab = Lab::up_with("reboots-agent", 3, Incus::Os)?;
+    let lab = Lab::up_with("reboots-agent", 3, Incus::Os)?.through_first();
     let site = Site::new(context, lab, &fleet(hour + 6))?;
     let acting = site.acting()?;
     let spared = site
@@ -205,7 +205,7 @@ fn by_agent(context: &Context) -> Result<()> {
 
 fn power_cut(context: &Context) -> Result<()> {
     let db = app("db", 1, VERSION_1, DB).replace("generic-stateless", "generic-exclusive");
-    let lab = Lab::up_with("power-cut", 3, Incus::Os)?;
+    let lab = Lab::up_with("power-cut", 3, Incus::Os)?.through_first();
     let site = Site::new(
         context,
         lab,

@@ -89,6 +89,14 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         run: |context| address::run(context, Incus::Os),
     },
     Scenario {
+        name: "the_first_two_apps_with_an_address_reach_each_other",
+        proves: "On a new cluster of plain Linux, two apps with an address reach each other on a member without br_netfilter.",
+        group: "service",
+        needs: &[],
+        seconds: 20,
+        run: address::first_two,
+    },
+    Scenario {
         name: "traffic_leaves_an_unhealthy_replica",
         proves: "On a server like IncusOS, the address answers again after its program was killed, frozen or answers 500, \
                  and status says why. The agent restarts a replica, repairs a forward and its own NIC, and names a firewall.",

@@ -67,7 +67,7 @@ impl Site {
         let mut workspace = context.workspace(&format!("{}-{number}", lab.id()))?;
         workspace.inside(lab.first().namespace());
         Ok(Site {
-            observer: lab.observer(),
+            observer: lab.gateway().observer(),
             homelabctl: context.programs.homelabctl()?,
             workspace,
             lab,

@@ -11,7 +11,7 @@ use crate::process::wait_until;
 use crate::scenario::Context;
 
 pub(super) fn waits(context: &Context) -> Result<()> {
-    let lab = Lab::up("away", 3)?;
+    let lab = Lab::up("away", 3)?.through_first();
     let observer = lab.observer();
     let workspace = context.workspace_on(&lab, "exclusive-away", "homelab")?;
     let hcl = |image| app("sole", 3, image, "");

@@ -22,7 +22,8 @@ pub(super) const INTERVAL: Duration = Duration::from_secs(60);
 
 /// Starts three members, and applies nothing.
 pub(crate) fn up(context: &Context, name: &str, driver: &str) -> Result<Database> {
-    let db = Database::empty(context, name, Incus::V7, driver)?;
+    let mut db = Database::empty(context, name, Incus::V7, driver)?;
+    db.site.observer = db.site.lab.observer();
     db.site.lab.connect_default_profile()?;
     Ok(db)
 }

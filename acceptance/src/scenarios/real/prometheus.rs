@@ -7,7 +7,6 @@ use serde_json::Value;
 
 use super::site::Site;
 use crate::process::wait_until;
-use crate::scenario::Context;
 use crate::scenarios::exec_in;
 use crate::scenarios::service::client::Client;
 
@@ -39,12 +38,11 @@ resource "homelab_app" "prometheus" {
 }
 "#;
 
-pub(super) fn run(context: &Context) -> Result<()> {
-    let site = Site::up(&context.programs, "prometheus", 1)?;
+pub(super) fn check(site: &Site) -> Result<()> {
     let workspace = &site.workspace;
     workspace.deploy(APP)?;
     let client = site.client("prometheus")?;
-    expect_nobody(&site)?;
+    expect_nobody(site)?;
     let flags = api(&client, "status/flags")?;
     ensure!(flags["web.page-title"] == "My $HOME; lab", "{flags}");
     wait_for_samples(&client, "first")?;

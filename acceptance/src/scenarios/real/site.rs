@@ -6,6 +6,7 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
 
 use crate::lab::{Incus, Lab, Mirror, NETWORK};
+use crate::scenarios::endpoint;
 use crate::scenarios::service::client::Client;
 use crate::tofu::Programs;
 use crate::workspace::Workspace;
@@ -35,6 +36,10 @@ impl Site {
         lab.observer().request("PATCH", &network, Some(&nat))?;
         let mut workspace = Workspace::new(programs, name)?;
         workspace.enter(&lab);
+        // On one server, the provider finds the socket by itself.
+        if members > 1 {
+            workspace.set("HOMELAB_ENDPOINTS", &endpoint(&lab.gateway().socket()));
+        }
         Ok(Site {
             workspace,
             _mirror: lab.mirror()?,

@@ -88,8 +88,8 @@ pub(super) fn upgrade_move_and_reboot(context: &Context) -> Result<()> {
             &format!("{{ member = {member:?}, allow_stop = true }}"),
         )
     };
-    deploy_on("m2", 0)?;
-    check_stop(&site, &programs, 1, || deploy_on("m2", 1)).context("in the upgrade")?;
+    deploy_on("m1", 0)?;
+    check_stop(&site, &programs, 1, || deploy_on("m1", 1)).context("in the upgrade")?;
     check_stop(&site, &programs, 2, || deploy_on("m3", 1)).context("in the move")?;
     check_stop(&site, &programs, 3, || {
         site.lab.member("m3")?.reboot(Duration::ZERO)

@@ -34,7 +34,7 @@ impl<'a> Site<'a> {
         Ok(Self {
             lab,
             workspace,
-            endpoint: endpoint(&lab.first().socket()),
+            endpoint: endpoint(&lab.gateway().socket()),
             fleet: format!("validate-{name}"),
             name: name.to_owned(),
             r#type: "generic-stateless",

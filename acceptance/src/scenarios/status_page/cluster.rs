@@ -13,7 +13,7 @@ use crate::scenarios::agent::site::{Site, web};
 pub(super) fn run(context: &Context) -> Result<()> {
     let site = Site::new(
         context,
-        Lab::up("page-cluster", 3)?,
+        Lab::up("page-cluster", 3)?.through_first(),
         &(agent_with_page("") + &web(3, VERSION_1, "")),
     )?;
     in_network(&site.lab.first().network(), || follow(&site))

@@ -34,7 +34,7 @@ resource "homelab_app" "wiki" {
 
 pub(super) fn restarts_nothing(context: &Context) -> Result<()> {
     let earlier = Context::new(earlier::programs(earlier::LAST, &context.programs)?);
-    let lab = Lab::up_with("upgrade-last", 3, Incus::V7)?;
+    let lab = Lab::up_with("upgrade-last", 3, Incus::V7)?.through_first();
     lab.connect_default_profile()?;
     let registry = lab.registry()?;
     registry.push("wiki", "v1", "v1", "started")?;

@@ -82,7 +82,7 @@ impl Resource for App {
         let of_bridge = self
             .reachability
             .check_plan(&self.session, &self.planned, config, prior);
-        let of_change = plan_checks::check(&self.session, spec.as_ref(), prior);
+        let of_change = plan_checks::check(&self.session, spec.as_ref(), config, prior);
         let of_stack = self.session.stacks.check_in_cluster(&self.session, config);
         let of_data = super::protection::check_app_plan(
             &self.session,

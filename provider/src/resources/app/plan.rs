@@ -150,6 +150,7 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>) {
         plan.diagnostics
             .extend(diagnose::warnings(&oci::warnings::of_workloads(
                 &planned,
+                published,
                 &seen.observation,
             )));
     }

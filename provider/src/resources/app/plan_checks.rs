@@ -2,6 +2,7 @@
 
 use core::time::Duration;
 
+use domain::app::oci;
 use domain::app::preflight::image_volumes::{Loss, losses};
 use domain::app::preflight::unsupported;
 use domain::app::spec::AppSpec;
@@ -20,8 +21,13 @@ use crate::session::Session;
 /// The timeout of each plan check. A check that times out is skipped, because the apply checks the server again.
 const TIME_LIMIT: Duration = Duration::from_secs(15);
 
-/// Rejects settings that the server doesn't support, and warns about data that a new generation would lose.
-pub(super) async fn check(session: &Session, spec: Option<&AppSpec>, prior: &Value) -> Diagnostics {
+/// Rejects settings that the server doesn't support, and warns about what an OCI image expects and won't get.
+pub(super) async fn check(
+    session: &Session,
+    spec: Option<&AppSpec>,
+    config: &Value,
+    prior: &Value,
+) -> Diagnostics {
     let before = declared(prior).spec().ok();
     // A followed tag brings a new image without a new declaration.
     let follows = |spec: &AppSpec| spec.image.track == Track::Follow;
@@ -39,11 +45,23 @@ pub(super) async fn check(session: &Session, spec: Option<&AppSpec>, prior: &Val
     };
     let same_image = before.filter(|before| before.names_same_image(spec) && !follows(spec));
     let digest = same_image.and(prior.attr("image_digest").as_str());
+    let of_image = async {
+        let spec = with_image_config(session, &cluster, spec, digest).await?;
+        let mut found = diagnose::issues(spec.check_image_healthcheck().as_slice());
+        if config.attr("health").attr("check").is_null() {
+            found.extend(diagnose::warnings(
+                oci::warnings::unused_healthcheck(&spec).as_slice(),
+            ));
+        }
+        found.extend(volumes(&cluster, &spec).await.into_iter().flatten());
+        Some(found)
+    };
     let checks = tokio::join!(
         timeout(TIME_LIMIT, features(&cluster, spec)),
-        timeout(TIME_LIMIT, volumes(session, &cluster, spec, digest)),
+        timeout(TIME_LIMIT, project(&cluster, spec)),
+        timeout(TIME_LIMIT, of_image),
     );
-    let finished = <[_; 2]>::from(checks)
+    let finished = <[_; 3]>::from(checks)
         .into_iter()
         .filter_map(|check| check.ok()?);
     finished.flatten().collect()
@@ -57,12 +75,23 @@ async fn features(cluster: &Cluster, spec: &AppSpec) -> Option<Diagnostics> {
     Some(diagnose::issues(&unsupported(spec, &server)))
 }
 
-async fn volumes(
+async fn project(cluster: &Cluster, spec: &AppSpec) -> Option<Diagnostics> {
+    if !spec.image.is_oci() {
+        return None;
+    }
+    let facts = preflight::known_facts(cluster).await.ok()?;
+    Some(diagnose::warnings(
+        oci::warnings::of_project(spec, &facts).as_slice(),
+    ))
+}
+
+/// Returns the spec with the digest and the configuration of its OCI image.
+async fn with_image_config(
     session: &Session,
     cluster: &Cluster,
     spec: &AppSpec,
     digest: Option<&str>,
-) -> Option<Diagnostics> {
+) -> Option<AppSpec> {
     if !spec.image.is_oci() {
         return None;
     }
@@ -74,14 +103,15 @@ async fn volumes(
         },
     };
     let config = image::config(cluster, spec, &digest).await.ok()??;
-    if config.volumes.is_empty() {
-        return None;
-    }
     let mut spec = spec.clone();
     (spec.image.digest, spec.image.config) = (Some(digest), Some(config));
+    Some(spec)
+}
+
+async fn volumes(cluster: &Cluster, spec: &AppSpec) -> Option<Diagnostics> {
     let facts = preflight::known_facts(cluster).await.ok()?;
     // Most apps have no loss, and their plan needn't read the fleet.
-    losses(&spec, None, &facts).first()?;
+    losses(spec, None, &facts).first()?;
     let record = store::read_fleet(cluster).await.ok()?.app(&spec.name);
     let diagnose = |loss: Loss| {
         let issue = loss.issue(&spec.name);
@@ -94,7 +124,7 @@ async fn volumes(
     };
     let last_good = record.last_good().filter(|_| !record.is_destroyed());
     Some(
-        losses(&spec, last_good, &facts)
+        losses(spec, last_good, &facts)
             .into_iter()
             .map(diagnose)
             .collect(),

@@ -176,7 +176,7 @@ fn only_a_new_generation_changes_the_model_and_the_plan_says_so() {
         ),
     ] {
         let model = ProcessModel::after(&spec, [&old, &failed]);
-        let warnings = format!("{:?}", warnings::of_workloads(&spec, &seen));
+        let warnings = format!("{:?}", warnings::of_workloads(&spec, Some(&old), &seen));
         assert_eq!(
             [
                 model == ProcessModel::Docker,
@@ -186,6 +186,8 @@ fn only_a_new_generation_changes_the_model_and_the_plan_says_so() {
             "{spec:?}"
         );
         assert!(warnings.contains("only one second"));
+        let without_workloads = warnings::of_workloads(&spec, Some(&old), &Observation::default());
+        assert_eq!(without_workloads.len(), usize::from(changes_over));
     }
     let marked = changed(|spec| spec.image.process_model = ProcessModel::Docker);
     assert!(marked.hash() == old.hash() && marked.declares_same(&old));

@@ -8,7 +8,7 @@ use crate::app::spec::AppSpec;
 use crate::value::issue::{Issue, attribute};
 
 /// Returns the warnings about workloads that run under LXC's init. `spec` has the planned digest.
-pub fn of_workloads(spec: &AppSpec, seen: &Observation) -> Vec<Issue> {
+pub fn of_workloads(spec: &AppSpec, published: Option<&AppSpec>, seen: &Observation) -> Vec<Issue> {
     if !spec.image.is_oci() {
         return Vec::new();
     }
@@ -16,10 +16,17 @@ pub fn of_workloads(spec: &AppSpec, seen: &Observation) -> Vec<Issue> {
     let stays = |one: &Workload| hashes.contains(&one.spec) || hashes.contains(&one.unsized_spec);
     let is_rollout = !seen.workloads.iter().any(stays);
     let containers = || seen.containers.values();
+    let was_under_init = if seen.containers.is_empty() {
+        published
+            .is_some_and(|one| one.image.is_oci() && one.image.process_model == ProcessModel::Incus)
+    } else {
+        containers().any(|one| one.model == ProcessModel::Incus && one.init != Init::Program)
+    };
     let mut warnings = Vec::new();
     if is_rollout
+        && was_under_init
+        && ProcessModel::after(spec, published) == ProcessModel::Docker
         && spec.workload.process.init != Some(true)
-        && containers().any(|one| one.model == ProcessModel::Incus && one.init != Init::Program)
     {
         warnings.push(changeover(&spec.name));
     }
@@ -39,7 +46,8 @@ fn changeover(app: &str) -> Issue {
         format!("This rollout makes the program of app {app} process 1"),
         "Until now it ran under an init of Incus, which sent SIGTERM to all its processes. From now on only the program \
          gets the stop signal, as under Docker. If it has no handler for that signal, or relies on the signal to its child \
-         processes, set `workload.init = true`.\n\nThe program also gets `$HOSTNAME`, and the variables that you declare as empty.",
+         processes, set `workload.init = true`.\n\nThe program also gets `$HOSTNAME`, and the variables that you declare as empty. \
+         Nothing of this changes in a project that forbids `raw.lxc`.",
     )
 }
 

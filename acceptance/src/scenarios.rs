@@ -5,7 +5,7 @@ mod adoption;
 pub(crate) mod agent;
 mod app;
 mod collector;
-mod containers;
+pub(crate) mod containers;
 mod contract;
 pub(crate) mod convert_compose;
 mod convert_fleet;

@@ -62,6 +62,7 @@ const SWEEPS: [(&str, SweepTarget); 10] = [
 fn long() -> impl Iterator<Item = Scenario> {
     [
         scenarios::agent::LONG,
+        scenarios::containers::LONG,
         scenarios::service::LONG,
         scenarios::status_page::LONG,
         scenarios::later::LONG,

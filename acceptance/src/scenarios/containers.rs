@@ -1,6 +1,8 @@
 //! Tests the container settings that an image's documentation typically asks for: process, files, mounts and owners.
 
+mod changeover;
 mod oci;
+mod process;
 mod system;
 
 use anyhow::{Context as _, Result, ensure};
@@ -38,7 +40,41 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 30,
         run: system::settings,
     },
+    Scenario {
+        name: "a_program_that_exits_starts_again_and_its_exit_code_is_named",
+        proves: "A first generation that exits is restarted. The history and a failed upgrade name the exit code. Health \
+                 commands leave no zombies and no log lines, and one that hangs is killed.",
+        group: "containers",
+        needs: &[Need::Registry],
+        seconds: 35,
+        run: process::exits,
+    },
+    Scenario {
+        name: "a_project_without_raw_lxc_gives_the_whole_grace_period",
+        proves: "The plan warns that the program can't be process 1, and an upgrade still lets it save its data.",
+        group: "containers",
+        needs: &[Need::Registry],
+        seconds: 25,
+        run: process::restricted,
+    },
+    Scenario {
+        name: "an_app_of_the_last_release_becomes_process_1_only_in_a_rollout",
+        proves: "The plan says so, and the old workload gets its whole grace period. A repair keeps the init.",
+        group: "containers",
+        needs: &[Need::Registry, Need::History],
+        seconds: 45,
+        run: changeover::in_a_rollout,
+    },
 ];
+
+pub(crate) const LONG: &[Scenario] = &[Scenario {
+    name: "an_app_of_the_last_release_saves_its_data_in_a_move_and_a_reboot",
+    proves: "Both give the workload its whole grace period, and neither makes the program process 1.",
+    group: "containers",
+    needs: &[Need::Registry, Need::History],
+    seconds: 200,
+    run: changeover::in_a_move_and_a_reboot,
+}];
 
 /// Checks that an app has exactly one workload and that it runs. Returns its name.
 fn only_workload(observer: &Observer, app: &str) -> Result<String> {

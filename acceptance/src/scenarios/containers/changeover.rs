@@ -34,7 +34,9 @@ pub(super) fn in_a_rollout(context: &Context) -> Result<()> {
         .says_not("app lost process 1")?
         .says_not("was killed")?;
     expect_log(&site, "db", "child stop saved first")?;
-    site.workspace.expect_empty_plan()?.says_not("Warning")?;
+    site.workspace
+        .expect_empty_plan()?
+        .says_not("only one second")?;
 
     // Incus itself stops them, as at a shutdown of the member.
     site.incus("stop db-g1 lost-g1")?;

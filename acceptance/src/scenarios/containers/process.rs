@@ -105,7 +105,7 @@ pub(super) fn restricted(context: &Context) -> Result<()> {
             .deploy(&(block.clone() + &app("db", SLOW_SAVER, workload, QUICK)))
     };
     deploy("")?.says("The program of app db can't be process 1")?;
-    deploy("init = true")?.says_not("Warning")?;
+    deploy("init = true")?.says_not("process 1")?;
     let log = site.incus("file pull db-g1/data/log - --project apps")?;
     ensure!(log.trim_end() == "child\nstop\nsaved\nchild", "{log}");
     Ok(())

@@ -216,6 +216,7 @@ fn trim_observation(app: &str, observation: &Observation) -> Observation {
     let mut kept = Observation {
         workloads: observation.workloads.clone(),
         volumes: observation.volumes.clone(),
+        containers: observation.containers.clone(),
         foreign: observation.foreign.clone(),
         unclear: observation.unclear.clone(),
         members: observation.members.clone(),

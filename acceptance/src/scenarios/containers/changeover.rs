@@ -69,5 +69,5 @@ pub(super) fn in_a_move_and_a_reboot(context: &Context) -> Result<()> {
         command.join().ok().context("the command panicked")?
     })?;
     // The first stop gives the workload its guard.
-    expect_log(&site, "db", "child stop saved child stop saved child")
+    expect_log(&site, "db", "child stop saved child stop saved child").with_context(|| site.logs())
 }

@@ -214,7 +214,9 @@ fn describe(inputs: &Inputs<'_>, step: &Step) -> Option<(EventKind, String, Stri
                 Some(StopCause::Person(person)) => format!("{person} had stopped it"),
                 Some(StopCause::Itself) => with_code("it had ended by itself"),
                 Some(StopCause::Rollout) => "a change was rolled back".to_owned(),
-                None if work.is_on_trial(workload) => with_code("it had ended during its trial"),
+                None if inputs.memory.steps.has_started(name) => {
+                    with_code("it had ended during its trial")
+                }
                 None => with_code("it was stopped"),
             };
             (EventKind::Restart, format!("start {name}"), reason)

@@ -9,6 +9,8 @@ use core::fmt;
 pub(crate) const LOGGING: &str = r#"lxc.log.level = info
 lxc.hook.start-host = /bin/sh -c 'echo lxc.log.level = warn >>"$LXC_CONFIG_FILE" || true'"#;
 
+const EXEC_FAILED: &str = " - Failed to exec ";
+
 /// The exit code of a program. As in a shell, a signal gives 128 plus its number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ExitCode(pub u8);
@@ -35,8 +37,20 @@ impl fmt::Display for ExitCode {
     }
 }
 
-/// Removes the lines that [`LOGGING`] adds, so that the cause of a failed start stands out.
-pub fn without_info(log: &str) -> String {
+/// Says why LXC could not execute the program, if that is why a start has failed.
+pub(crate) fn exec_error(log: &str) -> Option<String> {
+    let (before, program) = log.lines().find_map(|line| line.split_once(EXEC_FAILED))?;
+    let (_, cause) = before.rsplit_once(" - ")?;
+    Some(format!(
+        "its program {program} can't be executed: {cause}. Check `entrypoint` and `command`; a script in `files` needs `mode = \"0755\"`"
+    ))
+}
+
+/// Returns the lines that explain a failed start.
+pub fn start_errors(log: &str) -> String {
+    if let Some(cause) = log.lines().find(|line| line.contains(EXEC_FAILED)) {
+        return cause.to_owned();
+    }
     let is_info = |line: &str| matches!(line.split_whitespace().nth(3), Some("INFO" | "NOTICE"));
     Vec::from_iter(log.lines().filter(|line| !is_info(line))).join("\n")
 }

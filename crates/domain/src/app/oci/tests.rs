@@ -2,7 +2,7 @@
 
 mod identity;
 
-use super::exit::{ExitCode, without_info};
+use super::exit::{ExitCode, start_errors};
 use super::init::{Init, guard_next_start};
 use super::*;
 use crate::app::observation::{Observation, Workload};
@@ -216,7 +216,7 @@ fn the_log_of_lxc_gives_the_exit_code() {
         );
     }
     assert_eq!(ExitCode::from_log(""), None);
-    assert_eq!(without_info(&format!("{failed}\n{hook}")), failed);
+    assert_eq!(start_errors(&format!("{failed}\n{hook}")), failed);
 }
 
 #[test]

@@ -149,7 +149,7 @@ impl StepResults {
         }
     }
 
-    pub(super) fn has_started(&self, name: &str) -> bool {
+    pub(crate) fn has_started(&self, name: &str) -> bool {
         self.started.contains(name)
     }
 

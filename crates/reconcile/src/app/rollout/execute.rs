@@ -200,7 +200,7 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
                 let log = template.spec.workload.kind.start_log();
                 output = read(instance::log_file(project, name, log))
                     .await
-                    .map(|log| exit::without_info(&log));
+                    .map(|log| exit::start_errors(&log));
             }
             // Redact before truncating, because `redact` would miss a secret that is cut in half.
             let output = redact(&output?, &template.render.secrets);

@@ -3,6 +3,7 @@
 
 use super::Pass;
 use crate::app::observation::{Status, Workload};
+use crate::app::oci::exit;
 use crate::app::rollout::slot::{self, Slot, Trial};
 use crate::app::rollout::step::{DeleteReason, Step};
 use crate::app::rollout::{Decision, Failure, Next};
@@ -198,6 +199,14 @@ impl<'a> Pass<'a> {
     /// Appends the candidate's last output to the reason for its failure.
     fn describe(&self, why: &str, candidate: &Workload) -> String {
         let output = self.memory.steps.outputs.get(&candidate.name);
+        let start_error = self.memory.steps.start_error(&candidate.name);
+        if let Some(cause) = start_error
+            .and(output)
+            .filter(|_| self.observation.containers.contains_key(&candidate.name))
+            .and_then(|log| exit::exec_error(log))
+        {
+            return format!("it could not be started, because {cause}");
+        }
         match output.map_or("", |output| output.trim()) {
             "" => format!("{why}; it printed nothing on its console"),
             output => format!("{why}; its last output:\n{output}"),

@@ -62,3 +62,26 @@ fn an_exit_fails_with_its_code_in_an_upgrade_and_after_the_last_restart() {
         );
     }
 }
+
+#[test]
+fn a_missing_program_fails_at_once_and_is_named() {
+    let mut there = exited("0 g1 v2 unfinished refused, trial 0 g1 5s");
+    let log =
+        "lxc a 1 ERROR start - start.c:2209 - No such file or directory - Failed to exec \"ngnix\"";
+    there
+        .memory
+        .steps
+        .outputs
+        .insert("web-0-g1".to_owned(), log.to_owned());
+    let error = decide_on("v2 x1", &there)
+        .work
+        .failure
+        .expect("a failure")
+        .error;
+    assert!(
+        error.starts_with(
+            "it could not be started, because its program \"ngnix\" can't be executed: No such file"
+        ),
+        "{error}"
+    );
+}

@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep};
 use super::power;
 use crate::cluster::Cluster;
 use crate::context::fence::Fence;
+use crate::context::retry::retry_transient;
 use crate::error::Error;
 use crate::observe::snapshot;
 
@@ -96,8 +97,8 @@ pub(crate) async fn restart(fence: &Fence<'_>, name: &str, grace: Grace) -> Resu
             ))
             .await?;
     }
-    power::stop(fence, name, grace).await?;
-    match power::start(fence, name).await {
+    retry_transient(|| power::stop(fence, name, grace)).await?;
+    match retry_transient(|| power::start(fence, name)).await {
         // The agent has started it first.
         Err(_) if client.send(instance::state(project, name)).await?.pid > 0 => Ok(()),
         started => started,

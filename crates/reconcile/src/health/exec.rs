@@ -15,6 +15,9 @@ use crate::cluster::Cluster;
 /// The exit code of `timeout` when the command timed out.
 const TIMED_OUT: i64 = 124;
 
+/// The exit code of a command that BusyBox's `timeout` has ended with SIGTERM.
+const TERMINATED: i64 = 143;
+
 /// The exit code that both Incus and the `timeout` program return if the program to run does not exist.
 const NOT_FOUND: i64 = 127;
 
@@ -106,7 +109,7 @@ fn answer(outcome: &ExecOutcome, timeout: Duration, secrets: &Secrets) -> Probe 
     let quoted = quoted(&redact(output, secrets));
     match outcome.return_code {
         0 => Probe::Healthy,
-        TIMED_OUT => Probe::Unhealthy(format!(
+        TIMED_OUT | TERMINATED => Probe::Unhealthy(format!(
             "the health command did not end within {}{quoted}",
             domain::value::duration::format(timeout)
         )),
@@ -200,6 +203,10 @@ mod tests {
             (
                 outcome(1, &format!("{}hunter2", "x".repeat(495)), ""),
                 &format!("the health command ended with 1: {}(secr", "x".repeat(495)),
+            ),
+            (
+                outcome(143, "", ""),
+                "the health command did not end within 1s",
             ),
             (outcome(1, "", ""), "the health command ended with 1"),
             (

@@ -147,7 +147,7 @@ fn add(
         }
         Purpose::ConfigFolder(found) => {
             let guess = &format!(
-                "{target} seems to hold config files. The image's own files there stay visible. If the app writes to it, use a volume instead."
+                "{target} seems to hold config files. If the app writes to it, use a volume instead."
             );
             folders::add(app, &found, guess, mount, known, context)?;
         }

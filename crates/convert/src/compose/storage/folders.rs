@@ -61,6 +61,7 @@ pub(super) fn add(
     context: &mut Context<'_>,
 ) -> Result<()> {
     let (mut guess, location) = (Some(guess), &mount.location);
+    context.report.warn(location, format!("Your files don't replace the folder {}. The image's own files there stay visible. Add an empty entry to `files` for one that gets in the way, such as default.conf of nginx.", mount.target));
     for one in found {
         let mut file = files::from_path(
             app,

@@ -64,3 +64,12 @@ fn anonymous_volumes_are_kept_apart() {
         .has(r#"data = { path = "/a/data" }"#)
         .has(r#"data-2 = { path = "/b/data" }"#);
 }
+
+#[test]
+fn files_of_the_image_that_stay_visible_get_a_warning() {
+    mounted("./conf.d:/etc/nginx/conf.d:ro", &["conf.d/site.conf"]).reports(
+        Severity::Warning,
+        4,
+        "The image's own files there stay visible",
+    );
+}

@@ -99,8 +99,8 @@ pub struct Kill {
 impl Kill {
     /// Advice for the user after a kill.
     pub const ADVICE: &str = "The workload may have lost unwritten data. Raise `workload.stop_grace_period`, or set \
-        `workload.stop_signal` to the signal that the program expects. The default for an OCI image is its STOPSIGNAL, or \
-        else SIGTERM. If the program handles no signal, set `workload.init = true`.";
+        `workload.stop_signal` to the signal that the program expects. A new signal applies to new generations only. The \
+        default for an OCI image is its STOPSIGNAL, or else SIGTERM. A program that handles no signal needs `workload.init = true`.";
 
     /// Describes the kill in one sentence, without a full stop.
     pub fn summary(&self) -> String {

@@ -54,7 +54,7 @@ pub(super) fn exits(context: &Context) -> Result<()> {
     let script =
         "mkdir /data/once && exit 41; mkdir /data/twice && exit 42; mkdir /up; exec sleep 9999";
     let health = r#"health = { min_healthy_time = "4s", check = { exec = { timeout = "3s",
-        command = ["sh", "-c", "mkdir /up/hung && exec tail -f /script; test -d /up"] } } }"#;
+        command = ["sh", "-c", "mkdir /up/hung && tail -f /script; test -d /up"] } } }"#;
     let grace = "stop_grace_period = \"1s\"";
     site.deploy(&app("db", script, grace, health))?;
     expect_output(

@@ -1,11 +1,13 @@
 //! The health check that runs a command inside a workload.
 
+mod supervised;
+
 use core::time::Duration;
 
 use domain::app::observation::Probe;
 use domain::app::spec::Owner;
 use domain::app::spec::secret::{Secrets, redact};
-use incus::exec::{ExecOutcome, exec_captured, exec_recorded};
+use incus::exec::{ExecOutcome, exec_recorded};
 use incus::instance::Command;
 
 use super::ProbeTarget;
@@ -25,9 +27,6 @@ const NOT_FOUND: i64 = 127;
 /// running in the workload.
 const TIMEOUT_MARGIN: Duration = Duration::from_secs(15);
 
-/// The time that Incus gets to start a command, in addition to the command's timeout.
-const START_TIME: Duration = Duration::from_secs(2);
-
 /// Runs the health command and interprets its exit code. Fails if Incus can't run the command.
 pub(super) async fn command(
     cluster: &Cluster,
@@ -39,15 +38,7 @@ pub(super) async fn command(
     // BusyBox's `timeout` leaves an orphan, so each check would add a zombie. Let Incus end the command instead.
     if target.exec.lacks_reaper {
         let command = in_workload(target, command.to_vec());
-        let running = exec_captured(&cluster.client, &cluster.project, &target.name, &command);
-        let outcome = within(timeout + START_TIME, Box::pin(running))
-            .await
-            .transpose()?;
-        let outcome = outcome.unwrap_or(ExecOutcome {
-            return_code: TIMED_OUT,
-            stdout: String::new(),
-            stderr: String::new(),
-        });
+        let outcome = Box::pin(supervised::run(cluster, &target.name, command, timeout)).await?;
         return Ok(answer(&outcome, timeout, secrets));
     }
     let result = match run(cluster, target, bound(command, timeout), timeout).await {

@@ -63,10 +63,14 @@ pub(super) fn restarts_nothing(context: &Context) -> Result<()> {
     before.is_untouched(&site.observer)?;
 
     // Imitate a colleague who still has the last release.
+    let published = revisions(&site)?;
     site.switch_to(&earlier)?;
     site.deploy(&fleet)?
         .says("The agent is newer than the provider")?;
-    expect_agents(&site, env!("CARGO_PKG_VERSION"))?;
+    ensure!(
+        revisions(&site)? == published,
+        "the last release published a revision"
+    );
     before.is_untouched(&site.observer)
 }
 
@@ -149,6 +153,7 @@ pub(crate) fn upgraded_without_a_member(context: &Context) -> Result<()> {
     expect_agents(&site, env!("CARGO_PKG_VERSION"))
 }
 
+/// Call this once for each set of agents, because a read empties the console log.
 fn expect_agents(site: &Site, version: &str) -> Result<()> {
     let agents = site.observer.workloads("agent")?;
     ensure!(agents.len() == 3, "{agents:#?}");

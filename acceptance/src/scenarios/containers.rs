@@ -58,7 +58,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         run: process::restricted,
     },
     Scenario {
-        name: "an_app_of_the_last_release_becomes_process_1_only_in_a_rollout",
+        name: "an_app_of_the_last_release_loses_its_init_only_in_a_rollout",
         proves: "The plan says so, and the old workload gets its whole grace period. A repair keeps the init.",
         group: "containers",
         needs: &[Need::Registry, Need::History],

@@ -1,6 +1,7 @@
 //! Tests the current provider against a cluster that an earlier release of the provider set up.
 
 use std::fs;
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
@@ -40,6 +41,8 @@ pub(super) fn taken_over(context: &Context, release: &Release) -> Result<()> {
     let before = InstanceSnapshot::of(&observer, &names)?;
 
     let mut workspace = context.workspace(release.folder)?;
+    // The fleets of all releases run at the same time, and each upgrades three agents in turn.
+    workspace.set_timeout(Duration::from_secs(600));
     workspace.enter(&lab);
     workspace.set("HOMELAB_ENDPOINTS", &endpoint(&lab.first().socket()));
     // The fixture's state pins the certificate of the cluster on which it was recorded. Pin the lab's instead.

@@ -1,4 +1,4 @@
-//! The settings of the fleet project. Whoever may create any instance in a project is root on the members.
+//! The settings of the fleet project. A client that may create any instance in a project is root on the members.
 
 use std::collections::BTreeMap;
 

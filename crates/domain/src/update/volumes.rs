@@ -1,4 +1,4 @@
-//! What an automatic update does about the VOLUMEs whose data an app doesn't keep. Nobody reads a plan before it.
+//! What an automatic update does about the VOLUMEs whose data an app doesn't keep. An update has no plan that could warn.
 
 use crate::app::preflight::Facts;
 use crate::app::preflight::image_volumes::{Loss, losses};
@@ -19,7 +19,7 @@ pub fn check_volumes(spec: &AppSpec, running: &AppSpec, facts: &Facts) -> Result
     }
 }
 
-/// Describes a finished update for the history: its image, and the VOLUMEs that have started anew.
+/// Describes a finished update for the history: its image, and the VOLUMEs whose data it has reset.
 pub fn describe_finished(spec: &AppSpec, facts: &Facts) -> String {
     let losses = losses(spec, None, facts).into_iter();
     let lost = losses.map(|loss| format!("; no volume keeps the data in {:?}", loss.path));

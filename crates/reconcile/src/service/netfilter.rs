@@ -10,7 +10,7 @@ use super::on;
 use crate::cluster::Cluster;
 use crate::error::Error;
 
-/// The dummy address of RFC 7600, to which nobody sends.
+/// The dummy address of RFC 7600, which gets no traffic.
 const PROBE_ADDRESS: Ipv4Addr = Ipv4Addr::new(192, 0, 0, 8);
 
 /// The reason why workloads can't reach services on their own bridge and member.

@@ -3,7 +3,7 @@
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::app::observation::Observation;
+use crate::app::observation::{Observation, Workload};
 use crate::app::oci::exit::ExitCode;
 use crate::app::rollout::grace::Kill;
 use crate::app::rollout::step::{Step, StepOutput};
@@ -33,6 +33,11 @@ pub struct StepResults {
     pub(super) restarts: BTreeMap<String, u32>,
     /// The exit code of each workload's latest run, once it was read. `None` if the log has no code.
     pub(super) exit_codes: BTreeMap<String, Option<ExitCode>>,
+    /// The time of each workload's latest start. A new time makes the exit code stale.
+    start_times: BTreeMap<String, String>,
+    /// Workloads that have a new start time although their start has failed. Incus reports a failure if the program
+    /// exits before Incus has set up the devices. Only an exit code tells that from a real failure.
+    may_have_run: BTreeSet<String>,
     /// The workloads that this process has moved to another member.
     pub(super) migrated: BTreeSet<String>,
     /// Candidates that did not answer after the app's network forward was pointed to them.
@@ -97,20 +102,49 @@ impl StepResults {
                 return Err(CreateFailed { name, error });
             }
         }
+        for workload in &observation.workloads {
+            self.observe_start_time(workload);
+        }
         Ok(())
+    }
+
+    fn observe_start_time(&mut self, workload: &Workload) {
+        let (name, time) = (&workload.name, &workload.started_at);
+        let before = self.start_times.insert(name.clone(), time.clone());
+        if before.as_ref() == Some(time) {
+            return;
+        }
+        if before.is_some() {
+            self.exit_codes.remove(name);
+        }
+        if self.failed_starts.contains_key(name) {
+            self.may_have_run.insert(name.clone());
+        }
+    }
+
+    fn record_start(&mut self, name: &str) {
+        self.started.insert(name.to_owned());
+        self.exit_codes.remove(name);
+        self.may_have_run.remove(name);
+        if self.exited.remove(name) {
+            *self.restarts.entry(name.to_owned()).or_default() += 1;
+            self.failed_starts.remove(name);
+        }
+    }
+
+    fn record_exit_code(&mut self, name: &str, code: Option<ExitCode>) {
+        if self.may_have_run.remove(name) && code.is_some() {
+            self.record_start(name);
+            self.failed_starts.remove(name);
+            self.exited.insert(name.to_owned());
+        }
+        self.exit_codes.insert(name.to_owned(), code);
     }
 
     /// Records a step that has succeeded.
     pub fn record_success(&mut self, step: &Step, output: StepOutput) {
         match step {
-            Step::Create { name, .. } | Step::Start { name, .. } => {
-                self.started.insert(name.clone());
-                self.exit_codes.remove(name);
-                if self.exited.remove(name) {
-                    *self.restarts.entry(name.clone()).or_default() += 1;
-                    self.failed_starts.remove(name);
-                }
-            }
+            Step::Create { name, .. } | Step::Start { name, .. } => self.record_start(name),
             Step::Migrate { name, .. } => {
                 self.migrated.insert(name.clone());
             }
@@ -131,11 +165,9 @@ impl StepResults {
                 self.outputs.insert(name.clone(), text);
             }
             (Step::ReadExitCode { name }, StepOutput::Exited(code)) => {
-                self.exit_codes.insert(name.clone(), Some(code));
+                self.record_exit_code(name, Some(code));
             }
-            (Step::ReadExitCode { name }, _) => {
-                self.exit_codes.insert(name.clone(), None);
-            }
+            (Step::ReadExitCode { name }, _) => self.record_exit_code(name, None),
             (_, StepOutput::Unreachable(names)) => self.unreachable.extend(names),
             _ => {}
         }
@@ -234,7 +266,7 @@ impl StepResults {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::app::observation::{Status, Workload};
+    use crate::app::observation::Status;
 
     fn observation_with(status: Status) -> Observation {
         let workload = Workload {

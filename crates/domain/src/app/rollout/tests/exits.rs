@@ -4,6 +4,7 @@ use super::*;
 use crate::app::oci::Container;
 use crate::app::oci::exit::ExitCode;
 use crate::app::rollout::step::StepOutput;
+use crate::app::spec::Strategy;
 use crate::store::history::Author;
 
 /// Returns the state after the rollout has read the exit code 78 of `web-0-g1`.
@@ -83,5 +84,65 @@ fn a_missing_program_fails_at_once_and_is_named() {
             "it could not be started, because its program \"ngnix\" can't be executed: No such file"
         ),
         "{error}"
+    );
+}
+
+/// Fails the start that the rollout has decided on. If `started_at` is new, the container has run all the same.
+fn fail_start(there: &mut Fixture, started_at: &str) {
+    let observe = |there: &mut Fixture| {
+        let steps = &mut there.memory.steps;
+        assert_eq!(
+            steps.observe(&there.observation, Strategy::StopReplace),
+            Ok(())
+        );
+    };
+    observe(there);
+    let steps = decide_on("v2 x1", there).steps;
+    let [start @ Step::Start { .. }] = &steps[..] else {
+        panic!("a start: {steps:?}");
+    };
+    let recorded = there.memory.steps.record_failure(start, "no such process");
+    assert_eq!(recorded, Ok(()));
+    there.observation.workloads[0].started_at = started_at.to_owned();
+    observe(there);
+}
+
+/// Incus reports a failed start if the program exits before Incus has set up the container's devices.
+#[test]
+fn a_program_that_exits_during_its_start_is_restarted_and_each_code_is_read() {
+    let name = "web-0-g1".to_owned();
+    for state in ["stopped", "unfinished"] {
+        let mut there = exited(&format!("0 g1 v2 {state}, trial 0 g1 90s"));
+        let read = Step::ReadExitCode { name: name.clone() };
+        for code in 41..46 {
+            fail_start(&mut there, &format!("run {code}"));
+            let decided = decide_on("v2 x1", &there).steps;
+            assert_eq!(decided, core::slice::from_ref(&read), "{state}");
+            let steps = &mut there.memory.steps;
+            steps.record_success(&read, StepOutput::Exited(ExitCode(code)));
+            assert!(steps.exited.contains(&name), "{state}");
+            assert_eq!(
+                steps.with_exit_code(&name, "it ended"),
+                format!("it ended with exit code {code}")
+            );
+        }
+        assert!(there.memory.steps.restarts[&name] >= 4, "the pauses grow");
+    }
+}
+
+#[test]
+fn the_exit_code_of_an_earlier_run_does_not_hide_a_refused_start() {
+    let mut there = exited("0 g1 v2 stopped kept, trial 0 g1 90s");
+    let started_at = there.observation.workloads[0].started_at.clone();
+    for _ in 0..3 {
+        fail_start(&mut there, &started_at);
+    }
+    let failure = decide_on("v2 x1", &there).work.failure.expect("a failure");
+    assert!(
+        failure
+            .error
+            .starts_with("it could not be started: no such"),
+        "{}",
+        failure.error
     );
 }

@@ -23,7 +23,7 @@ pub use run::Run;
 /// The timeout of a command. It is longer than any rollout with its health deadline.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(240);
 
-/// The provider's log file. It is shown only when a command times out.
+/// The provider's log file. Its end is shown when a command times out.
 const LOG: &str = "provider.log";
 
 /// The number of log lines shown after a timeout.
@@ -280,6 +280,12 @@ impl Workspace {
     /// Removes a resource from the state, and leaves the real object alone.
     pub fn forget(&self, address: &str) -> Result<Run> {
         self.run(&["state", "rm", address])?.succeeded()
+    }
+
+    /// Returns the warnings in the provider's log.
+    pub fn logged_warnings(&self) -> String {
+        let log = fs::read_to_string(self.folder.join(LOG)).unwrap_or_default();
+        Vec::from_iter(log.lines().filter(|line| line.contains("[WARN]"))).join("\n")
     }
 
     /// Writes `main.tf` and applies it. The apply must succeed.

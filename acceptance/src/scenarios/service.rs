@@ -2,6 +2,7 @@
 //! lab's LAN, which has no route to the workloads' bridge.
 
 pub(crate) mod address;
+mod bridges;
 pub(crate) mod client;
 mod health;
 mod interrupted;
@@ -90,11 +91,12 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "the_first_two_apps_with_an_address_reach_each_other",
-        proves: "On a new cluster of plain Linux, two apps with an address reach each other on a member without br_netfilter.",
+        proves: "On a new cluster of plain Linux, two apps with an address reach each other on a member without br_netfilter. \
+                 One lost request doesn't cost an app its bridge.",
         group: "service",
         needs: &[],
         seconds: 20,
-        run: address::first_two,
+        run: bridges::first_two,
     },
     Scenario {
         name: "traffic_leaves_an_unhealthy_replica",
@@ -134,6 +136,14 @@ pub(super) const SCENARIOS: &[Scenario] = &[
 
 /// The slow scenarios. `make soak` runs them.
 pub(crate) const LONG: &[Scenario] = &[
+    Scenario {
+        name: "an_app_gets_its_bridge_although_a_member_is_briefly_offline",
+        proves: "The apply waits for the member, because Incus creates no bridge without it.",
+        group: "service",
+        needs: &[],
+        seconds: 50,
+        run: bridges::briefly_offline,
+    },
     Scenario {
         name: "an_address_follows_its_app_on_plain_linux",
         proves: "The address also follows its app on Incus 6.0.",

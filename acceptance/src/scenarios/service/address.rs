@@ -198,25 +198,3 @@ pub(super) fn cut(context: &Context, incus: Incus) -> Result<()> {
             .all(|one| one["devices"]["homelab-lan"].is_null()))
     })
 }
-
-/// Gives two apps an address on a cluster that has never had a forward, so Incus has not warned about `br_netfilter`.
-pub(super) fn first_two(context: &Context) -> Result<()> {
-    let lab = Lab::up("first-two", 2)?;
-    lab.member("m2")?.disable_bridge_netfilter()?;
-    let mut workspace = context.workspace_on(&lab, "first-two", "homelab")?;
-    let apps = app("web", 1, VERSION_1, WEB) + &app("db", 1, VERSION_1, DB);
-    workspace.inside(lab.operator()?);
-    workspace.deploy(&apps.replace("service =", "placement = { member = \"m2\" }\n  service ="))?;
-    let observer = lab.observer();
-    for (client, server) in [("web-g0", DB), ("db-g0", WEB)] {
-        exec_in(
-            &observer,
-            client,
-            &format!("timeout 10 wget -q -O /dev/null http://{server}/version"),
-        )?;
-    }
-    let left = observer.list(&super::site::forwards())?;
-    ensure!(left.is_empty(), "the shared bridge has forwards: {left:?}");
-    workspace.expect_empty_plan()?;
-    lab.down()
-}

@@ -10,6 +10,7 @@ use domain::app::adoption;
 use domain::app::observation::Member;
 use domain::app::oci::ProcessModel;
 use domain::app::preflight::{Facts, image_volumes};
+use domain::app::rollout::PROBE_INTERVAL;
 use domain::app::rollout::relocation::Relocations;
 use domain::app::spec::secret::{self, PreviousRevision, ResolvedSecrets, Secrets};
 use domain::app::spec::{AppSpec, AppType, Check, agent, file};
@@ -19,13 +20,14 @@ use domain::protection::upgrade;
 use domain::store::entry::{self, Entry, Executor, Kind, ResumeInfo};
 use futures_util::future::BoxFuture;
 use futures_util::future::try_join;
+use tokio::time::sleep;
 
 use super::{ApplyRequest, Published, agents, moves};
 use crate::app::preflight;
 use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::context::clock;
-use crate::context::retry::retry_transient;
+use crate::context::retry::{RetryBudget, retry_transient};
 use crate::error::{Error, StoreError};
 use crate::image;
 use crate::observe::snapshot::{Snapshot, read_basic};
@@ -227,12 +229,18 @@ async fn read(
 ) -> Result<(Snapshot, Arc<Facts>, Option<BridgeConfig>), Error> {
     // Imported instances stay on their bridge.
     let mut may_get_bridge = wanted.imported.is_empty();
+    let mut offline = RetryBudget::default();
     loop {
         let (snapshot, facts) =
             retry_transient(|| try_join(read_basic(cluster), preflight::facts(cluster))).await?;
         let mut spec = wanted.spec.clone();
         let mut config = None;
         if may_get_bridge && spec.gains_address(live_spec(&snapshot.fleet, &spec.name)) {
+            // The app keeps this choice, and a single late heartbeat makes Incus list a member as offline.
+            if bridge::is_blocked(&snapshot.listing) && !offline.is_exhausted() {
+                sleep(PROBE_INTERVAL).await;
+                continue;
+            }
             config =
                 retry_transient(|| bridge::own_config(cluster, &spec, &facts, &snapshot.listing))
                     .await?;
@@ -351,7 +359,8 @@ async fn write(
         relocations,
     } = prepared;
     if let Some((config, members)) = bridge {
-        let created = bridge::create(cluster, &spec.name, &config, &members).await;
+        let created =
+            retry_transient(|| bridge::create(cluster, &spec.name, &config, &members)).await;
         spec.has_own_bridge = created
             .inspect_err(|error| {
                 tracing::warn!("the app gets no bridge of its own: {}", error.describe())

@@ -19,6 +19,12 @@ use crate::observe::Listing;
 /// Only this project can have bridges.
 const PROJECT: &str = "default";
 
+/// Whether a member is offline. Incus then creates no bridge.
+pub(crate) fn is_blocked(listing: &Listing) -> bool {
+    let mut members = listing.members.iter();
+    members.any(|member| member.status == MemberStatus::Offline)
+}
+
 /// Returns the config of a bridge for an app that gets an address. `None` if the app needs no bridge, or can't get one.
 pub(crate) async fn own_config(
     cluster: &Cluster,
@@ -26,11 +32,7 @@ pub(crate) async fn own_config(
     facts: &Facts,
     listing: &Listing,
 ) -> Result<Option<BTreeMap<String, String>>, Error> {
-    if listing
-        .members
-        .iter()
-        .any(|member| member.status == MemberStatus::Offline)
-    {
+    if is_blocked(listing) {
         return Ok(None);
     }
     let seen = super::network(cluster, listing).await?;

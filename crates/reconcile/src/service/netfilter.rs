@@ -8,6 +8,7 @@ use incus::{network, os};
 
 use super::on;
 use crate::cluster::Cluster;
+use crate::context::retry::retry_transient;
 use crate::error::Error;
 
 /// The dummy address of RFC 7600, which gets no traffic.
@@ -42,20 +43,22 @@ pub(super) async fn is_missing(
     seen: &Network,
     bridge: &str,
 ) -> Result<bool, Error> {
+    match retry_transient(|| probe_members(cluster, seen, bridge)).await {
+        Err(error) if !error.is_unanswered() => {
+            tracing::warn!("the check for br_netfilter failed: {}", error.describe());
+            Ok(without_netfilter(cluster).await.is_some())
+        }
+        result => result,
+    }
+}
+
+async fn probe_members(cluster: &Cluster, seen: &Network, bridge: &str) -> Result<bool, Error> {
     let client = &cluster.client;
-    if matches!(client.send(os::environment()).await, Ok(Some(_))) {
+    if client.send(os::environment()).await?.is_some() {
         return Ok(true);
     }
-    match client
-        .send(network::without_netfilter())
-        .await
-        .map_err(Error::from)
-    {
-        Ok(_) => {}
-        Err(error) if error.is_unanswered() => return Err(error),
-        // This client may not read warnings.
-        Err(_) => return Ok(false),
-    }
+    // A client that may not read warnings fails here, before it has written anything.
+    client.send(network::without_netfilter()).await?;
     for member in seen.hosts.keys() {
         probe(cluster, bridge, member).await?;
     }
@@ -81,7 +84,7 @@ async fn probe(cluster: &Cluster, bridge: &str, member: &Option<String>) -> Resu
             .send(on(request, member))
             .await
             .map_err(Error::from)
-            && error.is_unanswered()
+            && error.is_transient()
         {
             return Err(error);
         }

@@ -100,9 +100,11 @@ pub(super) fn restricted(context: &Context) -> Result<()> {
         "provider \"homelab\" {{\nendpoints = [{:?}]\nproject = \"apps\"\n}}\n",
         endpoint(site.observer.socket())
     );
+    // The outer shell exits at once at the stop. Its child must still get its time.
+    let wrapped = format!("({SLOW_SAVER}); exit");
     let deploy = |workload| {
         site.workspace
-            .deploy(&(block.clone() + &app("db", SLOW_SAVER, workload, QUICK)))
+            .deploy(&(block.clone() + &app("db", &wrapped, workload, QUICK)))
     };
     deploy("")?.says("The program of app db can't be process 1")?;
     deploy("init = true")?.says_not("process 1")?;

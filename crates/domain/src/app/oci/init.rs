@@ -18,6 +18,10 @@ const DENIED_SYSCALLS: &str = "security.syscalls.deny";
 /// Skips `kill(-1, SIGKILL)`, and reports success. The mask selects the 32 bits of a `pid_t`.
 const GUARD: &str = "kill errno 0 [0,4294967295,SCMP_CMP_MASKED_EQ,4294967295] [1,9,SCMP_CMP_EQ]";
 
+/// Skips `ioctl(0, TIOCSCTTY, 0)`, with which the init makes the console the program's controlling terminal. The exit of
+/// a wrapper script would otherwise end its children with SIGHUP, in the middle of their stop.
+const NO_HANGUP: &str = "ioctl errno 0 [0,0,SCMP_CMP_EQ] [1,21518,SCMP_CMP_EQ] [2,0,SCMP_CMP_EQ]";
+
 /// The keys next to which Incus refuses [`DENIED_SYSCALLS`].
 const OTHER_POLICIES: [&str; 4] = [
     "raw.seccomp",
@@ -81,7 +85,8 @@ pub(crate) fn guard(config: &Config) -> Option<(String, String)> {
         .get(DENIED_SYSCALLS)
         .into_iter()
         .flat_map(|text| text.lines());
-    let rules: Vec<&str> = rules.filter(|rule| *rule != GUARD).chain([GUARD]).collect();
+    let ours = [GUARD, NO_HANGUP];
+    let rules = Vec::from_iter(rules.filter(|rule| !ours.contains(rule)).chain(ours));
     Some((DENIED_SYSCALLS.to_owned(), rules.join("\n")))
 }
 

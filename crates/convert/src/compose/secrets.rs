@@ -109,7 +109,7 @@ pub(super) fn conceal_places(
 ) -> Text {
     let text = variables.refresh(text);
     text.replace(places::find(text.as_str(), program), |secret| {
-        variables.conceal(&secret, name, origin)
+        variables.conceal_part(&secret, name, origin)
     })
 }
 
@@ -122,7 +122,7 @@ pub(super) fn conceal_config(
 ) -> Text {
     let text = variables.refresh(text);
     text.replace(places::find_in_config(text.as_str()), |secret| {
-        variables.conceal(&secret, name, origin)
+        variables.conceal_part(&secret, name, origin)
     })
 }
 
@@ -141,7 +141,7 @@ pub(super) fn conceal_arguments(
             && is_secret("PASSWORD", word.as_str());
         option = word.as_str().to_owned();
         *word = if is_value {
-            variables.conceal(word, name, origin)
+            variables.conceal_part(word, name, origin)
         } else {
             conceal_places(word, program, name, origin, variables)
         };

@@ -26,6 +26,8 @@ struct Variable {
 pub(super) enum VariableKind {
     /// A `${…}` or a secret of the input, with its name there.
     Input(String),
+    /// A secret inside a longer text of the input, such as the token of a URL.
+    Part,
     /// A value that only the user knows, with its description.
     Required(String),
     /// Like `Required`, with a default.
@@ -72,6 +74,21 @@ impl Variables {
 
     /// Turns text that is a secret into text that has only secret variables in its place. A new one is named after `name`.
     pub(super) fn conceal(&mut self, secret: &Text, name: &str, origin: &Location) -> Text {
+        self.conceal_as(VariableKind::Input(name.to_owned()), secret, name, origin)
+    }
+
+    /// Like [`Self::conceal`] for a part of a text. The input has no name for it.
+    pub(super) fn conceal_part(&mut self, secret: &Text, name: &str, origin: &Location) -> Text {
+        self.conceal_as(VariableKind::Part, secret, name, origin)
+    }
+
+    fn conceal_as(
+        &mut self,
+        kind: VariableKind,
+        secret: &Text,
+        name: &str,
+        origin: &Location,
+    ) -> Text {
         if secret.as_str().is_empty() && secret.variables().next().is_none()
             || self.has_secret(secret)
         {
@@ -82,14 +99,8 @@ impl Variables {
             secret.variables().for_each(|id| self.mark_secret(id));
             return self.refresh(secret);
         };
-        let id = self.by_secret.get(value).copied().unwrap_or_else(|| {
-            self.add(
-                name,
-                Some(value),
-                origin,
-                VariableKind::Input(name.to_owned()),
-            )
-        });
+        let known = self.by_secret.get(value).copied();
+        let id = known.unwrap_or_else(|| self.add(name, Some(value), origin, kind));
         self.mark_secret(id);
         self.text(id)
     }
@@ -228,6 +239,10 @@ impl Variable {
             (VariableKind::Input(input), Some(_)) => report.todo(
                 &origin,
                 format!("{set} with the secret {input}. The converter doesn't copy it."),
+            ),
+            (VariableKind::Part, _) => report.todo(
+                &origin,
+                format!("{set} with only the secret part of this value. The HCL has the rest, around `var.{name}`."),
             ),
             (VariableKind::Input(input), None) => {
                 report.todo(&origin, format!("{set}. {input} has no value here."))

@@ -74,7 +74,19 @@ pub(super) fn add(
         if let Some(owner) = one.owner().filter(|_| !mount.is_read_only) {
             file.set("owner", owner);
         }
+        // Without its owner, a private file would be closed to an app that doesn't run as root.
+        if let Some(mode) = one.private_mode().filter(|_| !mount.is_read_only) {
+            file.set("mode", mode);
+        }
         files::add(app, &one.target, file, guess.take(), location, context);
+    }
+    let mut folders = found
+        .iter()
+        .filter_map(|one| Path::new(&one.target).parent());
+    if !mount.is_read_only
+        && let Some(folder) = folders.find(|folder| *folder != Path::new(&mount.target))
+    {
+        context.report.warn(location, format!("Subfolders such as {} belong to root. If the app runs as another user and creates files in one, add an entry of `volumes` with its path.", folder.display()));
     }
     Ok(())
 }

@@ -73,3 +73,27 @@ fn files_of_the_image_that_stay_visible_get_a_warning() {
         "The image's own files there stay visible",
     );
 }
+
+#[test]
+fn a_writable_subfolder_gets_a_warning() {
+    let files = ["config/a.conf", "config/sub/b.conf"];
+    mounted("./config:/config", &files).reports(Severity::Warning, 4, "/config/sub belong to root");
+    mounted("./config:/config", &files[..1]).lacks("belong to root");
+    mounted("./config:/config:ro", &files).lacks("belong to root");
+}
+
+#[cfg(unix)]
+#[test]
+fn a_private_file_keeps_its_mode_with_its_owner() {
+    use std::os::unix::fs::PermissionsExt as _;
+    let converted = |volume: &str| {
+        let compose = web(&format!("volumes: [{volume}]"));
+        let files = [("compose.yaml", &*compose), ("config/a.conf", "text")];
+        project(&files, |options| {
+            let file = options.file.with_file_name("config/a.conf");
+            fs::set_permissions(file, fs::Permissions::from_mode(0o640)).expect("a mode");
+        })
+    };
+    converted("./config:/config").has(r#"mode = "0640""#);
+    converted("./config:/config:ro").lacks("0640");
+}

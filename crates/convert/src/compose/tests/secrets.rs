@@ -197,3 +197,11 @@ fn addresses_and_names_of_users_are_no_secrets() {
             .lacks("secrets_wo");
     }
 }
+
+#[test]
+fn the_report_says_that_a_variable_takes_only_a_part_of_a_url() {
+    service("environment: {NOTIFY: 'https://chat.example/api/webhooks/12/hunter22'}")
+        .has("/api/webhooks/${var.notify_password}")
+        .reports(Severity::Todo, 4, "only the secret part")
+        .lacks("NOTIFY_PASSWORD");
+}

@@ -216,7 +216,7 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
         Error::Rollout(RolloutError::RolloutFailed { failure, .. }) => match &failure.serving {
             Some(serving) => format!(
                 "The provider deleted the new workload. The previous generation, {serving}, still runs the app. Correct the image, the \
-                 workload or the health check and apply again, or undo your change. The next apply looks up the image alias again."
+                 workload or the health check and apply again, or undo your change. The next apply looks up the image again."
             ),
             None => "The provider deleted the new workload, and there is no previous generation to go back to. Correct the image, \
                 the workload or the health check and apply again."

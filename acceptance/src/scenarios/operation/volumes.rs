@@ -46,7 +46,9 @@ pub(super) fn moved_volume(context: &Context) -> Result<()> {
     let history = site.ctl("history db")?;
     ensure!(!history.contains("db-g1"), "{history}");
 
-    site.deploy(&hcl("auto", "/srv"))?.says_not(LOSS)?;
+    site.deploy(&hcl("auto", "/srv"))?
+        .says(r#"move from "/srv/data" to "/srv""#)?
+        .says_not(LOSS)?;
     site.until("the agent has updated the app", || {
         Ok(site.ctl("history db")?.contains("was updated"))
     })

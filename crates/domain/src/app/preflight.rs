@@ -2,6 +2,7 @@
 //! It compares a valid spec with [`Facts`] about the cluster, and reports each issue at an attribute.
 
 mod addresses;
+pub mod changed_mounts;
 pub mod dry_run;
 mod exclusive;
 mod existing_volumes;

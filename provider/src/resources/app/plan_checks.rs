@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use domain::app::oci;
 use domain::app::preflight::image_volumes::{Loss, losses};
-use domain::app::preflight::unsupported;
+use domain::app::preflight::{changed_mounts, unsupported};
 use domain::app::spec::AppSpec;
 use domain::image::Track;
 use reconcile::app::preflight;
@@ -43,7 +43,9 @@ pub(super) async fn check(
     let (Some(spec), Ok(cluster)) = (spec, session.cluster()) else {
         return Diagnostics::new();
     };
-    let same_image = before.filter(|before| before.names_same_image(spec) && !follows(spec));
+    let same_image = before
+        .as_ref()
+        .filter(|before| before.names_same_image(spec) && !follows(spec));
     let digest = same_image.and(prior.attr("image_digest").as_str());
     let of_image = async {
         let spec = with_image_config(session, &cluster, spec, digest).await?;
@@ -54,6 +56,11 @@ pub(super) async fn check(
             ));
         }
         found.extend(volumes(&cluster, &spec).await.into_iter().flatten());
+        if let (Some(before), Ok(facts)) = (&before, preflight::known_facts(&cluster).await) {
+            found.extend(diagnose::warnings(&changed_mounts::first_kept(
+                &spec, before, &facts,
+            )));
+        }
         Some(found)
     };
     let checks = tokio::join!(
@@ -64,7 +71,9 @@ pub(super) async fn check(
     let finished = <[_; 3]>::from(checks)
         .into_iter()
         .filter_map(|check| check.ok()?);
-    finished.flatten().collect()
+    let new_paths =
+        before.map(|before| diagnose::warnings(&changed_mounts::new_paths(spec, &before)));
+    finished.chain(new_paths).flatten().collect()
 }
 
 async fn features(cluster: &Cluster, spec: &AppSpec) -> Option<Diagnostics> {

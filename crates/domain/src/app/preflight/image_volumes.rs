@@ -81,18 +81,20 @@ impl Loss {
     pub fn issue(&self, app: &str) -> Issue {
         let path = &self.path;
         let (event, cause) = match &self.cause {
-            Cause::Unmounted { part } => {
-                let mounted = part.as_ref().map_or("nothing there".to_owned(), |part| {
-                    format!("only a part of it, such as {part:?}")
-                });
-                (
-                    "upgrade",
-                    format!(
-                        "The image declares this path as a VOLUME, but the app mounts {mounted}. To keep the data, use \
-                     `type = \"generic-exclusive\"` and an entry of `volumes` with `path = {path:?}`."
-                    ),
-                )
-            }
+            Cause::Unmounted { part: None } => (
+                "upgrade",
+                format!(
+                    "The image declares this path as a VOLUME, but the app mounts nothing there. To keep the data, add an \
+                     entry of `volumes` with `path = {path:?}`. Volumes need `type = \"generic-exclusive\"`."
+                ),
+            ),
+            Cause::Unmounted { part: Some(part) } => (
+                "upgrade",
+                format!(
+                    "The image declares this path as a VOLUME, but the app mounts only a part of it, such as {part:?}. To \
+                     keep the rest, add another entry of `volumes` with `path = {path:?}`. Leave the other paths as they are."
+                ),
+            ),
             Cause::Hidden { mount, version } => (
                 "restart",
                 format!(
@@ -114,6 +116,15 @@ impl Loss {
         let summary = format!("Each {event} of app {app} loses the data in {path:?}");
         Issue::new(attribute("image"), summary, detail.join(" "))
     }
+}
+
+/// Returns those of `volumes` whose data `spec` doesn't keep.
+pub(super) fn unkept(
+    spec: &AppSpec,
+    volumes: &BTreeSet<String>,
+    facts: &Facts,
+) -> BTreeSet<String> {
+    causes(spec, volumes, facts).into_keys().collect()
 }
 
 fn causes(spec: &AppSpec, volumes: &BTreeSet<String>, facts: &Facts) -> BTreeMap<String, Cause> {

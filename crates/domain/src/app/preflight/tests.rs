@@ -1,5 +1,6 @@
 //! Tests the issues that preflight finds, and their attributes.
 
+mod changed_mounts;
 mod container;
 mod dry_run;
 mod exclusive;

@@ -6,7 +6,7 @@ use crate::app::spec::Tmpfs;
 use crate::image::ImageConfig;
 
 /// Returns an app whose image has this VOLUME, with a volume at each path of `mounted`.
-fn app(of_image: &str, mounted: &[&str]) -> AppSpec {
+pub(super) fn app(of_image: &str, mounted: &[&str]) -> AppSpec {
     let mut spec = exclusive(1);
     spec.image.digest = Some(format!("sha256:{of_image}"));
     spec.image.config = Some(ImageConfig {
@@ -20,7 +20,7 @@ fn app(of_image: &str, mounted: &[&str]) -> AppSpec {
     spec
 }
 
-fn incus(version: &str) -> Facts {
+pub(super) fn incus(version: &str) -> Facts {
     let mut facts = facts();
     facts.server.version = version.to_owned();
     facts

@@ -41,6 +41,8 @@ const TOY: &str = "registry.opentofu.org/example/toy";
 pub struct Workspace {
     tofu: PathBuf,
     folder: PathBuf,
+    /// The run's folder. The path of `folder` may be too long for a socket.
+    socket_folder: PathBuf,
     /// Name and source of the provider that `main.tf` requires.
     provider: (&'static str, &'static str),
     /// The provider block that [`Workspace::main`] writes. If empty, the caller supplies the block.
@@ -72,6 +74,7 @@ impl Workspace {
         let mut workspace = Workspace {
             tofu: programs.tofu.clone(),
             folder,
+            socket_folder: programs.folder.path().to_owned(),
             provider: ("homelab", HOMELAB),
             provider_block: String::new(),
             environment: Vec::new(),
@@ -224,6 +227,8 @@ impl Workspace {
         command
             .env("CHECKPOINT_DISABLE", "1")
             .env("TF_IN_AUTOMATION", "1");
+        // A killed provider leaves the folder of its socket behind. There it goes with the run's folder.
+        command.env("PLUGIN_UNIX_SOCKET_DIR", &self.socket_folder);
         // Without `endpoints` the provider uses the local Incus socket. Keep it away from this machine's real Incus.
         command.env("INCUS_DIR", self.folder.join("home"));
         command.envs(self.environment.iter().map(|(name, value)| (name, value)));

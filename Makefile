@@ -10,7 +10,7 @@ ACCEPTANCE = $(BUILD) && $${CARGO_TARGET_DIR:-target}/debug/acceptance
 IMAGES = ./acceptance/rootfs-7.0 && ./acceptance/images/build
 
 .PHONY: check fuzz sim docs install release help
-.PHONY: test demo scenarios earlier-scenarios soak bench lab-up lab-down prerequisites lab-prerequisites
+.PHONY: test smoke demo scenarios earlier-scenarios soak bench lab-up lab-down prerequisites lab-prerequisites
 
 ##@ These need no root, no Incus and, once cargo has the dependencies, no network
 
@@ -61,6 +61,9 @@ test: ## Run `make check`, cargo-deny and every scenario; the last line counts a
 	@./acceptance/prerequisites
 	@($(IMAGES)) & $(BUILD); built=$$?; wait; exit $$built
 	@$(ACCEPTANCE) test
+
+smoke: prerequisites ## Run one scenario for each main feature; under five minutes after the build
+	@$(ACCEPTANCE) smoke
 
 demo: ## Run examples/quickstart step by step in a temporary lab
 	@echo "==> Checking the tools"

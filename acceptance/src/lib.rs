@@ -19,6 +19,7 @@ pub mod proxy;
 pub mod scenario;
 pub mod scenarios;
 pub mod simulator;
+pub mod smoke;
 pub mod soak;
 pub mod suite;
 pub mod timings;

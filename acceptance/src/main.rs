@@ -10,7 +10,7 @@ use std::process::ExitCode;
 use acceptance::lab::{self, Incus, Lab, Record, Tunnel};
 use acceptance::process::Missing;
 use acceptance::scenario::{self, Options};
-use acceptance::{bench, demo, interrupt, scenarios, soak, suite};
+use acceptance::{bench, demo, interrupt, scenarios, smoke, soak, suite};
 use anyhow::{Context, Result, bail};
 use serde_json::json;
 
@@ -22,6 +22,7 @@ const USAGE: &str = "usage:
   acceptance lab list                             labs on this machine
   acceptance scenarios [--describe] [--strict] [--allow-skip TAG] [FILTER] [--list] [--test-threads N]
   acceptance test                                 all checks, unit tests and scenarios, with one count
+  acceptance smoke                                one scenario for each main feature
   acceptance demo                                 examples/quickstart, step by step
   acceptance soak [NAME]...                       kill the provider around every request, and run the long scenarios;
                                                   an unknown name prints all names
@@ -43,6 +44,7 @@ fn main() -> ExitCode {
         ["lab", "hold", slug] => hold_lab(slug, false).map(|()| 0),
         ["scenarios", options @ ..] => scenarios(options),
         ["test"] => suite::run(),
+        ["smoke"] => smoke::run(),
         ["demo"] => demo::run().map(|()| 0),
         ["soak", names @ ..] => soak::run(names),
         ["bench", names @ ..] => bench::run(names).map(|()| 0),

@@ -21,7 +21,7 @@ use crate::workspace::Workspace;
 pub enum Need {
     /// OpenTofu itself, for features that Terraform lacks. This is unmet if `TOFU` names another program.
     OpenTofu,
-    /// Terraform on the PATH.
+    /// Terraform. `acceptance/prerequisites` installs it with micromamba.
     Terraform,
     /// Version 1.12 or newer of OpenTofu or Terraform. Older versions can't import by resource identity.
     Identities,
@@ -79,7 +79,7 @@ impl Need {
     fn is_met(self) -> bool {
         match self {
             Need::OpenTofu => tofu::is_opentofu(),
-            Need::Terraform => tofu::on_path("terraform").is_some(),
+            Need::Terraform => tofu::terraform().is_some(),
             Need::Identities => tofu::with_identities().is_some(),
             Need::Incus7 => Incus::V7.check().is_ok(),
             Need::Registry => Registry::check().is_ok(),
@@ -169,7 +169,7 @@ impl Context {
 
     /// Returns the programs under test, with Terraform in place of OpenTofu.
     pub fn with_terraform(&self) -> Result<Programs> {
-        let terraform = tofu::on_path("terraform").context("terraform is not on the PATH")?;
+        let terraform = tofu::terraform().context("terraform is not installed")?;
         self.programs.with_host(&terraform)
     }
 
@@ -227,6 +227,14 @@ impl Options {
             }
         }
         Ok(options)
+    }
+
+    /// Runs 2.5 scenarios per core, because one scenario with its Incus daemons uses about a third of a core.
+    pub fn in_parallel(mut self) -> Result<Options> {
+        let at_a_time = std::thread::available_parallelism()?.get() * 5 / 2;
+        self.rest
+            .extend(["--test-threads".to_owned(), at_a_time.to_string()]);
+        Ok(self)
     }
 }
 

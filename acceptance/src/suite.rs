@@ -2,6 +2,7 @@
 //! It prints only failures and the final count.
 #![allow(clippy::print_stdout, reason = "this command prints its results")]
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::thread;
@@ -11,7 +12,7 @@ use anyhow::{Context, Result, anyhow};
 use crate::interrupt;
 use crate::lab;
 use crate::process::combined_output;
-use crate::scenario::{self, Options, Tally};
+use crate::scenario::{self, Need, Options, Tally};
 use crate::scenarios;
 use crate::timings::timed;
 use crate::tofu;
@@ -49,28 +50,8 @@ pub fn run() -> Result<u8> {
     lab::check_machine()?;
     let cargo_deny = find_cargo_deny()?;
     timed("cargo build", tofu::build_all)?;
-    // Run 2.5 scenarios per core, because one scenario with its Incus daemons uses about a third of a core.
-    let at_a_time = (thread::available_parallelism()?.get() * 5 / 2).to_string();
-    let options = Options::parse(&[
-        "--strict",
-        // Let scenarios be skipped if Terraform, SeaweedFS, ntfy, Docker Compose or actionlint isn't installed, or if the
-        // source has no git history.
-        "--allow-skip",
-        "seaweedfs",
-        "--allow-skip",
-        "ntfy",
-        "--allow-skip",
-        "docker-compose",
-        "--allow-skip",
-        "actionlint",
-        "--allow-skip",
-        "terraform",
-        "--allow-skip",
-        "git-history",
-        "--quiet",
-        "--test-threads",
-        &at_a_time,
-    ])?;
+    let mut options = Options::parse(&["--strict", "--quiet"])?.in_parallel()?;
+    options.allowed_skips = allowed_skips(tofu::on_path("micromamba").is_some());
     let tally = thread::scope(|scope| {
         let checking = scope.spawn(|| check(&cargo_deny));
         let mut tally = scenario::run(&scenarios::all(), &options)?;
@@ -82,6 +63,22 @@ pub fn run() -> Result<u8> {
         tally.passed, tally.failed, tally.skipped
     );
     Ok(tally.exit_code(options.strict))
+}
+
+/// Returns the prerequisites that `make test` can't provide. If any other one is missing, the run fails.
+fn allowed_skips(has_micromamba: bool) -> BTreeSet<String> {
+    let from_conda = [
+        Need::S3,
+        Need::Ntfy,
+        Need::DockerCompose,
+        Need::Actionlint,
+        Need::Terraform,
+    ];
+    let missing = from_conda.into_iter().filter(|_| !has_micromamba);
+    missing
+        .chain([Need::History])
+        .map(|need| need.tag().to_owned())
+        .collect()
 }
 
 /// Runs the format check, the unit tests, clippy and cargo-deny. Compilers get a low priority, so that they don't slow
@@ -183,6 +180,12 @@ fn count(output: &str) -> Tally {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_tool_that_could_be_installed_excuses_no_skip() {
+        assert_eq!(Vec::from_iter(allowed_skips(true)), ["git-history"]);
+        assert!(allowed_skips(false).contains("seaweedfs"));
+    }
 
     #[test]
     fn the_results_of_all_test_programs_are_added_up() {

@@ -182,6 +182,12 @@ pub fn is_opentofu() -> bool {
     })
 }
 
+/// Finds Terraform on the PATH, or where `acceptance/prerequisites` installs it.
+pub fn terraform() -> Option<PathBuf> {
+    let installed = repository().join("target/tofu/terraform");
+    on_path("terraform").or(installed.is_file().then_some(installed))
+}
+
 /// Finds an OpenTofu or Terraform of version 1.12 or newer, which can import by identity.
 pub fn with_identities() -> Option<PathBuf> {
     let kept = |name| Some(repository().join("target/tofu").join(name));

@@ -116,6 +116,12 @@ impl Fleet {
     pub fn hold(&self, app: &str, now: Moment) -> Option<&Hold> {
         hold::find_active(self.holds.values(), app, now)
     }
+
+    /// Whether a person has put `app` on hold. The hold of an interrupted apply never expires, so it delays no failover.
+    pub fn holds_failover(&self, app: &str, now: Moment) -> bool {
+        let chosen = self.holds.values().filter(|hold| !hold.interrupted);
+        hold::find_active(chosen, app, now).is_some()
+    }
 }
 
 /// All records of one app in the fleet project.

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{Method, Plan, Site, Unit};
-use crate::app::observation::{Member, MemberStatus, Observation};
+use crate::app::observation::{Member, MemberStatus, Observation, Workload};
 use crate::app::preflight::{is_passthrough, occupied_members};
 use crate::app::rollout::placement::supports_architecture;
 use crate::app::spec::{AppSpec, Replicas};
@@ -171,16 +171,50 @@ fn app(
             "A move copies only volumes. Remove the device first, or set `same_everywhere = true` on a folder that all members share.",
         );
     }
-    for workload in plan
-        .workloads
-        .iter()
-        .filter(|one| seen.protected.contains(&one.name) && plan.method != Method::Live)
-    {
-        refuse(
-            format!("Workload {} is protected against deletion", workload.name),
-            "A move replaces the workload. Unset `security.protection.delete`.",
-        );
+    if plan.method != Method::Live {
+        let own = plan
+            .workloads
+            .iter()
+            .filter(|one| seen.workload(&one.name).is_some());
+        found.extend(protected(site, own));
     }
+}
+
+/// Returns an issue for each of `workloads` that Incus would refuse to delete.
+pub(super) fn protected<'a>(site: &Site, workloads: impl Iterator<Item = &'a Workload>) -> Found {
+    let is_protected = |one: &&Workload| {
+        site.apps
+            .iter()
+            .any(|(_, seen)| seen.protected.contains(&one.name))
+    };
+    let issue = |one: &Workload| {
+        (
+            format!("Workload {} is protected against deletion", one.name),
+            "A new workload replaces it. Unset `security.protection.delete`.".to_owned(),
+        )
+    };
+    workloads.filter(is_protected).map(issue).collect()
+}
+
+/// Returns an issue for each foreign instance that uses `volume`. Incus renames no volume that is in use.
+pub(super) fn other_users(site: &Site, volume: &StoredVolume) -> Found {
+    let is_own = |name: &&String| {
+        site.apps
+            .iter()
+            .any(|(_, seen)| seen.workload(name).is_some())
+    };
+    let issue = |user| {
+        (
+            format!("Instance {user} uses volume {} too", volume.name),
+            "Detach the volume from that instance.".to_owned(),
+        )
+    };
+    volume
+        .users
+        .iter()
+        .filter(|user| !is_own(user))
+        .map(issue)
+        .collect()
 }
 
 /// Returns the folders and devices that tie an app's workloads to their member.
@@ -235,22 +269,10 @@ pub(super) fn why_busy(app: &str, site: &Site) -> Option<String> {
 }
 
 fn volumes(plan: &Plan, site: &Site, found: &mut Found) {
-    let is_own = |name: &&String| {
-        site.apps
-            .iter()
-            .any(|(_, seen)| seen.workload(name).is_some())
-    };
-    for (
-        _,
-        StoredVolume {
-            pool,
-            name,
-            member,
-            users,
-            ..
-        },
-    ) in &plan.volumes
-    {
+    for (_, volume) in &plan.volumes {
+        let StoredVolume {
+            pool, name, member, ..
+        } = volume;
         if let Some(twin) = site
             .volumes
             .iter()
@@ -265,12 +287,7 @@ fn volumes(plan: &Plan, site: &Site, found: &mut Found) {
                 format!("Rename the one that isn't in use: `incus storage volume rename {pool} {name} NEW-NAME --target MEMBER`."),
             ));
         }
-        for user in users.iter().filter(|user| !is_own(user)) {
-            found.push((
-                format!("Instance {user} uses volume {name} too"),
-                "Detach the volume from that instance.".to_owned(),
-            ));
-        }
+        found.extend(other_users(site, volume));
     }
 }
 

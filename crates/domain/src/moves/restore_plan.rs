@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use super::restore::{Restore, count_above, may_lock};
-use super::{MoveRecord, Phase, Site, Unit, ties};
+use super::{MoveRecord, Phase, Site, Unit, check, ties};
 use crate::agent::report::in_seconds;
 use crate::app::observation::MemberStatus;
 use crate::app::spec::key;
-use crate::protection::{Images, Point, PointKind};
+use crate::protection::{Images, Point, PointKind, autostart};
 use crate::store::Progress;
 use crate::store::history::Author;
 use crate::volume_copy::{Source, StoredVolume, VolumeCopy, counter};
@@ -58,6 +58,20 @@ impl RestoreRequest {
             );
         }
         self.check_members(site, &from, &to, &volumes, &mut reasons);
+        // The workloads and volumes of an offline member stay until it returns.
+        if site.is_reachable(&from) {
+            let workloads = site.apps.iter().flat_map(|(_, seen)| &seen.workloads);
+            let users = live
+                .iter()
+                .filter(|one| replaced.iter().any(|old| old.name == one.name));
+            let users = users.flat_map(|volume| check::other_users(site, volume));
+            let found = check::protected(site, workloads).into_iter().chain(users);
+            reasons.extend(
+                found.map(|(summary, advice)| {
+                    format!("{summary}. {}", advice.trim_end_matches('.'))
+                }),
+            );
+        }
         if !reasons.is_empty() {
             return Err(reasons);
         }
@@ -164,9 +178,9 @@ impl RestoreRequest {
             .any(|member| member.name == to && member.status != MemberStatus::Online)
         {
             reasons.push(format!("member {to} is not online"));
-        } else if !site.is_reachable(from) && site.fleet.standby(&self.unit).is_none() {
+        } else if !site.is_reachable(from) && !autostart::is_off(&site.fleet, &self.unit) {
             reasons.push(format!(
-                "member {from} is offline, and would start {} again when it returns",
+                "member {from} is offline, and would start {} again when it returns. Bring it back, or remove it from the cluster",
                 self.unit
             ));
         } else if !site.is_reachable(from) && self.outage.is_none() {
@@ -186,6 +200,10 @@ impl RestoreRequest {
             site.apps
                 .iter()
                 .filter_map(|(app, _)| Some((app.clone(), site.fleet.apps.get(app)?)))
+        };
+        let is_interrupted = |app: &str| {
+            let mut holds = site.fleet.holds.values();
+            holds.any(|hold| hold.interrupted && hold.app.as_deref() == Some(app))
         };
         let current = site.fleet.images_of(&self.unit);
         let mut images: Images = if self.is_failover {
@@ -207,7 +225,11 @@ impl RestoreRequest {
                 .filter_map(|(app, record)| Some((app, record.spec()?.image.digest.clone()?)))
                 .collect(),
             reverts: records()
-                .filter(|(_, record)| matches!(record.progress(), Progress::Failed(_)))
+                .filter(|(app, record)| match record.progress() {
+                    Progress::Failed(_) => true,
+                    Progress::WithApply(_) | Progress::WithAgent => is_interrupted(app),
+                    _ => false,
+                })
                 .map(|(app, _)| app)
                 .collect(),
             replaced: (replaced, current),

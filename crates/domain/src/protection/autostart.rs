@@ -37,6 +37,18 @@ pub(crate) fn keys(spec: &AppSpec) -> BTreeMap<String, String> {
         .collect()
 }
 
+/// Whether `unit` has a standby, and Incus starts none of its workloads at a boot.
+pub fn is_off(fleet: &Fleet, unit: &Unit) -> bool {
+    let is_declared_off = |app: &String| {
+        fleet
+            .app(app)
+            .spec()
+            .is_some_and(|spec| keys(spec).is_empty())
+    };
+    fleet.standby(unit).is_some()
+        && (fleet.agent().is_some() || unit.apps(fleet).iter().all(is_declared_off))
+}
+
 /// Returns the changes that hand the autostart of an app's workloads to the agent, or back to Incus.
 pub fn changes(fleet: &Fleet, record: &AppRecord, seen: &Observation) -> Vec<Change> {
     let Some(spec) = record.spec().filter(|_| !record.is_destroyed()) else {

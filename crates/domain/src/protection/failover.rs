@@ -79,7 +79,7 @@ pub fn due<'a>(view: &FleetView<'a>, unit: &Unit) -> Option<&'a Point> {
     let is_held = unit
         .apps(view.fleet)
         .iter()
-        .any(|app| view.fleet.hold(app, view.now).is_some());
+        .any(|app| view.fleet.holds_failover(app, view.now));
     copy(view, unit, home).ok().filter(|_| is_free && !is_held)
 }
 

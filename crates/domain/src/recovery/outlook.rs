@@ -154,6 +154,10 @@ fn fate(view: &FleetView<'_>, inputs: &Inputs<'_>, workload: &Workload) -> Fate 
     } else {
         super::destination(inputs, workload)
     };
+    let is_held = match copy {
+        Some(_) => view.fleet.holds_failover(&spec.name, view.now),
+        None => view.fleet.hold(&spec.name, view.now).is_some(),
+    };
     let waits = |reason: &str| Fate::Waits(reason.to_owned());
     match destination {
         Err(reason) => Fate::Waits(reason),
@@ -168,7 +172,7 @@ fn fate(view: &FleetView<'_>, inputs: &Inputs<'_>, workload: &Workload) -> Fate 
         {
             waits("only the agent on that member may act")
         }
-        Ok(_) if view.fleet.hold(&spec.name, view.now).is_some() => waits("the app is on hold"),
+        Ok(_) if is_held => waits("the app is on hold"),
         Ok(to) if let Some(Ok(point)) = copy => Fate::FailsOver {
             to,
             age: crate::agent::report::in_seconds(view.now, point.at),

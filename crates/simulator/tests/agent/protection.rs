@@ -1,5 +1,6 @@
 //! Tests of snapshots, standby copies, failovers and restores. The simulator has no restic, so the lab tests backups.
 
+mod blockers;
 mod failover;
 mod problems;
 mod restore;

@@ -1,5 +1,6 @@
 //! Tests moves of apps with their data, while a client writes.
 
+mod aborts;
 pub(crate) mod database;
 mod stack;
 mod stories;
@@ -50,6 +51,30 @@ pub(crate) const LONG: &[Scenario] = &[
         needs: &[Need::Images],
         seconds: 300,
         run: stories::pulled_cable,
+    },
+    Scenario {
+        name: "a_move_that_loses_its_member_in_the_commit_can_be_aborted",
+        proves: "After the forced removal of the new member, `status` names the way out, and that brings the old data back.",
+        group: "moves",
+        needs: &[Need::Incus7],
+        seconds: 60,
+        run: |context| aborts::lost_member(context, aborts::while_committed()),
+    },
+    Scenario {
+        name: "a_move_that_loses_its_member_at_the_start_keeps_the_old_data",
+        proves: "After the forced removal of the new member, the app doesn't start empty. An abort brings the old data back.",
+        group: "moves",
+        needs: &[Need::Incus7],
+        seconds: 60,
+        run: |context| aborts::lost_member(context, aborts::while_starting()),
+    },
+    Scenario {
+        name: "an_aborted_move_keeps_the_new_volume",
+        proves: "The app returns to its old data, and its new volume stays as a rescue volume.",
+        group: "moves",
+        needs: &[Need::Incus7],
+        seconds: 30,
+        run: aborts::live_member,
     },
     Scenario {
         name: "the_second_release_never_starts_a_moved_app_on_old_data",

@@ -4,6 +4,7 @@ use std::io::{self, Write as _};
 
 use clap::Args;
 use domain::moves::{Method, MoveRecord, Plan, Request, Unit};
+use reconcile::cluster::Cluster;
 use reconcile::moves;
 use serde_json::json;
 
@@ -17,7 +18,11 @@ pub(crate) struct Move {
     /// The name of the app, or with --stack of the stack
     name: String,
     /// The member that it moves to
-    member: String,
+    #[arg(required_unless_present = "abort")]
+    member: Option<String>,
+    /// End an unfinished move, and return to the member and the data from before it
+    #[arg(long, conflicts_with_all = ["member", "replica", "allow_stop", "json"])]
+    abort: bool,
     /// Move a stack with all its apps
     #[arg(long, conflicts_with = "replica")]
     stack: bool,
@@ -47,11 +52,14 @@ pub(super) async fn run(args: Move) -> Result<String> {
     } else {
         Unit::App(args.name)
     };
+    let Some(member) = args.member else {
+        return abort(&cluster, &unit, args.dry_run, args.yes).await;
+    };
     let fleet = reconcile::store::read_fleet(&cluster).await?;
     let request = Request {
         allow_stop: args.allow_stop || unit.allows_stop(&fleet),
         unit,
-        to: args.member,
+        to: member,
         from: None,
         replica: args.replica,
         reason: "`homelabctl move`".to_owned(),
@@ -118,6 +126,49 @@ pub(super) async fn run(args: Move) -> Result<String> {
     .await
     .map_err(|error| error.describe())?;
     Ok(format!("The {unit} has moved to {to}."))
+}
+
+async fn abort(cluster: &Cluster, unit: &Unit, dry_run: bool, yes: bool) -> Result<String> {
+    let plan = async || {
+        moves::plan_abort(cluster, unit)
+            .await
+            .map_err(|error| error.describe())
+    };
+    let Some(shown) = plan().await?.as_ref().map(describe_abort) else {
+        return Ok(format!(
+            "No move of {unit} is unfinished. Nothing was changed."
+        ));
+    };
+    text::print(shown.clone())?;
+    if dry_run {
+        return Ok("This was a dry run. Nothing was changed.".to_owned());
+    }
+    text::confirm(unit.name(), yes)?;
+    // The agent may have tried the move again while the person was reading.
+    let Some(planned) = plan().await?.filter(|now| describe_abort(now) == shown) else {
+        return Err(format!(
+            "the move of {unit} has gone on meanwhile. Nothing was changed. Run the command again"
+        )
+        .into());
+    };
+    let steps = Steps::begin(&format!("Ending the move of {unit}"));
+    let context = interruptible(cluster, moves::TIMEOUT);
+    moves::abort(&context, planned, &|activity| steps.show(activity))
+        .await
+        .map_err(|error| error.describe())?;
+    Ok(format!(
+        "The move of {unit} has ended. `homelabctl status` shows how it runs."
+    ))
+}
+
+fn describe_abort(planned: &moves::Unfinished) -> Vec<String> {
+    let (noun, unit) = (planned.record.noun(), &planned.record.unit);
+    match &planned.abort {
+        Some(abort) => abort.describe(&planned.site),
+        None => vec![format!(
+            "The {noun} ends. The {unit} keeps the data that it has now."
+        )],
+    }
 }
 
 /// Formats a dry run. It has no `plan` if nothing has to move, or if an earlier move is `unfinished`.

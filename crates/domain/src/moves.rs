@@ -3,6 +3,7 @@
 //! A workload without local data moves in a rollout (`app::rollout::relocation`). Local volumes and stacks need the
 //! phases of a [`MoveRecord`]. [`Plan`] says which applies, and why a move can't work.
 
+mod abort;
 mod check;
 mod lock;
 mod pin;
@@ -20,6 +21,7 @@ use serde::{Deserialize, Serialize};
 use crate::app::spec::AppSpec;
 use crate::store::{AppRecord, Fleet, Progress};
 
+pub use abort::Abort;
 pub(crate) use check::ties;
 pub use check::{PoolSpace, check_space};
 pub use pin::kept_member_warning;

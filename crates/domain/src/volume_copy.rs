@@ -146,6 +146,15 @@ impl VolumeCopy {
         format!("{}{index}", Self::prefix(role, &self.id))
     }
 
+    /// Returns the same copy in the other direction.
+    pub(crate) fn reversed(&self) -> Self {
+        Self {
+            from: self.to.clone(),
+            to: self.from.clone(),
+            ..self.clone()
+        }
+    }
+
     pub(crate) fn prefix(role: Role, id: &str) -> String {
         format!("homelab.{}.{id}.", role.as_str())
     }

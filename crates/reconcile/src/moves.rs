@@ -2,6 +2,7 @@
 //!
 //! Each call may be interrupted at any request. The next call, or the agent, finishes the move or rolls it back.
 
+mod abort;
 mod clean_up;
 mod mover;
 mod observe;
@@ -21,6 +22,7 @@ use crate::context::retry::retry_transient;
 use crate::error::{Error, RolloutError};
 use crate::store::{self, Fleet, run};
 
+pub use abort::{Unfinished, abort, plan_abort};
 pub use observe::dry_run;
 pub(crate) use observe::{dry_run_of, movable, site};
 
@@ -125,7 +127,12 @@ pub async fn settle(
     unit: &Unit,
     on_progress: OnProgress<'_>,
 ) -> Result<(), Error> {
-    match continue_move(context, unit, on_progress).await {
+    ignore_rollback(continue_move(context, unit, on_progress).await)
+}
+
+/// Treats a move that has ended where it began as a success.
+fn ignore_rollback(result: Result<(), Error>) -> Result<(), Error> {
+    match result {
         Err(Error::Rollout(
             RolloutError::MoveFailed { .. } | RolloutError::RestoreFailed { .. },
         )) => Ok(()),

@@ -133,6 +133,12 @@ impl Site {
         is_here.then_some(names)
     }
 
+    /// Returns the volume with this name that a workload on `member` can use.
+    pub(super) fn volume(&self, pool: &str, name: &str, member: &str) -> Option<&StoredVolume> {
+        let mut volumes = self.volumes.iter();
+        volumes.find(|one| one.pool == pool && one.name == name && one.is_on(member))
+    }
+
     /// Whether `member` is not listed as offline.
     pub fn is_reachable(&self, member: &str) -> bool {
         self.members.iter().all(|one| {

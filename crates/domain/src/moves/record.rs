@@ -228,6 +228,8 @@ impl MoveRecord {
                     .to_owned()
             }
         };
+        let advice = self.obstacle.as_ref().and(self.abort_advice());
+        let help = Vec::from_iter([help].into_iter().chain(advice)).join(" ");
         Finding {
             reason: self.obstacle.clone().or(self.error.clone()),
             ..Finding::new(summary, help).since(self.since)

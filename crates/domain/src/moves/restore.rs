@@ -22,7 +22,7 @@ pub struct Restore {
     pub images: Images,
     /// The digest of the image that each app leaves.
     pub left: BTreeMap<String, String>,
-    /// The apps whose last rollout has failed. They return to their last good declaration.
+    /// The apps whose last rollout has failed, or was stopped with Ctrl-C. They return to their last good declaration.
     pub reverts: BTreeSet<String>,
     /// The live volumes that become rescue volumes, and the images that ran on them.
     pub replaced: (Vec<Source>, Images),
@@ -150,7 +150,7 @@ impl MoveRecord {
                 ..restore
             });
         }
-        core::mem::swap(&mut self.copy.from, &mut self.copy.to);
+        self.copy = self.copy.reversed();
         true
     }
 

@@ -86,10 +86,7 @@ impl MoveRecord {
     pub fn renames(&self, site: &Site) -> Vec<Rename> {
         let copy = &self.copy;
         let find = |source: &Source, name: &str, member: &str| {
-            site.volumes
-                .iter()
-                .find(|one| one.pool == source.pool && one.name == name && one.is_on(member))
-                .cloned()
+            site.volume(&source.pool, name, member).cloned()
         };
         let sources = copy.volumes.iter().enumerate();
         let retired = sources.clone().filter_map(|(index, source)| {
@@ -114,11 +111,7 @@ impl MoveRecord {
 
     /// Returns why the apps must not start on the new member: a rollout would create an empty volume there.
     pub fn check_start(&self, site: &Site) -> Result<(), String> {
-        let is_there = |source: &&Source| {
-            site.volumes.iter().any(|one| {
-                one.pool == source.pool && one.name == source.name && one.is_on(&self.copy.to)
-            })
-        };
+        let is_there = |one: &&Source| site.volume(&one.pool, &one.name, &self.copy.to).is_some();
         match self.copy.volumes.iter().find(|source| !is_there(source)) {
             Some(source) => Err(format!(
                 "volume {} is missing on {}",

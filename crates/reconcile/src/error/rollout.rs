@@ -69,9 +69,12 @@ pub enum RolloutError {
         code: i64,
         output: String,
     },
+    /// A move has lost the volumes on its new member.
+    #[error("{0}")]
+    MoveStranded(String),
     /// A move can't continue now, and its apps may be stopped.
     #[error(
-        "the move of {unit} can't continue now: {obstacle}. The data is safe. The agent tries again, and so does the same command"
+        "the move of {unit} can't continue now: {obstacle}. The agent tries again, and so does the same command. `homelabctl status` names the other ways out"
     )]
     MovePaused { unit: String, obstacle: String },
     /// Incus has failed to create a workload.

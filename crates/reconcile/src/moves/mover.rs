@@ -89,7 +89,7 @@ impl<'a> Mover<'a> {
                     .await?
             }
             Phase::Committed => self.activate().await,
-            Phase::Starting | Phase::RollingBack => self.start_apps().await,
+            Phase::Starting | Phase::RollingBack => self.start().await,
             Phase::CleaningUp => {
                 deadline
                     .wait_for(name, "being cleaned up", self.clean_up())
@@ -98,7 +98,7 @@ impl<'a> Mover<'a> {
         }
     }
 
-    async fn store(&mut self) -> Result<(), Error> {
+    pub(super) async fn store(&mut self) -> Result<(), Error> {
         task::write(
             &self.context,
             &mut self.latest,
@@ -193,6 +193,7 @@ fn outcome_of(error: &Error) -> Outcome {
         Error::Rollout(
             RolloutError::NoMember { .. }
             | RolloutError::MoveWaits { .. }
+            | RolloutError::MoveStranded(_)
             | RolloutError::Irreplaceable { .. },
         )
         | Error::TimedOut { .. } => Outcome::Blocked(error.describe()),

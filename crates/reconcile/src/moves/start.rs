@@ -18,8 +18,19 @@ use crate::moves::RolloutError;
 use crate::{observe, store};
 
 impl Mover<'_> {
+    /// Starts the apps. Pauses the move if they have lost their volumes, before or meanwhile.
+    pub(super) async fn start(&self) -> Result<(), Error> {
+        let check = async || {
+            let checked = self.record.check_not_stranded(&self.site().await?);
+            checked.map_err(|reason| Error::from(RolloutError::MoveStranded(reason)))
+        };
+        check().await?;
+        let started = self.start_apps().await;
+        check().await.and(started)
+    }
+
     /// Starts each app once the app before it is healthy, because it may need that app.
-    pub(super) async fn start_apps(&self) -> Result<(), Error> {
+    async fn start_apps(&self) -> Result<(), Error> {
         let cluster = &self.context.cluster;
         let fleet = retry_transient(|| store::read_fleet(cluster)).await?;
         self.fence().check_now().await?;

@@ -173,9 +173,18 @@ pub(crate) async fn snapshot_before_upgrade(
     })
 }
 
-/// Fails if a standby has the data of the live volume `name`, which is about to be created empty.
+/// Fails if a standby or an unfinished move has the data of the live volume `name`, which is about to be created empty.
 pub(crate) async fn check_no_copy(cluster: &Cluster, name: &str) -> Result<(), Error> {
-    standby::check_no_copy(name, &observe::stored::read(cluster).await?).map_err(Error::refused)
+    let volumes = observe::stored::read(cluster).await?;
+    standby::check_no_copy(name, &volumes).map_err(Error::refused)?;
+    // Most fleets have no rescue volume, and needn't be read.
+    if volumes.iter().all(|one| Role::Rescue.set_of(one).is_none()) {
+        return Ok(());
+    }
+    let fleet = store::read_fleet(cluster).await?;
+    fleet
+        .check_not_moving(name, &volumes)
+        .map_err(Error::refused)
 }
 
 /// Deletes the copies of the `deleted` live volumes. If the destroy has ended the whole unit, also deletes the secrets

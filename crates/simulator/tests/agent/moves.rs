@@ -1,5 +1,6 @@
 //! Tests of moves, with a client that writes all the time and remembers each confirmed write.
 
+mod aborted;
 mod blockers;
 mod interrupted;
 

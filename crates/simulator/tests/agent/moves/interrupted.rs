@@ -11,7 +11,7 @@ use super::{db, move_to, pinned, volumes, with_db_on_m1, with_writes};
 use crate::site::{Site, play, seconds};
 
 /// Lets the person's request number `at` have this fate, and notifies the returned value then.
-fn at_request(site: &Site, at: usize, fate: Fate) -> Arc<Notify> {
+pub(super) fn at_request(site: &Site, at: usize, fate: Fate) -> Arc<Notify> {
     let (reached, count) = (Arc::new(Notify::new()), AtomicUsize::new(0));
     let notify = Arc::clone(&reached);
     site.disturb(move |who, line| {
@@ -25,14 +25,14 @@ fn at_request(site: &Site, at: usize, fate: Fate) -> Arc<Notify> {
     reached
 }
 
+/// Only `make sim` plays every request; other runs take every `usual`th.
+pub(super) fn stride(usual: usize) -> usize {
+    std::env::var_os("MOVES_THOROUGH").map_or(usual, |_| 1)
+}
+
 /// Plays `story` for each request of a move that changes something, until the story returns false.
-/// Only `make sim` plays every request; other runs take every `stride`th.
-fn for_each_request(stride: usize, story: impl AsyncFn(&Site, usize) -> bool) {
-    let stride = if std::env::var_os("MOVES_THOROUGH").is_some() {
-        1
-    } else {
-        stride
-    };
+fn for_each_request(usual_stride: usize, story: impl AsyncFn(&Site, usize) -> bool) {
+    let stride = stride(usual_stride);
     let count = (0..).step_by(stride).take_while(|at| {
         play(async {
             let site = with_db_on_m1().await;
@@ -48,7 +48,7 @@ fn for_each_request(stride: usize, story: impl AsyncFn(&Site, usize) -> bool) {
     assert!(count.count() * stride > 30);
 }
 
-async fn wait_for_the_agent(site: &Site) {
+pub(super) async fn wait_for_the_agent(site: &Site) {
     for _ in 0..60 {
         if site.fleet().await.moves.is_empty() {
             return site.settles_within(60).await;

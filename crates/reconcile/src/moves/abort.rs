@@ -1,0 +1,95 @@
+//! Ends a move on the member where it began. `domain::moves::Abort` makes the decisions.
+
+use core::time::Duration;
+
+use domain::moves::{Abort, MoveRecord, Site, Unit};
+use domain::volume_copy::Role;
+use futures_util::FutureExt as _;
+
+use super::mover::Mover;
+use super::{OnProgress, ignore_rollback, observe};
+use crate::app::rollout::execute;
+use crate::cluster::Cluster;
+use crate::context::{Context, clock};
+use crate::error::Error;
+use crate::store::run;
+use crate::volume_copy;
+
+/// An unfinished move, as a person's process would take it over.
+pub struct Unfinished {
+    pub site: Site,
+    pub record: MoveRecord,
+    number: u64,
+    /// `None` if the takeover alone ends the move.
+    pub abort: Option<Abort>,
+}
+
+/// Plans the abort of the unit's move, and changes nothing. Returns `None` if no move is unfinished.
+pub async fn plan_abort(cluster: &Cluster, unit: &Unit) -> Result<Option<Unfinished>, Error> {
+    let site = observe::site(cluster, unit).await?;
+    let Some((number, mut record)) = site.fleet.moves.get(unit).cloned() else {
+        return Ok(None);
+    };
+    record.take_over(Some(cluster.run.id.clone()));
+    let abort = record
+        .plan_abort(&site, clock::unique())
+        .map_err(Error::refused)?;
+    Ok(Some(Unfinished {
+        site,
+        record,
+        number,
+        abort,
+    }))
+}
+
+/// Executes a plan of [`plan_abort`].
+///
+/// # Errors
+/// `StoreError::Overtaken` if the move has gone on since the plan.
+pub async fn abort(
+    context: &Context,
+    planned: Unfinished,
+    on_progress: OnProgress<'_>,
+) -> Result<(), Error> {
+    let aborting = async {
+        let mut mover = Mover::new(context, planned.record, Some(planned.number), on_progress);
+        if let Some(abort) = planned.abort {
+            mover.store().await?;
+            mover.prepare(&abort).await?;
+            mover.record = abort.record;
+        }
+        ignore_rollback(mover.run().await)
+    };
+    run::with_heartbeat(&context.cluster, aborting.boxed()).await
+}
+
+impl Mover<'_> {
+    /// Clones the old volumes, and stops the new workloads. After an interruption, the move can still go on instead.
+    async fn prepare(&self, abort: &Abort) -> Result<(), Error> {
+        let (fence, site) = (self.fence(), self.site().await?);
+        for (_, workload) in abort.old_workloads(&site) {
+            execute::delete(&fence, &workload.name, Duration::ZERO).await?;
+        }
+        for rename in abort.retirements(&site) {
+            volume_copy::rename(&fence, &rename).await?;
+        }
+        let site = self.site().await?;
+        let holders = abort.holders(&site).map_err(Error::refused)?;
+        for (index, holder) in holders.into_iter().enumerate() {
+            volume_copy::clone_in_place(
+                &fence,
+                &abort.record.copy,
+                (Role::Clone, index),
+                holder,
+                None,
+            )
+            .await?;
+        }
+        self.lock(&self.site().await?).await?;
+        let locked = self.site().await?;
+        for (app, workload) in abort.record.old_workloads(&locked) {
+            self.stop(&locked, app, workload).await?;
+        }
+        Ok(())
+    }
+}

@@ -62,7 +62,7 @@ test: ## Run `make check`, cargo-deny and every scenario; the last line counts a
 	@($(IMAGES)) & $(BUILD); built=$$?; wait; exit $$built
 	@$(ACCEPTANCE) test
 
-smoke: prerequisites ## Run one scenario for each main feature; under five minutes after the build
+smoke: prerequisites ## Run one scenario for each main feature; a few minutes after the build
 	@$(ACCEPTANCE) smoke
 
 demo: ## Run examples/quickstart step by step in a temporary lab

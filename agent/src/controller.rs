@@ -8,8 +8,9 @@ mod wait;
 use std::sync::Arc;
 use std::time::Duration;
 
+use domain::agent::delays::Pause;
 use domain::agent::role::Role;
-use domain::agent::{Agent, READ_TIMEOUT, RETRY_INTERVAL, UnreliableRead};
+use domain::agent::{Agent, READ_TIMEOUT, UnreliableRead};
 use domain::service::Network;
 use reconcile::agent;
 use reconcile::cluster::Cluster;
@@ -85,13 +86,13 @@ pub(crate) async fn run(
     };
     let (mut failures, mut has_connected) = (0_u32, false);
     loop {
-        let wait = match this.pass().await {
+        let pause = match this.pass().await {
             Ok(wait) => {
                 if core::mem::take(&mut failures) > 0 && has_connected {
                     tracing::info!("the cluster answers again");
                 }
                 has_connected = true;
-                wait
+                Pause::up_to(wait)
             }
             Err(error) => {
                 failures = failures.saturating_add(1);
@@ -111,14 +112,12 @@ pub(crate) async fn run(
                 // Build a new client, because the certificate or version of Incus may have changed.
                 this.cluster = this.config.cluster();
                 match error {
-                    // The read has timed out. Retry almost at once, because clients may be waiting for an app's address
-                    // to move to this member.
-                    Error::UnreliableRead(UnreliableRead::Slow) if addresses.are_used() => DEBOUNCE,
-                    _ => RETRY_INTERVAL.min(Duration::from_secs(failures.into())),
+                    Error::UnreliableRead(UnreliableRead::Slow) => Pause::after_slow_read(failures),
+                    _ => Pause::after_failure(failures),
                 }
             }
         };
-        this.wait(&mut events, wait).await;
+        this.wait(&mut events, pause).await;
     }
 }
 

@@ -17,7 +17,7 @@ groups:
           description: No agent has the role, can read the cluster, or answers Prometheus. Run `homelabctl status`.
 
       - alert: HomelabAppUnhealthy
-        expr: max by (job, app) (homelab_app_state{state=~"degraded|down"}) == 1
+        expr: max by (job, app) (homelab_app_state{state=~"degraded|down|unknown"}) == 1
         for: 2m
         keep_firing_for: 1m
         labels:

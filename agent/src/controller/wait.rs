@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use domain::agent::delays::Pause;
 use reconcile::context::clock;
 use tokio::time::{Instant, sleep_until};
 
@@ -12,9 +13,9 @@ use crate::events::{AgentEvent, Events};
 const CHECK_DELAY: Duration = Duration::from_secs(3);
 
 impl Controller<'_> {
-    /// Waits for `time`, or until something happens that needs a pass.
-    pub(super) async fn wait(&mut self, events: &mut Events, time: Duration) {
-        let mut until = Instant::now() + time;
+    /// Waits for the end of `pause`, or until something happens that needs a pass.
+    pub(super) async fn wait(&mut self, events: &mut Events, pause: Pause) {
+        let (earliest, mut until) = (Instant::now() + pause.min, Instant::now() + pause.max);
         loop {
             let delay = tokio::select! {
                 biased;
@@ -30,7 +31,7 @@ impl Controller<'_> {
                 () = sleep_until(until) => return,
             };
             if let Some(delay) = delay {
-                until = until.min(Instant::now() + delay);
+                until = until.min(Instant::now() + delay).max(earliest);
             }
         }
     }

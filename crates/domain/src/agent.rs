@@ -3,7 +3,9 @@
 //! The crate `agent` reads the cluster, calls [`Agent::pass`], and carries out the answer with `reconcile`.
 
 pub mod compatibility;
+pub mod delays;
 mod members;
+mod moves;
 pub mod order;
 mod protection;
 pub mod report;
@@ -249,6 +251,7 @@ impl Agent {
             .filter(|(_, hold)| hold.is_expired(view.now));
         let mut expired: Vec<String> = holds.map(|(id, _)| hold::profile_name(id)).collect();
         expired.extend(view.fleet.expired_joins());
+        expired.extend(view.fleet.expired_uploads());
         expired.extend(view.fleet.expired_update_records());
         let is_silent = view
             .fleet

@@ -14,6 +14,7 @@ pub mod install;
 pub mod member;
 pub mod moves;
 pub mod notify;
+pub mod operation;
 pub mod protection;
 pub mod reboot;
 pub mod recovery;

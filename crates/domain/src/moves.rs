@@ -5,12 +5,16 @@
 
 mod abort;
 mod check;
+mod evacuation;
 mod lock;
+mod old_data;
 mod pin;
 mod plan;
 mod record;
+mod report;
 mod restore;
 mod restore_plan;
+mod switch;
 mod volumes;
 
 use core::fmt;
@@ -24,6 +28,8 @@ use crate::store::{AppRecord, Fleet, Progress};
 pub use abort::Abort;
 pub(crate) use check::ties;
 pub use check::{PoolSpace, check_space};
+pub use evacuation::evacuation_requests;
+pub use lock::Starter;
 pub use pin::kept_member_warning;
 pub use plan::{Method, Plan, Request, Site};
 pub use record::{MoveRecord, Next, Outcome, Phase};

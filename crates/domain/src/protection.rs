@@ -20,6 +20,7 @@ pub mod standby;
 #[cfg(test)]
 mod tests;
 pub mod upgrade;
+pub mod upload;
 
 pub use point::{Images, Point, PointKind};
 pub use record::{Activity, DataRecord, Failure, Freeze, Stale, Workloads};

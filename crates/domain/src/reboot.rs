@@ -3,18 +3,22 @@
 //! `homelabctl reboot` or the agent runs the round. Its [`RebootRecord`] lets the other one continue.
 
 mod conditions;
+mod owner;
 pub mod window;
 
 use core::time::Duration;
 
 use conditions::is_allowed;
-pub use conditions::{may_begin_by_itself, obstacles};
+pub use conditions::{blocker, may_begin_by_itself, obstacles};
+pub use owner::Claim;
 use serde::{Deserialize, Serialize};
 
 use crate::agent::FleetView;
 use crate::agent::report::Finding;
 use crate::app::observation::{MemberStatus, Status};
+use crate::operation::Kind;
 use crate::store::Fleet;
+use crate::store::unreadable::UnknownFields;
 use crate::value::moment::Moment;
 
 /// How often the agent asks the members whether they need a reboot, while the window is open.
@@ -46,6 +50,8 @@ pub struct RebootRecord {
     pub run: Option<String>,
     /// The project of the workloads.
     pub project: String,
+    #[serde(flatten)]
+    pub unknown: UnknownFields,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -117,6 +123,9 @@ impl RebootRecord {
         if let Some(obstacle) = obstacles(view).into_iter().next() {
             return Next::Wait(obstacle);
         }
+        if let Some(other) = member.and_then(|_| blocker(view, Kind::Reboot)) {
+            return Next::Wait(format!("The reboot waits for {other}"));
+        }
         match (&self.previous, member) {
             (Some(previous), _) if seen.healthy_for < SETTLE_TIME => Next::Wait(format!(
                 "Member {previous} is back, and its apps must stay healthy for 20 seconds"
@@ -154,6 +163,12 @@ impl RebootRecord {
                 ..self.in_phase(phase, view.now)
             });
         }
+        if !view.members.is_empty() && view.members.iter().all(|one| one.name != member) {
+            return Next::Store(self.in_phase(
+                Phase::Failed(format!("member {member} was removed")),
+                view.now,
+            ));
+        }
         if seen.is_requested || !seen.answers {
             return Next::Wait(format!(
                 "Member {member} has not come back from its reboot yet"
@@ -169,6 +184,10 @@ impl RebootRecord {
                 Phase::Failed(format!("member {} is no longer online", other.name)),
                 view.now,
             ));
+        }
+        // Another operation may have begun between the check and the record of this phase.
+        if blocker(view, Kind::Reboot).is_some() {
+            return Next::Store(self.in_phase(Phase::Checking, view.now));
         }
         if elapsed < ROLE_TIMEOUT
             && view
@@ -207,7 +226,7 @@ impl RebootRecord {
         matches!(self.phase, Phase::Failed(_)) && now.since(self.since) < FAILURE_RETENTION
     }
 
-    pub fn note(&self) -> Finding {
+    pub fn note(&self, view: &FleetView<'_>) -> Finding {
         let finding = match &self.phase {
             Phase::Failed(error) => Finding {
                 reason: Some(error.clone()),
@@ -218,6 +237,13 @@ impl RebootRecord {
             },
             _ if self.members.is_empty() => Finding::new(
                 "The rolling reboot waits for the apps of its last member",
+                format!("{} has begun it.", self.by),
+            ),
+            Phase::Checking if let Some(other) = blocker(view, Kind::Reboot) => Finding::new(
+                format!(
+                    "The rolling reboot waits for {other}. Left: {}",
+                    self.members.join(", ")
+                ),
                 format!("{} has begun it.", self.by),
             ),
             _ => Finding::new(

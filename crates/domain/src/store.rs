@@ -9,8 +9,9 @@ pub mod rollout_record;
 pub mod run;
 pub mod schema;
 pub mod status;
+pub mod unreadable;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::app::spec::secret::Secrets;
 use crate::app::spec::{AppSpec, AppType};
@@ -67,6 +68,13 @@ pub struct Fleet {
     pub updates: BTreeMap<String, crate::update::UpdateRecord>,
     /// The records of `homelabctl sync`, by the name of the sync.
     pub syncs: BTreeMap<String, crate::sync::SyncRecord>,
+    /// The backups that an agent has begun, and not ended.
+    pub uploads: BTreeMap<Unit, crate::protection::upload::Upload>,
+    /// The number of the last record of each move, reboot and unit's data, also if it is unreadable or marks an end.
+    pub record_numbers: BTreeMap<(entry::Kind, String), u64>,
+    pub unreadable: Vec<unreadable::Unreadable>,
+    /// The units that have a locked entry.
+    pub locked: BTreeSet<Unit>,
 }
 
 impl Fleet {
@@ -117,10 +125,17 @@ impl Fleet {
         hold::find_active(self.holds.values(), app, now)
     }
 
-    /// Whether a person has put `app` on hold. The hold of an interrupted apply never expires, so it delays no failover.
-    pub fn holds_failover(&self, app: &str, now: Moment) -> bool {
-        let chosen = self.holds.values().filter(|hold| !hold.interrupted);
-        hold::find_active(chosen, app, now).is_some()
+    /// Returns the unit that `app` moves with.
+    pub fn unit_of(&self, app: &str) -> Unit {
+        let spec = self.apps.get(app).and_then(AppRecord::spec);
+        spec.map_or_else(|| Unit::App(app.to_owned()), Unit::of)
+    }
+
+    /// Fills in the fields that follow from other records. Call this after parsing.
+    pub fn link_records(&mut self) {
+        self.mark_workloads();
+        self.locked = self.find_locked();
+        crate::protection::autostart::mark(self);
     }
 }
 
@@ -137,6 +152,8 @@ pub struct AppRecord {
     pub secrets: BTreeMap<u64, Option<Secrets>>,
     /// The error of the last failed change or repair.
     pub status: Option<AppStatus>,
+    /// Whether Incus must not start the app's workloads at a boot. It follows from the records of the app's unit.
+    pub forbids_autostart: bool,
 }
 
 /// How far the rollout of an app's highest revision has come, and whether an apply or the agent is responsible for it.
@@ -194,6 +211,10 @@ impl AppRecord {
     /// Returns the data that another process needs to finish the highest revision.
     pub fn resume_info(&self) -> Option<&ResumeInfo> {
         self.entry.as_ref()?.resume_info.as_deref()
+    }
+
+    pub fn is_locked(&self) -> bool {
+        self.entry.as_ref().is_some_and(Entry::is_locked)
     }
 
     /// Whether the highest revision is a tombstone.

@@ -128,6 +128,12 @@ impl Error {
         matches!(self, Self::Refused { message, .. } | Self::OperationFailed { message, .. } if message.contains("vanished before they could be transferred"))
     }
 
+    /// Whether a refresh on btrfs has failed because the target lacks the snapshot that the changes refer to. Incus chooses
+    /// that snapshot by its name, so it may be one that comes later.
+    pub fn lacks_parent_snapshot(&self) -> bool {
+        matches!(self, Self::Refused { message, .. } | Self::OperationFailed { message, .. } if message.contains("cannot find parent subvolume"))
+    }
+
     /// Whether an object of that name already exists. Incus reports this as 409 or, often, as 500 with a message. In
     /// both cases, read the object again before acting.
     pub fn is_conflict(&self) -> bool {

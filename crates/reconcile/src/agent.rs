@@ -14,9 +14,6 @@ use domain::app::observation::Workload;
 use domain::app::rollout::policy::{Limits, Scope};
 use domain::app::spec::agent::{VERSION, VERSION_KEY};
 use domain::app::spec::key;
-use domain::health::restart::FLEET_PAUSE;
-use domain::protection::duty::Duty;
-use domain::stack::hosts::CHECK_INTERVAL;
 use domain::store::Progress;
 use domain::store::rollout_record::RolloutRecord;
 use incus::instance;
@@ -32,6 +29,7 @@ use crate::error::{Error, StoreError};
 use crate::member::Changes;
 use crate::stack::hosts;
 use crate::store::{AppRecord, note};
+use crate::{member, moves, protection, reboot, update};
 
 pub use nic::Nic;
 pub use tunnels::Tunnels;
@@ -64,118 +62,102 @@ pub async fn run_job(
     backoff: Duration,
     stop: CancellationToken,
 ) -> Action {
-    let token = stop.clone();
+    let requeue = task.requeue(backoff);
     let changes = Arc::clone(&acting.member_changes);
-    let context = |record: Option<&AppRecord>| Context {
-        cluster,
-        actor: Actor::Agent(Box::new(acting)),
-        deadline: attempt_deadline(record, stop),
+    let deadline = match &task {
+        Task::Note { record, .. }
+        | Task::Resume { record, .. }
+        | Task::Restart { record, .. }
+        | Task::Update { record, .. } => attempt_deadline(Some(record), stop),
+        Task::Move { .. } | Task::Protect { .. } => Deadline::new(stop, moves::TIMEOUT),
+        Task::Join(_) | Task::ContinueReboot => Deadline::new(stop, Duration::MAX),
+        _ => attempt_deadline(None, stop),
     };
-    match task {
-        Task::Note { record, work } => match note(&context(Some(&record)), &record, *work).await {
-            Ok(()) => Action::AwaitChange,
-            Err(_) => Action::Requeue(backoff),
-        },
+    let actor = Actor::Agent(Box::new(acting));
+    let context = Context {
+        cluster,
+        actor,
+        deadline,
+    };
+    match execute(&context, &changes, task, backoff).await {
+        Ok(()) => requeue.on_success,
+        Err(message) => {
+            tracing::warn!("{message}");
+            requeue.on_failure
+        }
+    }
+}
+
+/// Executes a task. The error is a line for the log.
+async fn execute(
+    context: &Context,
+    changes: &Changes,
+    task: Task,
+    backoff: Duration,
+) -> Result<(), String> {
+    let (result, doing) = match task {
+        Task::Note { record, work } => (
+            note(context, &record, *work).await,
+            "writing a rollout record".to_owned(),
+        ),
         Task::Resume { record, scope } => {
-            resume(&context(Some(&record)), &record, scope, backoff).await;
-            // Wait for `backoff` even if `resume` succeeded, so that a crashing workload isn't restarted in a loop.
-            Action::Requeue(backoff)
+            resume(context, &record, scope, backoff).await;
+            return Ok(());
         }
         Task::Restart {
             record,
             work,
             workload,
             grace,
-        } => {
-            let context = context(Some(&record));
-            if let Err(error) =
-                Box::pin(restart::run(&context, &record, *work, &workload, grace)).await
-            {
-                tracing::warn!("could not restart {workload}: {}", error.describe());
-            }
-            Action::Requeue(FLEET_PAUSE)
-        }
-        Task::Move { unit } => {
-            let context = context(None).with_deadline(Deadline::new(token, crate::moves::TIMEOUT));
-            if let Err(error) = Box::pin(crate::moves::take_over(&context, &unit)).await {
-                tracing::warn!("moving {unit}: {}", error.describe());
-            }
-            Action::Requeue(backoff)
-        }
-        Task::Protect { unit, duty } => {
-            let context = context(None).with_deadline(Deadline::new(token, crate::moves::TIMEOUT));
-            let Err(error) = crate::protection::run(&context, &unit, &duty).await else {
-                return Action::Requeue(Duration::from_secs(1));
-            };
-            tracing::warn!("protecting the data of {unit}: {}", error.describe());
-            // The record has the retry delays of copies and backups.
-            Action::Requeue(if duty == Duty::FailOver {
-                backoff
-            } else {
-                domain::agent::RETRY_INTERVAL
-            })
-        }
-        Task::SetAutostart(changes) => {
-            if let Err(error) = crate::protection::autostart::set(&context(None), &changes).await {
-                tracing::warn!("{}", error.describe());
-            }
-            Action::Requeue(domain::agent::RETRY_INTERVAL)
-        }
-        Task::Join(join) => {
-            let context = context(None).with_deadline(Deadline::new(token, Duration::MAX));
-            if let Err(error) =
-                Box::pin(crate::member::pending::run(&context, &changes, &join)).await
-            {
-                tracing::warn!("joining {}: {}", join.member, error.describe());
-            }
-            Action::Requeue(backoff)
-        }
-        Task::BeginReboot => {
-            if let Err(error) = Box::pin(crate::reboot::begin_where_needed(&context(None))).await {
-                tracing::warn!(
-                    "asking the members whether they need a reboot: {}",
-                    error.describe()
-                );
-            }
-            Action::Requeue(domain::reboot::CHECK_INTERVAL)
-        }
+        } => (
+            Box::pin(restart::run(context, &record, *work, &workload, grace)).await,
+            format!("could not restart {workload}"),
+        ),
+        Task::Move { unit } => (
+            Box::pin(moves::take_over(context, &unit)).await,
+            format!("moving {unit}"),
+        ),
+        Task::Protect { unit, duty } => (
+            protection::run(context, &unit, &duty).await,
+            format!("protecting the data of {unit}"),
+        ),
+        Task::SetAutostart(changes) => (
+            protection::autostart::set(context, &changes).await,
+            "changing the autostart".to_owned(),
+        ),
+        Task::Join(join) => (
+            Box::pin(member::pending::run(context, changes, &join)).await,
+            format!("joining {}", join.member),
+        ),
+        Task::BeginReboot => (
+            Box::pin(reboot::begin_where_needed(context)).await,
+            "asking the members whether they need a reboot".to_owned(),
+        ),
         Task::ContinueReboot => {
-            let context = context(None).with_deadline(Deadline::new(token, Duration::MAX));
-            if let Err(error) = Box::pin(crate::reboot::take_over(&context)).await {
-                tracing::warn!("{error}");
-            }
-            Action::Requeue(domain::agent::RETRY_INTERVAL)
+            return Box::pin(reboot::take_over(context))
+                .await
+                .map_err(|error| error.to_string());
         }
-        Task::LookUp(lookups) => {
-            if let Err(error) = Box::pin(crate::update::look_up(&context(None), &lookups)).await {
-                tracing::warn!("looking up images: {}", error.describe());
-                return Action::Requeue(backoff);
-            }
-            Action::Requeue(Duration::from_secs(1))
-        }
-        Task::Update { record, step } => {
-            if let Err(error) =
-                Box::pin(crate::update::run(&context(Some(&record)), &record, step)).await
-            {
-                tracing::warn!("updating an app: {}", error.describe());
-                return Action::Requeue(domain::agent::RETRY_INTERVAL);
-            }
-            Action::Requeue(Duration::from_secs(1))
-        }
+        Task::LookUp(lookups) => (
+            Box::pin(update::look_up(context, &lookups)).await,
+            "looking up images".to_owned(),
+        ),
+        Task::Update { record, step } => (
+            Box::pin(update::run(context, &record, step)).await,
+            "updating an app".to_owned(),
+        ),
         Task::Log { events } => {
-            let cluster = context(None).cluster;
             for event in events {
-                crate::store::history::add(&cluster, event).await;
+                crate::store::history::add(&context.cluster, event).await;
             }
-            Action::Requeue(domain::agent::RETRY_INTERVAL)
+            return Ok(());
         }
-        Task::SyncHosts { stack } => {
-            if let Err(error) = Box::pin(hosts::sync(&context(None), &stack)).await {
-                tracing::warn!("stack {stack}: {}", error.describe());
-            }
-            Action::Requeue(CHECK_INTERVAL)
-        }
-    }
+        Task::SyncHosts { stack } => (
+            Box::pin(hosts::sync(context, &stack)).await.map(drop),
+            format!("stack {stack}"),
+        ),
+    };
+    result.map_err(|error| format!("{doing}: {}", error.describe()))
 }
 
 async fn note(context: &Context, record: &AppRecord, work: RolloutRecord) -> Result<(), Error> {

@@ -63,13 +63,6 @@ impl Context {
         }
     }
 
-    pub(crate) fn with_deadline(&self, deadline: Deadline) -> Self {
-        Self {
-            deadline,
-            ..self.clone()
-        }
-    }
-
     pub(crate) fn dialer(&self) -> Dialer<'_> {
         self.agent()
             .map_or(Dialer::Direct, |agent| Dialer::Agent(&self.cluster, agent))

@@ -15,6 +15,7 @@ pub mod member;
 pub mod moves;
 pub mod notify;
 pub mod observe;
+mod operation;
 pub mod protection;
 pub mod reboot;
 pub mod recovery;

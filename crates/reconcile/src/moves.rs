@@ -13,7 +13,7 @@ mod switch;
 use core::time::Duration;
 
 use domain::app::rollout::relocation::Relocation;
-use domain::moves::{Method, MoveRecord, Phase, Plan, Request, Unit};
+use domain::moves::{Method, MoveRecord, Phase, Plan, Request, Site, Unit, evacuation_requests};
 use futures_util::FutureExt as _;
 use mover::Mover;
 
@@ -71,14 +71,7 @@ pub async fn run(
             Error::unless_empty(request.unit.name(), plan.issues.clone())?;
             match plan.first_record(&site, &context.author(), Some(cluster.run.id.clone())) {
                 Some(record) if plan.method == Method::Copy => {
-                    let number = site
-                        .fleet
-                        .moves
-                        .get(&request.unit)
-                        .map(|(number, _)| *number);
-                    Mover::new(context, record, number, on_progress)
-                        .run()
-                        .await?;
+                    begin(context, record, &site.fleet, on_progress).await?;
                 }
                 _ => return relocate(context, &plan, &site.fleet).await,
             }
@@ -88,15 +81,15 @@ pub async fn run(
     run::with_heartbeat(cluster, moving.boxed()).await
 }
 
-/// Runs a planned restore or failover. Its record replaces that of an earlier move in `fleet`.
-pub(crate) async fn restore(
+/// Runs a planned move, restore or failover. Fails if the unit has had another record since `fleet` was read.
+pub(crate) async fn begin(
     context: &Context,
     record: MoveRecord,
     fleet: &Fleet,
     on_progress: OnProgress<'_>,
 ) -> Result<(), Error> {
-    let number = fleet.moves.get(&record.unit).map(|(number, _)| *number);
-    Mover::new(context, record, number, on_progress)
+    record.check_first(fleet).map_err(Error::refused)?;
+    Mover::new(context, record, fleet, on_progress)
         .run()
         .boxed()
         .await
@@ -127,7 +120,19 @@ pub async fn settle(
     unit: &Unit,
     on_progress: OnProgress<'_>,
 ) -> Result<(), Error> {
-    ignore_rollback(continue_move(context, unit, on_progress).await)
+    ignore_rollback(continue_move(context, unit, on_progress).await)?;
+    // Without an agent, nothing else cleans up on a fenced member that an abort or a restore has left.
+    let fleet = store::known_fleet(&context.cluster).await?;
+    if fleet.agent().is_none()
+        && fleet
+            .data_of(unit)
+            .is_some_and(|data| !data.stale.is_empty())
+    {
+        crate::protection::retire::run(context, unit)
+            .boxed()
+            .await?;
+    }
+    Ok(())
 }
 
 /// Treats a move that has ended where it began as a success.
@@ -152,44 +157,40 @@ async fn continue_move(
 ) -> Result<(), Error> {
     let cluster = &context.cluster;
     let fleet = retry_transient(|| store::read_fleet(cluster)).await?;
-    let Some((number, mut record)): Option<(u64, MoveRecord)> = fleet.moves.get(unit).cloned()
-    else {
+    if fleet.moving_units().all(|other| other != *unit) {
+        return Ok(());
+    }
+    let site = site(cluster, unit).await?;
+    let Some(record) = unfinished(context, unit, &site)? else {
         return Ok(());
     };
-    record.take_over(context.agent().is_none().then(|| cluster.run.id.clone()));
-    Mover::new(context, record, Some(number), on_progress)
+    Mover::new(context, record, &site.fleet, on_progress)
         .run()
         .boxed()
         .await
 }
 
+/// Returns the unit's move, as the caller would take it over.
+fn unfinished(context: &Context, unit: &Unit, site: &Site) -> Result<Option<MoveRecord>, Error> {
+    let run = context
+        .agent()
+        .is_none()
+        .then(|| context.cluster.run.id.clone());
+    MoveRecord::resume(unit, site, &context.author(), run).map_err(|obstacle| {
+        RolloutError::MovePaused {
+            unit: unit.to_string(),
+            obstacle,
+        }
+        .into()
+    })
+}
+
 /// Moves a unit off `member`, to the least busy member that can take it.
 pub(crate) async fn away_from(context: &Context, unit: &Unit, member: &str) -> Result<(), Error> {
     let listing = crate::observe::list(&context.cluster).await?;
-    let load = |name: &String| {
-        listing
-            .instances
-            .iter()
-            .filter(|one| one.member.as_ref() == Some(name))
-            .count()
-    };
-    let mut others: Vec<_> = listing
-        .members
-        .iter()
-        .filter(|one| one.name != member)
-        .collect();
-    others.sort_by_key(|one| (!one.schedulable, load(&one.name)));
     run::with_heartbeat(&context.cluster, settle(context, unit, &log)).await?;
     let mut issues = Vec::new();
-    for other in others {
-        let request = Request {
-            unit: unit.clone(),
-            to: other.name.clone(),
-            from: Some(member.to_owned()),
-            replica: None,
-            allow_stop: true,
-            reason: format!("member {member} is being evacuated"),
-        };
+    for request in evacuation_requests(unit, member, &listing.members, &listing.instances) {
         let (mut plan, _) = dry_run(&context.cluster, &request).await?;
         if plan.issues.is_empty() {
             return run(context, &request, &log).await;

@@ -10,7 +10,7 @@ pub(crate) mod lifecycle;
 pub(crate) mod record;
 mod restic;
 pub mod restore;
-mod retire;
+pub(crate) mod retire;
 mod snapshot;
 mod standby;
 

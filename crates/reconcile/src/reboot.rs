@@ -2,7 +2,8 @@
 
 mod round;
 
-use domain::reboot::{Phase, RebootRecord, obstacles};
+use domain::operation::{self, Operation};
+use domain::reboot::{Phase, RebootRecord, blocker, obstacles};
 use domain::store::entry::Kind;
 use incus::os;
 use round::Round;
@@ -18,8 +19,8 @@ use crate::store::{run, task};
 pub enum RebootError {
     #[error("no member was rebooted, because not everything is healthy. {}. `homelabctl status` has the details", .0.join(". "))]
     Unhealthy(Vec<String>),
-    #[error("{0} has begun a rolling reboot that is still running. `homelabctl status` shows it")]
-    Running(String),
+    #[error("no member was rebooted, because {}", .0.refusal())]
+    Blocked(Operation),
     #[error("the rolling reboot has stopped, because {0}")]
     Failed(String),
     #[error("the rolling reboot was cancelled. No further member reboots")]
@@ -30,26 +31,11 @@ pub enum RebootError {
 
 /// Checks that a round may begin now.
 pub fn check(cluster: &Cluster, snapshot: &Snapshot) -> Result<(), RebootError> {
-    // Without an agent, only the next command can continue the round of a process that was killed.
-    let has_agent = snapshot.fleet.agent().is_some();
-    let is_running = |record: &RebootRecord| {
-        let is_alive = record
-            .run
-            .as_ref()
-            .is_some_and(|run| snapshot.fleet.runs.contains_key(run));
-        !matches!(record.phase, Phase::Failed(_))
-            && (has_agent
-                || is_alive && snapshot.at.since(record.since) < domain::reboot::PHASE_TIMEOUT)
-    };
-    if let Some((_, record)) = snapshot
-        .fleet
-        .reboot
-        .as_ref()
-        .filter(|(_, record)| is_running(record))
-    {
-        return Err(RebootError::Running(record.by.clone()));
+    let view = snapshot.view(&cluster.project);
+    if let Some(other) = blocker(&view, operation::Kind::Round) {
+        return Err(RebootError::Blocked(other));
     }
-    let obstacles = obstacles(&snapshot.view(&cluster.project));
+    let obstacles = obstacles(&view);
     if obstacles.is_empty() {
         Ok(())
     } else {
@@ -108,11 +94,11 @@ async fn begin(context: &Context, snapshot: &Snapshot, members: Vec<String>) -> 
         by: context.author().name,
         run: (!is_scheduled).then(|| context.cluster.run.id.clone()),
         project: context.cluster.project.clone(),
+        unknown: Default::default(),
     };
-    let number = snapshot.fleet.reboot.as_ref().map(|(number, _)| *number);
     task::write(
         context,
-        &mut task::latest(Kind::Reboot, RebootRecord::NAME, number),
+        &mut task::latest(&snapshot.fleet, Kind::Reboot, RebootRecord::NAME),
         RebootRecord::KEY,
         &record,
     )

@@ -21,6 +21,7 @@ use std::sync::Arc;
 use domain::app::spec::secret::SecretMap;
 use domain::app::spec::{VolumeClass, key};
 use domain::moves::Unit;
+use domain::operation;
 use domain::stack::observed::ObservedVolume;
 use domain::stack::step::{self, Step};
 use domain::stack::{self, StackSpec, admit};
@@ -166,6 +167,11 @@ async fn prepare(
     let highest = snapshot.fleet.stacks.get(name);
     let owner = (!wanted.is_new).then_some(wanted.owner.as_str());
     let revision = admit::next_revision(name, highest, owner, &cluster.project)?;
+    crate::operation::check(
+        &snapshot.fleet,
+        operation::Kind::Apply,
+        &Unit::Stack(name.clone()),
+    )?;
     let published = snapshot
         .fleet
         .stack(name)

@@ -52,7 +52,7 @@ pub(crate) async fn known_fleet(cluster: &Cluster) -> Result<Arc<Fleet>, Error> 
 async fn list_fleet(cluster: &Cluster) -> Result<Fleet, Error> {
     let list = profile::list(&cluster.fleet_project);
     match cluster.client.send(list).await {
-        Ok(profiles) => Ok(document::fleet(&profiles)),
+        Ok(profiles) => Ok(document::fleet(&cluster.fleet_project, &profiles)),
         Err(error) if error.is_not_found() => Ok(Fleet::default()),
         Err(error) => Err(error.into()),
     }

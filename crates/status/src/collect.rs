@@ -61,12 +61,23 @@ impl FleetStatus {
             .filter(|_| fleet.rebooting().is_some())
             .map(|(_, record)| Change {
                 object: Object::Fleet.to_string(),
-                activity: record.note().summary,
+                activity: record.note(view).summary,
                 by: record.by.clone(),
                 since: Some(time(record.since)),
                 progress: None,
             });
         let units = Vec::from_iter(fleet.protected_units().into_iter().filter(has_wanted));
+        let transfers = units.iter().flat_map(|unit| {
+            domain::operation::report::transfers(view, unit)
+                .into_iter()
+                .map(|activity| Change {
+                    object: unit.to_string(),
+                    activity,
+                    by: "the agent".to_owned(),
+                    since: None,
+                    progress: None,
+                })
+        });
         let mut load: BTreeMap<&str, usize> = BTreeMap::new();
         let agent = fleet.agent().map(|(name, _)| name);
         let workloads = view
@@ -122,6 +133,7 @@ impl FleetStatus {
                 .filter_map(app::App::rollout)
                 .chain(moves)
                 .chain(reboot)
+                .chain(transfers)
                 .collect(),
             copies: units
                 .iter()

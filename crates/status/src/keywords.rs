@@ -1,6 +1,6 @@
 //! The keywords of states and events. Labels and the page use the same ones as the JSON.
 
-use crate::model::{AppState, Event, MemberState};
+use crate::model::{Event, MemberState};
 
 impl MemberState {
     pub(crate) const ALL: [Self; 5] = [
@@ -18,26 +18,6 @@ impl MemberState {
             Self::Rebooting => "rebooting",
             Self::Evacuated => "evacuated",
             Self::Unknown => "unknown",
-        }
-    }
-}
-
-impl AppState {
-    pub(crate) const ALL: [Self; 5] = [
-        Self::Healthy,
-        Self::Changing,
-        Self::Degraded,
-        Self::Down,
-        Self::Held,
-    ];
-
-    pub(crate) fn keyword(self) -> &'static str {
-        match self {
-            Self::Healthy => "healthy",
-            Self::Changing => "changing",
-            Self::Degraded => "degraded",
-            Self::Down => "down",
-            Self::Held => "held",
         }
     }
 }

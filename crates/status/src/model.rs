@@ -1,5 +1,6 @@
 //! The documents that `/status.json` and `homelabctl status --json` print. Scripts read them, so fields are only added.
 
+pub use domain::agent::report::AppState;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -113,20 +114,6 @@ pub struct App {
     pub healthy_replicas: usize,
     pub workloads: Vec<Workload>,
     pub endpoints: Vec<Endpoint>,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum AppState {
-    Healthy,
-    /// A rollout, a move or a destroy is running.
-    Changing,
-    /// The app has a problem, and at least one healthy replica.
-    Degraded,
-    /// The app has a problem, and no healthy replica.
-    Down,
-    /// A person has put the app on hold.
-    Held,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

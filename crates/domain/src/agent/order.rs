@@ -14,10 +14,10 @@ use crate::app::rollout::phase::{self, Phase};
 use crate::app::rollout::policy::{Limits, Policy, Scope, skipped_places};
 use crate::app::spec::{AppType, Strategy};
 use crate::moves::Unit;
+use crate::operation::{self, Kind, Rule, Target};
 use crate::service::routes;
 use crate::stack::hosts;
 use crate::store::rollout_record::{RolloutRecord, Stop, StopCause};
-use crate::store::run::HEARTBEAT_TIMEOUT;
 use crate::store::{AppRecord, Fleet, Progress};
 use crate::value::moment::Moment;
 
@@ -112,7 +112,9 @@ impl Agent {
             JobKey::App(app) => view.fleet.apps.contains_key(app),
             JobKey::Hosts(stack) => view.fleet.stacks.contains_key(stack),
             JobKey::Move(unit) => {
-                view.fleet.moves.contains_key(unit) || view.fleet.data.contains_key(unit)
+                view.fleet.moves.contains_key(unit)
+                    || view.fleet.locked.contains(unit)
+                    || view.fleet.data.contains_key(unit)
             }
             JobKey::Retire(unit) | JobKey::Thaw(unit) | JobKey::Copy(unit) => {
                 view.fleet.data.contains_key(unit) || view.fleet.protection(unit).is_some()
@@ -132,6 +134,7 @@ impl Agent {
             orders.extend(order.map(|order| (JobKey::Hosts(stack.clone()), order)));
         }
         orders.extend(self.task_orders(view, of_members));
+        orders.extend(self.move_orders(view, of_members));
         self.spread(view, &mut orders);
         let restart = self.restart(view, &orders);
         let restart = self.order(&JobKey::Restart, Version(String::new()), restart);
@@ -184,8 +187,20 @@ impl Agent {
         mut limits: Limits,
     ) -> Option<Order> {
         let record = view.fleet.apps.get(app)?;
-        if !self.is_free(view, app, record) {
+        if !is_managed(view, app, record) {
             return None;
+        }
+        let mut is_held = false;
+        for (rule, other) in
+            operation::conflicts(view.fleet, Kind::Repair, &[Target::App(app)], view.now)
+        {
+            let work = format!("{other} r{}", record.revision());
+            match rule {
+                // The agent still records who stops the workloads of an app on hold.
+                Rule::Wait if other.is_hold() => is_held = true,
+                Rule::TakeOver if self.has_ended(view, &work, other.run.as_deref()) => {}
+                _ => return None,
+            }
         }
         if let Some(spec) = record.spec() {
             limits.fail_over_if_unserved(spec, seen);
@@ -198,7 +213,6 @@ impl Agent {
                 .retain(|member| !may_return(member) || limits.fenced.contains_key(member));
         }
         let noted = self.check_stops(record, seen, &mut limits, view.now);
-        let is_held = view.fleet.hold(app, view.now).is_some();
         let task = match noted {
             Some(work) => Some(Task::Note {
                 record: Box::new(record.clone()),
@@ -216,29 +230,9 @@ impl Agent {
         })
     }
 
-    /// Whether the agent may change the app. The app's stored record must be valid, and no apply may be working on it.
-    fn is_free(&mut self, view: &FleetView<'_>, app: &str, record: &AppRecord) -> bool {
-        let is_older_destroy = record.is_destroyed() && !is_newer_than_agent(view.fleet, record);
-        if is_older_destroy
-            || view.fleet.switching_move(app).is_some()
-            || record.admission_state(app).check(view.project).is_err()
-        {
-            return false;
-        }
-        match record.progress() {
-            Progress::Gone | Progress::Unknown => false,
-            Progress::Done | Progress::Failed(_) | Progress::WithAgent => true,
-            Progress::WithApply(run) => {
-                let counter = view.fleet.runs.get(run).map(|run| run.counter);
-                let fact = format!("{app} r{} is at {counter:?}", record.revision());
-                self.timers.has_lasted(fact, HEARTBEAT_TIMEOUT)
-            }
-        }
-    }
-
     /// Adds to `limits` the stopped workloads that the agent may restart. If the rollout record doesn't list a
     /// workload's stop yet, returns a copy of the record with that stop added.
-    fn check_stops(
+    pub(super) fn check_stops(
         &mut self,
         record: &AppRecord,
         seen: &Observation,
@@ -328,6 +322,14 @@ impl Agent {
             scope,
         })
     }
+}
+
+/// Whether the app's entry is one that this agent looks after.
+fn is_managed(view: &FleetView<'_>, app: &str, record: &AppRecord) -> bool {
+    let is_older_destroy = record.is_destroyed() && !is_newer_than_agent(view.fleet, record);
+    !is_older_destroy
+        && record.admission_state(app).check(view.project).is_ok()
+        && !matches!(record.progress(), Progress::Gone | Progress::Unknown)
 }
 
 /// A forecast of the work that a rollout would find.

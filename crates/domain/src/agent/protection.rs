@@ -6,8 +6,9 @@ use super::order::Task;
 use super::schedule::JobKey;
 use super::{Agent, FleetView};
 use crate::moves::Unit;
+use crate::operation::{self, Kind, Target};
 use crate::protection::duty::{self, Duty};
-use crate::protection::{failover, snapshot};
+use crate::protection::snapshot;
 use crate::value::moment::Moment;
 
 /// A job's key, its version, and the work to start.
@@ -33,28 +34,17 @@ impl Agent {
                 unit: unit.clone(),
                 duty,
             };
-            if failover::due(view, &unit).is_some() {
-                if failover::is_first_attempt(view, &unit) {
-                    self.schedule.reset(&JobKey::Move(unit.clone()));
-                }
-                jobs.push((
-                    JobKey::Move(unit.clone()),
-                    String::new(),
-                    Some(task(Duty::FailOver)),
-                ));
-            }
             let record = view.fleet.data_of(&unit);
             let has_returned =
                 record.is_some_and(|record| record.returned(view.members).next().is_some());
-            let is_switching = view
-                .fleet
-                .moves
-                .get(&unit)
-                .is_some_and(|(_, moving)| moving.phase == crate::moves::Phase::Committed);
+            let may_retire = || {
+                operation::blocker(view.fleet, Kind::Retire, &[Target::Unit(&unit)], view.now)
+                    .is_none()
+            };
             jobs.push((
                 JobKey::Retire(unit.clone()),
                 String::new(),
-                (has_returned && !is_switching).then(|| task(Duty::Retire)),
+                (has_returned && may_retire()).then(|| task(Duty::Retire)),
             ));
             let expired = record
                 .and_then(|record| record.freeze.clone())
@@ -70,7 +60,7 @@ impl Agent {
                 String::new(),
                 expired.map(|freeze| task(Duty::Thaw(freeze))),
             ));
-            if view.fleet.standby(&unit).is_some() && duty::is_in_place(view, &unit) {
+            if view.fleet.standby(&unit).is_some() && duty::check_in_place(view, &unit).is_ok() {
                 let is_due = duty::next_copy(view, &unit)
                     .is_some_and(|at| self.timers.has_elapsed(at.since(view.now)));
                 // End a round whose target has failed. Incus would let it hang for minutes.

@@ -1,15 +1,17 @@
 //! Builds the status report of a fleet: each problem with its cause, start time and a command to fix it. All facts
 //! come from Incus, so the report needs no running agent.
 
+mod address;
 mod app;
 pub mod health;
 mod object;
+mod state;
 
 pub use object::Object;
+pub use state::AppState;
 
 use super::role::Agents;
 use super::{FleetView, RESYNC_INTERVAL};
-use crate::address;
 use crate::app::observation::{MemberStatus, Status, Workload};
 use crate::app::spec::AppSpec;
 use crate::store::run::HEARTBEAT_TIMEOUT;
@@ -134,7 +136,7 @@ pub fn for_apps(view: &FleetView<'_>, only: Option<&[&str]>) -> Report {
                     .filter(|_| !record.is_destroyed())
                     .and_then(AppSpec::address)
                 {
-                    report_address(view, name, address, report);
+                    address::report(view, name, address, report);
                 }
             });
         }
@@ -197,42 +199,6 @@ pub fn in_seconds(later: Moment, earlier: Moment) -> String {
     ))
 }
 
-fn report_address(
-    view: &FleetView<'_>,
-    app: &str,
-    address: std::net::Ipv4Addr,
-    report: &mut Report,
-) {
-    let agents = view.fleet.agent().and_then(|(name, _)| view.apps.get(name));
-    let holders = Vec::from_iter(
-        agents
-            .into_iter()
-            .flat_map(|agents| address::holders(address, agents)),
-    );
-    let target = agents.and_then(|agents| address::target(address, view.apps.get(app)?, agents));
-    let subject = format!("the address {address} of app {app}");
-    if holders.len() > 1 {
-        report.problems.push(Finding::new(
-            format!("Several members answer for {subject}: {}", holders.join(", ")),
-            "Their agents don't hear each other, so clients may hear none of them. Check that the members are in one \
-             network, and that no switch or hypervisor filters ARP or MAC addresses.",
-        ));
-    } else if let Some(target) = target {
-        let target = target.name_and_member();
-        report.addresses.push(format!(
-            "The address {address} of app {app} leads to {target}."
-        ));
-    } else {
-        report.problems.push(Finding {
-            reason: view.reports.iter().find_map(|one| one.lan_error.clone()),
-            ..Finding::new(
-                format!("No member answers for {subject}"),
-                "Check that an agent runs on a member with a running replica, and that no other machine uses the address.",
-            )
-        });
-    }
-}
-
 fn report_cluster(view: &FleetView<'_>, report: &mut Report) {
     for member in view.members {
         let name = &member.name;
@@ -260,12 +226,22 @@ MemberStatus::Offline | MemberStatus::Other => report.problems.push(Finding::new
         view.fleet
             .moves
             .values()
-            .filter_map(|(_, record)| record.note()),
+            .filter_map(|(_, record)| record.note(view.members)),
     );
     report.problems.extend(view.fleet.join_findings());
-    report
-        .notes
-        .extend(view.fleet.reboot.iter().map(|(_, record)| record.note()));
+    report.notes.extend(
+        view.fleet
+            .reboot
+            .iter()
+            .map(|(_, record)| record.note(view)),
+    );
+    // The other unreadable records are problems of their apps.
+    let unreadable = view.fleet.unreadable.iter().filter(|one| {
+        one.unit
+            .as_ref()
+            .is_none_or(|unit| unit.apps(view.fleet).is_empty())
+    });
+    report.problems.extend(unreadable.map(|one| one.finding()));
     for one in view.reports.iter().filter(|one| one.lan_error.is_some()) {
         report.problems.push(Finding {
             reason: one.lan_error.clone(),

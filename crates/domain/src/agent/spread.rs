@@ -13,6 +13,7 @@ use crate::app::observation::{MemberStatus, Observation, Workload};
 use crate::app::rollout::relocation::Relocation;
 use crate::app::rollout::{Inputs, placement};
 use crate::app::spec::{AppSpec, Strategy};
+use crate::operation::{self, Kind, Target};
 use crate::store::Progress;
 use crate::store::rollout_record::RolloutRecord;
 use crate::value::moment::Moment;
@@ -56,7 +57,7 @@ pub(crate) fn not_before(work: &RolloutRecord, workload: &Workload) -> Option<Mo
 impl Agent {
     /// Gives at most one app the task of recording a move. The app's next rollout executes it.
     pub(super) fn spread(&mut self, view: &FleetView<'_>, orders: &mut BTreeMap<JobKey, Order>) {
-        let is_quiet = view
+        let is_enabled = view
             .fleet
             .agent_settings()
             .is_some_and(|settings| settings.rebalance)
@@ -64,7 +65,6 @@ impl Agent {
                 .members
                 .iter()
                 .all(|member| member.status == MemberStatus::Online)
-            && view.fleet.moves.is_empty()
             && view
                 .apps
                 .values()
@@ -75,7 +75,7 @@ impl Agent {
         let candidates = view
             .apps
             .iter()
-            .filter(|_| is_quiet)
+            .filter(|_| is_enabled)
             .filter_map(|(app, seen)| {
                 let key = JobKey::App((*app).to_owned());
                 let record = view
@@ -93,7 +93,9 @@ impl Agent {
                         && !seen.health.has_failure()
                 })?;
                 let (workload, to) = crowded(&Inputs::new(spec, seen, &record.work, view.now))?;
-                let may_move = not_before(&record.work, workload).is_none_or(|at| at <= view.now);
+                let targets = [Target::App(app), Target::AllMembers];
+                let may_move = not_before(&record.work, workload).is_none_or(|at| at <= view.now)
+                    && operation::blocker(view.fleet, Kind::Spread, &targets, view.now).is_none();
                 may_move.then_some((key, record, workload, to))
             });
         let Some((key, record, workload, to)) = { candidates }.next() else {

@@ -1,4 +1,4 @@
-//! Chooses the acting agent's jobs that belong to no single app: moves, joins, reboots and the history.
+//! Chooses the acting agent's jobs that belong to no single app: joins, reboots and the history.
 
 use std::collections::BTreeMap;
 
@@ -19,15 +19,6 @@ impl Agent {
         limits: &Limits,
     ) -> BTreeMap<JobKey, Order> {
         let mut tasks = Vec::new();
-        for (unit, (_, record)) in &view.fleet.moves {
-            let is_free =
-                record.project == view.project && self.has_ended(view, record.run.as_ref());
-            tasks.push((
-                JobKey::Move(unit.clone()),
-                String::new(),
-                is_free.then(|| Task::Move { unit: unit.clone() }),
-            ));
-        }
         for (member, entry) in view.fleet.pending_members() {
             let Some(settings) = view
                 .fleet
@@ -52,7 +43,6 @@ impl Agent {
                 Some(Task::Join(Box::new(join))),
             ));
         }
-        // A failover replaces the order of a move, because it comes later.
         tasks.extend(self.protection_jobs(view));
         tasks.extend(self.update_jobs(view));
         tasks.push((JobKey::Reboot, String::new(), self.reboot_task(view)));
@@ -81,16 +71,21 @@ impl Agent {
         let (_, record) = view.fleet.reboot.as_ref()?;
         let is_due = record.project == view.project
             && !record.blocks_next_round(view.now)
-            && self.has_ended(view, record.run.as_ref());
+            && self.has_ended(view, "the reboot", record.run.as_deref());
         is_due.then_some(Task::ContinueReboot)
     }
 
-    /// Whether the person's process with the id `run` has ended. `None` stands for the agent.
-    fn has_ended(&mut self, view: &FleetView<'_>, run: Option<&String>) -> bool {
+    /// Whether the person's process with the id `run` has ended during `work`. `None` stands for the agent.
+    pub(super) fn has_ended(
+        &mut self,
+        view: &FleetView<'_>,
+        work: &str,
+        run: Option<&str>,
+    ) -> bool {
         run.is_none_or(|run| {
             let counter = view.fleet.runs.get(run).map(|run| run.counter);
             self.timers.has_lasted(
-                format!("the task of {run} is at {counter:?}"),
+                format!("{work} by {run} is at {counter:?}"),
                 HEARTBEAT_TIMEOUT,
             )
         })

@@ -67,6 +67,8 @@ pub struct RenderContext {
     pub stack: Option<crate::stack::StackSpec>,
     /// Whether the fleet had an agent when the revision was published.
     pub has_agent: bool,
+    /// Whether the records of the fleet forbid Incus to start the workload at a boot.
+    pub forbids_autostart: bool,
 }
 
 /// The settings of one workload's Incus instance. `Debug` omits the values, because they may be secrets.
@@ -127,7 +129,8 @@ pub fn render(
         .stack
         .as_ref()
         .map_or(&spec.protection, |stack| &stack.protection);
-    if protection.standby.is_some() && render_context.has_agent {
+    if protection.standby.is_some() && render_context.has_agent || render_context.forbids_autostart
+    {
         rendered
             .config
             .extend(crate::protection::autostart::keys(spec));

@@ -7,6 +7,7 @@ use crate::app::observation::{Member, MemberStatus, Observation, Workload};
 use crate::app::preflight::{is_passthrough, occupied_members};
 use crate::app::rollout::placement::supports_architecture;
 use crate::app::spec::{AppSpec, Replicas};
+use crate::operation::{self, Kind, Target};
 use crate::store::Progress;
 use crate::value::issue::{Issue, attribute};
 use crate::volume_copy::{StoredVolume, is_copy_on_write};
@@ -238,7 +239,29 @@ pub(crate) fn ties(spec: &AppSpec) -> Vec<String> {
 
 fn entries(plan: &Plan, site: &Site, found: &mut Found) {
     for (app, _) in site.apps.iter().filter(|_| site.next.is_none()) {
-        found.extend(why_busy(app, site).map(|why| (format!("App {app} can't move now"), why)));
+        found.extend(
+            why_not_applied(app, site).map(|why| (format!("App {app} can't move now"), why)),
+        );
+    }
+    let unit = &plan.request.unit;
+    let members = plan
+        .workloads
+        .iter()
+        .flat_map(|one| &one.member)
+        .chain([&plan.request.to]);
+    let targets = Vec::from_iter(
+        members
+            .map(|name| Target::Member(name))
+            .chain([Target::Unit(unit)]),
+    );
+    // A move in the rollout of an apply follows the rules of that apply.
+    if site.next.is_none()
+        && let Err(why) = operation::check(&site.fleet, Kind::Move, &targets, site.now)
+    {
+        found.push((
+            format!("The {unit} can't move now"),
+            format!("The reason: {why}."),
+        ));
     }
     let is_known = match &plan.request.unit {
         Unit::App(_) => !site.apps.is_empty(),
@@ -252,8 +275,8 @@ fn entries(plan: &Plan, site: &Site, found: &mut Found) {
     }
 }
 
-/// Returns why a move must not take an app over.
-pub(super) fn why_busy(app: &str, site: &Site) -> Option<String> {
+/// Returns why an app has no successful revision that a move could roll out again.
+pub(super) fn why_not_applied(app: &str, site: &Site) -> Option<String> {
     let record = site.fleet.apps.get(app)?;
     let advice = match record.admission_state(app).check(&site.facts.project) {
         Err(refusal) => return Some(format!("The reason: {refusal}.")),

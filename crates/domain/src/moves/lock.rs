@@ -3,11 +3,17 @@
 //! For some seconds of a move, no volume has the live name, and a rollout would create an empty one. So the move
 //! publishes a revision with the executor `move`. It stops running rollouts, and every release leaves such an entry alone.
 
+use std::collections::BTreeSet;
+
+use super::{MoveRecord, Phase, Site, Unit};
 use crate::app::rollout::relocation::Relocations;
 use crate::app::spec::AppSpec;
+use crate::operation::{self, Kind, Target};
 use crate::stack::StackSpec;
 use crate::store::entry::{Entry, Executor, ResumeInfo};
-use crate::store::{AppRecord, Progress};
+use crate::store::history::Author;
+use crate::store::{AppRecord, Fleet, Progress};
+use crate::volume_copy::VolumeCopy;
 
 impl<D: Clone> Entry<D> {
     pub fn is_locked(&self) -> bool {
@@ -62,7 +68,114 @@ impl Entry<AppSpec> {
     }
 }
 
-impl super::MoveRecord {
+impl Fleet {
+    pub(crate) fn find_locked(&self) -> BTreeSet<Unit> {
+        let apps = self
+            .apps
+            .values()
+            .filter(|record| record.is_locked())
+            .filter_map(AppRecord::spec)
+            .map(Unit::of);
+        let stacks = self.stacks.iter().filter(|(_, entry)| entry.is_locked());
+        apps.chain(stacks.map(|(name, _)| Unit::Stack(name.clone())))
+            .collect()
+    }
+
+    /// Whether the unit has a lock that no move will remove. A process that was paused can write one after its move has ended.
+    pub fn has_stray_lock(&self, unit: &Unit) -> bool {
+        self.locked.contains(unit)
+            && self
+                .moves
+                .get(unit)
+                .is_none_or(|(_, record)| record.phase == Phase::CleaningUp)
+    }
+}
+
+/// Who rolls the apps out after a move has unlocked them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Starter {
+    Move,
+    /// The move can't wait for the apps' member, or it would block the next failover, restore or apply.
+    Agent,
+}
+
+impl MoveRecord {
+    /// Returns the unit's unfinished move, taken over by the process `run`, or why it must wait.
+    pub fn resume(
+        unit: &Unit,
+        site: &Site,
+        author: &Author,
+        run: Option<String>,
+    ) -> Result<Option<Self>, String> {
+        operation::check(&site.fleet, Kind::Resume, &[Target::Unit(unit)], site.now)?;
+        let current = site.fleet.moves.get(unit).map(|(_, record)| record.clone());
+        // A stranded move keeps its record, which is the way back to its old volumes.
+        let is_stranded = current
+            .as_ref()
+            .is_some_and(|record| record.check_not_stranded(site).is_err());
+        let mut record = if site.fleet.has_stray_lock(unit) && !is_stranded {
+            Some(Self::unlocking(unit, site, author)?)
+        } else {
+            current
+        };
+        if let Some(record) = &mut record {
+            record.take_over(run);
+        }
+        Ok(record)
+    }
+
+    /// Returns a move that only removes a stray lock, or why the apps must stay locked.
+    fn unlocking(unit: &Unit, site: &Site, author: &Author) -> Result<Self, String> {
+        let name = unit.argument();
+        site.check_complete(unit).map_err(|reason| format!("{unit} stays locked, because {reason}. `homelabctl restore {name}` brings data back"))?;
+        let home = site.home(unit);
+        let copy = VolumeCopy {
+            id: author.at.0.to_string(),
+            owner: unit.key(),
+            from: home.clone(),
+            to: home,
+            volumes: Vec::new(),
+            rounds: 0,
+        };
+        Ok(Self {
+            phase: Phase::RollingBack,
+            error: Some("an earlier move has left its lock".to_owned()),
+            ..Self::new(unit, &site.facts.project, copy, author, None)
+        })
+    }
+
+    /// Returns why the apps can never start on the member that has had their data.
+    pub fn check_home(&self, site: &Site) -> Result<(), String> {
+        let home = self.home();
+        if home.is_empty()
+            || site.members.is_empty()
+            || site.members.iter().any(|one| one.name == home)
+        {
+            return Ok(());
+        }
+        Err(format!("member {home} was removed"))
+    }
+
+    pub fn starter(&self, site: &Site) -> Starter {
+        if self.abandons() && self.phase == Phase::RollingBack || self.check_home(site).is_err() {
+            Starter::Agent
+        } else {
+            Starter::Move
+        }
+    }
+
+    /// Returns the revision that unlocks an app.
+    pub fn unlocked(&self, app: &str, locked: &Entry, starter: Starter) -> Entry {
+        let entry = match &self.restore {
+            Some(restore) => &restore.entry(app, locked, self.phase == Phase::Starting),
+            None => locked,
+        };
+        entry.settled_on(
+            self.home(),
+            self.run.clone().filter(|_| starter == Starter::Move),
+        )
+    }
+
     /// Whether a move has unlocked an app without finishing its rollout. Unlike an upgrade, such a revision counts its
     /// own spec as the last good one.
     pub fn must_roll_out(record: &AppRecord) -> bool {

@@ -1,9 +1,9 @@
 //! The dry run of a move: what moves, how, and every reason why it can't.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::{MoveRecord, Phase, Unit, check};
+use super::{MoveRecord, Unit, check};
 use crate::app::observation::{Member, Observation, Workload};
 use crate::app::preflight::Facts;
 use crate::app::spec::place::Place;
@@ -12,6 +12,7 @@ use crate::stack::StackSpec;
 use crate::store::Fleet;
 use crate::store::history::Author;
 use crate::value::issue::Issue;
+use crate::value::moment::Moment;
 use crate::volume_copy::{Source, StoredVolume, VolumeCopy};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -43,6 +44,9 @@ pub struct Site {
     pub stack_volumes: BTreeSet<String>,
     /// The spec that an apply is about to publish, if its rollout makes the move.
     pub next: Option<AppSpec>,
+    /// The members that a person has confirmed to be off, each with its outage.
+    pub fenced: BTreeMap<String, String>,
+    pub now: Moment,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -228,30 +232,19 @@ impl Plan {
             .moves
             .get(unit)
             .map(|(_, record)| record.deletable.clone());
+        let copy = VolumeCopy {
+            id: author.at.0.to_string(),
+            owner: unit.key(),
+            volumes: volumes.map(|(_, volume)| Source::from(volume)).collect(),
+            to: to.clone(),
+            from,
+            rounds: 0,
+        };
         Some(MoveRecord {
-            copy: VolumeCopy {
-                id: author.at.0.to_string(),
-                owner: unit.key(),
-                volumes: volumes.map(|(_, volume)| Source::from(volume)).collect(),
-                to: to.clone(),
-                from,
-                rounds: 0,
-            },
-            unit: unit.clone(),
             place,
-            project: site.facts.project.clone(),
-            restore: None,
-            phase: Phase::Copying,
-            by: author.name.clone(),
-            since: author.at,
             reason: reason.clone(),
-            run,
-            error: None,
-            obstacle: None,
-            begins_again: false,
-            restarts: 0,
-            retired: BTreeSet::new(),
             deletable: before.unwrap_or_default(),
+            ..MoveRecord::new(unit, &site.facts.project, copy, author, run)
         })
     }
 

@@ -15,9 +15,10 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use super::Unit;
-use crate::agent::report::Finding;
 use crate::app::spec::place::Place;
 use crate::store::Fleet;
+use crate::store::history::Author;
+use crate::store::unreadable::UnknownFields;
 use crate::value::moment::Moment;
 use crate::volume_copy::VolumeCopy;
 
@@ -58,6 +59,8 @@ pub struct MoveRecord {
     pub retired: BTreeSet<String>,
     /// The ids of the copies whose old volumes the clean-up deletes.
     pub deletable: BTreeSet<String>,
+    #[serde(flatten)]
+    pub unknown: UnknownFields,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -85,6 +88,8 @@ pub enum Outcome {
     /// The work may succeed later, for example when a member is back.
     Blocked(String),
     Failed(String),
+    /// Neither the new volumes nor the old ones exist any more.
+    Lost(String),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -99,6 +104,35 @@ pub enum Next {
 
 impl MoveRecord {
     pub const KEY: &str = "user.homelab-ops.move";
+
+    /// Returns the first record of a move of the whole unit. `run` is the id of the calling process.
+    pub(super) fn new(
+        unit: &Unit,
+        project: &str,
+        copy: VolumeCopy,
+        author: &Author,
+        run: Option<String>,
+    ) -> Self {
+        Self {
+            unit: unit.clone(),
+            place: None,
+            project: project.to_owned(),
+            copy,
+            restore: None,
+            phase: Phase::Copying,
+            by: author.name.clone(),
+            since: author.at,
+            reason: String::new(),
+            run,
+            error: None,
+            obstacle: None,
+            begins_again: false,
+            restarts: 0,
+            retired: BTreeSet::new(),
+            deletable: BTreeSet::new(),
+            unknown: UnknownFields::new(),
+        }
+    }
 
     /// Moves on to the phase that follows `outcome`. `now` gives a new copy its id.
     pub fn advance(&mut self, outcome: Outcome, now: Moment) -> Next {
@@ -119,7 +153,8 @@ impl MoveRecord {
             (
                 Phase::Copying | Phase::Switching,
                 Outcome::Blocked(error) | Outcome::Failed(error),
-            ) => {
+            )
+            | (_, Outcome::Lost(error)) => {
                 self.error.get_or_insert(error);
                 self.phase = Phase::RollingBack;
             }
@@ -189,70 +224,36 @@ impl MoveRecord {
         !matches!(self.phase, Phase::Copying | Phase::CleaningUp)
     }
 
-    /// Describes the current phase as a sentence without a full stop.
-    pub fn activity(&self) -> String {
-        if let Some(restore) = &self.restore {
-            return restore.activity(self);
-        }
-        let (
-            unit,
-            VolumeCopy {
-                from, to, rounds, ..
-            },
-        ) = (&self.unit, &self.copy);
-        match self.phase {
-            Phase::Copying => format!(
-                "Copying the data of {unit} from {from} to {to} while it runs (round {})",
-                rounds + 1
-            ),
-            Phase::Switching => {
-                format!("Stopping {unit} on {from}, and copying the last changes to {to}")
-            }
-            Phase::Committed => format!("Switching {unit} to its volumes on {to}"),
-            Phase::Starting => format!("Starting {unit} on {to}"),
-            Phase::RollingBack => format!("Keeping {unit} on {from}, because its move has failed"),
-            Phase::CleaningUp => {
-                format!("Deleting what the move of {unit} has left on {from} and {to}")
-            }
-        }
+    /// Whether the apps run on new volumes, and may still have to leave them.
+    pub fn is_on_trial(&self) -> bool {
+        self.phase == Phase::Starting || self.owns_apps() && !self.retired.is_empty()
     }
 
-    fn describe(&self, summary: String) -> Finding {
-        let help = match self.run {
-            Some(_) => format!(
-                "{} has begun the move. If that process has ended, the agent continues within two minutes.",
-                self.by
-            ),
-            None => {
-                "The agent continues the move. `homelabctl move` and `tofu apply` continue it too."
-                    .to_owned()
-            }
+    /// Returns why this new record must not replace the unit's current one, which another process may have just begun.
+    pub fn check_first(&self, fleet: &Fleet) -> Result<(), String> {
+        let Some((_, current)) = fleet.moves.get(&self.unit) else {
+            return Ok(());
         };
-        let advice = self.obstacle.as_ref().and(self.abort_advice());
-        let help = Vec::from_iter([help].into_iter().chain(advice)).join(" ");
-        Finding {
-            reason: self.obstacle.clone().or(self.error.clone()),
-            ..Finding::new(summary, help).since(self.since)
+        // A restore is a way out of a move that waits.
+        let is_stuck = self.abandons() || self.restore.is_some() && current.obstacle.is_some();
+        if is_stuck || current.phase == Phase::CleaningUp {
+            return Ok(());
         }
-    }
-
-    /// Returns the problem of an app that the move may have stopped.
-    pub(crate) fn finding(&self, app: &str) -> Finding {
-        let what = if self.restore.is_some() {
-            "gets other data"
-        } else {
-            "is being moved"
-        };
-        self.describe(format!("App {app} {what}. {}", self.activity()))
-    }
-
-    /// Returns the note about a move that doesn't affect its apps now.
-    pub(crate) fn note(&self) -> Option<Finding> {
-        (!self.owns_apps()).then(|| self.describe(self.activity()))
+        Err(format!(
+            "{} has begun a {} of {} meanwhile. `homelabctl status` shows it",
+            current.by,
+            current.noun(),
+            self.unit
+        ))
     }
 }
 
 impl Fleet {
+    /// Returns the units that have an unfinished move, or the lock of one.
+    pub fn moving_units(&self) -> impl Iterator<Item = Unit> {
+        self.moves.keys().chain(&self.locked).cloned()
+    }
+
     /// Returns the move that alone may change `app` now.
     pub fn switching_move(&self, app: &str) -> Option<&MoveRecord> {
         let (_, record) = self.moves.get(&Unit::of(self.apps.get(app)?.spec()?))?;

@@ -10,7 +10,7 @@ use super::{MoveRecord, Phase, Site, Unit};
 use crate::app::observation::MemberStatus;
 use crate::app::spec::AppSpec;
 use crate::image::Image;
-use crate::protection::{DataRecord, Images, Point, PointKind, Stale, Workloads};
+use crate::protection::{Images, Point, PointKind};
 use crate::store::entry::{Entry, Executor};
 use crate::value::moment::Moment;
 use crate::volume_copy::{COUNTER, Source, counter};
@@ -111,9 +111,12 @@ impl MoveRecord {
             .is_some_and(|restore| restore.outage.is_some())
     }
 
-    /// Returns the point of the data that this restore replaces.
-    fn rescue_point(&self, restore: &Restore, at: Moment) -> Point {
-        let (volumes, images) = restore.replaced.clone();
+    /// Returns the point of the data that this move or restore replaces.
+    pub(super) fn rescue_point(&self, at: Moment) -> Point {
+        let (volumes, images) = self.restore.as_ref().map_or_else(
+            || (self.copy.volumes.clone(), Images::new()),
+            |restore| restore.replaced.clone(),
+        );
         let id = self.copy.id.clone();
         Point {
             set: Some(id.clone()),
@@ -125,33 +128,44 @@ impl MoveRecord {
             volumes,
             images,
             took_ms: None,
+            unknown: Default::default(),
         }
     }
 
     /// Turns the record into the way back, after the apps have failed on their new data. Returns false if there is none.
     pub(super) fn turn_back(&mut self, now: Moment) -> bool {
-        if let Some(restore) = self.restore.clone() {
+        if let Some(restore) = &self.restore {
             if restore.outage.is_some() || restore.replaced.0.is_empty() {
                 return false;
             }
-            let point = self.rescue_point(&restore, now);
-            let failed = core::mem::replace(&mut self.copy.volumes, point.volumes.clone());
-            count_above(
-                &mut self.copy.volumes,
-                failed.iter().map(|source| counter(&source.keys)),
-            );
-            let (images, replaced) = (point.images.clone(), (failed, restore.images.clone()));
-            self.restore = Some(Restore {
-                point,
-                images,
-                replaced,
-                left: BTreeMap::new(),
-                reverts: BTreeSet::new(),
-                ..restore
-            });
+            self.restore_old_volumes(None, now);
         }
         self.copy = self.copy.reversed();
         true
+    }
+
+    /// Turns the record into a restore of the volumes that it has replaced. The caller reverses the members.
+    pub(super) fn restore_old_volumes(&mut self, outage: Option<String>, now: Moment) {
+        let point = self.rescue_point(now);
+        let failed = core::mem::replace(&mut self.copy.volumes, point.volumes.clone());
+        count_above(
+            &mut self.copy.volumes,
+            failed.iter().map(|source| counter(&source.keys)),
+        );
+        let (images, reverts) = self
+            .restore
+            .take()
+            .map(|restore| (restore.images, restore.reverts))
+            .unwrap_or_default();
+        self.restore = Some(Restore {
+            images: point.images.clone(),
+            point,
+            replaced: (failed, images),
+            left: BTreeMap::new(),
+            reverts,
+            outage,
+            is_failover: false,
+        });
     }
 
     /// Returns why a restore must not go on: the cluster has changed since its plan. `outage` is that of the old member.
@@ -191,84 +205,14 @@ impl MoveRecord {
         {
             Err(format!("member {to} is no longer online"))
         } else {
-            Ok(())
+            self.check_clones(site)
+                .and_then(|()| self.check_members_stay(site))
         }
     }
 }
 
-impl DataRecord {
-    /// Records that a restore replaces the live volumes. It may be called again.
-    pub fn record_switch(&mut self, moving: &MoveRecord, site: &Site, now: Moment) {
-        let Some(restore) = moving
-            .restore
-            .as_ref()
-            .filter(|_| self.switched_to.as_ref() != Some(&moving.copy.id))
-        else {
-            return;
-        };
-        let rescue = moving.rescue_point(restore, now);
-        let is_awaited = |point: &Point| {
-            self.stale
-                .iter()
-                .any(|stale| Some(&stale.id) == point.set.as_ref())
-        };
-        self.points = self
-            .points
-            .iter()
-            .filter(|point| point.exists(site) || is_awaited(point))
-            .cloned()
-            .collect();
-        // The snapshots of the live volumes stay with them.
-        self.points
-            .iter_mut()
-            .filter(|point| point.set.is_none())
-            .for_each(|point| point.set.clone_from(&rescue.set));
-        if moving.abandons() {
-            let mut workloads = Workloads::new();
-            for (app, workload) in moving.old_workloads(site) {
-                workloads
-                    .entry(app.to_owned())
-                    .or_default()
-                    .insert(workload.name.clone());
-            }
-            self.stale.push(Stale {
-                id: rescue.id.clone(),
-                member: rescue.member.clone(),
-                volumes: rescue.volumes.clone(),
-                workloads,
-            });
-        }
-        if moving.copy.from != moving.copy.to {
-            let (former, home) = self.relocated.get_or_insert_default();
-            former.insert(moving.copy.from.clone());
-            home.clone_from(&moving.copy.to);
-        }
-        for (app, image) in &restore.images {
-            // A restore that returns to a refused image undoes an earlier restore.
-            if self
-                .refused_images
-                .get(app)
-                .is_some_and(|digest| Some(digest) == image.digest.as_ref())
-                || moving.error.is_some()
-            {
-                self.refused_images.remove(app);
-            } else if let Some(left) = restore
-                .left
-                .get(app)
-                .filter(|left| Some(*left) != image.digest.as_ref())
-            {
-                self.refused_images.insert(app.clone(), left.clone());
-            }
-        }
-        (self.switched_at, self.switched_to, self.freeze) =
-            (Some(now), Some(rescue.id.clone()), None);
-        self.points
-            .extend(Some(rescue).filter(|point| !point.volumes.is_empty()));
-    }
-}
-
-/// Whether a restore may lock an entry. A move that waits for a failed member may have locked it already.
-pub(super) fn may_lock(site: &Site, unit: &Unit) -> Result<(), String> {
+/// Returns why a restore can't lock the entries. A move that waits for a failed member may have locked it already.
+pub(super) fn check_entries(site: &Site, unit: &Unit) -> Result<(), String> {
     for app in unit.apps(&site.fleet) {
         let record = site.fleet.app(&app);
         let is_locked = record

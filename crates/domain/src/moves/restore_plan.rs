@@ -1,12 +1,11 @@
 //! The dry run of a restore or a failover: what it changes, or why it can't work.
 
-use std::collections::BTreeSet;
-
-use super::restore::{Restore, count_above, may_lock};
-use super::{MoveRecord, Phase, Site, Unit, check, ties};
+use super::restore::{Restore, check_entries, count_above};
+use super::{MoveRecord, Site, Unit, check, ties};
 use crate::agent::report::in_seconds;
 use crate::app::observation::MemberStatus;
 use crate::app::spec::key;
+use crate::operation::{self, Kind, Target};
 use crate::protection::{Images, Point, PointKind, autostart};
 use crate::store::Progress;
 use crate::store::history::Author;
@@ -36,11 +35,36 @@ impl RestoreRequest {
         } else {
             point.member.clone()
         };
-        let mut reasons = Vec::from_iter(may_lock(site, unit).err());
+        let kind = if self.is_failover {
+            Kind::Failover
+        } else {
+            Kind::Restore
+        };
+        let targets = [
+            Target::Unit(unit),
+            Target::Member(&from),
+            Target::Member(&to),
+        ];
+        let checks = [
+            operation::check(&site.fleet, kind, &targets, site.now),
+            check_entries(site, unit),
+        ];
+        let mut reasons = Vec::from_iter(checks.into_iter().filter_map(Result::err));
         let mut volumes = self.volumes(site, &live, &mut reasons);
         let is_restored =
             |one: &&StoredVolume| volumes.iter().any(|source| source.name == one.name);
         let replaced: Vec<Source> = live.iter().filter(is_restored).map(Source::from).collect();
+        let half_moved = site
+            .volumes
+            .iter()
+            .filter(is_restored)
+            .filter(|one| site.fleet.moves.contains_key(unit) && !live.contains(one));
+        reasons.extend(half_moved.map(|one| {
+            format!(
+                "an unfinished move is switching volume {}. `homelabctl status` says how to end it",
+                one.name
+            )
+        }));
         if from != to {
             let left = live.iter().filter(|one| !is_restored(one));
             reasons.extend(left.map(|one| {
@@ -89,35 +113,19 @@ impl RestoreRequest {
             format!("{} {}", point.kind.as_str(), point.id),
             in_seconds(author.at, point.at),
         );
+        let copy = VolumeCopy {
+            id: author.at.0.to_string(),
+            owner: unit.key(),
+            from,
+            to,
+            volumes,
+            rounds: 0,
+        };
+        // The old volumes of a replaced move stay, because they may be newer than the point.
         Ok(MoveRecord {
             restore: Some(self.restore(site, replaced)),
-            copy: VolumeCopy {
-                id: author.at.0.to_string(),
-                owner: unit.key(),
-                from,
-                to,
-                volumes,
-                rounds: 0,
-            },
-            unit: unit.clone(),
-            place: None,
-            project: site.facts.project.clone(),
-            phase: Phase::Copying,
-            by: author.name.clone(),
-            since: author.at,
             reason: format!("from {reason}, which was {age} old"),
-            run,
-            error: None,
-            obstacle: None,
-            begins_again: false,
-            restarts: 0,
-            retired: BTreeSet::new(),
-            deletable: site
-                .fleet
-                .moves
-                .get(unit)
-                .map(|(_, record)| record.deletable.clone())
-                .unwrap_or_default(),
+            ..MoveRecord::new(unit, &site.facts.project, copy, author, run)
         })
     }
 
@@ -178,10 +186,11 @@ impl RestoreRequest {
             .any(|member| member.name == to && member.status != MemberStatus::Online)
         {
             reasons.push(format!("member {to} is not online"));
-        } else if !site.is_reachable(from) && !autostart::is_off(&site.fleet, &self.unit) {
+        } else if !site.is_reachable(from)
+            && let Err(reason) = autostart::check_off(&site.fleet, &self.unit, from)
+        {
             reasons.push(format!(
-                "member {from} is offline, and would start {} again when it returns. Bring it back, or remove it from the cluster",
-                self.unit
+                "the offline {reason}. Bring it back, or remove it from the cluster"
             ));
         } else if !site.is_reachable(from) && self.outage.is_none() {
             reasons.push(format!("member {from} is offline. If it is really off, run `homelabctl fence-confirm {from}` first"));

@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use super::old_data::missing;
 use super::{MoveRecord, Site, check};
 use crate::app::observation::{MemberStatus, Status, Workload};
-use crate::volume_copy::{DATA_OF, Role, Source, StoredVolume, VolumeCopy};
+use crate::operation::{self, Kind, Target};
+use crate::volume_copy::{DATA_OF, ORIGIN, Role, Source, StoredVolume, VolumeCopy, counter};
 
 /// A change of a volume's role: first its keys, and then its name.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -22,12 +24,9 @@ impl MoveRecord {
             .iter()
             .rev()
             .flat_map(|(app, seen)| seen.workloads.iter().map(move |one| (app.as_str(), one)));
-        all.filter(|(_, one)| match &self.restore {
-            Some(_) => true,
-            None => {
-                one.member.as_ref() == Some(&self.copy.from)
-                    && self.place.iter().all(|place| *place == one.place)
-            }
+        all.filter(|(_, one)| {
+            (self.restore.is_some() || one.member.as_ref() == Some(&self.copy.from))
+                && self.place.iter().all(|place| *place == one.place)
         })
         .collect()
     }
@@ -36,10 +35,12 @@ impl MoveRecord {
     pub fn check_lock(&self, site: &Site) -> Result<(), String> {
         // A move back takes over the failed rollouts of the first move.
         let mut apps = site.apps.iter().filter(|_| self.error.is_none());
-        if let Some((app, why)) = apps.find_map(|(app, _)| Some((app, check::why_busy(app, site)?)))
+        if let Some((app, why)) =
+            apps.find_map(|(app, _)| Some((app, check::why_not_applied(app, site)?)))
         {
             return Err(format!("app {app} has changed during the move. {why}"));
         }
+        self.check_members_stay(site)?;
         let mut live = site.live_volumes(&self.unit);
         live.retain(|(place, volume)| *place == self.place && volume.member == self.copy.from);
         let is_copied = |volume: &StoredVolume| self.copy.volumes.contains(&Source::from(volume));
@@ -63,6 +64,21 @@ impl MoveRecord {
         }
     }
 
+    /// Returns why the apps must not stop: another operation, such as a reboot, has claimed a member meanwhile.
+    pub(super) fn check_members_stay(&self, site: &Site) -> Result<(), String> {
+        let kind = match &self.restore {
+            _ if self.error.is_some() => Kind::Resume,
+            None => Kind::Move,
+            Some(restore) if restore.is_failover => Kind::Failover,
+            Some(_) => Kind::Restore,
+        };
+        let targets = [
+            Target::Member(&self.copy.from),
+            Target::Member(&self.copy.to),
+        ];
+        operation::check(&site.fleet, kind, &targets, site.now)
+    }
+
     /// Returns why the last copy may lack data: an old workload may have run since `stopped` was read.
     pub fn check_commit(&self, stopped: &Site, site: &Site) -> Result<(), String> {
         let before = self.old_workloads(stopped);
@@ -78,45 +94,106 @@ impl MoveRecord {
             .find(|(_, one)| !is_down(one))
         {
             Some((_, one)) => Err(format!("workload {} has not stayed stopped", one.name)),
-            None => Ok(()),
+            None => self.check_clones(site),
         }
     }
 
     /// Returns the renames that are left to make the clones live. The old volumes give up their names first.
     pub fn renames(&self, site: &Site) -> Vec<Rename> {
         let copy = &self.copy;
-        let find = |source: &Source, name: &str, member: &str| {
-            site.volume(&source.pool, name, member).cloned()
+        // A fenced member must return first.
+        let mut renames = if self.abandons() {
+            Vec::new()
+        } else {
+            self.retirements(site)
         };
-        let sources = copy.volumes.iter().enumerate();
-        let retired = sources.clone().filter_map(|(index, source)| {
-            // Once the clone has the live name, the old volume has given it up. A fenced member must return first.
-            find(source, &copy.name(Role::Clone, index), &copy.to).filter(|_| !self.abandons())?;
-            let volume = find(source, &source.name, &copy.from)?;
+        renames.extend(
+            copy.volumes
+                .iter()
+                .enumerate()
+                .filter_map(|(index, source)| {
+                    Some(Rename {
+                        volume: self.clone_of(index, site)?.clone(),
+                        keys: source.activation(),
+                        name: source.name.clone(),
+                    })
+                }),
+        );
+        renames
+    }
+
+    /// Returns the renames that are left to turn the old volumes into rescue volumes.
+    pub(super) fn retirements(&self, site: &Site) -> Vec<Rename> {
+        let retire = |(index, source): (usize, &Source)| {
+            let volume = self.old_volume(source, site)?;
             Some(Rename {
-                keys: copy.retirement(&Source::from(&volume)),
-                volume,
-                name: copy.name(Role::Rescue, index),
+                keys: self.copy.retirement(&Source::from(volume)),
+                volume: volume.clone(),
+                name: self.copy.name(Role::Rescue, index),
             })
-        });
-        let activated = sources.filter_map(|(index, source)| {
-            Some(Rename {
-                volume: find(source, &copy.name(Role::Clone, index), &copy.to)?,
-                keys: source.activation(),
-                name: source.name.clone(),
-            })
-        });
-        retired.chain(activated).collect()
+        };
+        self.copy
+            .volumes
+            .iter()
+            .enumerate()
+            .filter_map(retire)
+            .collect()
+    }
+
+    /// Returns the old volume that still has the live name of `source`.
+    pub(super) fn old_volume<'a>(
+        &self,
+        source: &Source,
+        site: &'a Site,
+    ) -> Option<&'a StoredVolume> {
+        site.volumes.iter().chain(&site.superseded).find(|one| {
+            one.pool == source.pool
+                && one.name == source.name
+                && one.is_on(&self.copy.from)
+                && !self.is_new(source, one)
+        })
+    }
+
+    fn clone_of<'a>(&self, index: usize, site: &'a Site) -> Option<&'a StoredVolume> {
+        let copy = &self.copy;
+        site.volume(
+            &copy.volumes[index].pool,
+            &copy.name(Role::Clone, index),
+            &copy.to,
+        )
+    }
+
+    /// Whether a volume with the live name was the clone. On one member, only its counter tells it from the old volume.
+    fn is_new(&self, source: &Source, volume: &StoredVolume) -> bool {
+        volume.is_on(&self.copy.to) && counter(&volume.config) >= counter(&source.keys)
+    }
+
+    /// Whether the clone of `source` has the live name.
+    pub(super) fn is_activated(&self, source: &Source, site: &Site) -> bool {
+        site.volume(&source.pool, &source.name, &self.copy.to)
+            .is_some_and(|volume| self.is_new(source, volume))
+    }
+
+    /// Returns why no further volume may switch: a clone is gone, so the apps would get data of different times.
+    pub fn check_clones(&self, site: &Site) -> Result<(), String> {
+        let mut sources = self.copy.volumes.iter().enumerate();
+        match sources.find(|(index, source)| {
+            self.clone_of(*index, site).is_none() && !self.is_activated(source, site)
+        }) {
+            Some((_, source)) => Err(format!("the new {}", missing(source, &self.copy.to))),
+            None => Ok(()),
+        }
     }
 
     /// Returns why the apps must not start on the new member: a rollout would create an empty volume there.
     pub fn check_start(&self, site: &Site) -> Result<(), String> {
-        let is_there = |one: &&Source| site.volume(&one.pool, &one.name, &self.copy.to).is_some();
-        match self.copy.volumes.iter().find(|source| !is_there(source)) {
-            Some(source) => Err(format!(
-                "volume {} is missing on {}",
-                source.name, self.copy.to
-            )),
+        match self
+            .copy
+            .volumes
+            .iter()
+            .find(|source| !self.is_activated(source, site))
+        {
+            Some(source) => Err(missing(source, &self.copy.to)),
             None => Ok(()),
         }
     }
@@ -127,10 +204,15 @@ impl MoveRecord {
             let role = [Role::Copy, Role::Clone, Role::Rescue]
                 .into_iter()
                 .find(|role| role.is_role_of(volume))?;
-            let is_deletable = self
-                .deletable
-                .iter()
-                .any(|id| volume.name.starts_with(&VolumeCopy::prefix(role, id)));
+            // An old volume may be the last copy, unless its successor exists and answers.
+            let has_successor = site.volumes.iter().any(|live| {
+                volume.config.get(ORIGIN) == Some(&live.name) && site.is_reachable(&live.member)
+            });
+            let is_deletable = has_successor
+                && self
+                    .deletable
+                    .iter()
+                    .any(|id| volume.name.starts_with(&VolumeCopy::prefix(role, id)));
             // The name tells our volume from a copy that a user has made of it.
             let is_temporary = role != Role::Rescue
                 && volume
@@ -142,8 +224,10 @@ impl MoveRecord {
             .volumes
             .iter()
             .filter(|volume| volume.config.get(DATA_OF) == Some(&self.copy.owner));
-        own.filter_map(|volume| Some((role(volume)?, volume)))
-            .collect()
+        let mut leftovers = Vec::from_iter(own.filter_map(|volume| Some((role(volume)?, volume))));
+        // The old volumes go last, after the new member has answered once more.
+        leftovers.sort_by_key(|(role, _)| *role == Role::Rescue);
+        leftovers
     }
 
     /// Returns the live volumes that may still have snapshots of this move.

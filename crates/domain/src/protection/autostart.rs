@@ -2,6 +2,7 @@
 //!
 //! A member that returns after a failover must not start its old workload. Incus starts workloads before it accepts a
 //! request to stop them. So a workload with a standby has its autostart off, and the agent starts it.
+//! The same holds while a move starts a workload, because an abort may leave its member.
 
 use std::collections::BTreeMap;
 
@@ -37,26 +38,48 @@ pub(crate) fn keys(spec: &AppSpec) -> BTreeMap<String, String> {
         .collect()
 }
 
-/// Whether `unit` has a standby, and Incus starts none of its workloads at a boot.
-pub fn is_off(fleet: &Fleet, unit: &Unit) -> bool {
-    let is_declared_off = |app: &String| {
-        fleet
-            .app(app)
-            .spec()
-            .is_some_and(|spec| keys(spec).is_empty())
+/// Returns why `unit` must not start elsewhere while its member `home` is offline.
+pub fn check_off(fleet: &Fleet, unit: &Unit, home: &str) -> Result<(), String> {
+    // A copy begins only once the autostart is off, and its state is deleted before Incus gets the autostart back.
+    let is_taken_over = fleet.agent().is_some()
+        && fleet
+            .data_of(unit)
+            .is_some_and(|record| record.standby.is_some());
+    let is_declared_off = || fleet.specs_of(unit).all(|spec| keys(spec).is_empty());
+    if fleet.standby(unit).is_some() && (is_taken_over || is_declared_off()) {
+        return Ok(());
+    }
+    Err(format!(
+        "member {home} would start {unit} again when it returns"
+    ))
+}
+
+/// Sets [`AppRecord::forbids_autostart`].
+pub(crate) fn mark(fleet: &mut Fleet) {
+    let has_agent = fleet.agent().is_some();
+    let is_forbidden = |app: &&String| {
+        let unit = fleet.unit_of(app);
+        has_agent && fleet.standby(&unit).is_some()
+            || fleet
+                .moves
+                .get(&unit)
+                .is_some_and(|(_, record)| record.is_on_trial())
     };
-    fleet.standby(unit).is_some()
-        && (fleet.agent().is_some() || unit.apps(fleet).iter().all(is_declared_off))
+    for app in Vec::from_iter(fleet.apps.keys().filter(is_forbidden).cloned()) {
+        fleet.apps.entry(app).or_default().forbids_autostart = true;
+    }
 }
 
 /// Returns the changes that hand the autostart of an app's workloads to the agent, or back to Incus.
-pub fn changes(fleet: &Fleet, record: &AppRecord, seen: &Observation) -> Vec<Change> {
+pub fn changes(record: &AppRecord, seen: &Observation) -> Vec<Change> {
     let Some(spec) = record.spec().filter(|_| !record.is_destroyed()) else {
         return Vec::new();
     };
-    let has_standby = fleet.agent().is_some() && fleet.standby(&Unit::of(spec)).is_some();
     let change = |one: &crate::app::observation::Workload| {
-        let keys = match (has_standby, seen.started_by_agent.contains(&one.name)) {
+        let keys = match (
+            record.forbids_autostart,
+            seen.started_by_agent.contains(&one.name),
+        ) {
             (true, false) => keys(spec),
             (false, true) => {
                 let declared = spec

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::{Activity, DataRecord, Point, PointKind};
 use crate::app::spec::secret::Secrets;
 use crate::moves::Unit;
+use crate::store::unreadable::UnknownFields;
 use crate::value::moment::Moment;
 use crate::volume_copy::DATA_ID;
 
@@ -27,6 +28,8 @@ pub struct BackupState {
     pub answered: Option<Moment>,
     /// Whether a person has allowed the next backup to begin a new series.
     pub starts_again: bool,
+    #[serde(flatten)]
+    pub unknown: UnknownFields,
 }
 
 /// The profile `backup.<unit>`: the values of `backup_secrets_wo`.

@@ -2,10 +2,11 @@
 
 use core::time::Duration;
 
-use super::{Activity, DataRecord, Freeze, PointKind, autostart, failover};
+use super::{Activity, DataRecord, Freeze, Point, PointKind, autostart, failover};
 use crate::agent::FleetView;
 use crate::app::observation::MemberStatus;
-use crate::moves::{Phase, Unit};
+use crate::moves::Unit;
+use crate::operation::{self, Kind, Operation, State, Target};
 use crate::store::Progress;
 use crate::value::moment::Moment;
 
@@ -38,15 +39,15 @@ pub fn is_own(view: &FleetView<'_>, unit: &Unit) -> bool {
     project.is_none_or(|project| project == view.project)
 }
 
-/// Whether the unit's member answers, and no move or restore is changing its volumes.
-pub fn is_in_place(view: &FleetView<'_>, unit: &Unit) -> bool {
-    let is_offline = failover::home(view, unit).is_some_and(|home| is_offline(view, home));
-    !is_offline
-        && view
-            .fleet
-            .moves
-            .get(unit)
-            .is_none_or(|(_, moving)| moving.phase == Phase::CleaningUp)
+/// Returns why the unit's volumes can't be read: their member is offline, or a move may be changing them.
+pub fn check_in_place(view: &FleetView<'_>, unit: &Unit) -> Result<(), String> {
+    if let Some(home) = failover::home(view, unit).filter(|home| is_offline(view, home)) {
+        return Err(format!("member {home} is offline. See `homelabctl status`"));
+    }
+    match blocker(view, unit, Activity::Copy) {
+        Some(one) if one.is_move() || one.state == State::Unreadable => Err(one.refusal()),
+        _ => Ok(()),
+    }
 }
 
 pub(crate) fn is_offline(view: &FleetView<'_>, member: &str) -> bool {
@@ -55,16 +56,29 @@ pub(crate) fn is_offline(view: &FleetView<'_>, member: &str) -> bool {
         .any(|one| one.name == member && one.status == MemberStatus::Offline)
 }
 
-/// Whether a scheduled snapshot may begin. A freeze would break the health trial of a rollout.
-fn is_quiet(view: &FleetView<'_>, unit: &Unit) -> bool {
-    let apps = unit.apps(view.fleet);
-    let mut progress = apps
-        .iter()
-        .filter_map(|app| view.fleet.apps.get(app))
-        .map(|record| record.progress());
-    !apps.is_empty()
-        && is_in_place(view, unit)
-        && progress.all(|one| matches!(one, Progress::Done | Progress::Failed(_)))
+/// Returns the operation that an activity of `unit` must wait for.
+pub(crate) fn blocker(view: &FleetView<'_>, unit: &Unit, activity: Activity) -> Option<Operation> {
+    let standby = view
+        .fleet
+        .data_of(unit)
+        .and_then(|record| Some(record.standby.as_ref()?.copy.to.as_str()));
+    let (kind, other) = match activity {
+        Activity::Copy => (Kind::Copy, standby),
+        Activity::Backup | Activity::Maintenance => (Kind::Backup, None),
+        Activity::Failover => (Kind::Failover, standby),
+    };
+    // A server without a cluster has no member names.
+    let home = failover::home(view, unit).map_or(Target::AllMembers, Target::Member);
+    let targets = [Target::Unit(unit), home]
+        .into_iter()
+        .chain(other.map(Target::Member));
+    operation::blocker(view.fleet, kind, &Vec::from_iter(targets), view.now)
+}
+
+fn may_begin(view: &FleetView<'_>, unit: &Unit, activity: Activity) -> bool {
+    !unit.apps(view.fleet).is_empty()
+        && failover::home(view, unit).is_none_or(|home| !is_offline(view, home))
+        && blocker(view, unit, activity).is_none()
 }
 
 pub(crate) fn is_being_applied(view: &FleetView<'_>, unit: &Unit) -> bool {
@@ -80,22 +94,29 @@ pub fn autostart_changes(view: &FleetView<'_>) -> Vec<autostart::Change> {
         .apps
         .iter()
         .filter_map(|(app, seen)| Some((*app, view.fleet.apps.get(*app)?, seen)));
-    let free =
-        apps.filter(|(app, record, _)| record.admission_state(app).check(view.project).is_ok());
-    free.flat_map(|(_, record, seen)| autostart::changes(view.fleet, record, seen))
+    let free = apps.filter(|(app, record, _)| {
+        record.admission_state(app).check(view.project).is_ok()
+            && view.fleet.unreadable_of(&view.fleet.unit_of(app)).is_none()
+    });
+    free.flat_map(|(_, record, seen)| autostart::changes(record, seen))
         .collect()
 }
 
 /// Returns when the next copy is due; `None` if the unit has no standby, or can't be copied now.
 pub fn next_copy(view: &FleetView<'_>, unit: &Unit) -> Option<Moment> {
-    let standby = view.fleet.standby(unit).filter(|_| is_quiet(view, unit))?;
+    copy_time(view, unit).filter(|_| may_begin(view, unit, Activity::Copy))
+}
+
+/// Like [`next_copy`], whatever else is running.
+pub(crate) fn copy_time(view: &FleetView<'_>, unit: &Unit) -> Option<Moment> {
+    let standby = view.fleet.standby(unit)?;
     // A copy allows a failover, so Incus must no longer start the workloads.
     let is_pending = |app: &String| {
         view.fleet
             .apps
             .get(app)
             .zip(view.apps.get(app.as_str()))
-            .is_some_and(|(record, seen)| !autostart::changes(view.fleet, record, seen).is_empty())
+            .is_some_and(|(record, seen)| !autostart::changes(record, seen).is_empty())
     };
     if unit.apps(view.fleet).iter().any(is_pending) {
         return None;
@@ -106,7 +127,7 @@ pub fn next_copy(view: &FleetView<'_>, unit: &Unit) -> Option<Moment> {
     let has_moved = record
         .standby
         .as_ref()
-        .is_some_and(|state| Some(state.copy.from.as_str()) != failover::home(view, unit));
+        .is_none_or(|state| Some(state.copy.from.as_str()) != failover::home(view, unit));
     let last = record
         .newest(PointKind::Copy)
         .next()
@@ -116,20 +137,29 @@ pub fn next_copy(view: &FleetView<'_>, unit: &Unit) -> Option<Moment> {
         unit,
         record,
         Activity::Copy,
-        last.map(|point| point.at),
+        last,
         standby.every(),
     ))
 }
 
 /// Returns when the next backup is due; `None` if the unit has no `backup`, or can't be backed up now.
 pub fn next_backup(view: &FleetView<'_>, unit: &Unit) -> Option<Moment> {
-    let backup = view.fleet.backup(unit).filter(|_| is_quiet(view, unit))?;
+    backup_time(view, unit).filter(|_| may_begin(view, unit, Activity::Backup))
+}
+
+/// Like [`next_backup`], whatever else is running.
+pub(crate) fn backup_time(view: &FleetView<'_>, unit: &Unit) -> Option<Moment> {
+    let backup = view.fleet.backup(unit)?;
     let Some(record) = view.fleet.data_of(unit) else {
         return Some(view.now);
     };
     let state = record.backup_in(&backup.repository);
     if state.is_some_and(|state| state.request != state.answered) {
         return Some(Moment(0));
+    }
+    // Unless its job still runs, the backup was interrupted, and has left its container and clones.
+    if view.fleet.uploads.contains_key(unit) {
+        return Some(view.now);
     }
     // The first apply of a stack creates its apps one by one.
     let last = state
@@ -140,7 +170,7 @@ pub fn next_backup(view: &FleetView<'_>, unit: &Unit) -> Option<Moment> {
         unit,
         record,
         Activity::Backup,
-        last.map(|point| point.at),
+        last,
         backup.every(),
     ))
 }
@@ -150,20 +180,20 @@ fn next(
     unit: &Unit,
     record: &DataRecord,
     activity: Activity,
-    last: Option<Moment>,
+    last: Option<&Point>,
     every: Duration,
 ) -> Moment {
+    // A time in the future comes from a wrong clock.
+    let is_plausible = |at: Moment| at.since(view.now) < every;
     match record.failures.get(&activity) {
         Some(failure)
-            if failure.revision == view.fleet.revision_of(unit)
-                && Some(failure.at) > record.switched_at =>
+            if failure.revision == view.fleet.revision_of(unit) && failure.at <= view.now =>
         {
             failure.retry_at(every)
         }
-        Some(failure) => failure.at,
-        // A time in the future comes from a wrong clock.
+        Some(failure) => failure.at.min(view.now),
         None => last
-            .filter(|at| Some(*at) > record.switched_at && at.since(view.now) < every)
-            .map_or(view.now, |at| at.plus(every)),
+            .filter(|point| record.is_after_switch(point) && is_plausible(point.at))
+            .map_or(view.now, |point| point.at.plus(every)),
     }
 }

@@ -1,10 +1,13 @@
 //! Decides whether a unit can run from its copy, and what happens to the data that stays on the failed member.
 
-use super::{DataRecord, Point, PointKind, Stale};
+use std::collections::BTreeMap;
+
+use super::{Activity, DataRecord, Point, PointKind, Stale, autostart, duty};
 use crate::agent::FleetView;
 use crate::app::observation::MemberStatus;
-use crate::moves::{Phase, Rename, Site, Unit, ties};
-use crate::recovery::{self, FenceRecord};
+use crate::moves::{Rename, Site, Unit, ties};
+use crate::recovery;
+use crate::store::Fleet;
 use crate::volume_copy::{Role, Source, VolumeCopy, counter};
 
 /// Returns the member that has the unit's live data, as far as workloads and records show it.
@@ -39,7 +42,7 @@ pub fn copy<'a>(view: &FleetView<'a>, unit: &Unit, home: &str) -> Result<&'a Poi
     }
     let record = view.fleet.data_of(unit);
     let is_current = |point: &&Point| {
-        point.member != home && Some(point.at) > record.and_then(|record| record.switched_at)
+        point.member != home && record.is_some_and(|record| record.is_after_switch(point))
     };
     let copies: Vec<&Point> = record
         .into_iter()
@@ -53,7 +56,9 @@ pub fn copy<'a>(view: &FleetView<'a>, unit: &Unit, home: &str) -> Result<&'a Poi
     };
     match copies.first() {
         None => Err("it has no good copy yet".to_owned()),
-        Some(newest) if is_online(&newest.member) => Ok(newest),
+        Some(newest) if is_online(&newest.member) => {
+            autostart::check_off(view.fleet, unit, home).map(|()| *newest)
+        }
         Some(newest) => Err(format!(
             "its copy is on {}, which is not online",
             newest.member
@@ -61,26 +66,36 @@ pub fn copy<'a>(view: &FleetView<'a>, unit: &Unit, home: &str) -> Result<&'a Poi
     }
 }
 
-/// Returns a person's confirmation that `member` is off. A dead lease only shows that the member has lost a disk.
-pub fn confirmation<'a>(view: &FleetView<'a>, member: &str) -> Option<&'a FenceRecord> {
-    recovery::fence(view, member).filter(|fence| fence.by != recovery::SANLOCK)
+/// Returns the `outages` for which a person has confirmed that the member is off. A dead lease only shows that the
+/// member has lost a disk.
+pub fn confirmations(
+    fleet: &Fleet,
+    outages: &BTreeMap<String, String>,
+) -> BTreeMap<String, String> {
+    let mut confirmed = outages.clone();
+    confirmed.retain(|member, outage| {
+        fleet
+            .fences
+            .get(member)
+            .is_some_and(|fence| fence.outage == *outage && fence.by != recovery::SANLOCK)
+    });
+    confirmed
+}
+
+pub(crate) fn is_confirmed(view: &FleetView<'_>, member: &str) -> bool {
+    confirmations(view.fleet, view.outages).contains_key(member)
 }
 
 /// Returns the copy from which the unit must restart now.
 pub fn due<'a>(view: &FleetView<'a>, unit: &Unit) -> Option<&'a Point> {
+    needed(view, unit).filter(|_| duty::blocker(view, unit, Activity::Failover).is_none())
+}
+
+/// Like [`due`], whatever else is running.
+pub(crate) fn needed<'a>(view: &FleetView<'a>, unit: &Unit) -> Option<&'a Point> {
     view.fleet.standby(unit)?;
-    let home = home(view, unit)?;
-    confirmation(view, home)?;
-    // A move that waits for the failed member gives way, unless it has renamed only some volumes.
-    let is_free =
-        view.fleet.moves.get(unit).is_none_or(|(_, moving)| {
-            moving.obstacle.is_some() && moving.phase != Phase::Committed
-        });
-    let is_held = unit
-        .apps(view.fleet)
-        .iter()
-        .any(|app| view.fleet.holds_failover(app, view.now));
-    copy(view, unit, home).ok().filter(|_| is_free && !is_held)
+    let home = home(view, unit).filter(|home| is_confirmed(view, home))?;
+    copy(view, unit, home).ok()
 }
 
 impl Stale {
@@ -137,11 +152,11 @@ pub(crate) fn is_first_attempt(view: &FleetView<'_>, unit: &Unit) -> bool {
     let failure = view
         .fleet
         .data_of(unit)
-        .and_then(|record| record.failures.get(&super::Activity::Failover));
+        .and_then(|record| record.failures.get(&Activity::Failover));
     failure.is_none_or(|failure| {
         view.fleet
             .fences
             .values()
-            .any(|fence| fence.at > failure.at)
+            .any(|fence| fence.at > failure.at && fence.at <= view.now)
     })
 }

@@ -8,6 +8,7 @@ use crate::app::spec::place::Place;
 use crate::image::Image;
 use crate::moves::{Site, Unit};
 use crate::store::Fleet;
+use crate::store::unreadable::UnknownFields;
 use crate::value::moment::Moment;
 use crate::volume_copy::{ORIGIN, Role, Source, StoredVolume};
 
@@ -55,6 +56,8 @@ pub struct Point {
     pub images: Images,
     /// How long the copy or the backup has taken.
     pub took_ms: Option<u64>,
+    #[serde(flatten)]
+    pub unknown: UnknownFields,
 }
 
 impl Point {

@@ -11,8 +11,9 @@ use super::{Point, PointKind};
 use crate::moves::Unit;
 use crate::store::Fleet;
 use crate::store::rollout_record::truncate_error;
+use crate::store::unreadable::UnknownFields;
 use crate::value::moment::Moment;
-use crate::volume_copy::Source;
+use crate::volume_copy::{Source, counter};
 
 const FIRST_RETRY: Duration = Duration::from_secs(15);
 const MAX_RETRY: Duration = Duration::from_secs(15 * 60);
@@ -52,6 +53,8 @@ pub struct DataRecord {
     pub stale: Vec<Stale>,
     /// The digest of the image that a restore has left, by app.
     pub refused_images: BTreeMap<String, String>,
+    #[serde(flatten)]
+    pub unknown: UnknownFields,
 }
 
 /// The lock of the process that freezes the workloads. Another process thaws them if `counter` stops rising.
@@ -122,6 +125,22 @@ impl DataRecord {
             .filter(move |point| point.kind == kind)
     }
 
+    /// Whether a copy or a backup was made after the last restore or failover. A higher counter than that of the replaced
+    /// volumes proves it, whatever the clocks have said.
+    pub fn is_after_switch(&self, point: &Point) -> bool {
+        let rescue = self
+            .newest(PointKind::Rescue)
+            .find(|one| Some(&one.id) == self.switched_to.as_ref());
+        let is_above = |old: &Source| {
+            point
+                .volumes
+                .iter()
+                .any(|new| new.name == old.name && counter(&new.keys) > counter(&old.keys))
+        };
+        rescue.is_some_and(|rescue| rescue.volumes.iter().any(is_above))
+            || Some(point.at) > self.switched_at
+    }
+
     /// Adds a point, and forgets all but the newest `count` of its kind.
     pub(super) fn add_point(&mut self, point: Point, count: usize) {
         let kind = point.kind;
@@ -146,6 +165,7 @@ impl DataRecord {
             *self = Self {
                 points: core::mem::take(&mut self.points),
                 stale: core::mem::take(&mut self.stale),
+                unknown: core::mem::take(&mut self.unknown),
                 ..Self::default()
             };
         }
@@ -185,8 +205,8 @@ impl Fleet {
         }
     }
 
-    /// Tells the rollout record of each app which of its workloads are frozen or abandoned. Call this after parsing.
-    pub fn mark_workloads(&mut self) {
+    /// Tells the rollout record of each app which of its workloads are frozen or abandoned.
+    pub(crate) fn mark_workloads(&mut self) {
         for (_, record) in self.data.values() {
             for (app, names) in record.freeze.iter().flat_map(|freeze| &freeze.workloads) {
                 self.apps

@@ -4,10 +4,11 @@
 
 use core::time::Duration;
 
-use super::{Activity, DataRecord, Point, PointKind, duty, failover};
+use super::{Activity, DataRecord, Point, PointKind, duty, failover, standby};
 use crate::agent::FleetView;
 use crate::agent::report::{Finding, Object, Report, in_seconds};
 use crate::moves::Unit;
+use crate::operation::report::{transfers, waits};
 use crate::store::Fleet;
 use crate::value::moment::Moment;
 use crate::volume_copy::{DATA_OF, Role, StoredVolume};
@@ -22,7 +23,7 @@ pub fn last_copy<'a>(fleet: &'a Fleet, unit: &Unit) -> Option<&'a Point> {
     record
         .newest(PointKind::Copy)
         .next()
-        .filter(|point| Some(point.at) > record.switched_at)
+        .filter(|point| record.is_after_switch(point))
 }
 
 pub fn last_backup<'a>(fleet: &'a Fleet, unit: &Unit) -> Option<&'a Point> {
@@ -70,8 +71,16 @@ pub fn add(
     report.data = ages(view.fleet, &units, view.now);
     for unit in &units {
         let record = view.fleet.data_of(unit).cloned().unwrap_or_default();
-        report.problems.extend(problems(view, unit, &record));
+        // Copies and backups fail without the volume, and their advice would mislead.
+        report.problems.extend(
+            lost_volume(view.fleet, unit, &record, volumes)
+                .map_or_else(|| problems(view, unit, &record), |lost| vec![lost]),
+        );
         report.notes.extend(notes(unit, &record));
+        report.notes.extend(waits(view, unit));
+        report
+            .data
+            .extend(transfers(view, unit).into_iter().map(|line| line + "."));
     }
     for volume @ StoredVolume {
         pool, name, member, ..
@@ -116,6 +125,37 @@ pub fn add(
     }
 }
 
+/// Returns the problem of a unit whose live volume is gone, for example with its member, while a copy has its data.
+fn lost_volume(
+    fleet: &Fleet,
+    unit: &Unit,
+    record: &DataRecord,
+    volumes: &[StoredVolume],
+) -> Option<Finding> {
+    let is_switching = fleet
+        .moves
+        .get(unit)
+        .is_some_and(|(_, moving)| moving.owns_apps());
+    let copy = record
+        .newest(PointKind::Copy)
+        .next()
+        .filter(|_| !is_switching && !unit.apps(fleet).is_empty())?;
+    let lost = copy.volumes.iter().find(|source| {
+        volumes.iter().all(|one| one.name != source.name)
+            && standby::check_no_copy(&source.name, volumes).is_err()
+    })?;
+    let summary = format!(
+        "Volume {} of {unit} is gone, but {} has a copy",
+        lost.name, copy.member
+    );
+    let help = format!(
+        "To start from that copy, run `homelabctl restore {} {}`.",
+        unit.argument(),
+        copy.id
+    );
+    Some(Finding::new(summary, help).about(Object::Data(unit.clone(), Activity::Copy)))
+}
+
 fn problems(view: &FleetView<'_>, unit: &Unit, record: &DataRecord) -> Vec<Finding> {
     let fleet = view.fleet;
     let failed = |activity: Activity, help: &str| {
@@ -148,7 +188,7 @@ fn problems(view: &FleetView<'_>, unit: &Unit, record: &DataRecord) -> Vec<Findi
                 .about(object),
             );
         }
-        let help = "The agent waits while the member is offline, and during a rollout or a move. A first copy or backup may also take this long.";
+        let help = "The agent waits while the member is offline, and during a rollout, a move or a reboot. A first copy or backup may also take this long.";
         let due = overdue_since(view, unit, last, every)?;
         Some(
             Finding::new(format!("The {what} of {unit} is overdue"), help)

@@ -219,6 +219,7 @@ pub fn point(id: &str, at: Moment, paths: &[String], tags: &[String]) -> Option<
             volumes: paths.iter().filter_map(source).collect(),
             images,
             took_ms: None,
+            unknown: Default::default(),
         })
 }
 

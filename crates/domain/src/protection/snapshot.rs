@@ -41,6 +41,7 @@ pub fn new_point(
         volumes: volumes.iter().map(Source::from).collect(),
         images: site.fleet.images_of(unit),
         took_ms: None,
+        unknown: Default::default(),
     }
 }
 

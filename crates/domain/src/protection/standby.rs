@@ -166,7 +166,7 @@ impl DataRecord {
         });
         let base = self
             .newest(PointKind::Copy)
-            .find(|one| one.set == set && Some(one.at) > self.switched_at);
+            .find(|one| one.set == set && self.is_after_switch(one));
         let has_base = base.is_some_and(|base| lists.iter().all(|list| has(&list.live, base)));
         let is_other_data = |old: &Point| {
             data_id(&old.volumes)
@@ -290,10 +290,15 @@ pub fn check_no_copy(name: &str, volumes: &[StoredVolume]) -> Result<(), String>
             pool,
             name: copy,
             member,
+            config,
             ..
         }) => Err(format!(
-            "volume {name} is gone, but {member} has a copy of it. `homelabctl restore` brings the data back. To start empty \
-             instead, run `incus storage volume delete {pool} {copy} --target {member}`"
+            "volume {name} is gone, but {member} has a copy of it. `homelabctl restore {}` brings the data back. To start empty \
+             instead, run `incus storage volume delete {pool} {copy} --target {member}`",
+            config
+                .get(DATA_OF)
+                .and_then(|key| Unit::parse(key))
+                .map_or("NAME".to_owned(), |unit| unit.argument())
         )),
     }
 }

@@ -3,9 +3,9 @@
 use crate::agent::FleetView;
 use crate::agent::report::{self, Object};
 use crate::app::observation::MemberStatus;
-use crate::store::Progress;
+use crate::operation::{self, Kind, Operation, Target};
 
-/// Returns every reason why no member may reboot now, each as a sentence without a full stop.
+/// Returns every reason why the fleet is not healthy enough for a reboot, each as a sentence without a full stop.
 pub fn obstacles(view: &FleetView<'_>) -> Vec<String> {
     let fleet = view.fleet;
     // A machine that has not joined yet runs nothing, and apps run without their registries and their git repository.
@@ -37,19 +37,6 @@ pub fn obstacles(view: &FleetView<'_>) -> Vec<String> {
             .map(|one| format!("Member {} is joining", one.name)),
     );
     found.extend(
-        fleet
-            .moves
-            .keys()
-            .map(|unit| format!("The {unit} is being moved")),
-    );
-    let changing = fleet.apps.iter().filter(|(_, record)| {
-        matches!(
-            record.progress(),
-            Progress::WithApply(_) | Progress::WithAgent
-        )
-    });
-    found.extend(changing.map(|(app, _)| format!("App {app} is being changed")));
-    found.extend(
         view.reports
             .iter()
             .filter(|report| report.has_starting())
@@ -64,13 +51,16 @@ pub(super) fn is_allowed(view: &FleetView<'_>) -> bool {
         .agent_settings()
         .is_some_and(|settings| settings.reboot_members)
         && view.is_in_maintenance() == Some(true)
-        && view
-            .fleet
-            .holds
-            .values()
-            .all(|hold| hold.is_expired(view.now))
+        && operation::conflicts(view.fleet, Kind::ScheduledRound, &[Target::Fleet], view.now)
+            .iter()
+            .all(|(_, other)| !other.is_hold())
+}
+
+/// Returns the operation that a round or one of its reboots must wait for.
+pub fn blocker(view: &FleetView<'_>, kind: Kind) -> Option<Operation> {
+    operation::blocker(view.fleet, kind, &[Target::Fleet], view.now)
 }
 
 pub fn may_begin_by_itself(view: &FleetView<'_>) -> bool {
-    is_allowed(view) && obstacles(view).is_empty()
+    is_allowed(view) && blocker(view, Kind::ScheduledRound).is_none() && obstacles(view).is_empty()
 }

@@ -8,6 +8,7 @@ use crate::app::rollout::{Inputs, placement};
 use crate::app::spec::Strategy;
 use crate::member::{Voter, has_quorum};
 use crate::moves::Unit;
+use crate::operation::{self, Kind, Target};
 use crate::protection::failover;
 use crate::store::AppRecord;
 
@@ -154,10 +155,11 @@ fn fate(view: &FleetView<'_>, inputs: &Inputs<'_>, workload: &Workload) -> Fate 
     } else {
         super::destination(inputs, workload)
     };
-    let is_held = match copy {
-        Some(_) => view.fleet.holds_failover(&spec.name, view.now),
-        None => view.fleet.hold(&spec.name, view.now).is_some(),
+    let (kind, target) = match copy {
+        Some(_) => (Kind::Failover, Target::Unit(&unit)),
+        None => (Kind::Repair, Target::App(&spec.name)),
     };
+    let blocker = operation::blocker(view.fleet, kind, &[target], view.now);
     let waits = |reason: &str| Fate::Waits(reason.to_owned());
     match destination {
         Err(reason) => Fate::Waits(reason),
@@ -172,11 +174,12 @@ fn fate(view: &FleetView<'_>, inputs: &Inputs<'_>, workload: &Workload) -> Fate 
         {
             waits("only the agent on that member may act")
         }
-        Ok(_) if is_held => waits("the app is on hold"),
+        Ok(_) if blocker.as_ref().is_some_and(|one| one.is_hold()) => waits("the app is on hold"),
+        Ok(_) if let Some(blocker) = blocker => Fate::Waits(format!("{blocker} is in the way")),
         Ok(to) if let Some(Ok(point)) = copy => Fate::FailsOver {
             to,
             age: crate::agent::report::in_seconds(view.now, point.at),
-            is_confirmed: failover::confirmation(view, home).is_some(),
+            is_confirmed: failover::is_confirmed(view, home),
         },
         Ok(to) if is_stateless || super::fence(view, home).is_some() => Fate::Restarts(to),
         Ok(to) => Fate::RestartsWhenFenced(to),

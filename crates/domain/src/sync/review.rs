@@ -9,6 +9,7 @@ use crate::app::COMPUTED_ATTRIBUTES;
 use crate::app::preflight::image_volumes::NEEDS_PERSON;
 use crate::app::spec::AppType;
 use crate::image::{Image, OciName};
+use crate::operation::{self, Kind, Target};
 use crate::store::Fleet;
 use crate::value::moment::Moment;
 
@@ -90,8 +91,13 @@ impl Plan {
         let obstacle = |(verb, resource): (&str, &ResourceChange)| {
             let (address, before) = (&resource.address, &resource.change.before);
             let app = before["name"].as_str().filter(|_| resource.r#type == APP);
-            if let Some(hold) = app.and_then(|app| fleet.hold(app, now)) {
-                return Some(format!("{} has put {address} on hold", hold.by));
+            if let Some(app) = app
+                && let Some(other) = operation::blocker(fleet, Kind::Sync, &[Target::App(app)], now)
+            {
+                return Some(match fleet.hold(app, now) {
+                    Some(hold) => format!("{} has put {address} on hold", hold.by),
+                    None => format!("{other} blocks {address}"),
+                });
             }
             match (approval, verb, app) {
                 (Approval::All, ..) => None,

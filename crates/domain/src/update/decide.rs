@@ -9,6 +9,7 @@ use crate::app::observation::Status;
 use crate::app::spec::AppSpec;
 use crate::image::Track;
 use crate::moves::Unit;
+use crate::operation::{self, Kind, Operation, Target};
 use crate::store::{AppRecord, Progress};
 use crate::value::issue::Issue;
 use crate::value::moment::Moment;
@@ -37,12 +38,20 @@ pub(super) enum Obstacle<'a> {
     /// `min_age` is reached at this time.
     TooYoung(Moment),
     Maintenance,
-    /// The app, its stack or the cluster is changing, on hold or not whole.
-    Busy,
+    Operation(Operation),
+    /// A workload of the app or its stack doesn't run, its last rollout has failed, or the last lookup is old.
+    NotReady,
 }
 
 pub fn next_step(view: &FleetView<'_>, spec: &AppSpec, record: &AppRecord) -> Option<Step> {
-    if view.fleet.hold(&spec.name, view.now).is_some()
+    // The end of an update repairs the app, if it changes anything.
+    if operation::blocker(
+        view.fleet,
+        Kind::Repair,
+        &[Target::App(&spec.name)],
+        view.now,
+    )
+    .is_some()
         || record
             .admission_state(&spec.name)
             .check(view.project)
@@ -103,6 +112,8 @@ pub(super) fn newer_image<'a>(
     // The tag may have moved on since a lookup that is long ago.
     let is_outdated =
         view.now.since(tag.checked_at) > fleet.image_check_interval().saturating_mul(2);
+    let unit = Unit::of(spec);
+    let targets = [Target::Unit(&unit), Target::AllMembers];
     let obstacle = if let Some(rejection) =
         rejection.filter(|one| one.retry_at.is_none_or(|at| view.now < at))
     {
@@ -115,29 +126,24 @@ pub(super) fn newer_image<'a>(
         Some(Obstacle::TooYoung(mature_at))
     } else if view.is_in_maintenance() == Some(false) {
         Some(Obstacle::Maintenance)
+    } else if let Some(other) = operation::blocker(fleet, Kind::Update, &targets, view.now) {
+        Some(Obstacle::Operation(other))
     } else {
-        (is_outdated || record.progress() != Progress::Done || !is_settled(view, &Unit::of(spec)))
-            .then_some(Obstacle::Busy)
+        (is_outdated || record.progress() != Progress::Done || !is_running(view, &unit))
+            .then_some(Obstacle::NotReady)
     };
     Some((&tag.digest, obstacle))
 }
 
-/// Whether all workloads of `unit` run, and nothing else changes them.
-fn is_settled(view: &FleetView<'_>, unit: &Unit) -> bool {
-    let fleet = view.fleet;
-    let is_idle = |app: &String| {
-        let runs = view.apps.get(app.as_str()).is_some_and(|seen| {
+/// Whether all workloads of `unit` run.
+fn is_running(view: &FleetView<'_>, unit: &Unit) -> bool {
+    unit.apps(view.fleet).iter().all(|app| {
+        view.apps.get(app.as_str()).is_some_and(|seen| {
             !seen.workloads.is_empty()
                 && seen
                     .workloads
                     .iter()
                     .all(|one| one.status == Status::Running)
-        });
-        runs && !fleet.is_changing(app)
-            && !fleet.is_updating(app)
-            && fleet.hold(app, view.now).is_none()
-    };
-    fleet.rebooting().is_none()
-        && !fleet.moves.contains_key(unit)
-        && unit.apps(fleet).iter().all(is_idle)
+        })
+    })
 }

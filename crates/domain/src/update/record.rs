@@ -5,6 +5,7 @@ use core::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::store::rollout_record::truncate_error;
+use crate::store::unreadable::UnknownFields;
 use crate::value::moment::Moment;
 
 const MAX_REJECTIONS: usize = 20;
@@ -17,6 +18,8 @@ pub struct UpdateRecord {
     pub pending: Option<Pending>,
     /// Oldest first.
     pub rejected: Vec<Rejection>,
+    #[serde(flatten)]
+    pub unknown: UnknownFields,
 }
 
 /// The revision that the agent has decided to publish.

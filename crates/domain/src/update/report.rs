@@ -53,9 +53,10 @@ pub(crate) fn note(view: &FleetView<'_>, spec: &AppSpec, record: &AppRecord) -> 
         Obstacle::Maintenance => {
             waits("The agent rolls the image out during its next `maintenance`.")
         }
-        Obstacle::Busy => waits(
-            "The agent rolls the image out once all workloads run, and no hold, rollout, move or reboot is in the way.",
-        ),
+        Obstacle::Operation(other) => waits(&format!("The agent waits for {other}.")),
+        Obstacle::NotReady => {
+            waits("The agent rolls the image out once all workloads run as declared.")
+        }
     })
 }
 

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use domain::app::spec::Volume;
+use domain::operation;
 use domain::store::entry::{Entry, Kind, ResumeInfo};
 
 use super::follow;
@@ -76,6 +77,7 @@ pub async fn destroy(context: &Context, destroy: Destroy) -> Result<Destroyed, E
     }
     let admitted = admission::removal(cluster, &record, app);
     deadline.wait_for(app, PHASE, admitted).await??;
+    crate::operation::check(&fleet, operation::Kind::Destroy, &fleet.unit_of(app))?;
     if destroy.keeps_unfinished && entry.created.is_none() && entry.deleted.is_none() {
         return Ok(Destroyed::Kept);
     }

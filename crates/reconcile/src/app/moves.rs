@@ -7,11 +7,10 @@ use domain::moves::{Method, Request, Unit};
 
 use super::ApplyRequest;
 use crate::cluster::Cluster;
-use crate::context::Context;
 use crate::context::retry::retry_transient;
 use crate::error::Error;
 use crate::moves;
-use crate::store::{self, AppRecord, Fleet, run};
+use crate::store::{self, AppRecord, Fleet};
 
 /// Returns the move that `spec` asks for, if it has a member.
 fn request(spec: &AppSpec) -> Option<Request> {
@@ -23,20 +22,6 @@ fn request(spec: &AppSpec) -> Option<Request> {
         allow_stop: spec.allows_stop(),
         reason: "`placement.member` has changed".to_owned(),
     })
-}
-
-/// Ends an unfinished move of the app or of its stack. Returns false if there is none.
-pub(super) async fn settle(context: &Context, app: &str) -> Result<bool, Error> {
-    let fleet = retry_transient(|| store::read_fleet(&context.cluster)).await?;
-    let Some(record) = fleet.switching_move(app) else {
-        return Ok(false);
-    };
-    run::with_heartbeat(
-        &context.cluster,
-        moves::settle(context, &record.unit, &moves::log),
-    )
-    .await?;
-    Ok(true)
 }
 
 /// Returns the move of local data that must come before the next revision, and the spec without its member.

@@ -3,7 +3,7 @@
 //! All reads and checks come first, so a failed check changes nothing. Then come the writes: the app's
 //! bridge and its secrets, and last the revision that refers to them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use domain::app::adoption;
@@ -29,12 +29,12 @@ use crate::context::Context;
 use crate::context::clock;
 use crate::context::retry::{RetryBudget, retry_transient};
 use crate::error::{Error, StoreError};
-use crate::image;
 use crate::observe::snapshot::{Snapshot, read_basic};
 use crate::protection::lifecycle;
 use crate::service::bridge;
 use crate::store::admission;
 use crate::store::{self, AppRecord, Fleet};
+use crate::{image, operation};
 
 /// Completes error messages such as "the apply was stopped while app web was …".
 const PHASE: &str = "being prepared";
@@ -94,12 +94,18 @@ fn prepare_and_move<'a>(
             })
         });
         let prepared = prepare_in_time(context, staying.as_deref().unwrap_or(wanted)).await;
-        if let Err(Error::Store(StoreError::Refused {
-            refusal: entry::Refusal::Moving,
-            ..
-        })) = prepared
-            && Box::pin(moves::settle(context, app)).await?
+        if let Err(Error::Store(
+            StoreError::Refused {
+                refusal: entry::Refusal::Moving,
+                ..
+            }
+            | StoreError::Busy(_),
+        )) = prepared
         {
+            context.deadline.check(app, PHASE)?;
+            for unit in units(&*store::known_fleet(cluster).await?, &wanted.spec) {
+                Box::pin(operation::before_apply(context, &unit)).await?;
+            }
             return prepare_and_move(context, wanted).await;
         }
         if let (Ok(_), Some((request, _))) = (&prepared, &data) {
@@ -108,6 +114,11 @@ fn prepare_and_move<'a>(
         }
         prepared
     })
+}
+
+/// Returns the units of the app before and after the apply. They differ if it joins or leaves a stack.
+fn units(fleet: &Fleet, spec: &AppSpec) -> BTreeSet<Unit> {
+    [fleet.unit_of(&spec.name), Unit::of(spec)].into()
 }
 
 fn prepare_in_time<'a>(
@@ -141,12 +152,8 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
         spec.adopts = adoption::pending(highest, Some(owner), wanted.imported.clone());
         admission::change(cluster, &before, listing, &spec, owner)?
     };
-    // The entry is unlocked while a move starts the app, but the move must still learn whether that works.
-    if fleet.switching_move(&spec.name).is_some() {
-        return Err(Error::Store(StoreError::Refused {
-            app: spec.name,
-            refusal: entry::Refusal::Moving,
-        }));
+    for unit in units(fleet, &spec) {
+        operation::check(fleet, domain::operation::Kind::Apply, &unit)?;
     }
     // For a create, ignore stored revisions: another configuration's unfinished create may have left them behind.
     let predecessor = predecessor(&before).filter(|_| !wanted.is_new);

@@ -209,6 +209,7 @@ impl<'a> Rollout<'a> {
             forbids_volatile: project
                 .is_some_and(|project| forbids_volatile(project, self.spec.workload.kind)),
             root_disk: root_disk(self.spec, &of_profiles, pool),
+            forbids_autostart: self.found.forbids_autostart,
             has_agent: self
                 .found
                 .resume_info()

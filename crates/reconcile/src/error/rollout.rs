@@ -72,6 +72,9 @@ pub enum RolloutError {
     /// A move has lost the volumes on its new member.
     #[error("{0}")]
     MoveStranded(String),
+    /// A move has lost its old volumes too.
+    #[error("{0}")]
+    MoveLost(String),
     /// A move can't continue now, and its apps may be stopped.
     #[error(
         "the move of {unit} can't continue now: {obstacle}. The agent tries again, and so does the same command. `homelabctl status` names the other ways out"

@@ -24,6 +24,9 @@ pub enum StoreError {
         #[source]
         refusal: Refusal,
     },
+    /// Another operation must end first, and nothing was changed.
+    #[error("{}", .0.refusal())]
+    Busy(domain::operation::Operation),
     /// A document in the fleet project cannot be read.
     #[error("reading {profile} of the fleet project")]
     Unreadable {

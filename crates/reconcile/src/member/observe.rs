@@ -85,14 +85,6 @@ pub(super) async fn all(
     Ok((observation, view))
 }
 
-/// Returns the agent app's `primary` attribute: the member on which the acting agent should run.
-pub(super) async fn primary(cluster: &Cluster) -> Result<Option<String>, Error> {
-    let fleet = store::read_fleet(cluster).await?;
-    Ok(fleet
-        .agent()
-        .and_then(|(_, record)| record.spec()?.primary.clone()))
-}
-
 /// Returns a placeholder for a machine that was not contacted.
 pub(super) fn unobserved() -> Candidate {
     Candidate::Unreachable("the machine was not contacted".to_owned())

@@ -2,6 +2,7 @@
 //! reason, and starts the next pass. Cancellation stops a pass between two steps.
 
 use core::time::Duration;
+use std::sync::Arc;
 
 use domain::member::decide::decide;
 use domain::member::decide::is_listed_as_declared;
@@ -14,9 +15,10 @@ use domain::member::step::Step;
 
 use super::queue::ChangePermit;
 use super::{Attempts, Changes, ClusterSnapshot, Publication, Tombstone, execute, observe};
-use crate::context::Context;
 use crate::context::deadline::Deadline;
+use crate::context::{Context, clock};
 use crate::error::{Error, StepError};
+use crate::store;
 
 /// The default poll interval. Polling faster wouldn't help, because installing a machine takes minutes.
 pub(super) const PAUSE: Duration = Duration::from_secs(2);
@@ -181,8 +183,12 @@ pub async fn remove(
     let _permit = acquire_permit(changes, Kind::Remove, spec, deadline).await?;
     loop {
         let (mut observation, _) = observe::all(cluster, spec, attempts, applied.evacuate).await?;
+        let mut fleet = Arc::default();
         if let Some(seen) = &mut observation.cluster {
-            seen.primary = observe::primary(cluster).await?;
+            fleet = store::read_fleet(cluster).await?;
+            seen.primary = fleet
+                .agent()
+                .and_then(|(_, record)| record.spec()?.primary.clone());
         }
         attempts.update_timers(spec, &observation);
         attempts.record_other_removals(changes.others_leave());
@@ -196,7 +202,11 @@ pub async fn remove(
         } else {
             removal(spec, &observation, applied, &attempts.history)
         };
-        match decision {
+        let member = observation
+            .cluster
+            .as_ref()
+            .and_then(|seen| seen.member(&spec.name));
+        match decision.admitted(member.map(|member| member.status), &fleet, clock::now()) {
             Removal::Do(step) => {
                 if deadline.is_expired() {
                     return Err(stopped(spec, &step));

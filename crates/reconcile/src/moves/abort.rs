@@ -3,6 +3,7 @@
 use core::time::Duration;
 
 use domain::moves::{Abort, MoveRecord, Site, Unit};
+use domain::store::history::Author;
 use domain::volume_copy::Role;
 use futures_util::FutureExt as _;
 
@@ -12,14 +13,13 @@ use crate::app::rollout::execute;
 use crate::cluster::Cluster;
 use crate::context::{Context, clock};
 use crate::error::Error;
-use crate::store::run;
+use crate::store::{hold, run};
 use crate::volume_copy;
 
 /// An unfinished move, as a person's process would take it over.
 pub struct Unfinished {
     pub site: Site,
     pub record: MoveRecord,
-    number: u64,
     /// `None` if the takeover alone ends the move.
     pub abort: Option<Abort>,
 }
@@ -27,17 +27,20 @@ pub struct Unfinished {
 /// Plans the abort of the unit's move, and changes nothing. Returns `None` if no move is unfinished.
 pub async fn plan_abort(cluster: &Cluster, unit: &Unit) -> Result<Option<Unfinished>, Error> {
     let site = observe::site(cluster, unit).await?;
-    let Some((number, mut record)) = site.fleet.moves.get(unit).cloned() else {
+    let author = Author {
+        name: hold::person(),
+        at: clock::unique(),
+    };
+    let resumed = MoveRecord::resume(unit, &site, &author, Some(cluster.run.id.clone()));
+    let Some(record) = resumed.map_err(Error::refused)? else {
         return Ok(None);
     };
-    record.take_over(Some(cluster.run.id.clone()));
     let abort = record
         .plan_abort(&site, clock::unique())
         .map_err(Error::refused)?;
     Ok(Some(Unfinished {
         site,
         record,
-        number,
         abort,
     }))
 }
@@ -52,7 +55,7 @@ pub async fn abort(
     on_progress: OnProgress<'_>,
 ) -> Result<(), Error> {
     let aborting = async {
-        let mut mover = Mover::new(context, planned.record, Some(planned.number), on_progress);
+        let mut mover = Mover::new(context, planned.record, &planned.site.fleet, on_progress);
         if let Some(abort) = planned.abort {
             mover.store().await?;
             mover.prepare(&abort).await?;
@@ -67,6 +70,7 @@ impl Mover<'_> {
     /// Clones the old volumes, and stops the new workloads. After an interruption, the move can still go on instead.
     async fn prepare(&self, abort: &Abort) -> Result<(), Error> {
         let (fence, site) = (self.fence(), self.site().await?);
+        self.record_switch(&site).await?;
         for (_, workload) in abort.old_workloads(&site) {
             execute::delete(&fence, &workload.name, Duration::ZERO).await?;
         }
@@ -87,7 +91,7 @@ impl Mover<'_> {
         }
         self.lock(&self.site().await?).await?;
         let locked = self.site().await?;
-        for (app, workload) in abort.record.old_workloads(&locked) {
+        for (app, workload) in abort.new_workloads(&locked).map_err(Error::refused)? {
             self.stop(&locked, app, workload).await?;
         }
         Ok(())

@@ -2,19 +2,30 @@
 
 use core::time::Duration;
 
+use domain::protection::autostart;
 use domain::store::history::EventKind;
 use domain::volume_copy::{DATA_OF, Role, StoredVolume, is_own_snapshot};
 
 use super::mover::Mover;
 use crate::app::rollout::execute;
+use crate::context::retry::retry_transient;
 use crate::error::Error;
-use crate::observe;
 use crate::store::history;
 use crate::volume_copy;
+use crate::{observe, protection};
 
 impl Mover<'_> {
     pub(super) async fn clean_up(&self) -> Result<(), Error> {
-        let (cluster, fence, site) = (&self.context.cluster, self.fence(), self.site().await?);
+        let (cluster, fence, site) = (
+            &self.context.cluster,
+            self.fence(),
+            self.site_with_data().await?,
+        );
+        self.record.check_clean_up(&site).map_err(Error::refused)?;
+        for (app, seen) in &site.apps {
+            let changes = autostart::changes(&site.fleet.app(app), seen);
+            retry_transient(|| protection::autostart::set(&self.context, &changes)).await?;
+        }
         for volume in self.record.snapshotted(&site) {
             for name in self
                 .snapshots(&volume)

@@ -4,7 +4,6 @@ use core::time::Duration;
 
 use domain::moves::{MoveRecord, Next, Outcome, Phase, Site};
 use domain::store::entry::{Kind, RevisionName};
-use domain::store::history::{Author, EventKind};
 use tokio::time::Instant;
 
 use super::{Activity, OnProgress, observe};
@@ -12,7 +11,7 @@ use crate::context::deadline::Deadline;
 use crate::context::fence::Fence;
 use crate::context::{Context, clock};
 use crate::error::{Error, RolloutError};
-use crate::store::{history, task};
+use crate::store::{Fleet, history, task};
 
 /// The time limit of a phase that brings stopped apps up again. Neither Ctrl-C nor the caller's time limit ends it.
 const START_TIMEOUT: Duration = Duration::from_secs(30 * 60);
@@ -25,14 +24,14 @@ pub(super) struct Mover<'a> {
 }
 
 impl<'a> Mover<'a> {
-    /// `number` is the number of the unit's stored record, if it has one.
+    /// The record follows the unit's latest one in `fleet`.
     pub(super) fn new(
         context: &Context,
         record: MoveRecord,
-        number: Option<u64>,
+        fleet: &Fleet,
         on_progress: OnProgress<'a>,
     ) -> Self {
-        let latest = task::latest(Kind::Move, &record.unit.key(), number);
+        let latest = task::latest(fleet, Kind::Move, &record.unit.key());
         Self {
             context: context.clone(),
             record,
@@ -68,7 +67,7 @@ impl<'a> Mover<'a> {
             let phase = self.record.phase;
             let next = self.record.advance(outcome, clock::unique());
             if phase != Phase::CleaningUp && self.record.phase == Phase::CleaningUp {
-                self.add_to_history().await;
+                history::add(&self.context.cluster, self.record.event(clock::now())).await;
             }
             match next {
                 Next::Continue => continue,
@@ -106,45 +105,6 @@ impl<'a> Mover<'a> {
             &self.record,
         )
         .await
-    }
-
-    async fn add_to_history(&self) {
-        let MoveRecord {
-            unit,
-            copy,
-            error,
-            reason,
-            ..
-        } = &self.record;
-        let (kind, text) = match error {
-            None if self.record.abandons() => (
-                EventKind::Failover,
-                format!("has failed over from {} to {}", copy.from, copy.to),
-            ),
-            None if self.record.restore.is_some() => {
-                (EventKind::Restore, "was restored".to_owned())
-            }
-            Some(_) if self.record.restore.is_some() => (
-                EventKind::Failure,
-                format!("the {} has failed", self.record.noun()),
-            ),
-            None => (
-                EventKind::Move,
-                format!("has moved from {} to {}", copy.from, copy.to),
-            ),
-            Some(_) => (
-                EventKind::Failure,
-                format!("could not move between {} and {}", copy.from, copy.to),
-            ),
-        };
-        let author = Author {
-            name: self.record.by.clone(),
-            at: clock::now(),
-        };
-        let event = author
-            .event(kind, unit.to_string(), text)
-            .because(error.as_ref().unwrap_or(reason));
-        history::add(&self.context.cluster, event).await;
     }
 
     fn result(&self) -> Result<(), Error> {
@@ -190,6 +150,7 @@ fn outcome_of(error: &Error) -> Outcome {
         Error::Rollout(RolloutError::RolloutFailed { failure, .. }) => {
             Outcome::Failed(format!("{}: {}", failure.candidate, failure.record.error))
         }
+        Error::Rollout(RolloutError::MoveLost(reason)) => Outcome::Lost(reason.clone()),
         Error::Rollout(
             RolloutError::NoMember { .. }
             | RolloutError::MoveWaits { .. }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use domain::app::observation::MemberStatus;
 use domain::app::spec::{AppSpec, Placement};
 use domain::moves::{Method, Plan, Request, Site, Unit, check_space};
+use domain::protection::failover;
 
 use crate::app::preflight;
 use crate::cluster::Cluster;
@@ -36,6 +37,8 @@ async fn read(cluster: &Cluster, unit: &Unit) -> Result<Site, Error> {
         stack_volumes.extend(stack.app_volumes.into_iter().map(|one| one.name));
     }
     Ok(Site {
+        fenced: failover::confirmations(&snapshot.fleet, &snapshot.listing.outages),
+        now: snapshot.at,
         apps: unit
             .apps(&snapshot.fleet)
             .into_iter()

@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 
 use domain::app::observation::Status;
 use domain::app::rollout::PROBE_INTERVAL;
-use domain::moves::Phase;
-use domain::moves::{MoveRecord, Unit};
+use domain::moves::{MoveRecord, Site, Starter, Unit};
 use domain::store::rollout_record::RolloutRecord;
 use futures_util::future::join_all;
 use tokio::sync::watch;
@@ -20,17 +19,23 @@ use crate::{observe, store};
 impl Mover<'_> {
     /// Starts the apps. Pauses the move if they have lost their volumes, before or meanwhile.
     pub(super) async fn start(&self) -> Result<(), Error> {
-        let check = async || {
-            let checked = self.record.check_not_stranded(&self.site().await?);
-            checked.map_err(|reason| Error::from(RolloutError::MoveStranded(reason)))
-        };
-        check().await?;
-        let started = self.start_apps().await;
-        check().await.and(started)
+        let site = self.site_with_data().await?;
+        let started = self.start_apps(self.record.starter(&site)).await;
+        self.site_with_data().await?;
+        started.and_then(|()| self.record.check_home(&site).map_err(Error::refused))
+    }
+
+    /// Reads the site, and fails if only the old volumes still have the data.
+    pub(super) async fn site_with_data(&self) -> Result<Site, Error> {
+        let site = self.site().await?;
+        self.record
+            .check_not_stranded(&site)
+            .map_err(RolloutError::MoveStranded)?;
+        Ok(site)
     }
 
     /// Starts each app once the app before it is healthy, because it may need that app.
-    async fn start_apps(&self) -> Result<(), Error> {
+    async fn start_apps(&self, starter: Starter) -> Result<(), Error> {
         let cluster = &self.context.cluster;
         let fleet = retry_transient(|| store::read_fleet(cluster)).await?;
         self.fence().check_now().await?;
@@ -46,7 +51,7 @@ impl Mover<'_> {
             let pass_turn = move || turn.send_modify(|turn| *turn = (index + 1).max(*turn));
             async move {
                 let _ = turn.subscribe().wait_for(|turn| *turn >= index).await;
-                let mut rollout = Box::pin(self.start_app(app));
+                let mut rollout = Box::pin(self.start_app(app, starter));
                 let result = tokio::select! {
                     biased;
                     result = &mut rollout => result,
@@ -65,27 +70,19 @@ impl Mover<'_> {
             .collect()
     }
 
-    async fn start_app(&self, app: &str) -> Result<(), Error> {
+    async fn start_app(&self, app: &str, starter: Starter) -> Result<(), Error> {
         let cluster = &self.context.cluster;
         let mut record = retry_transient(|| store::read_fleet(cluster))
             .await?
             .app(app);
-        // A failover that has failed can't wait for the old member, or no second one could begin.
-        let is_left_to_agent = self.record.abandons() && self.record.phase == Phase::RollingBack;
         if let Some(entry) = record.entry.as_mut().filter(|entry| entry.is_locked()) {
-            if let Some(restore) = &self.record.restore {
-                *entry = restore.entry(app, entry, self.record.phase == Phase::Starting);
-            }
-            *entry = entry.settled_on(
-                self.record.home(),
-                self.record.run.clone().filter(|_| !is_left_to_agent),
-            );
+            *entry = self.record.unlocked(app, entry, starter);
             self.fence().check_now().await?;
             store::publish(cluster, app, entry).await?;
         } else if !MoveRecord::must_roll_out(&record) {
             return Ok(());
         }
-        if is_left_to_agent {
+        if starter == Starter::Agent {
             return Ok(());
         }
         crate::app::resume(&self.context, app, &record).await?;

@@ -13,7 +13,7 @@ use super::mover::Mover;
 use crate::app::rollout::{Rollout, execute};
 use crate::context::clock;
 use crate::context::retry::retry_transient;
-use crate::error::Error;
+use crate::error::{Error, RolloutError};
 use crate::{observe, store, volume_copy};
 
 impl Mover<'_> {
@@ -150,15 +150,25 @@ impl Mover<'_> {
             .map_err(Error::refused)
     }
 
-    async fn activate_once(&self) -> Result<(), Error> {
-        let (fence, site) = (self.fence(), self.site().await?);
+    /// Notes a restore in the record of the unit's data. Does nothing for a move.
+    pub(super) async fn record_switch(&self, site: &Site) -> Result<(), Error> {
         if self.record.restore.is_some() {
-            fence.check_now().await?;
+            self.fence().check_now().await?;
             crate::protection::record::update(&self.context, &self.record.unit, |data| {
-                data.record_switch(&self.record, &site, clock::unique())
+                data.record_switch(&self.record, site, clock::unique())
             })
             .await?;
         }
+        Ok(())
+    }
+
+    async fn activate_once(&self) -> Result<(), Error> {
+        let (fence, site) = (self.fence(), self.site().await?);
+        self.record
+            .check_not_lost(&site)
+            .map_err(RolloutError::MoveLost)?;
+        self.record.check_clones(&site).map_err(Error::refused)?;
+        self.record_switch(&site).await?;
         for (_, workload) in self
             .record
             .old_workloads(&site)

@@ -34,6 +34,10 @@ pub(crate) async fn set(context: &Context, changes: &[Change]) -> Result<(), Err
 /// Gives the autostart back to Incus, after the agent was destroyed.
 pub(crate) async fn restore(context: &Context) -> Result<(), Error> {
     let snapshot = snapshot::read_basic(&context.cluster).await?;
+    // A later agent must not fail a unit over before it has turned the autostart off again.
+    for unit in snapshot.fleet.data.keys() {
+        super::record::update(context, unit, |record| record.standby = None).await?;
+    }
     set(
         context,
         &duty::autostart_changes(&snapshot.view(&context.cluster.project)),

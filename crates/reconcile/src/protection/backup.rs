@@ -5,7 +5,7 @@ pub(super) mod job;
 use core::time::Duration;
 
 use domain::moves::{MoveRecord, Site, Unit};
-use domain::protection::{Activity, Point, restic};
+use domain::protection::{Activity, Point, duty, restic};
 use domain::volume_copy::{DATA_OF, Role};
 use incus::storage::volume;
 use tokio::time::sleep;
@@ -112,11 +112,12 @@ pub async fn request(context: &Context, unit: &Unit, starts_again: bool) -> Resu
                 .filter(|_| failure.is_none())
                 .ok_or_else(|| Error::refused(failure.unwrap_or_default()));
         }
-        if snapshot.fleet.agent().is_none()
-            || !domain::protection::duty::is_in_place(&snapshot.view(&cluster.project), unit)
-        {
-            return Err(Error::refused("the fleet has no agent, the member is offline, or a move is running. See `homelabctl status`".to_owned()));
+        if snapshot.fleet.agent().is_none() {
+            return Err(Error::refused(
+                "the fleet has no agent. Add a `homelab_app` with `type = \"agent\"`".to_owned(),
+            ));
         }
+        duty::check_in_place(&snapshot.view(&cluster.project), unit).map_err(Error::refused)?;
         if request.is_none() {
             let ask = |record: &mut domain::protection::DataRecord| {
                 let state = record.backup_mut(&backup.repository);

@@ -23,15 +23,20 @@ pub(crate) async fn update<T>(
     let mut attempts = 1;
     loop {
         let fleet = retry_transient(|| store::read_fleet(&context.cluster)).await?;
-        // A record that this version can't read has a higher number than 1, so the write fails.
-        let (number, before) = fleet.data.get(unit).cloned().unwrap_or_default();
+        if let Some(unreadable) = fleet.unreadable_of(unit) {
+            return Err(Error::refused(format!(
+                "this release can't read the record {}",
+                unreadable.profile
+            )));
+        }
+        let before = fleet.data_of(unit).cloned().unwrap_or_default();
         let mut record = before.clone();
         let result = change(&mut record);
-        let mut latest = task::latest(Kind::Data, &unit.key(), Some(number));
+        let mut latest = task::latest(&fleet, Kind::Data, &unit.key());
         let written = if record == before {
             Ok(())
         } else if record == DataRecord::default() {
-            task::end(context, &latest).await
+            task::clear(context, &latest).await
         } else {
             task::write(context, &mut latest, DataRecord::KEY, &record).await
         };

@@ -8,7 +8,7 @@ use super::record;
 use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::context::retry::retry_transient;
-use crate::error::Error;
+use crate::error::{Error, RolloutError};
 use crate::moves::{self, OnProgress};
 use crate::observe::snapshot::read_basic;
 use crate::store::{self, history, run};
@@ -60,12 +60,8 @@ async fn plan_request(
     is_failover: bool,
 ) -> Result<(Site, MoveRecord), Error> {
     let cluster = &context.cluster;
-    let (site, snapshot) = (
-        moves::site(cluster, unit).await?,
-        retry_transient(|| read_basic(cluster)).await?,
-    );
-    let outage = failover::confirmation(&snapshot.view(&cluster.project), &site.home(unit))
-        .map(|fence| fence.outage.clone());
+    let site = moves::site(cluster, unit).await?;
+    let outage = site.fenced.get(&site.home(unit)).cloned();
     if is_failover && outage.is_none() {
         return Err(Error::refused(format!(
             "the volumes of {unit} are not on a fenced member. `homelabctl snapshots {}` lists what can be restored",
@@ -110,8 +106,8 @@ async fn plan_request(
     Ok((site, record))
 }
 
-/// Restores a point for a person. Ends an unfinished move or restore of the unit first, unless that waits for a fenced
-/// member.
+/// Restores a point for a person. Ends an unfinished move or restore of the unit first, or replaces one that
+/// can't continue.
 pub async fn run(
     context: &Context,
     unit: &Unit,
@@ -123,10 +119,13 @@ pub async fn run(
             .await
             .is_ok_and(|(_, record)| record.abandons())
         {
-            moves::settle(context, unit, on_progress).await?;
+            match moves::settle(context, unit, on_progress).await {
+                Err(Error::Rollout(RolloutError::MovePaused { .. })) => {}
+                settled => settled?,
+            }
         }
         let (site, record) = plan(context, unit, point).await?;
-        moves::restore(context, record, &site.fleet, on_progress).await
+        moves::begin(context, record, &site.fleet, on_progress).await
     };
     run::with_heartbeat(&context.cluster, Box::pin(restoring)).await
 }
@@ -139,7 +138,7 @@ pub(super) async fn fail_over(context: &Context, unit: &Unit) -> Result<(), Erro
     };
     let (_, record) = plan_request(context, unit, point, true).await?;
     // The record must follow the one that `due` has seen.
-    moves::restore(context, record, &snapshot.fleet, &moves::log).await
+    moves::begin(context, record, &snapshot.fleet, &moves::log).await
 }
 
 /// Lets applies use the image again that a restore of `app` has left. Returns false if they refuse none.

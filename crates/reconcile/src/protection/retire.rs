@@ -16,7 +16,7 @@ use crate::error::Error;
 use crate::store::history;
 use crate::{moves, observe, service, volume_copy};
 
-pub(super) async fn run(context: &Context, unit: &Unit) -> Result<(), Error> {
+pub(crate) async fn run(context: &Context, unit: &Unit) -> Result<(), Error> {
     let (cluster, fence) = (&context.cluster, &Fence::new(context));
     let site = moves::site(cluster, unit).await?;
     let returned = site

@@ -17,6 +17,16 @@ use crate::error::Error;
 use crate::{store, volume_copy};
 
 pub(super) async fn run(context: &Context, unit: &Unit) -> Result<(), Error> {
+    match Box::pin(run_round(context, unit)).await {
+        // Each further refresh of that set would fail too. The round has not ended, so the next one begins a new set.
+        Err(Error::Incus(error)) if error.lacks_parent_snapshot() => {
+            Box::pin(run_round(context, unit)).await
+        }
+        result => result,
+    }
+}
+
+async fn run_round(context: &Context, unit: &Unit) -> Result<(), Error> {
     let began = Instant::now();
     let mut subject = Subject::read(context, unit).await?;
     let Subject {
@@ -75,7 +85,8 @@ async fn prepare(
     match_snapshots(context, copy).await
 }
 
-/// Refreshes all copies. The outer error means that a refresh may still be running.
+/// Refreshes all copies. The outer error means that no round may continue this set: a refresh may still be running,
+/// or can never work.
 async fn refresh(
     context: &Context,
     unit: &Unit,
@@ -93,7 +104,11 @@ async fn refresh(
         .await?
     {
         match result {
-            Err(Error::Incus(incus::Error::OperationFailed { .. })) => outcome = result,
+            Err(Error::Incus(ref error @ incus::Error::OperationFailed { .. }))
+                if !error.lacks_parent_snapshot() =>
+            {
+                outcome = result
+            }
             result => result?,
         }
     }

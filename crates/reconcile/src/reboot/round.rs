@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use domain::reboot::{Next, Phase, RebootRecord, Sighting, obstacles};
+use domain::reboot::{Claim, Next, Phase, RebootRecord, Sighting, obstacles};
 use domain::store::entry::{Kind, RevisionName};
 use domain::store::history::{Author, EventKind, of_member};
 use incus::os;
@@ -79,7 +79,7 @@ impl<'a> Round<'a> {
     async fn turn(&mut self) -> Result<Option<Result<(), RebootError>>, Error> {
         let cluster = &self.context.cluster;
         let snapshot = snapshot::read(cluster).await?;
-        let Some((number, record)) = snapshot.fleet.reboot.clone() else {
+        let Some((_, record)) = snapshot.fleet.reboot.clone() else {
             return Ok(Some(Ok(())));
         };
         let run = self
@@ -88,7 +88,7 @@ impl<'a> Round<'a> {
             .is_none()
             .then(|| cluster.run.id.clone());
         let before = self.stored.replace((
-            task::latest(Kind::Reboot, RebootRecord::NAME, Some(number)),
+            task::latest(&snapshot.fleet, Kind::Reboot, RebootRecord::NAME),
             record.clone(),
         ));
         if before
@@ -97,13 +97,10 @@ impl<'a> Round<'a> {
         {
             (self.seen, self.healthy_since) = (Sighting::default(), None);
         }
-        if record.run != run {
-            // A person's process takes its round back from the agent, for example after its endpoint has rebooted.
-            if run.is_none() && before.is_some() {
-                return Ok(Some(Ok(())));
-            }
-            self.store(&RebootRecord { run, ..record }).await?;
-            return Ok(None);
+        match record.claim(run.clone(), before.is_some(), snapshot.at) {
+            Claim::Own => {}
+            Claim::Take(next) => return self.store(&next).await.map(|()| None),
+            Claim::Yield => return Ok(Some(Ok(()))),
         }
         self.look(&snapshot, &record).await;
         match record.next(&snapshot.view(&cluster.project), &self.seen) {

@@ -1,6 +1,7 @@
 //! Destroys a stack. Publishes a tombstone first, so that no app joins the stack while its volumes are being deleted.
 
 use domain::moves::Unit;
+use domain::operation;
 use domain::stack::observed::ObservedVolume;
 use domain::stack::{StackSpec, admit, step};
 use domain::store::entry::{Entry, Kind};
@@ -64,7 +65,8 @@ async fn run(context: &Context, destroy: &Destroy) -> Result<Destroyed, StackErr
         return Ok(Destroyed::Foreign);
     }
     let spec = admit::check_entry(name, entry, &cluster.project)?;
-    admit::check_unlocked(name, entry)?;
+    let unit = &Unit::Stack(name.to_owned());
+    crate::operation::check(&fleet, operation::Kind::Destroy, unit)?;
     if destroy.keeps_unfinished && entry.created.is_none() && entry.deleted.is_none() {
         return Ok(Destroyed::Kept);
     }
@@ -85,7 +87,6 @@ async fn run(context: &Context, destroy: &Destroy) -> Result<Destroyed, StackErr
             .filter(|_| destroy.deletes_volumes)
             .map(|volume| domain::stack::volume_name(name, volume)),
     );
-    let unit = &Unit::Stack(name.to_owned());
     retry_transient(|| {
         Box::pin(crate::protection::lifecycle::after_destroy(
             context, unit, true, &deleted,

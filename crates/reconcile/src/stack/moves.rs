@@ -5,25 +5,16 @@ use domain::stack::StackSpec;
 
 use super::{StackError, Wanted, prepare};
 use crate::context::Context;
-use crate::context::retry::retry_transient;
 use crate::error::Error;
-use crate::moves;
-use crate::store::{self, run};
+use crate::{moves, operation};
 
 pub(super) async fn before_apply(context: &Context, wanted: &Wanted) -> Result<(), StackError> {
     let (cluster, name) = (&context.cluster, &wanted.spec.name);
-    let (unit, read) = (Unit::Stack(name.clone()), || store::read_fleet(cluster));
+    let unit = Unit::Stack(name.clone());
+    cluster.server().await?;
+    let fleet = operation::before_apply(context, &unit).await?;
     if wanted.is_new {
         return Ok(());
-    }
-    let mut fleet = retry_transient(read).await?;
-    if fleet
-        .moves
-        .get(&unit)
-        .is_some_and(|(_, record)| record.owns_apps())
-    {
-        run::with_heartbeat(cluster, moves::settle(context, &unit, &moves::log)).await?;
-        fleet = retry_transient(read).await?;
     }
     let Some(published) = fleet.stack(name).and_then(|entry| entry.spec.as_ref()) else {
         return Ok(());

@@ -11,6 +11,7 @@ use domain::moves::Unit;
 use domain::notify::{NotifyRecord, Receiver};
 use domain::protection::DataRecord;
 use domain::protection::backup::BackupSecrets;
+use domain::protection::upload::Upload;
 use domain::reboot::RebootRecord;
 use domain::recovery::FenceRecord;
 use domain::recovery::lease::LeaseRecord;
@@ -18,6 +19,7 @@ use domain::store::Fleet;
 use domain::store::entry::{Applied, Document, Entry, Executor, Kind, ResumeInfo, RevisionName};
 use domain::store::lead;
 use domain::store::rollout_record::RolloutRecord;
+use domain::store::unreadable::Unreadable;
 use domain::store::{hold, run, status};
 use domain::sync::SyncRecord;
 use domain::update::{LookupRecord, UpdateRecord};
@@ -46,8 +48,8 @@ const SECRET: &str = "user.homelab-ops.secret";
 /// The keys of one profile.
 pub(super) type Keys = BTreeMap<String, String>;
 
-/// Builds the fleet from the profiles of the fleet project.
-pub(super) fn fleet(profiles: &[Profile]) -> Fleet {
+/// Builds the fleet from the profiles of the fleet `project`.
+pub(super) fn fleet(project: &str, profiles: &[Profile]) -> Fleet {
     let mut named: Vec<(RevisionName, &Profile)> = profiles
         .iter()
         .filter_map(|profile| Some((RevisionName::parse(&profile.name)?, profile)))
@@ -61,6 +63,12 @@ pub(super) fn fleet(profiles: &[Profile]) -> Fleet {
         lower.kind != Kind::Secret && (lower.kind, &lower.name) == (higher.kind, &higher.name)
     });
     let mut fleet = Fleet::default();
+    let unreadable = |profile: &str, unit, reason| Unreadable {
+        project: project.to_owned(),
+        profile: profile.to_owned(),
+        unit,
+        reason,
+    };
     // Add the rollout records last, because `add_record` compares each record with the app's revision.
     for (name, profile) in named.into_iter().chain(records) {
         let keys = &profile.config;
@@ -81,18 +89,17 @@ pub(super) fn fleet(profiles: &[Profile]) -> Fleet {
                 let record = fleet.apps.entry(name.name).or_default();
                 record.add_record(name.revision, || read(keys, WORK));
             }
-            Kind::Move => {
-                let record: Option<MoveRecord> = read(keys, MoveRecord::KEY);
+            Kind::Move | Kind::Data | Kind::Reboot => {
+                if let Err(reason) = add_task(&mut fleet, &name, keys) {
+                    fleet.unreadable.push(unreadable(
+                        &profile.name,
+                        Unit::parse(&name.name),
+                        reason,
+                    ));
+                }
                 fleet
-                    .moves
-                    .extend(record.map(|record| (record.unit.clone(), (name.revision, record))));
-            }
-            Kind::Data => {
-                let record = read(keys, DataRecord::KEY).map(|record| (name.revision, record));
-                fleet.data.extend(Unit::parse(&name.name).zip(record));
-            }
-            Kind::Reboot => {
-                fleet.reboot = read(keys, RebootRecord::KEY).map(|record| (name.revision, record))
+                    .record_numbers
+                    .insert((name.kind, name.name), name.revision);
             }
             Kind::Lead => {
                 (fleet.lead, fleet.lead_revision) = (read(keys, lead::KEY), name.revision)
@@ -117,9 +124,18 @@ pub(super) fn fleet(profiles: &[Profile]) -> Fleet {
         } else if name == LookupRecord::PROFILE {
             fleet.lookups = read(config, LookupRecord::KEY).unwrap_or_default();
         } else if let Some(app) = UpdateRecord::app_of(name) {
+            match parse(config, UpdateRecord::KEY) {
+                Ok(update) => drop(fleet.updates.insert(app.to_owned(), update)),
+                Err(reason) => {
+                    fleet
+                        .unreadable
+                        .push(unreadable(name, Some(fleet.unit_of(app)), reason))
+                }
+            }
+        } else if let Some(unit) = Upload::unit_of(name) {
             fleet
-                .updates
-                .extend(read(config, UpdateRecord::KEY).map(|update| (app.to_owned(), update)));
+                .uploads
+                .extend(read(config, Upload::KEY).map(|upload| (unit, upload)));
         } else if let Some(sync) = SyncRecord::name_of(name) {
             fleet
                 .syncs
@@ -154,13 +170,42 @@ pub(super) fn fleet(profiles: &[Profile]) -> Fleet {
                 .extend(read(config, hold::KEY).map(|hold| (id.to_owned(), hold)));
         }
     }
-    fleet.mark_workloads();
+    fleet.link_records();
     fleet
 }
 
-/// The JSON document in one key.
+/// Adds the latest record of a move, of a unit's data or of a rolling reboot, or returns why it can't be read.
+fn add_task(fleet: &mut Fleet, name: &RevisionName, keys: &Keys) -> Result<(), String> {
+    let unit = || Unit::parse(&name.name).ok_or("it is about neither an app nor a stack");
+    let number = name.revision;
+    match name.kind {
+        _ if keys.contains_key(super::task::ENDED) => {}
+        Kind::Move => drop(
+            fleet
+                .moves
+                .insert(unit()?, (number, parse(keys, MoveRecord::KEY)?)),
+        ),
+        Kind::Data => drop(
+            fleet
+                .data
+                .insert(unit()?, (number, parse(keys, DataRecord::KEY)?)),
+        ),
+        _ => fleet.reboot = Some((number, parse(keys, RebootRecord::KEY)?)),
+    }
+    Ok(())
+}
+
+/// Returns the JSON document in one key, or why it can't be read.
+fn parse<T: DeserializeOwned>(keys: &Keys, key: &str) -> Result<T, String> {
+    let text = keys
+        .get(key)
+        .ok_or_else(|| format!("it has no key {key}"))?;
+    serde_json::from_str(text).map_err(|error| error.to_string())
+}
+
+/// Like [`parse`], for a document that may be missing.
 fn read<T: DeserializeOwned>(keys: &Keys, key: &str) -> Option<T> {
-    serde_json::from_str(keys.get(key)?).ok()
+    parse(keys, key).ok()
 }
 
 /// Serializes `document` as JSON, and returns a map that holds it under `key`.
@@ -178,10 +223,7 @@ fn read_entry<D: Document>(revision: u64, keys: &Keys) -> Entry<D> {
     let text = |key: &str| keys.get(key).map(String::as_str);
     // A timestamp that can't be parsed becomes time 0 rather than `None`, so that the key still counts as set.
     let moment = |key: &str| text(key).map(|text| clock::parse(text).unwrap_or(Moment(0)));
-    let document = text(SPEC).ok_or_else(|| format!("it has no key {SPEC}"));
-    let document =
-        document.and_then(|text| serde_json::from_str(text).map_err(|error| error.to_string()));
-    let (spec, unread) = match document {
+    let (spec, unread) = match parse(keys, SPEC) {
         Ok(spec) => (Some(spec), None),
         Err(reason) => (None, Some(reason)),
     };

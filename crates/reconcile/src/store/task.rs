@@ -1,26 +1,28 @@
 //! The records of long tasks, such as a move. A process claims the next number before each phase, so only one process
-//! works on a task. The records are deleted when the task ends.
+//! works on a task. The last record of a task is an end mark, and the next task counts on from it. So no number is used
+//! twice, and a process that has missed another one's record can't write a higher one.
 
 use std::collections::BTreeSet;
 
 use domain::store::entry::{Kind, RevisionName};
 use serde::Serialize;
 
-use super::{WRITER, claim_revision, delete, document, names, prune};
+use super::{Fleet, WRITER, claim_revision, delete, document, names, prune};
 use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
 use crate::context::{Context, clock};
 use crate::error::Error;
 
-/// Returns the name of a task's latest record. `number` is `None` for a new task.
-///
-/// A new task counts from the current time. So a paused process can't mistake a later task's record for its own.
-pub(crate) fn latest(kind: Kind, name: &str, number: Option<u64>) -> RevisionName {
-    let revision = number.unwrap_or_else(|| clock::now().0.unsigned_abs());
+/// The key of an end mark. Older releases take a profile without their key for no record.
+pub(super) const ENDED: &str = "user.homelab-ops.ended";
+
+/// Returns the name of the latest record in `fleet`. Its number is 0 if there has never been one.
+pub(crate) fn latest(fleet: &Fleet, kind: Kind, name: &str) -> RevisionName {
+    let number = fleet.record_numbers.get(&(kind, name.to_owned()));
     RevisionName {
         kind,
         name: name.to_owned(),
-        revision,
+        revision: number.copied().unwrap_or(0),
     }
 }
 
@@ -48,8 +50,17 @@ pub(crate) async fn write(
     Ok(())
 }
 
-/// Deletes the records up to `latest`, lowest first.
+/// Replaces the records of a task with its end mark, unless another process has continued the task.
 pub(crate) async fn end(context: &Context, latest: &RevisionName) -> Result<(), Error> {
+    match write(context, &mut latest.clone(), ENDED, &true).await {
+        Ok(()) => clear(context, latest).await,
+        Err(error) if error.is_overtaken() => Ok(()),
+        Err(error) => Err(error),
+    }
+}
+
+/// Deletes the records up to `latest`, lowest first.
+pub(crate) async fn clear(context: &Context, latest: &RevisionName) -> Result<(), Error> {
     let names = retry_transient(|| names(&context.cluster)).await?;
     let is_own = |one: &&RevisionName| {
         one.kind == latest.kind && one.name == latest.name && one.revision <= latest.revision

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use domain::moves::Unit;
 use domain::store::entry::{self, Document, Entry, Kind, RevisionName};
 use domain::value::moment::Moment;
 
@@ -52,7 +53,24 @@ pub async fn sweep(
         }
     }
     sweep_all(cluster, &fleet.members, own, now).await?;
+    delete(cluster, unused_end_marks(fleet)).await?;
     sweep_all(cluster, &fleet.stacks, own, now).await
+}
+
+/// Returns the end marks of the moves of units whose tombstones have expired.
+fn unused_end_marks(fleet: &Fleet) -> Vec<RevisionName> {
+    let is_gone = |unit: Unit| {
+        fleet.revision_of(&unit) == 0
+            && !fleet.moves.contains_key(&unit)
+            && fleet.unreadable_of(&unit).is_none()
+    };
+    let names = fleet
+        .record_numbers
+        .keys()
+        .filter(|(kind, name)| *kind == Kind::Move && Unit::parse(name).is_some_and(is_gone));
+    names
+        .map(|(kind, name)| super::task::latest(fleet, *kind, name))
+        .collect()
 }
 
 async fn sweep_all<D: Document>(

@@ -2,9 +2,12 @@
 
 mod blockers;
 mod failover;
+mod overlaps;
 mod problems;
+mod records;
 mod restore;
 mod stories;
+mod stuck;
 mod truth;
 
 use std::collections::BTreeSet;

@@ -181,3 +181,20 @@ async fn a_database_that_runs_again_after_its_stop_is_stopped_before_it_loses_it
     assert_eq!(stops.count(), 2, "{changes:#?}");
     assert_eq!(site.describe("db"), ["db-g1 v2"]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_agent_whose_reads_are_slow_backs_off_whatever_events_arrive() {
+    let site = Site::with(&["web"]).await;
+    let acting = site.acting().await.name;
+    site.disturb_all("GET /1.0/instances?", Fate::Late(seconds(8)));
+    site.requests();
+    for _ in 0..150 {
+        site.hold("web", None).await;
+        sleep(seconds(2)).await;
+    }
+    let mut reads = site.requests();
+    reads.retain(|(who, line)| *who == acting && line.starts_with("GET /1.0/instances?"));
+    assert!((15..=25).contains(&reads.len()), "{}", reads.len());
+    site.disturb(|_, _| Fate::Answered);
+    site.settles_within(40).await;
+}

@@ -36,19 +36,9 @@ impl<'a> App<'a> {
     }
 
     pub(super) fn status(&self, has_problem: bool) -> model::App {
-        let (spec, fleet) = (self.spec, self.view.fleet);
+        let spec = self.spec;
         let healthy_replicas = self.count_replicas(|workload| self.is_healthy(workload));
-        let state = if fleet.hold(&spec.name, self.view.now).is_some() {
-            AppState::Held
-        } else if fleet.is_changing(&spec.name) {
-            AppState::Changing
-        } else if !has_problem {
-            AppState::Healthy
-        } else if healthy_replicas == 0 {
-            AppState::Down
-        } else {
-            AppState::Degraded
-        };
+        let state = AppState::of(self.view, &spec.name, has_problem, healthy_replicas);
         let phase = if self.record.is_destroyed() {
             phase::Phase::Deleting
         } else {

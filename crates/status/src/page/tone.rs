@@ -73,7 +73,7 @@ impl App {
             AppState::Healthy => Tone::Good,
             AppState::Changing => Tone::Busy,
             AppState::Degraded => Tone::Warning,
-            AppState::Down => Tone::Bad,
+            AppState::Down | AppState::Unknown => Tone::Bad,
             AppState::Held => Tone::Paused,
         }
     }

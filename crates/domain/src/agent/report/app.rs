@@ -35,8 +35,22 @@ pub(super) fn report(
     seen: &Observation,
     report: &mut Report,
 ) {
+    let unit = view.fleet.unit_of(name);
+    if let Some(unreadable) = view
+        .fleet
+        .unreadable_of(&unit)
+        .filter(|_| record.progress() != Progress::Gone)
+    {
+        return report.problems.push(unreadable.finding());
+    }
     if let Some(moving) = view.fleet.switching_move(name) {
-        return report.problems.push(moving.finding(name));
+        return report.problems.push(moving.finding(name, view.members));
+    }
+    if view.fleet.has_stray_lock(&unit) {
+        return report.problems.push(Finding::new(
+            format!("A move that has ended still locks app {name}"),
+            "The agent unlocks the app, and so does `tofu apply`.",
+        ));
     }
     if let Err(refusal) = record.admission_state(name).check(view.project) {
         return report.problems.push(Finding {

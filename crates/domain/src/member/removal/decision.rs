@@ -1,6 +1,10 @@
 //! The possible decisions about removing a member, with their messages and status keywords.
 
+use crate::member::observation::Status;
 use crate::member::step::Step;
+use crate::operation::{self, Kind, Operation, Target};
+use crate::store::Fleet;
+use crate::value::moment::Moment;
 
 /// The next action in the removal of a member.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -13,6 +17,20 @@ pub enum Removal {
     Refuse(Refusal),
     /// Drop the member from the OpenTofu state. Either it has left the cluster, or it is the last member and can't.
     Gone { warnings: Vec<Warning> },
+}
+
+impl Removal {
+    /// Delays a step while another operation needs the members. The removal of a dead member never waits.
+    #[must_use]
+    pub fn admitted(self, status: Option<Status>, fleet: &Fleet, now: Moment) -> Self {
+        let answers = status.is_some_and(|status| status != Status::Offline);
+        match operation::blocker(fleet, Kind::Removal, &[Target::AllMembers], now) {
+            Some(other) if answers && matches!(self, Self::Do(_)) => {
+                Self::Wait(Waiting::Operation(other))
+            }
+            _ => self,
+        }
+    }
 }
 
 /// The reason why a removal waits.
@@ -34,6 +52,8 @@ pub enum Waiting {
     Others,
     #[error("the cluster is still choosing which of its members vote")]
     Votes,
+    #[error("{0} is still running")]
+    Operation(Operation),
 }
 
 impl Waiting {
@@ -46,6 +66,7 @@ impl Waiting {
             Waiting::Leaving => "leaving",
             Waiting::Others => "leaving-last",
             Waiting::Votes => "choosing-votes",
+            Waiting::Operation(_) => "waiting-for-operation",
         }
     }
 }

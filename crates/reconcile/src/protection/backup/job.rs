@@ -3,6 +3,7 @@
 use core::time::Duration;
 
 use domain::moves::{Site, Unit};
+use domain::protection::upload::Upload;
 use domain::protection::{Activity, Backup, Point, PointKind, restic, retention};
 use domain::volume_copy::{DATA_OF, Role, VolumeCopy};
 use futures_util::FutureExt as _;
@@ -16,6 +17,7 @@ use crate::error::{Error, RolloutError};
 use crate::protection::record;
 use crate::protection::restic::{Container, Device, Restic, Stored, disk, interrupt};
 use crate::protection::snapshot::{self, Subject, log_leftover};
+use crate::store::note;
 use crate::{moves, observe, store, volume_copy};
 
 /// The config key on the containers of the agent's backups.
@@ -45,6 +47,14 @@ pub(crate) async fn run(context: &Context, unit: &Unit) -> Result<(), Error> {
         unit,
         backup,
     };
+    let (profile, upload) = (
+        Upload::profile_name(unit),
+        Upload {
+            lead: fleet.lead_revision,
+        },
+    );
+    job.fence.check_role().await?;
+    retry_transient(|| note::write(&context.cluster, &profile, Upload::KEY, &upload)).await?;
     log_leftover(unit, job.clean_up().await);
     let result = record::attempt(
         context,
@@ -55,6 +65,8 @@ pub(crate) async fn run(context: &Context, unit: &Unit) -> Result<(), Error> {
     .await;
     log_leftover(unit, job.clean_up().await);
     if !matches!(result, Err(Error::Stopped { .. })) {
+        job.fence.check_role().await?;
+        retry_transient(|| note::delete(&context.cluster, &profile)).await?;
         record::update(context, unit, |record| {
             record.backup_mut(&backup.repository).answered = state.request
         })

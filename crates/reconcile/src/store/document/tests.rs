@@ -54,7 +54,7 @@ fn an_entry_of_a_member_is_read_as_it_was_written() {
     for entry in [member(7), tombstone] {
         let keys = write_entry(&entry).expect("keys");
         let name = format!("member.b.r{}", entry.revision);
-        let read = fleet(&[profile(&name, keys)]);
+        let read = fleet("homelab", &[profile(&name, keys)]);
         assert_eq!(read.members.get("b"), Some(&entry));
         assert!(read.apps.is_empty());
     }
@@ -76,12 +76,15 @@ fn one_list_shows_apps_and_members() {
         deleted: None,
     };
     let of = |revision| write_entry(&member(revision)).expect("keys");
-    let read = fleet(&[
-        profile("member.b.r10", of(10)),
-        profile("member.b.r9", of(9)),
-        profile("app.b.r2", write_entry(&app).expect("keys")),
-        profile("default", Keys::new()),
-    ]);
+    let read = fleet(
+        "homelab",
+        &[
+            profile("member.b.r10", of(10)),
+            profile("member.b.r9", of(9)),
+            profile("app.b.r2", write_entry(&app).expect("keys")),
+            profile("default", Keys::new()),
+        ],
+    );
     assert_eq!(read.members, BTreeMap::from([("b".to_owned(), member(10))]));
     let entry = read.apps.get("b").and_then(|record| record.entry.as_ref());
     assert_eq!(entry, Some(&app));
@@ -102,7 +105,7 @@ fn an_unreadable_document_keeps_its_owner() {
             Some(text) => keys.insert(SPEC.to_owned(), text.to_owned()),
             None => keys.remove(SPEC),
         };
-        let mut read = fleet(&[profile("member.b.r7", keys)]);
+        let mut read = fleet("homelab", &[profile("member.b.r7", keys)]);
         let entry = read.members.get_mut("b").expect("an entry");
         let told = entry.unread.take().expect("a reason");
         assert!(told.contains(reason), "{told}");
@@ -127,7 +130,7 @@ fn reads_executor_and_project_with_defaults() {
         let keys = keys
             .into_iter()
             .filter_map(|(key, value)| Some((key.to_owned(), value?.to_owned())));
-        let read = fleet(&[profile("app.web.r1", keys.collect())]);
+        let read = fleet("homelab", &[profile("app.web.r1", keys.collect())]);
         let entry = read.apps["web"].entry.as_ref().expect("an entry");
         assert_eq!((entry.executor, entry.project.as_deref()), expected);
     }
@@ -183,12 +186,15 @@ fn secrets_are_found_by_the_revision_that_names_them() {
         Keys::from([(SPEC.to_owned(), spec)])
     };
     for (number, expected) in [(2, Some(named("two"))), (3, None), (4, None)] {
-        let read = fleet(&[
-            profile("app.web.r4", spec(number)),
-            profile("secret.web.r1", write_secrets(&named("one"))),
-            profile("secret.web.r2", write_secrets(&named("two"))),
-            profile("secret.web.r3", damaged.clone()),
-        ]);
+        let read = fleet(
+            "homelab",
+            &[
+                profile("app.web.r4", spec(number)),
+                profile("secret.web.r1", write_secrets(&named("one"))),
+                profile("secret.web.r2", write_secrets(&named("two"))),
+                profile("secret.web.r3", damaged.clone()),
+            ],
+        );
         let record = &read.apps["web"];
         let entry = record.entry.as_ref().expect("an entry");
         assert!(entry.spec.is_some(), "the document can be read");
@@ -210,11 +216,14 @@ fn a_late_rollout_record_of_a_destroyed_app_is_ignored() {
             };
             write_work(&work).expect("keys")
         };
-        let read = fleet(&[
-            profile("app.web.r5", Keys::new()),
-            profile("work.web.r2", record(lower)),
-            profile("work.web.r9", record(higher)),
-        ]);
+        let read = fleet(
+            "homelab",
+            &[
+                profile("app.web.r5", Keys::new()),
+                profile("work.web.r2", record(lower)),
+                profile("work.web.r9", record(higher)),
+            ],
+        );
         let web = read.app("web");
         assert_eq!((web.work.revision, web.work_revision), (counts, 9));
     }

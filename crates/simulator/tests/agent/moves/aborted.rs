@@ -4,6 +4,7 @@ use domain::app::spec::AppType::{GenericExclusive, GenericStateless};
 use domain::moves::{Phase, Unit};
 use reconcile::error::Error;
 use reconcile::moves;
+use reconcile::recovery::{self, Answer};
 use serde_json::json;
 use simulator::server::Fate;
 use tokio::sync::Notify;
@@ -133,7 +134,7 @@ async fn an_abort_waits_for_an_offline_member_and_the_move_goes_on_when_it_retur
     site.control.power_off("m2");
     sleep(seconds(150)).await;
     let error = abort(&site).await.expect_err("a refusal").describe();
-    assert!(error.contains("could start app db again"), "{error}");
+    assert!(error.contains("homelabctl fence-confirm m2"), "{error}");
     site.control.bring_back("m2");
     sleep(seconds(600)).await;
     assert_eq!(running(&site), Some(("m2".to_owned(), vec![1])));
@@ -161,10 +162,14 @@ async fn an_abort_keeps_the_new_data_as_a_rescue_volume() {
     let site = started_on_m2().await;
     abort(&site).await.expect("an abort");
     expect_back_on_m1(&site).await;
+    expect_rescue_on_m2(&site);
+}
+
+fn expect_rescue_on_m2(site: &Site) {
     let mut others = site.control.stored_volumes();
     others.retain(|one| one.name != "db-data");
     let [rescue] = &others[..] else {
-        panic!("{:?}", volumes(&site));
+        panic!("{:?}", volumes(site));
     };
     assert!(rescue.name.starts_with("homelab.rescue.") && rescue.member == "m2");
     assert_eq!(rescue.records, [1, 2].into());
@@ -224,4 +229,41 @@ fn a_stack_gets_all_its_volumes_back() {
             site.settles_within(60).await;
         });
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_abort_leaves_a_fenced_member_whose_data_becomes_a_rescue_volume_at_its_return() {
+    let site = started_on_m2().await;
+    site.control.power_off("m2");
+    sleep(seconds(150)).await;
+    recovery::confirm(&site.person(), "m2", async |_| Answer::Nothing)
+        .await
+        .expect("a confirmation");
+    abort(&site).await.expect("an abort");
+    assert_eq!(running(&site), Some(("m1".to_owned(), vec![1])));
+    site.control.bring_back("m2");
+    sleep(seconds(120)).await;
+    expect_back_on_m1(&site).await;
+    expect_rescue_on_m2(&site);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_clean_up_keeps_the_old_volume_if_the_new_member_is_lost() {
+    let site = site(false).await;
+    move_until(&site, Phase::CleaningUp).await;
+    lose_m2(&site).await;
+    assert_eq!(running(&site), None);
+    site.expect_reported("homelabctl move db --abort").await;
+    abort(&site).await.expect("an abort");
+    expect_back_on_m1(&site).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn without_an_agent_a_moved_app_starts_at_the_boot_of_its_new_member() {
+    let site = Site::bare(3).await;
+    site.apply(&pinned("db", "m1")).await.expect("an app");
+    super::move_to(&site, db(), "m2").await.expect("a move");
+    site.control.power_off("m2");
+    site.control.bring_back("m2");
+    assert_eq!(site.describe("db"), ["db-g1 v1"]);
 }

@@ -82,3 +82,16 @@ async fn a_restore_refuses_a_protected_workload_and_a_second_user_before_it_stop
         assert!(error.contains(reason), "{error}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_agent_that_is_added_during_an_outage_leaves_an_app_that_incus_would_start_again() {
+    let site = with_copy(Driver::Zfs).await;
+    site.destroy("agent").await.expect("a destroy");
+    lose_m1(&site).await;
+    site.deploy("agent", "v1").await;
+    sleep(seconds(120)).await;
+    assert_eq!(site.running_db(), None);
+    site.expect_in_status("would start app db again").await;
+    site.control.bring_back("m1");
+    site.settles_within(200).await;
+}

@@ -1,8 +1,10 @@
 //! Tests of copies that can't be made. The app keeps running, and the good copies stay.
 
+use domain::agent::report::AppState;
 use domain::protection::PointKind;
+use reconcile::observe::snapshot;
 use serde_json::json;
-use simulator::server::Driver;
+use simulator::server::{Driver, Fate};
 use tokio::time::sleep;
 
 use super::{db, protected, with_copy};
@@ -121,4 +123,46 @@ async fn old_snapshots_are_deleted_while_a_standby_that_died_during_a_copy_stays
             .count(),
         3
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_copy_begins_a_new_set_if_btrfs_lacks_the_parent_of_a_snapshot() {
+    let site = with_copy(Driver::Btrfs).await;
+    let before = site.points(&db(), PointKind::Copy).await.remove(0);
+    let mut fate = Some(Fate::Refused("ERROR: cannot find parent subvolume"));
+    site.disturb(move |_, line| {
+        fate.take_if(|_| line.starts_with("POST /1.0/storage-pools/local/volumes/custom?"))
+            .unwrap_or(Fate::Answered)
+    });
+    sleep(seconds(60)).await;
+    assert_ne!(site.points(&db(), PointKind::Copy).await[0].set, before.set);
+    assert!(!site.history().await.contains("the copy has failed"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn after_the_removal_of_its_member_status_names_the_restore_of_an_app() {
+    let site = with_copy(Driver::Zfs).await;
+    let copy = site.points(&db(), PointKind::Copy).await.remove(0);
+    site.control.power_off("m1");
+    sleep(seconds(30)).await;
+    site.ask("DELETE /1.0/cluster/members/m1?force=1", json!(null))
+        .await;
+    site.expect_in_status(&format!("`homelabctl restore db {}`", copy.id))
+        .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_app_on_a_silent_member_is_unknown_until_a_person_confirms_that_it_is_off() {
+    let site = Site::with(&["db"]).await;
+    let state = async || {
+        let look = snapshot::read(&site.cluster).await.expect("a look");
+        AppState::of(&look.view("default"), "db", true, 0)
+    };
+    let home = site.member_of("db");
+    site.control.cut_off(&home);
+    sleep(seconds(30)).await;
+    assert_eq!(state().await, AppState::Unknown);
+    site.control.power_off(&home);
+    site.fence(&home).await;
+    assert_eq!(state().await, AppState::Down);
 }

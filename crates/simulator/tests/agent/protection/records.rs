@@ -1,0 +1,91 @@
+//! Tests of records that a later release, or a computer with a wrong clock, has written.
+
+use domain::protection::{DataRecord, PointKind};
+use serde_json::{Value, json};
+use simulator::server::Driver;
+use tokio::time::sleep;
+
+use super::restore::restore;
+use super::{db, protected, with_copy};
+use crate::site::{Site, play, seconds};
+
+async fn store(site: &Site, profile: &str, key: &str, record: &Value) {
+    let body = json!({ "name": profile, "config": { key: record.to_string() } });
+    site.ask("POST /1.0/profiles?project=homelab", body).await;
+}
+
+/// Returns the number and the stored form of the record of `db`.
+async fn data_record(site: &Site) -> (u64, Value) {
+    let number = site.fleet().await.data[&db()].0;
+    let line = format!("GET /1.0/profiles/data.app-db.r{number}?project=homelab");
+    let profile = site.ask(&line, Value::Null).await;
+    let text = profile["config"][DataRecord::KEY].as_str().expect("a key");
+    (number, serde_json::from_str(text).expect("JSON"))
+}
+
+async fn edit_data_record(site: &Site, edit: impl FnOnce(&mut Value)) {
+    let (number, mut record) = data_record(site).await;
+    edit(&mut record);
+    let profile = format!("data.app-db.r{}", number + 1);
+    store(site, &profile, DataRecord::KEY, &record).await;
+}
+
+#[test]
+fn an_unreadable_record_blocks_only_its_unit_and_status_names_it() {
+    for kind in ["move", "data"] {
+        play(async {
+            let site = with_copy(Driver::Zfs).await;
+            let profile = format!("{kind}.app-db.r900");
+            let later = json!({ "phase": "later", "pending": { "later": "x" } });
+            store(&site, &profile, &format!("user.homelab-ops.{kind}"), &later).await;
+            site.delete("db-g0").await;
+            site.expect_quiet(120).await;
+            site.expect_in_status(&profile).await;
+            for command in [site.apply(&protected("v2")), site.destroy("db")] {
+                let error = command.await.expect_err("a refusal").describe();
+                assert!(error.contains(&profile), "{error}");
+            }
+            site.deploy("web", "v1").await;
+            let delete = format!("DELETE /1.0/profiles/{profile}?project=homelab");
+            site.ask(&delete, Value::Null).await;
+            site.settles_within(120).await;
+            assert_eq!(site.records(), [1]);
+        });
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rewritten_record_keeps_the_fields_of_a_later_release() {
+    let site = with_copy(Driver::Zfs).await;
+    edit_data_record(&site, |record| {
+        record["later"] = json!([1]);
+        record["backup"]["later"] = json!(2);
+    })
+    .await;
+    let (before, _) = data_record(&site).await;
+    sleep(seconds(70)).await;
+    let (after, record) = data_record(&site).await;
+    assert!(after > before);
+    assert_eq!(
+        [&record["later"], &record["backup"]["later"]],
+        [&json!([1]), &json!(2)]
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_app_fails_over_after_a_restore_from_a_computer_with_a_fast_clock() {
+    let site = with_copy(Driver::Zfs).await;
+    let copy = site.points(&db(), PointKind::Copy).await.remove(0);
+    restore(&site, &copy).await.expect("a restore");
+    sleep(seconds(20)).await;
+    edit_data_record(&site, |record| {
+        record["switched_at"] = json!(record["switched_at"].as_i64().expect("a time") + 3_600_000);
+    })
+    .await;
+    site.write(2);
+    sleep(seconds(70)).await;
+    site.control.power_off("m2");
+    site.fence("m2").await;
+    sleep(seconds(60)).await;
+    assert_eq!(site.records(), [1, 2]);
+}

@@ -57,9 +57,9 @@ help: ## Show this list
 
 ##@ These run real Incus. They need root. On Debian 12 and 13 they install missing packages; elsewhere they name them
 
-test: ## Run `make check`, cargo-deny and every scenario; the last line counts all tests
+test: ## Run `make check`, cargo-deny and a scenario for each feature; the last line counts all tests
 	@./acceptance/prerequisites
-	@($(IMAGES)) & $(BUILD); built=$$?; wait; exit $$built
+	@($(IMAGES)) & $(BUILD) --bins --features tfplugin/testing; built=$$?; wait; exit $$built
 	@$(ACCEPTANCE) test
 
 smoke: prerequisites ## Run one scenario for each main feature; a few minutes after the build

@@ -43,8 +43,6 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          # One scenario builds the last release from the history.
-          fetch-depth: 0
           persist-credentials: false
       # acceptance/prerequisites takes OpenTofu and some servers from conda-forge.
       - uses: mamba-org/setup-micromamba@v2

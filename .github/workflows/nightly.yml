@@ -1,4 +1,4 @@
-# Runs what takes too long for each change: random stories with new seeds, and the soak.
+# Runs what takes too long for each change: random stories with new seeds, more generated cases, and the soak.
 name: Nightly
 
 on:
@@ -21,10 +21,26 @@ jobs:
       # Each run takes the next seeds. A repeated run keeps its seeds.
       - run: make sim SEEDS=$((GITHUB_RUN_NUMBER * 2000 + 10000))..$((GITHUB_RUN_NUMBER * 2000 + 12000))
       - run: make fuzz FUZZ_SEED="$GITHUB_RUN_NUMBER"
+      - run: CONFORMANCE_CASES=256 cargo test --workspace --test conformance --quiet
+      - run: PROPTEST_CASES=2000 cargo test --workspace --test seed --quiet properties
 
   soak:
     runs-on: ubuntu-24.04
     timeout-minutes: 360
+    strategy:
+      fail-fast: false
+      matrix:
+        # The whole soak takes longer than a job may run.
+        arguments:
+          - --shard 1/8
+          - --shard 2/8
+          - --shard 3/8
+          - --shard 4/8
+          - --shard 5/8
+          - --shard 6/8
+          - --shard 7/8
+          - --shard 8/8
+          - chaos
     container:
       image: rust:1-trixie
       # ci.yml explains these settings.
@@ -35,6 +51,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
+          # Some scenarios build earlier releases from the history.
           fetch-depth: 0
           persist-credentials: false
       - uses: mamba-org/setup-micromamba@v2
@@ -44,4 +61,6 @@ jobs:
           chmod 1777 /tmp
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           rustup toolchain install
-      - run: make soak
+      - run: make soak ARGS="${{ matrix.arguments }}"
+        env:
+          CHAOS_SEED: ${{ github.run_number }}

@@ -9,7 +9,7 @@ use std::process::ExitCode;
 
 use acceptance::lab::{self, Incus, Lab, Record, Tunnel};
 use acceptance::process::Missing;
-use acceptance::scenario::{self, Options};
+use acceptance::scenario::{self, Options, Tier};
 use acceptance::{bench, demo, interrupt, scenarios, smoke, soak, suite};
 use anyhow::{Context, Result, bail};
 use serde_json::json;
@@ -21,10 +21,10 @@ const USAGE: &str = "usage:
                                                   runner, all
   acceptance lab list                             labs on this machine
   acceptance scenarios [--describe] [--strict] [--allow-skip TAG] [FILTER] [--list] [--test-threads N]
-  acceptance test                                 all checks, unit tests and scenarios, with one count
+  acceptance test                                 all checks and unit tests, and a scenario for each feature
   acceptance smoke                                one scenario for each main feature
   acceptance demo                                 examples/quickstart, step by step
-  acceptance soak [NAME]...                       kill the provider around every request, and run the long scenarios;
+  acceptance soak [--shard 2/8] [NAME]...         kill the provider around every request, and run the long scenarios;
                                                   an unknown name prints all names
   acceptance bench [NAME]...                      measure the product against baselines from the same run;
                                                   names: start size seeds decide media join service rollout upgrade
@@ -150,13 +150,12 @@ fn hold(directory: &Path) -> Result<()> {
 
 fn scenarios(words: &[&str]) -> Result<u8> {
     let options = Options::parse(words)?;
-    let scenarios = scenarios::all();
     if options.describe {
-        scenario::describe(&scenarios);
+        scenario::describe(&scenarios::all());
         return Ok(0);
     }
     interrupt::listen()?;
-    let tally = scenario::run(&scenarios, &options)?;
+    let tally = scenario::run(&scenarios::up_to(Tier::Scenarios), &options)?;
     Ok(tally.exit_code(options.strict))
 }
 

@@ -1,6 +1,8 @@
 //! The scenario type and its runner. A scenario is a function that returns an error if the tested behaviour is wrong.
 //! If the machine lacks a scenario's prerequisite, the runner reports a skip, never a pass.
 
+mod tier;
+
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -14,6 +16,8 @@ use crate::scenarios::{provider, provider_for};
 use crate::timings::timed;
 use crate::tofu::{self, Build, Programs};
 use crate::workspace::Workspace;
+
+pub use tier::Tier;
 
 /// An optional prerequisite of a scenario. Root, Incus 6.0 and a `tofu` binary are always required, so they are not
 /// listed.
@@ -113,8 +117,9 @@ pub struct Scenario {
     /// The group name, which also works as a filter on the command line.
     pub group: &'static str,
     pub needs: &'static [Need],
-    /// The approximate duration.
+    /// The approximate duration. The longest scenarios start first.
     pub seconds: u32,
+    pub tier: Tier,
     pub run: fn(&Context) -> Result<()>,
 }
 
@@ -272,7 +277,7 @@ impl Tally {
     }
 }
 
-/// Prints the description, group, prerequisites and duration of each scenario.
+/// Prints the description, group, prerequisites, duration and tier of each scenario.
 #[allow(clippy::print_stdout, reason = "`--describe` prints to stdout")]
 pub fn describe(scenarios: &[Scenario]) {
     for scenario in scenarios {
@@ -289,6 +294,7 @@ pub fn describe(scenarios: &[Scenario]) {
             }
         );
         println!("  DURATION  about {} s", scenario.seconds);
+        println!("  TIER      {}", scenario.tier.command());
     }
 }
 

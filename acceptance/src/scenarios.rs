@@ -60,6 +60,7 @@ pub(crate) mod sync;
 mod toy;
 pub(crate) mod tunnel;
 
+use std::cmp::Reverse;
 use std::fmt::Write as _;
 use std::path::Path;
 use std::time::Duration;
@@ -70,9 +71,17 @@ use serde_json::json;
 use crate::lab::Lab;
 use crate::observer::{Observer, Workload};
 use crate::process::wait_until;
-use crate::scenario::Scenario;
+use crate::scenario::{Scenario, Tier};
 
 pub use kills::{AppOperation, KillOutcome, sweep};
+
+/// Returns the scenarios of `tier` and of the quicker tiers. The longest come first, so that none runs alone at the end.
+pub fn up_to(tier: Tier) -> Vec<Scenario> {
+    let mut scenarios = all();
+    scenarios.retain(|scenario| scenario.tier <= tier);
+    scenarios.sort_by_key(|scenario| Reverse(scenario.seconds));
+    scenarios
+}
 
 /// Returns all scenarios, ordered by group.
 pub fn all() -> Vec<Scenario> {
@@ -100,6 +109,7 @@ pub fn all() -> Vec<Scenario> {
         later::SCENARIOS,
         moves::SCENARIOS,
         protection::SCENARIOS,
+        shared_storage::SCENARIOS,
         reboots::SCENARIOS,
         operation::SCENARIOS,
         sync::SCENARIOS,

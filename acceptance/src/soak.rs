@@ -1,6 +1,9 @@
 //! Runs the long tests of `make soak`. For apps, it kills the provider before and after every request. For members, it
-//! does so at every write. It also kills OpenTofu after every write, and runs the long variants of scenarios.
+//! does so at every write. It also kills OpenTofu after every write, and runs the scenarios that `make test`
+//! leaves out.
 #![allow(clippy::print_stdout, reason = "the results go to stdout")]
+
+mod shard;
 
 use std::collections::BTreeSet;
 use std::sync::Mutex;
@@ -12,10 +15,11 @@ use anyhow::{Result, bail};
 use crate::interrupt;
 use crate::lab::{self, Incus};
 use crate::proxy::{Fault, RequestFilter, TrapTiming};
-use crate::scenario::{Context, Scenario};
+use crate::scenario::{Context, Scenario, Tier};
 use crate::scenarios::joins::MemberOperation::{Bootstrap, Join, Removal};
 use crate::scenarios::{self, AppOperation, joins};
 use crate::tofu::{Build, Programs};
+use shard::Shard;
 
 /// The number of concurrent sweeps. A sweep interrupts one operation at each request in turn, and mostly waits.
 const PARALLEL_SWEEPS: usize = 3;
@@ -58,33 +62,29 @@ const SWEEPS: [(&str, SweepTarget); 10] = [
     ("remove-newer", SweepTarget::Member(Removal, Incus::V7)),
 ];
 
-/// Returns the scenarios that only `make soak` runs.
-fn long() -> impl Iterator<Item = Scenario> {
-    [
-        scenarios::agent::LONG,
-        scenarios::containers::LONG,
-        scenarios::service::LONG,
-        scenarios::status_page::LONG,
-        scenarios::later::LONG,
-        scenarios::convert_compose::LONG,
-        scenarios::real::LONG,
-        scenarios::moves::LONG,
-        scenarios::protection::LONG,
-        scenarios::reboots::LONG,
-        scenarios::releases::LONG,
-        scenarios::operation::LONG,
-        scenarios::sync::LONG,
-        scenarios::shared_storage::LONG,
-        scenarios::tunnel::LONG,
-        scenarios::state::LONG,
-        scenarios::devices::LONG,
-    ]
-    .concat()
-    .into_iter()
+/// Returns the short names that select a scenario. It has none if the soak would only repeat `make test`.
+fn selectors(scenario: &Scenario) -> Vec<&'static str> {
+    let own = SCENARIOS
+        .into_iter()
+        .filter(|(_, name)| *name == scenario.name);
+    let group = (scenario.tier > Tier::Test).then_some(scenario.group);
+    own.map(|(short, _)| short).chain(group).collect()
 }
 
-/// Runs all sweeps and long scenarios, or only the named ones.
-pub fn run(names: &[&str]) -> Result<u8> {
+/// Returns the named scenarios, or all of the soak if `names` is empty.
+fn chosen(names: &[&str]) -> Vec<Scenario> {
+    let is_named = |name: &str| names.is_empty() || names.contains(&name);
+    let mut scenarios = scenarios::up_to(Tier::Soak);
+    scenarios.retain(|one| names.contains(&one.name) || selectors(one).into_iter().any(is_named));
+    scenarios
+}
+
+/// Runs all sweeps and long scenarios, or only the named ones. `--shard 2/8` before the names runs an eighth of them.
+pub fn run(arguments: &[&str]) -> Result<u8> {
+    let (shard, names) = match arguments {
+        ["--shard", shard, names @ ..] => (shard.parse()?, names),
+        names => (Shard::WHOLE, names),
+    };
     interrupt::listen()?;
     lab::check_machine()?;
     let mut sweeps = Vec::new();
@@ -106,23 +106,10 @@ pub fn run(names: &[&str]) -> Result<u8> {
             );
         }
     }
-    let scenarios: Vec<Scenario> = scenarios::all()
-        .into_iter()
-        .filter(|scenario| {
-            SCENARIOS.iter().any(|(name, wanted)| {
-                scenario.name == *wanted && (names.is_empty() || names.contains(name))
-            })
-        })
-        .chain(long().filter(|one| {
-            names.is_empty() || names.contains(&one.group) || names.contains(&one.name)
-        }))
-        .collect();
+    let scenarios = chosen(names);
     if sweeps.is_empty() && scenarios.is_empty() {
-        let known = SWEEPS
-            .map(|(name, _)| name)
-            .into_iter()
-            .chain(SCENARIOS.map(|(name, _)| name));
-        let known = BTreeSet::from_iter(known.chain(long().map(|one| one.group)));
+        let mut known = BTreeSet::from(SWEEPS.map(|(name, _)| name));
+        known.extend(scenarios::all().iter().flat_map(selectors));
         bail!(
             "nothing to do: {} is none of {}",
             names.join(" "),
@@ -137,7 +124,7 @@ pub fn run(names: &[&str]) -> Result<u8> {
     );
     // Start the shared lab now, so that its startup doesn't count towards a sweep's time.
     context.single()?;
-    let (waiting, failed) = (Mutex::new(sweeps.into_iter()), Mutex::new(0u8));
+    let (waiting, failed) = (Mutex::new(shard.select(sweeps)), Mutex::new(0u8));
     thread::scope(|scope| {
         for _ in 0..PARALLEL_SWEEPS {
             scope.spawn(|| {
@@ -152,7 +139,7 @@ pub fn run(names: &[&str]) -> Result<u8> {
         }
     });
     let mut failed = failed.into_inner().unwrap_or(1);
-    for scenario in scenarios {
+    for scenario in shard.select(scenarios) {
         match (scenario.run)(&context) {
             Ok(()) => println!("{}: passed", scenario.name),
             Err(error) => {
@@ -215,6 +202,30 @@ fn sweep(
                 since.elapsed()
             );
             false
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn runs(names: &[&str], scenario: &str) -> bool {
+        chosen(names).iter().any(|one| one.name == scenario)
+    }
+
+    #[test]
+    fn the_soak_runs_what_make_test_leaves_out() {
+        for one in scenarios::all().iter().filter(|one| one.tier > Tier::Test) {
+            let is_chosen = runs(&[], one.name) && runs(&[one.group], one.name);
+            assert!(is_chosen && !runs(&["roll"], one.name), "{}", one.name);
+        }
+    }
+
+    #[test]
+    fn each_short_name_selects_its_scenario() {
+        for (short, name) in SCENARIOS {
+            assert!(runs(&[], name) && runs(&[short], name), "{short}");
         }
     }
 }

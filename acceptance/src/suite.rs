@@ -1,4 +1,4 @@
-//! `make test`: runs the scenarios and, at the same time, the format check, unit tests, clippy and cargo-deny.
+//! `make test`: runs its scenarios and, at the same time, the format check, unit tests, clippy and cargo-deny.
 //! It prints only failures and the final count.
 #![allow(clippy::print_stdout, reason = "this command prints its results")]
 
@@ -12,7 +12,7 @@ use anyhow::{Context, Result, anyhow};
 use crate::interrupt;
 use crate::lab;
 use crate::process::combined_output;
-use crate::scenario::{self, Need, Options, Tally};
+use crate::scenario::{self, Need, Options, Tally, Tier};
 use crate::scenarios;
 use crate::timings::timed;
 use crate::tofu;
@@ -54,7 +54,7 @@ pub fn run() -> Result<u8> {
     options.allowed_skips = allowed_skips(tofu::on_path("micromamba").is_some());
     let tally = thread::scope(|scope| {
         let checking = scope.spawn(|| check(&cargo_deny));
-        let mut tally = scenario::run(&scenarios::all(), &options)?;
+        let mut tally = scenario::run(&scenarios::up_to(Tier::Test), &options)?;
         tally.add(&checking.join().map_err(|_| anyhow!("a check panicked"))??);
         anyhow::Ok(tally)
     })?;
@@ -75,10 +75,7 @@ fn allowed_skips(has_micromamba: bool) -> BTreeSet<String> {
         Need::Terraform,
     ];
     let missing = from_conda.into_iter().filter(|_| !has_micromamba);
-    missing
-        .chain([Need::History])
-        .map(|need| need.tag().to_owned())
-        .collect()
+    missing.map(|need| need.tag().to_owned()).collect()
 }
 
 /// Runs the format check, the unit tests, clippy and cargo-deny. Compilers get a low priority, so that they don't slow
@@ -136,8 +133,6 @@ fn cargo(arguments: &[&str], niceness: &str) -> Result<Tally> {
         .args(arguments)
         .current_dir(tofu::repository())
         .env("CARGO_TERM_COLOR", "never")
-        // Run 256 conformance cases per resource, instead of the 64 of a plain `cargo test`.
-        .env("CONFORMANCE_CASES", "256")
         // The message of a failed test is enough; a backtrace through the test harness adds nothing.
         .env("RUST_BACKTRACE", "0");
     let output = command
@@ -183,7 +178,7 @@ mod tests {
 
     #[test]
     fn a_tool_that_could_be_installed_excuses_no_skip() {
-        assert_eq!(Vec::from_iter(allowed_skips(true)), ["git-history"]);
+        assert!(allowed_skips(true).is_empty());
         assert!(allowed_skips(false).contains("seaweedfs"));
     }
 

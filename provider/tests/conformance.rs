@@ -358,7 +358,7 @@ fn exclusive_app(run: Conformance) -> Conformance {
         .always(name, ["type", "volumes"])
 }
 
-/// Returns the number of cases per resource. `make test` sets 256; the default is enough during development.
+/// Returns the number of cases per resource. The nightly workflow sets 256.
 fn cases() -> u32 {
     let asked = std::env::var("CONFORMANCE_CASES").ok();
     asked.map_or(64, |number| number.parse().expect("a number"))

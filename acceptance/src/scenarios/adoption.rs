@@ -10,7 +10,7 @@ use super::{App, endpoint, expect_serving, provider};
 use crate::lab::{Lab, POOL, VERSION_1, VERSION_2};
 use crate::observer::Observer;
 use crate::proxy::{Proxy, Trap, TrapTiming};
-use crate::scenario::{Context, Scenario};
+use crate::scenario::{Context, Scenario, Tier};
 use crate::workspace::Workspace;
 
 pub(super) const SCENARIOS: &[Scenario] = &[
@@ -22,6 +22,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "adoption",
         needs: &[],
         seconds: 60,
+        tier: Tier::Test,
         run: existing_cluster,
     },
     Scenario {
@@ -31,6 +32,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "adoption",
         needs: &[],
         seconds: 20,
+        tier: Tier::Scenarios,
         run: refused,
     },
     Scenario {
@@ -40,6 +42,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "adoption",
         needs: &[],
         seconds: 35,
+        tier: Tier::Scenarios,
         run: killed,
     },
 ];

@@ -9,7 +9,7 @@ pub(crate) mod site;
 mod socket;
 
 use crate::lab::{Incus, Lab};
-use crate::scenario::{Need, Scenario};
+use crate::scenario::{Need, Scenario, Tier};
 
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
@@ -18,6 +18,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "agent",
         needs: &[],
         seconds: 60,
+        tier: Tier::Smoke,
         run: |context| life::by_hand(context, Lab::up("agent-alone", 1)?),
     },
     Scenario {
@@ -26,6 +27,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "agent",
         needs: &[Need::Incus7],
         seconds: 90,
+        tier: Tier::Scenarios,
         run: |context| life::by_hand(context, Lab::up_with("agent-newer", 3, Incus::V7)?),
     },
     Scenario {
@@ -35,6 +37,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "agent",
         needs: &[],
         seconds: 90,
+        tier: Tier::Scenarios,
         run: life::of_the_agent,
     },
     Scenario {
@@ -43,6 +46,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "agent",
         needs: &[],
         seconds: 200,
+        tier: Tier::Scenarios,
         run: |context| failures::power_loss(context, Incus::V6),
     },
     Scenario {
@@ -51,18 +55,16 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "agent",
         needs: &[],
         seconds: 180,
+        tier: Tier::Scenarios,
         run: applies::interrupted,
     },
-];
-
-/// The slow scenarios, and variants for other cluster sizes and Incus releases. `make soak` runs them.
-pub(crate) const LONG: &[Scenario] = &[
     Scenario {
         name: "the_agent_stays_within_its_limits_and_names_a_missing_socket",
         proves: "The agent needs less than half of its memory and processes, writes to no disk, and says which socket does not answer.",
         group: "agent",
         needs: &[],
         seconds: 45,
+        tier: Tier::Soak,
         run: container::limits,
     },
     Scenario {
@@ -71,6 +73,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "agent",
         needs: &[Need::Incus7],
         seconds: 90,
+        tier: Tier::Soak,
         run: container::lost_devices,
     },
     Scenario {
@@ -79,6 +82,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "agent",
         needs: &[],
         seconds: 130,
+        tier: Tier::Soak,
         run: container::removed_member,
     },
     Scenario {
@@ -87,6 +91,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "agent",
         needs: &[Need::Incus7],
         seconds: 90,
+        tier: Tier::Soak,
         run: members::join_and_leave,
     },
     Scenario {
@@ -95,6 +100,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "agent",
         needs: &[],
         seconds: 200,
+        tier: Tier::Soak,
         run: socket::lasts,
     },
     Scenario {
@@ -103,6 +109,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "agent",
         needs: &[],
         seconds: 60,
+        tier: Tier::Soak,
         run: |context| life::by_hand(context, life::cluster_of_one("agent-one")?),
     },
     Scenario {
@@ -111,6 +118,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "agent",
         needs: &[],
         seconds: 90,
+        tier: Tier::Soak,
         run: |context| life::by_hand(context, Lab::up_with("agent-three", 3, Incus::V6)?),
     },
     Scenario {
@@ -120,6 +128,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "agent",
         needs: &[Need::Incus7],
         seconds: 200,
+        tier: Tier::Soak,
         run: |context| failures::power_loss(context, Incus::V7),
     },
     Scenario {
@@ -128,6 +137,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "agent",
         needs: &[],
         seconds: 400,
+        tier: Tier::Soak,
         run: |context| failures::cut_and_restarts(context, Incus::V6),
     },
     Scenario {
@@ -137,6 +147,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "agent",
         needs: &[Need::Incus7],
         seconds: 400,
+        tier: Tier::Soak,
         run: |context| failures::cut_and_restarts(context, Incus::V7),
     },
     Scenario {
@@ -146,6 +157,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "agent",
         needs: &[],
         seconds: 200,
+        tier: Tier::Soak,
         run: failures::restarts_of_one,
     },
     Scenario {
@@ -155,6 +167,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "agent",
         needs: &[],
         seconds: 90,
+        tier: Tier::Soak,
         run: members::name_the_obstacles,
     },
 ];

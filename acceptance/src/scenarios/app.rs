@@ -4,7 +4,7 @@ use anyhow::{Result, ensure};
 
 use super::{App, endpoint, expect_serving, provider, provider_for};
 use crate::lab::{NETWORK, VERSION_1, VERSION_2};
-use crate::scenario::{Context, Need, Scenario};
+use crate::scenario::{Context, Need, Scenario, Tier};
 use crate::workspace::Workspace;
 
 pub(super) const SCENARIOS: &[Scenario] = &[
@@ -14,6 +14,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "app",
         needs: &[],
         seconds: 8,
+        tier: Tier::Test,
         run: comes_up,
     },
     Scenario {
@@ -22,6 +23,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "app",
         needs: &[],
         seconds: 10,
+        tier: Tier::Test,
         run: spreads,
     },
     Scenario {
@@ -31,6 +33,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "app",
         needs: &[],
         seconds: 15,
+        tier: Tier::Scenarios,
         run: scales,
     },
     Scenario {
@@ -39,6 +42,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "app",
         needs: &[],
         seconds: 25,
+        tier: Tier::Scenarios,
         run: exec_check,
     },
     Scenario {
@@ -47,6 +51,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "app",
         needs: &[],
         seconds: 10,
+        tier: Tier::Test,
         run: shared_reads,
     },
     Scenario {
@@ -56,6 +61,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "app",
         needs: &[],
         seconds: 8,
+        tier: Tier::Test,
         run: destroy,
     },
     Scenario {
@@ -64,6 +70,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "app",
         needs: &[],
         seconds: 3,
+        tier: Tier::Test,
         run: unreachable,
     },
     Scenario {
@@ -72,6 +79,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "app",
         needs: &[Need::Terraform],
         seconds: 15,
+        tier: Tier::Test,
         run: terraform,
     },
 ];

@@ -20,7 +20,7 @@ use crate::observer::Observer;
 use crate::pair::ClientCertificate;
 use crate::process::in_network;
 use crate::proxy::{Trap, TrapTiming};
-use crate::scenario::{Context, Scenario};
+use crate::scenario::{Context, Scenario, Tier};
 
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
@@ -32,6 +32,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "secrets",
         needs: &[],
         seconds: 55,
+        tier: Tier::Test,
         run: reads_metrics,
     },
     Scenario {
@@ -41,6 +42,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "secrets",
         needs: &[],
         seconds: 35,
+        tier: Tier::Scenarios,
         run: killed,
     },
 ];

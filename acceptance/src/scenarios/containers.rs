@@ -9,7 +9,7 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
 
 use crate::observer::Observer;
-use crate::scenario::{Need, Scenario};
+use crate::scenario::{Need, Scenario, Tier};
 
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
@@ -20,6 +20,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "containers",
         needs: &[Need::Images],
         seconds: 50,
+        tier: Tier::Test,
         run: oci::settings,
     },
     Scenario {
@@ -28,6 +29,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "containers",
         needs: &[Need::Images],
         seconds: 40,
+        tier: Tier::Scenarios,
         run: oci::new_owner,
     },
     Scenario {
@@ -38,6 +40,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "containers",
         needs: &[],
         seconds: 30,
+        tier: Tier::Scenarios,
         run: system::settings,
     },
     Scenario {
@@ -47,6 +50,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "containers",
         needs: &[Need::Registry],
         seconds: 35,
+        tier: Tier::Scenarios,
         run: process::exits,
     },
     Scenario {
@@ -55,6 +59,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "containers",
         needs: &[Need::Registry],
         seconds: 25,
+        tier: Tier::Scenarios,
         run: process::restricted,
     },
     Scenario {
@@ -63,18 +68,19 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "containers",
         needs: &[Need::Registry, Need::History],
         seconds: 45,
+        tier: Tier::Scenarios,
         run: changeover::in_a_rollout,
     },
+    Scenario {
+        name: "an_app_of_the_last_release_saves_its_data_in_a_move_and_a_reboot",
+        proves: "Both give the workload its whole grace period, and neither makes the program process 1.",
+        group: "containers",
+        needs: &[Need::Registry, Need::History],
+        seconds: 200,
+        tier: Tier::Soak,
+        run: changeover::in_a_move_and_a_reboot,
+    },
 ];
-
-pub(crate) const LONG: &[Scenario] = &[Scenario {
-    name: "an_app_of_the_last_release_saves_its_data_in_a_move_and_a_reboot",
-    proves: "Both give the workload its whole grace period, and neither makes the program process 1.",
-    group: "containers",
-    needs: &[Need::Registry, Need::History],
-    seconds: 200,
-    run: changeover::in_a_move_and_a_reboot,
-}];
 
 /// Checks that an app has exactly one workload and that it runs. Returns its name.
 fn only_workload(observer: &Observer, app: &str) -> Result<String> {

@@ -12,7 +12,7 @@ use anyhow::{Result, anyhow};
 
 use crate::lab::{Incus, Lab};
 use crate::process::{run, tool};
-use crate::scenario::{Context, Need, Scenario};
+use crate::scenario::{Context, Need, Scenario, Tier};
 use crate::tofu::repository;
 use project::Project;
 
@@ -23,6 +23,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
     group: "contract",
     needs: &[Need::Registry, Need::DockerCompose],
     seconds: 120,
+    tier: Tier::Scenarios,
     run: compare,
 }];
 

@@ -8,7 +8,7 @@ use std::fs;
 
 use anyhow::Result;
 
-use crate::scenario::{Context, Need, Scenario};
+use crate::scenario::{Context, Need, Scenario, Tier};
 use crate::workspace::{Run, Workspace};
 
 pub(super) const SCENARIOS: &[Scenario] = &[
@@ -19,6 +19,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "convert",
         needs: &[Need::DockerCompose],
         seconds: 5,
+        tier: Tier::Test,
         run: agreement::run,
     },
     Scenario {
@@ -28,6 +29,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "convert",
         needs: &[Need::Images],
         seconds: 80,
+        tier: Tier::Scenarios,
         run: programs::miniflux,
     },
     Scenario {
@@ -37,19 +39,20 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "convert",
         needs: &[Need::Images],
         seconds: 60,
+        tier: Tier::Test,
         run: programs::prometheus,
     },
+    Scenario {
+        name: "converted_networks_and_routes_work",
+        proves: "`network_mode: host` gets an address in the LAN, and `none` no card. The module proxy serves a route of Traefik \
+                 without a port in the LAN. A command gets its secret, and an app its device.",
+        group: "convert",
+        needs: &[Need::Images],
+        seconds: 100,
+        tier: Tier::Soak,
+        run: networks::run,
+    },
 ];
-
-pub(crate) const LONG: &[Scenario] = &[Scenario {
-    name: "converted_networks_and_routes_work",
-    proves: "`network_mode: host` gets an address in the LAN, and `none` no card. The module proxy serves a route of Traefik \
-             without a port in the LAN. A command gets its secret, and an app its device.",
-    group: "convert",
-    needs: &[Need::Images],
-    seconds: 100,
-    run: networks::run,
-}];
 
 /// Writes a project into the folder `old`, converts it into the workspace, and checks the HCL. Returns the conversion.
 fn convert(

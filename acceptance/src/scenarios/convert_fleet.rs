@@ -9,7 +9,7 @@ use super::adoption::InstanceSnapshot;
 use super::{endpoint, expect_serving};
 use crate::lab::{Lab, POOL, VERSION_1};
 use crate::observer::Observer;
-use crate::scenario::{Context, Scenario};
+use crate::scenario::{Context, Scenario, Tier};
 use crate::workspace::Workspace;
 
 pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
@@ -19,6 +19,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
     group: "adoption",
     needs: &[],
     seconds: 45,
+    tier: Tier::Scenarios,
     run: takes_over,
 }];
 

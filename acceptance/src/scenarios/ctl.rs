@@ -15,7 +15,7 @@ use super::{endpoint, provider};
 use crate::lab::Lab;
 use crate::observer::Observer;
 use crate::process::wait_until;
-use crate::scenario::{Context, Need, Scenario};
+use crate::scenario::{Context, Need, Scenario, Tier};
 use crate::workspace::Workspace;
 
 pub(super) const SCENARIOS: &[Scenario] = &[
@@ -28,6 +28,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "images",
         needs: &[],
         seconds: 35,
+        tier: Tier::Test,
         run: logs::follows,
     },
     Scenario {
@@ -38,6 +39,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "images",
         needs: &[Need::Incus7, Need::Registry],
         seconds: 20,
+        tier: Tier::Test,
         run: exec::runs,
     },
 ];

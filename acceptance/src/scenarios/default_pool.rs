@@ -5,7 +5,7 @@ use serde_json::json;
 
 use super::{endpoint, provider};
 use crate::lab::{self, Incus, Lab};
-use crate::scenario::{Context, Scenario};
+use crate::scenario::{Context, Scenario, Tier};
 
 pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
     name: "without_a_pool_named_local_apps_use_that_of_the_default_profile",
@@ -14,6 +14,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
     group: "images",
     needs: &[],
     seconds: 8,
+    tier: Tier::Test,
     run: volumes,
 }];
 

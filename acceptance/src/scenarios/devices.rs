@@ -15,7 +15,7 @@ mod replacement;
 
 use anyhow::Result;
 
-use crate::scenario::{Context, Need, Scenario};
+use crate::scenario::{Context, Need, Scenario, Tier};
 
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
@@ -26,6 +26,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "devices",
         needs: &[Need::Registry],
         seconds: 40,
+        tier: Tier::Smoke,
         run: declared::run,
     },
     Scenario {
@@ -36,6 +37,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "devices",
         needs: &[Need::Registry],
         seconds: 15,
+        tier: Tier::Test,
         run: exec::run,
     },
     Scenario {
@@ -45,12 +47,9 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "devices",
         needs: &[Need::Images],
         seconds: 30,
+        tier: Tier::Scenarios,
         run: module::run,
     },
-];
-
-/// `make soak` runs these.
-pub(crate) const LONG: &[Scenario] = &[
     edge_case(
         "a_new_app_starts_and_an_unchanged_one_is_left_alone",
         "A new app gets its container. Further passes and another revision with the same spec change nothing.",
@@ -177,6 +176,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "devices",
         needs: &[Need::Images],
         seconds: 90,
+        tier: Tier::Soak,
         run: example::run,
     },
     Scenario {
@@ -187,6 +187,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "device-guide",
         needs: &[Need::Images],
         seconds: 1200,
+        tier: Tier::Soak,
         run: guide::run,
     },
 ];
@@ -202,6 +203,7 @@ const fn edge_case(
         group: "devices",
         needs: &[Need::Registry],
         seconds: 20,
+        tier: Tier::Soak,
         run,
     }
 }

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 
-use crate::scenario::{Context, Scenario};
+use crate::scenario::{Context, Scenario, Tier};
 use crate::tofu::repository;
 use crate::workspace::Workspace;
 
@@ -19,6 +19,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "docs",
         needs: &[],
         seconds: 5,
+        tier: Tier::Test,
         run: examples,
     },
     Scenario {
@@ -27,6 +28,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "docs",
         needs: &[],
         seconds: 2,
+        tier: Tier::Test,
         run: guides,
     },
     Scenario {
@@ -36,6 +38,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "docs",
         needs: &[],
         seconds: 2,
+        tier: Tier::Test,
         run: pages,
     },
     Scenario {
@@ -45,6 +48,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "docs",
         needs: &[],
         seconds: 1,
+        tier: Tier::Test,
         run: warnings,
     },
 ];

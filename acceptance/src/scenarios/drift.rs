@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::{App, expect_serving};
 use crate::lab::{POOL, VERSION_1, VERSION_2};
 use crate::observer::{APP_KEY, GENERATION_KEY};
-use crate::scenario::{Context, Scenario};
+use crate::scenario::{Context, Scenario, Tier};
 
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
@@ -15,6 +15,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "drift",
         needs: &[],
         seconds: 10,
+        tier: Tier::Test,
         run: deleted,
     },
     Scenario {
@@ -23,6 +24,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "drift",
         needs: &[],
         seconds: 10,
+        tier: Tier::Scenarios,
         run: stopped,
     },
     Scenario {
@@ -32,6 +34,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "drift",
         needs: &[],
         seconds: 9,
+        tier: Tier::Test,
         run: name_taken,
     },
 ];

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::{App, MIN_HEALTHY_TIME, exec_in, expect_serving};
 use crate::lab::{BROKEN, POOL, VERSION_1, VERSION_2};
 use crate::observer::Observer;
-use crate::scenario::{Context, Scenario};
+use crate::scenario::{Context, Scenario, Tier};
 use crate::watch::watch;
 use crate::workspace::Workspace;
 
@@ -25,6 +25,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "exclusive",
         needs: &[],
         seconds: 40,
+        tier: Tier::Test,
         run: in_place,
     },
     Scenario {
@@ -34,6 +35,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "exclusive",
         needs: &[],
         seconds: 40,
+        tier: Tier::Scenarios,
         run: pinned,
     },
     Scenario {
@@ -44,6 +46,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "exclusive",
         needs: &[],
         seconds: 25,
+        tier: Tier::Scenarios,
         run: addresses::follow,
     },
     Scenario {
@@ -52,6 +55,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "exclusive",
         needs: &[],
         seconds: 10,
+        tier: Tier::Test,
         run: addresses::without_dhcp,
     },
     Scenario {
@@ -61,6 +65,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "exclusive",
         needs: &[],
         seconds: 30,
+        tier: Tier::Scenarios,
         run: interrupted::ctrl_c,
     },
     Scenario {
@@ -70,6 +75,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "exclusive",
         needs: &[],
         seconds: 70,
+        tier: Tier::Scenarios,
         run: interrupted::restarted,
     },
     Scenario {
@@ -79,6 +85,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "exclusive",
         needs: &[],
         seconds: 60,
+        tier: Tier::Scenarios,
         run: away::waits,
     },
 ];

@@ -7,7 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
-use crate::scenario::{Context, Scenario};
+use crate::scenario::{Context, Scenario, Tier};
 use crate::workspace::Workspace;
 
 pub(super) const SCENARIOS: &[Scenario] = &[
@@ -18,6 +18,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "functions",
         needs: &[],
         seconds: 3,
+        tier: Tier::Test,
         run: answer_in_a_plan,
     },
     Scenario {
@@ -26,6 +27,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "functions",
         needs: &[],
         seconds: 3,
+        tier: Tier::Test,
         run: refuse_at_the_argument,
     },
     Scenario {
@@ -35,6 +37,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "functions",
         needs: &[],
         seconds: 4,
+        tier: Tier::Test,
         run: find_what_is_wrong,
     },
     Scenario {
@@ -44,6 +47,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "functions",
         needs: &[],
         seconds: 3,
+        tier: Tier::Test,
         run: keep_the_secret,
     },
     Scenario {
@@ -52,6 +56,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "functions",
         needs: &[],
         seconds: 3,
+        tier: Tier::Test,
         run: keypairs,
     },
 ];

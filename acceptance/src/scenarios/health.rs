@@ -9,7 +9,7 @@ use super::{App, exec_in, expect_serving, provider_for};
 use crate::lab::{NETWORK, VERSION_1, VERSION_2};
 use crate::observer::Workload;
 use crate::process::{is_alive, wait_until};
-use crate::scenario::{Context, Scenario};
+use crate::scenario::{Context, Scenario, Tier};
 
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
@@ -19,6 +19,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "rollout",
         needs: &[],
         seconds: 35,
+        tier: Tier::Test,
         run: |context| promote_and_revert(context, &HTTP),
     },
     Scenario {
@@ -28,6 +29,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "rollout",
         needs: &[],
         seconds: 25,
+        tier: Tier::Scenarios,
         run: |context| promote_and_revert(context, &TCP),
     },
     Scenario {
@@ -37,6 +39,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "rollout",
         needs: &[],
         seconds: 25,
+        tier: Tier::Scenarios,
         run: |context| promote_and_revert(context, &HEARTBEAT_FILE),
     },
     Scenario {
@@ -46,6 +49,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "rollout",
         needs: &[],
         seconds: 20,
+        tier: Tier::Scenarios,
         run: window,
     },
 ];

@@ -9,7 +9,7 @@ use super::{App, expect_serving};
 use crate::lab::{Lab, VERSION_1};
 use crate::observer::Observer;
 use crate::pair::ClientCertificate;
-use crate::scenario::{Context, Scenario};
+use crate::scenario::{Context, Scenario, Tier};
 use crate::workspace::Workspace;
 
 pub(super) const SCENARIOS: &[Scenario] = &[
@@ -21,6 +21,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "https",
         needs: &[],
         seconds: 50,
+        tier: Tier::Test,
         run: over_https,
     },
     Scenario {
@@ -29,6 +30,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "https",
         needs: &[],
         seconds: 5,
+        tier: Tier::Test,
         run: shown,
     },
 ];

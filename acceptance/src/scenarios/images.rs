@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::{wait_for_line, wait_for_version};
 use crate::lab::{Incus, Lab, POOL, Registry};
 use crate::observer::Observer;
-use crate::scenario::{Context, Need, Scenario};
+use crate::scenario::{Context, Need, Scenario, Tier};
 
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
@@ -16,6 +16,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "lab",
         needs: &[Need::Incus7, Need::Registry],
         seconds: 7,
+        tier: Tier::Scenarios,
         run: moved_tag,
     },
     Scenario {
@@ -25,6 +26,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "lab",
         needs: &[Need::Incus7, Need::Registry],
         seconds: 5,
+        tier: Tier::Scenarios,
         run: same_layers,
     },
     Scenario {
@@ -33,6 +35,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "lab",
         needs: &[Need::Registry],
         seconds: 4,
+        tier: Tier::Scenarios,
         run: refused,
     },
 ];

@@ -14,7 +14,7 @@ mod settings;
 pub(crate) mod site;
 mod steps;
 
-use crate::scenario::{Need, Scenario};
+use crate::scenario::{Need, Scenario, Tier};
 
 pub(crate) use killed::{MemberOperation, sweep};
 pub(crate) use site::{MemberConfig, Site, resource};
@@ -27,6 +27,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "joins",
         needs: &[],
         seconds: 15,
+        tier: Tier::Scenarios,
         run: from_scratch::one,
     },
     Scenario {
@@ -36,6 +37,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "joins",
         needs: &[Need::Incus7],
         seconds: 45,
+        tier: Tier::Smoke,
         run: from_scratch::three,
     },
     Scenario {
@@ -45,6 +47,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "joins",
         needs: &[],
         seconds: 60,
+        tier: Tier::Scenarios,
         run: from_scratch::five,
     },
     Scenario {
@@ -54,6 +57,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "joins",
         needs: &[],
         seconds: 75,
+        tier: Tier::Scenarios,
         run: killed::join,
     },
     Scenario {
@@ -63,6 +67,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "joins",
         needs: &[],
         seconds: 30,
+        tier: Tier::Scenarios,
         run: killed::bootstrap,
     },
     Scenario {
@@ -72,6 +77,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "joins",
         needs: &[],
         seconds: 35,
+        tier: Tier::Scenarios,
         run: killed::removal,
     },
     Scenario {
@@ -82,6 +88,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "joins",
         needs: &[Need::Incus7],
         seconds: 50,
+        tier: Tier::Scenarios,
         run: refusals::all,
     },
     Scenario {
@@ -91,6 +98,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "joins",
         needs: &[],
         seconds: 35,
+        tier: Tier::Scenarios,
         run: refusals::waits_for_the_version,
     },
     Scenario {
@@ -100,6 +108,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "joins",
         needs: &[],
         seconds: 75,
+        tier: Tier::Scenarios,
         run: dead::goes,
     },
     Scenario {
@@ -109,6 +118,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "joins",
         needs: &[],
         seconds: 60,
+        tier: Tier::Scenarios,
         run: dead::contacted,
     },
     Scenario {
@@ -118,6 +128,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "joins",
         needs: &[],
         seconds: 90,
+        tier: Tier::Scenarios,
         run: leader::dies,
     },
     Scenario {
@@ -127,6 +138,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "joins",
         needs: &[],
         seconds: 50,
+        tier: Tier::Scenarios,
         run: forced::not_told,
     },
     Scenario {
@@ -137,6 +149,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "joins",
         needs: &[Need::Incus7],
         seconds: 90,
+        tier: Tier::Scenarios,
         run: quorum::recovered,
     },
     Scenario {
@@ -146,6 +159,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "joins",
         needs: &[],
         seconds: 35,
+        tier: Tier::Scenarios,
         run: steps::two_and_stopped,
     },
     Scenario {
@@ -155,6 +169,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "joins",
         needs: &[Need::Incus7],
         seconds: 35,
+        tier: Tier::Scenarios,
         run: settings::restored,
     },
     Scenario {
@@ -165,6 +180,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "joins",
         needs: &[],
         seconds: 40,
+        tier: Tier::Scenarios,
         run: owners::one,
     },
     Scenario {
@@ -175,6 +191,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "joins",
         needs: &[],
         seconds: 60,
+        tier: Tier::Scenarios,
         run: existing::adopted_and_evacuated,
     },
 ];

@@ -8,7 +8,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use self::stage::KillFixture;
 use crate::lab::{VERSION_1, VERSION_2};
 use crate::proxy::{Fault, Proxy, RecordedRequest, RequestFilter, Trap, TrapTiming};
-use crate::scenario::{Context, Scenario};
+use crate::scenario::{Context, Scenario, Tier};
 
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
@@ -19,6 +19,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "kills",
         needs: &[],
         seconds: 50,
+        tier: Tier::Scenarios,
         run: |context| kill_at_writes(context, "kc", AppOperation::Create, TrapTiming::After),
     },
     Scenario {
@@ -28,6 +29,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "kills",
         needs: &[],
         seconds: 60,
+        tier: Tier::Scenarios,
         run: |context| kill_at_writes(context, "kr", AppOperation::Roll, TrapTiming::After),
     },
     Scenario {
@@ -37,6 +39,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "kills",
         needs: &[],
         seconds: 25,
+        tier: Tier::Test,
         run: |context| kill_at_writes(context, "kx", AppOperation::Replace, TrapTiming::Before),
     },
 ];

@@ -14,7 +14,7 @@ use crate::lab::{Incus, Lab, Member, Record, VERSION_1, VERSION_2};
 use crate::observer::Observer;
 use crate::process::{self, THIS_PROGRAM, run, tool, wait_until};
 use crate::proxy::{Fault, RequestFilter, Trap, TrapTiming};
-use crate::scenario::{Context, Need, Scenario};
+use crate::scenario::{Context, Need, Scenario, Tier};
 
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
@@ -23,6 +23,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "lab",
         needs: &[],
         seconds: 6,
+        tier: Tier::Test,
         run: |_| leaves_nothing(hold("hold", "killed", Incus::V6), 4, Signal::KILL),
     },
     Scenario {
@@ -31,6 +32,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "lab",
         needs: &[],
         seconds: 6,
+        tier: Tier::Scenarios,
         run: |_| leaves_nothing(hold("hold", "interrupted", Incus::V6), 4, Signal::INT),
     },
     Scenario {
@@ -39,6 +41,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "lab",
         needs: &[Need::Incus7],
         seconds: 6,
+        tier: Tier::Scenarios,
         run: |_| leaves_nothing(hold("hold", "killed-newer", Incus::V7), 4, Signal::KILL),
     },
     Scenario {
@@ -47,6 +50,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "lab",
         needs: &[Need::Registry],
         seconds: 6,
+        tier: Tier::Scenarios,
         run: |_| {
             leaves_nothing(
                 hold("hold-registry", "registry", Incus::V7),
@@ -61,6 +65,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "lab",
         needs: &[Need::WireGuard],
         seconds: 2,
+        tier: Tier::Test,
         run: |_| {
             leaves_nothing(
                 tool(THIS_PROGRAM, &["lab", "hold-tunnel", "killed"]),
@@ -76,6 +81,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "lab",
         needs: &[Need::Incus7],
         seconds: 50,
+        tier: Tier::Scenarios,
         run: power_cut,
     },
     Scenario {
@@ -85,6 +91,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "lab",
         needs: &[Need::Incus7],
         seconds: 30,
+        tier: Tier::Scenarios,
         run: cut_and_watched,
     },
 ];

@@ -9,26 +9,26 @@ use anyhow::{Result, ensure};
 use site::Later;
 
 use crate::lab::Incus;
-use crate::scenario::{Context, Need, Scenario};
+use crate::scenario::{Context, Need, Scenario, Tier};
 
-pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
-    name: "the_agent_joins_machines_that_start_later",
-    proves: "An apply for three machines returns while only one runs. The agent joins the others when they start, but \
-             not while one has data. They get their agents, and the plan stays empty.",
-    group: "later",
-    needs: &[Need::Incus7],
-    seconds: 90,
-    run: start_later,
-}];
-
-/// `make soak` runs these.
-pub(crate) const LONG: &[Scenario] = &[
+pub(super) const SCENARIOS: &[Scenario] = &[
+    Scenario {
+        name: "the_agent_joins_machines_that_start_later",
+        proves: "An apply for three machines returns while only one runs. The agent joins the others when they start, but \
+                 not while one has data. They get their agents, and the plan stays empty.",
+        group: "later",
+        needs: &[Need::Incus7],
+        seconds: 90,
+        tier: Tier::Test,
+        run: start_later,
+    },
     Scenario {
         name: "the_agent_finds_a_machine_at_another_address",
         proves: "With `discover` the agent joins a machine at another address, which is no drift. It leaves a machine with another name alone.",
         group: "later",
         needs: &[Need::Incus7],
         seconds: 420,
+        tier: Tier::Soak,
         run: another_address,
     },
     Scenario {
@@ -37,6 +37,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "later",
         needs: &[],
         seconds: 180,
+        tier: Tier::Soak,
         run: version_and_name,
     },
     Scenario {
@@ -45,6 +46,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "later",
         needs: &[Need::Incus7],
         seconds: 400,
+        tier: Tier::Soak,
         run: killed,
     },
 ];

@@ -3,7 +3,7 @@
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 
-use crate::scenario::{Context, Scenario};
+use crate::scenario::{Context, Scenario, Tier};
 use crate::workspace::Workspace;
 
 pub(super) const SCENARIOS: &[Scenario] = &[
@@ -14,6 +14,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "machines",
         needs: &[],
         seconds: 4,
+        tier: Tier::Test,
         run: one_more,
     },
     Scenario {
@@ -22,6 +23,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "machines",
         needs: &[],
         seconds: 2,
+        tier: Tier::Test,
         run: faults,
     },
 ];

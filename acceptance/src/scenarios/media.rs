@@ -13,7 +13,7 @@ use anyhow::{Context as _, Result, ensure};
 
 use super::seeds::prepare;
 use crate::process::{combined_output, run, tool};
-use crate::scenario::{Context, Need, Scenario};
+use crate::scenario::{Context, Need, Scenario, Tier};
 use crate::workspace::Workspace;
 
 pub(super) const SCENARIOS: &[Scenario] = &[
@@ -24,6 +24,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "media",
         needs: &[],
         seconds: 40,
+        tier: Tier::Test,
         run: write,
     },
     Scenario {
@@ -34,6 +35,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "media",
         needs: &[Need::LoopDevices],
         seconds: 90,
+        tier: Tier::Scenarios,
         run: devices::write,
     },
 ];

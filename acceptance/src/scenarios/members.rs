@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result, ensure};
 use super::{App, endpoint, expect_serving, provider};
 use crate::lab::{Lab, VERSION_1, VERSION_2};
 use crate::process::wait_until;
-use crate::scenario::{Context, Scenario};
+use crate::scenario::{Context, Scenario, Tier};
 
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
@@ -17,6 +17,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "members",
         needs: &[],
         seconds: 70,
+        tier: Tier::Test,
         run: dead_member,
     },
     Scenario {
@@ -25,6 +26,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "members",
         needs: &[],
         seconds: 60,
+        tier: Tier::Scenarios,
         run: next_endpoint,
     },
 ];

@@ -6,26 +6,26 @@ mod stack;
 mod stories;
 
 use crate::lab::Incus;
-use crate::scenario::{Need, Scenario};
+use crate::scenario::{Need, Scenario, Tier};
 
-pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
-    name: "postgresql_moves_without_losing_an_insert",
-    proves: "PostgreSQL moves by `homelabctl move`, by an apply and by an evacuation. It keeps every confirmed insert, \
-             its address and the owners of its files. The next apply doesn't move it back.",
-    group: "moves",
-    needs: &[Need::Images],
-    seconds: 90,
-    run: |context| stories::planned(context, Incus::Os, "dir"),
-}];
-
-/// The other drivers and releases, and interrupted moves. `make soak` runs them.
-pub(crate) const LONG: &[Scenario] = &[
+pub(super) const SCENARIOS: &[Scenario] = &[
+    Scenario {
+        name: "postgresql_moves_without_losing_an_insert",
+        proves: "PostgreSQL moves by `homelabctl move`, by an apply and by an evacuation. It keeps every confirmed insert, \
+                 its address and the owners of its files. The next apply doesn't move it back.",
+        group: "moves",
+        needs: &[Need::Images],
+        seconds: 180,
+        tier: Tier::Smoke,
+        run: |context| stories::planned(context, Incus::Os, "dir"),
+    },
     Scenario {
         name: "postgresql_moves_on_btrfs",
         proves: "PostgreSQL keeps every confirmed insert through moves on btrfs.",
         group: "moves",
         needs: &[Need::Images],
         seconds: 90,
+        tier: Tier::Soak,
         run: |context| stories::planned(context, Incus::V7, "btrfs"),
     },
     Scenario {
@@ -34,6 +34,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "moves",
         needs: &[],
         seconds: 90,
+        tier: Tier::Soak,
         run: |context| stories::planned(context, Incus::V6, "dir"),
     },
     Scenario {
@@ -42,6 +43,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "moves",
         needs: &[],
         seconds: 90,
+        tier: Tier::Soak,
         run: |context| stories::planned(context, Incus::V6, "btrfs"),
     },
     Scenario {
@@ -50,6 +52,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "moves",
         needs: &[Need::Images],
         seconds: 300,
+        tier: Tier::Soak,
         run: stories::pulled_cable,
     },
     Scenario {
@@ -58,6 +61,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "moves",
         needs: &[Need::Incus7],
         seconds: 60,
+        tier: Tier::Soak,
         run: |context| aborts::lost_member(context, aborts::while_committed()),
     },
     Scenario {
@@ -66,6 +70,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "moves",
         needs: &[Need::Incus7],
         seconds: 60,
+        tier: Tier::Soak,
         run: |context| aborts::lost_member(context, aborts::while_starting()),
     },
     Scenario {
@@ -74,6 +79,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "moves",
         needs: &[Need::Incus7],
         seconds: 30,
+        tier: Tier::Test,
         run: aborts::live_member,
     },
     Scenario {
@@ -82,6 +88,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "moves",
         needs: &[],
         seconds: 120,
+        tier: Tier::Soak,
         run: stories::older_provider,
     },
     Scenario {
@@ -91,6 +98,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "moves",
         needs: &[],
         seconds: 180,
+        tier: Tier::Soak,
         run: stack::run,
     },
 ];

@@ -3,7 +3,7 @@
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 
-use crate::scenario::{Context, Need, Scenario};
+use crate::scenario::{Context, Need, Scenario, Tier};
 use crate::workspace::Workspace;
 
 pub(super) const SCENARIOS: &[Scenario] = &[
@@ -13,6 +13,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "network",
         needs: &[],
         seconds: 2,
+        tier: Tier::Test,
         run: plan_shows_final_addresses,
     },
     Scenario {
@@ -22,6 +23,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "network",
         needs: &[],
         seconds: 4,
+        tier: Tier::Test,
         run: adding_and_removing_moves_nobody,
     },
     Scenario {
@@ -30,6 +32,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "network",
         needs: &[],
         seconds: 2,
+        tier: Tier::Test,
         run: overlay,
     },
     Scenario {
@@ -38,6 +41,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "network",
         needs: &[],
         seconds: 1,
+        tier: Tier::Test,
         run: import_is_refused,
     },
     Scenario {
@@ -46,6 +50,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "network",
         needs: &[],
         seconds: 2,
+        tier: Tier::Test,
         run: pin_of_a_holder,
     },
     Scenario {
@@ -54,6 +59,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "network",
         needs: &[Need::Terraform],
         seconds: 3,
+        tier: Tier::Test,
         run: terraform,
     },
 ];

@@ -5,7 +5,7 @@ use anyhow::{Result, ensure};
 use super::preflight::nothing_changed;
 use super::{App, endpoint, provider};
 use crate::lab::VERSION_1;
-use crate::scenario::{Context, Need, Scenario};
+use crate::scenario::{Context, Need, Scenario, Tier};
 use crate::workspace::Workspace;
 
 pub(super) const SCENARIOS: &[Scenario] = &[
@@ -16,6 +16,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "newcomer",
         needs: &[],
         seconds: 3,
+        tier: Tier::Test,
         run: checked,
     },
     Scenario {
@@ -24,6 +25,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "newcomer",
         needs: &[],
         seconds: 1,
+        tier: Tier::Test,
         run: |context| offline(&context.workspace("newcomer-offline")?),
     },
     Scenario {
@@ -32,6 +34,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "newcomer",
         needs: &[Need::Terraform],
         seconds: 1,
+        tier: Tier::Test,
         run: terraform,
     },
     Scenario {
@@ -40,6 +43,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "newcomer",
         needs: &[],
         seconds: 5,
+        tier: Tier::Test,
         run: without_timeout,
     },
 ];

@@ -4,7 +4,7 @@ pub(super) mod notifications;
 mod updates;
 mod volumes;
 
-use crate::scenario::{Need, Scenario};
+use crate::scenario::{Need, Scenario, Tier};
 
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
@@ -14,6 +14,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "operation",
         needs: &[Need::Incus7, Need::Registry, Need::Ntfy],
         seconds: 120,
+        tier: Tier::Test,
         run: updates::moving_tag,
     },
     Scenario {
@@ -23,18 +24,16 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "operation",
         needs: &[Need::Incus7, Need::Registry],
         seconds: 60,
+        tier: Tier::Scenarios,
         run: volumes::moved_volume,
     },
-];
-
-/// The slow scenarios. `make soak` runs them.
-pub(crate) const LONG: &[Scenario] = &[
     Scenario {
         name: "a_power_cut_with_ten_apps_is_one_message",
         proves: "The member with the acting agent and ten apps loses power. ntfy gets one message, and one when all is well.",
         group: "operation",
         needs: &[Need::Incus7, Need::Ntfy],
         seconds: 480,
+        tier: Tier::Soak,
         run: notifications::power_cut,
     },
     Scenario {
@@ -44,6 +43,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "operation",
         needs: &[Need::Incus7, Need::Ntfy],
         seconds: 300,
+        tier: Tier::Soak,
         run: notifications::silent_receiver,
     },
     Scenario {
@@ -52,6 +52,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "operation",
         needs: &[Need::Incus7, Need::Ntfy],
         seconds: 330,
+        tier: Tier::Soak,
         run: notifications::without_cluster,
     },
 ];

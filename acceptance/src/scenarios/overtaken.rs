@@ -8,7 +8,7 @@ use rustix::process::Signal;
 use super::{App, exclusive, expect_serving, provider_for};
 use crate::lab::{VERSION_1, VERSION_2};
 use crate::process;
-use crate::scenario::{Context, Scenario};
+use crate::scenario::{Context, Scenario, Tier};
 use crate::watch::watch;
 use crate::workspace::{RunningCommand, Workspace};
 
@@ -21,6 +21,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "overtaken",
         needs: &[],
         seconds: 60,
+        tier: Tier::Scenarios,
         run: creates,
     },
     Scenario {
@@ -30,6 +31,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "overtaken",
         needs: &[],
         seconds: 40,
+        tier: Tier::Scenarios,
         run: within_a_stop,
     },
 ];

@@ -8,7 +8,7 @@ use anyhow::{Result, ensure};
 use super::{App, expect_serving, provider, provider_for, quick_app};
 use crate::lab::{VERSION_1, VERSION_2};
 use crate::proxy::Proxy;
-use crate::scenario::{Context, Scenario};
+use crate::scenario::{Context, Scenario, Tier};
 use crate::workspace::Workspace;
 
 pub(super) const SCENARIOS: &[Scenario] = &[
@@ -18,6 +18,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "ownership",
         needs: &[],
         seconds: 8,
+        tier: Tier::Test,
         run: import,
     },
     Scenario {
@@ -26,6 +27,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "ownership",
         needs: &[],
         seconds: 8,
+        tier: Tier::Test,
         run: two_states,
     },
     Scenario {
@@ -35,6 +37,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "ownership",
         needs: &[],
         seconds: 40,
+        tier: Tier::Scenarios,
         run: parallel,
     },
     Scenario {
@@ -44,6 +47,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "ownership",
         needs: &[],
         seconds: 60,
+        tier: Tier::Scenarios,
         run: races::taken_back,
     },
     Scenario {
@@ -53,6 +57,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "ownership",
         needs: &[],
         seconds: 15,
+        tier: Tier::Scenarios,
         run: races::destroyed_under_way,
     },
     Scenario {
@@ -62,6 +67,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "ownership",
         needs: &[],
         seconds: 50,
+        tier: Tier::Scenarios,
         run: races::two_at_once,
     },
     Scenario {
@@ -71,6 +77,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "ownership",
         needs: &[],
         seconds: 20,
+        tier: Tier::Scenarios,
         run: races::copies_are_theirs,
     },
     Scenario {
@@ -79,6 +86,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "ownership",
         needs: &[],
         seconds: 30,
+        tier: Tier::Scenarios,
         run: races::status,
     },
     Scenario {
@@ -88,6 +96,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "ownership",
         needs: &[],
         seconds: 20,
+        tier: Tier::Scenarios,
         run: limits::strays,
     },
     Scenario {
@@ -97,6 +106,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "ownership",
         needs: &[],
         seconds: 25,
+        tier: Tier::Test,
         run: limits::not_understood,
     },
     Scenario {
@@ -105,6 +115,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "ownership",
         needs: &[],
         seconds: 25,
+        tier: Tier::Scenarios,
         run: limits::other_project,
     },
 ];

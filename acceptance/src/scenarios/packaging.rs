@@ -13,7 +13,7 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 
 use crate::process::{run, tool};
-use crate::scenario::{Context, Need, Scenario, actionlint};
+use crate::scenario::{Context, Need, Scenario, Tier, actionlint};
 use crate::tofu::repository;
 use crate::workspace::Workspace;
 
@@ -24,6 +24,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "packaging",
         needs: &[],
         seconds: 5,
+        tier: Tier::Test,
         run: install,
     },
     Scenario {
@@ -33,6 +34,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "packaging",
         needs: &[],
         seconds: 15,
+        tier: Tier::Test,
         run: release,
     },
     Scenario {
@@ -42,6 +44,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "packaging",
         needs: &[],
         seconds: 1,
+        tier: Tier::Test,
         run: refusals::release,
     },
     Scenario {
@@ -51,6 +54,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "packaging",
         needs: &[Need::OpenTofu],
         seconds: 3,
+        tier: Tier::Test,
         run: modules::standalone,
     },
     Scenario {
@@ -60,6 +64,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "packaging",
         needs: &[],
         seconds: 2,
+        tier: Tier::Test,
         run: modules::history,
     },
     Scenario {
@@ -68,6 +73,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "packaging",
         needs: &[Need::Actionlint],
         seconds: 1,
+        tier: Tier::Test,
         run: workflows,
     },
     Scenario {
@@ -76,6 +82,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "packaging",
         needs: &[],
         seconds: 1,
+        tier: Tier::Test,
         run: refusals::other_system,
     },
 ];

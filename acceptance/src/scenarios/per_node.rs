@@ -10,7 +10,7 @@ use super::{App, expect_serving};
 use crate::lab::{Incus, Lab, VERSION_1, VERSION_2};
 use crate::observer::{Observer, Workload};
 use crate::process::wait_until;
-use crate::scenario::{Context, Need, Scenario};
+use crate::scenario::{Context, Need, Scenario, Tier};
 use crate::watch::watch;
 
 pub(super) const SCENARIOS: &[Scenario] = &[
@@ -21,6 +21,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "per-node",
         needs: &[Need::Incus7],
         seconds: 55,
+        tier: Tier::Scenarios,
         run: joins,
     },
     Scenario {
@@ -30,6 +31,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "per-node",
         needs: &[],
         seconds: 30,
+        tier: Tier::Test,
         run: side_by_side,
     },
     Scenario {
@@ -39,6 +41,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "per-node",
         needs: &[Need::Incus7],
         seconds: 50,
+        tier: Tier::Scenarios,
         run: evacuated,
     },
 ];

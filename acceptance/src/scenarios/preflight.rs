@@ -6,7 +6,7 @@ use serde_json::json;
 use super::{App, expect_serving, provider};
 use crate::lab::{POOL, VERSION_1, VERSION_2};
 use crate::proxy::Proxy;
-use crate::scenario::{Context, Scenario};
+use crate::scenario::{Context, Scenario, Tier};
 
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
@@ -16,6 +16,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "preflight",
         needs: &[],
         seconds: 20,
+        tier: Tier::Test,
         run: all_at_once,
     },
     Scenario {
@@ -25,6 +26,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "preflight",
         needs: &[],
         seconds: 15,
+        tier: Tier::Scenarios,
         run: typos,
     },
     Scenario {
@@ -34,6 +36,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "preflight",
         needs: &[],
         seconds: 10,
+        tier: Tier::Test,
         run: ports,
     },
     Scenario {
@@ -43,6 +46,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "preflight",
         needs: &[],
         seconds: 15,
+        tier: Tier::Scenarios,
         run: protected,
     },
 ];

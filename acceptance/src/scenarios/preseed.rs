@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use crate::lab::{Incus, Lab, Member};
 use crate::pair::ClientCertificate;
 use crate::process::{in_network, run};
-use crate::scenario::{Context, Need, Scenario};
+use crate::scenario::{Context, Need, Scenario, Tier};
 
 pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
     name: "a_preseed_makes_a_fresh_server_a_cluster_of_one",
@@ -18,6 +18,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
     group: "preseed",
     needs: &[Need::Incus7],
     seconds: 4,
+    tier: Tier::Test,
     run: cluster_of_one,
 }];
 

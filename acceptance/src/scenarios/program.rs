@@ -15,7 +15,7 @@ use crate::lab::{Incus, Kind, Lab, Lan, POOL, Registry};
 use crate::observer::{Observer, Workload};
 use crate::pair::ClientCertificate;
 use crate::process::in_network;
-use crate::scenario::{Context, Need, Scenario};
+use crate::scenario::{Context, Need, Scenario, Tier};
 use crate::tofu::repository;
 use crate::watch::watch;
 use crate::workspace::Workspace;
@@ -28,6 +28,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
     group: "app",
     needs: &[Need::Incus7, Need::Registry],
     seconds: 120,
+    tier: Tier::Scenarios,
     run: program,
 }];
 

@@ -7,7 +7,7 @@ mod restic;
 pub(crate) mod site;
 mod upgrade;
 
-use crate::scenario::{Need, Scenario};
+use crate::scenario::{Need, Scenario, Tier};
 
 const WITH_COPIES: &[Need] = &[Need::Images, Need::LoopDevices];
 const WITH_BACKUPS: &[Need] = &[Need::Images, Need::LoopDevices, Need::S3];
@@ -21,6 +21,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "data",
         needs: WITH_BACKUPS,
         seconds: 240,
+        tier: Tier::Test,
         run: upgrade::and_power_cut,
     },
     Scenario {
@@ -30,12 +31,9 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "data",
         needs: WITH_BACKUPS,
         seconds: 90,
+        tier: Tier::Smoke,
         run: restic::changes_and_retention,
     },
-];
-
-/// The other failures. `make soak` runs them.
-pub(crate) const LONG: &[Scenario] = &[
     Scenario {
         name: "a_failover_keeps_the_later_inserts_and_never_fails_back",
         proves: "After a failover, neither an apply, nor the old member's return, nor its evacuation and restore \
@@ -43,6 +41,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "data",
         needs: WITH_COPIES,
         seconds: 300,
+        tier: Tier::Soak,
         run: failover::no_failback,
     },
     Scenario {
@@ -52,6 +51,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "data",
         needs: WITH_COPIES,
         seconds: 300,
+        tier: Tier::Soak,
         run: failover::created_again,
     },
     Scenario {
@@ -61,6 +61,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "data",
         needs: WITH_COPIES,
         seconds: 300,
+        tier: Tier::Soak,
         run: failover::not_needed,
     },
     Scenario {
@@ -69,6 +70,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "data",
         needs: WITH_COPIES,
         seconds: 900,
+        tier: Tier::Soak,
         run: |context| copies::power_cuts(context, "btrfs"),
     },
     Scenario {
@@ -77,6 +79,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "data",
         needs: &[Need::Images],
         seconds: 900,
+        tier: Tier::Soak,
         run: |context| copies::power_cuts(context, "dir"),
     },
     Scenario {
@@ -86,6 +89,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "data",
         needs: WITH_BACKUPS,
         seconds: 480,
+        tier: Tier::Soak,
         run: backups::lost_cluster,
     },
     Scenario {
@@ -95,6 +99,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "data",
         needs: WITH_BACKUPS,
         seconds: 480,
+        tier: Tier::Soak,
         run: backups::failures,
     },
 ];

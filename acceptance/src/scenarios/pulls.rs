@@ -11,7 +11,7 @@ mod registry;
 mod site;
 mod web_proxy;
 
-use crate::scenario::{Need, Scenario};
+use crate::scenario::{Need, Scenario, Tier};
 
 const OCI: &[Need] = &[Need::Incus7, Need::Registry];
 
@@ -24,6 +24,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "images",
         needs: OCI,
         seconds: 20,
+        tier: Tier::Test,
         run: registry::pinned,
     },
     Scenario {
@@ -34,6 +35,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "images",
         needs: OCI,
         seconds: 20,
+        tier: Tier::Scenarios,
         run: registry::follow,
     },
     Scenario {
@@ -42,6 +44,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "images",
         needs: OCI,
         seconds: 30,
+        tier: Tier::Scenarios,
         run: registry::cluster,
     },
     Scenario {
@@ -51,6 +54,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "images",
         needs: OCI,
         seconds: 12,
+        tier: Tier::Scenarios,
         run: proxied::lookups,
     },
     Scenario {
@@ -61,6 +65,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "images",
         needs: OCI,
         seconds: 30,
+        tier: Tier::Scenarios,
         run: login::private,
     },
     Scenario {
@@ -70,6 +75,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "images",
         needs: &[Need::Registry],
         seconds: 8,
+        tier: Tier::Scenarios,
         run: registry::too_old,
     },
     Scenario {
@@ -79,6 +85,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "images",
         needs: OCI,
         seconds: 20,
+        tier: Tier::Scenarios,
         run: layers::apart,
     },
     Scenario {
@@ -89,6 +96,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "images",
         needs: OCI,
         seconds: 15,
+        tier: Tier::Scenarios,
         run: layers::foreign,
     },
     Scenario {
@@ -99,6 +107,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "images",
         needs: &[],
         seconds: 25,
+        tier: Tier::Scenarios,
         run: lists::newest,
     },
     Scenario {
@@ -109,6 +118,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "images",
         needs: &[],
         seconds: 30,
+        tier: Tier::Scenarios,
         run: public::incus,
     },
     Scenario {
@@ -118,6 +128,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "images",
         needs: &[],
         seconds: 15,
+        tier: Tier::Scenarios,
         run: own::followed,
     },
     Scenario {
@@ -127,6 +138,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "images",
         needs: OCI,
         seconds: 60,
+        tier: Tier::Scenarios,
         run: killed::pull,
     },
 ];

@@ -11,7 +11,7 @@ pub(crate) mod site;
 mod stops;
 mod tutorial;
 
-use crate::scenario::{Need, Scenario};
+use crate::scenario::{Need, Scenario, Tier};
 
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
@@ -21,6 +21,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "real",
         needs: &[Need::Images],
         seconds: 240,
+        tier: Tier::Scenarios,
         run: examples::run,
     },
     Scenario {
@@ -30,6 +31,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "real",
         needs: &[Need::Images],
         seconds: 90,
+        tier: Tier::Smoke,
         run: feeds::run,
     },
     Scenario {
@@ -40,6 +42,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "real",
         needs: &[Need::Images],
         seconds: 140,
+        tier: Tier::Test,
         run: readme::run,
     },
     Scenario {
@@ -50,6 +53,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "real",
         needs: &[Need::Images],
         seconds: 70,
+        tier: Tier::Test,
         run: |context| proxy::run(context, 1),
     },
     Scenario {
@@ -59,6 +63,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "real",
         needs: &[Need::Images],
         seconds: 120,
+        tier: Tier::Scenarios,
         run: tutorial::run,
     },
     Scenario {
@@ -67,16 +72,17 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "real",
         needs: &[Need::Images],
         seconds: 40,
+        tier: Tier::Scenarios,
         run: stops::upgrade,
     },
+    Scenario {
+        name: "real_programs_stop_cleanly_in_upgrades_moves_and_reboots",
+        proves: "In an upgrade, a move and a reboot, Redis saves a million keys, MariaDB needs no crash recovery, s6 ends \
+                 its service, and nginx returns.",
+        group: "real",
+        needs: &[Need::Images],
+        seconds: 180,
+        tier: Tier::Soak,
+        run: stops::upgrade_move_and_reboot,
+    },
 ];
-
-pub(crate) const LONG: &[Scenario] = &[Scenario {
-    name: "real_programs_stop_cleanly_in_upgrades_moves_and_reboots",
-    proves: "In an upgrade, a move and a reboot, Redis saves a million keys, MariaDB needs no crash recovery, s6 ends \
-             its service, and nginx returns.",
-    group: "real",
-    needs: &[Need::Images],
-    seconds: 180,
-    run: stops::upgrade_move_and_reboot,
-}];

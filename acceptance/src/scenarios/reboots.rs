@@ -11,26 +11,26 @@ use super::agent::site::{Site, agent, quick_agent};
 use super::service::address::{DB, WEB, app, client};
 use super::service::client::expect_no_loss;
 use crate::lab::{Incus, Lab, VERSION_1};
-use crate::scenario::{Context, Need, Scenario};
+use crate::scenario::{Context, Need, Scenario, Tier};
 
-pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
-    name: "members_like_incusos_reboot_in_turns_and_keep_their_settings",
-    proves: "`homelabctl reboot --all` never has two members off, and an app with two replicas loses no connection. \
-             The plan shows the drift of `os`, and an apply ends it.",
-    group: "reboots",
-    needs: &[Need::Incus7],
-    seconds: 170,
-    run: by_command,
-}];
-
-/// `make soak` runs these.
-pub(crate) const LONG: &[Scenario] = &[
+pub(super) const SCENARIOS: &[Scenario] = &[
+    Scenario {
+        name: "members_like_incusos_reboot_in_turns_and_keep_their_settings",
+        proves: "`homelabctl reboot --all` never has two members off, and an app with two replicas loses no connection. \
+                 The plan shows the drift of `os`, and an apply ends it.",
+        group: "reboots",
+        needs: &[Need::Incus7],
+        seconds: 170,
+        tier: Tier::Test,
+        run: by_command,
+    },
     Scenario {
         name: "the_agent_reboots_updated_members_in_its_window",
         proves: "Only during `maintenance` the agent reboots the members that need it, its own too, without a lost connection.",
         group: "reboots",
         needs: &[Need::Incus7],
         seconds: 300,
+        tier: Tier::Soak,
         run: by_agent,
     },
     Scenario {
@@ -39,6 +39,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "reboots",
         needs: &[Need::Incus7],
         seconds: 360,
+        tier: Tier::Soak,
         run: power_cut,
     },
 ];

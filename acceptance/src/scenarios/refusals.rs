@@ -5,7 +5,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::Value;
 
 use super::provider;
-use crate::scenario::{Context, Scenario};
+use crate::scenario::{Context, Scenario, Tier};
 use crate::workspace::Workspace;
 
 pub(super) const SCENARIOS: &[Scenario] = &[
@@ -15,6 +15,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "refusals",
         needs: &[],
         seconds: 10,
+        tier: Tier::Test,
         run: networks,
     },
     Scenario {
@@ -23,6 +24,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "refusals",
         needs: &[],
         seconds: 12,
+        tier: Tier::Test,
         run: apps,
     },
     Scenario {
@@ -31,6 +33,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "refusals",
         needs: &[],
         seconds: 1,
+        tier: Tier::Test,
         run: all_at_once,
     },
 ];

@@ -16,7 +16,7 @@ use std::path::PathBuf;
 use anyhow::{Context as _, Result};
 use serde_json::Value;
 
-use crate::scenario::{Need, Scenario};
+use crate::scenario::{Need, Scenario, Tier};
 use crate::tofu::repository;
 
 pub(super) const SCENARIOS: &[Scenario] = &[
@@ -28,6 +28,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "releases",
         needs: &[Need::X86],
         seconds: 100,
+        tier: Tier::Scenarios,
         run: |context| fleet::taken_over(context, &FIRST),
     },
     Scenario {
@@ -37,6 +38,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "releases",
         needs: &[Need::X86],
         seconds: 120,
+        tier: Tier::Scenarios,
         run: |context| fleet::taken_over(context, &SECOND),
     },
     Scenario {
@@ -47,6 +49,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "releases",
         needs: &[Need::X86, Need::Images, Need::S3],
         seconds: 150,
+        tier: Tier::Test,
         run: |context| fleet::taken_over(context, &THIRD),
     },
     Scenario {
@@ -56,6 +59,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "releases",
         needs: &[Need::Registry],
         seconds: 20,
+        tier: Tier::Test,
         run: super::devices::release::taken_over,
     },
     Scenario {
@@ -65,6 +69,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "releases",
         needs: &[],
         seconds: 6,
+        tier: Tier::Test,
         run: |context| {
             RELEASES
                 .iter()
@@ -79,20 +84,20 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "releases",
         needs: &[Need::History, Need::Registry],
         seconds: 120,
+        tier: Tier::Scenarios,
         run: agents::restarts_nothing,
     },
+    Scenario {
+        name: "one_apply_upgrades_the_agents_and_adds_a_new_setting",
+        proves: "With the agents of the second release, an apply of the app alone refuses `files`. One apply of everything \
+                     upgrades the agents and adds `files` without a lost connection. That release then leaves the app alone.",
+        group: "releases",
+        needs: &[Need::History],
+        seconds: 120,
+        tier: Tier::Soak,
+        run: agents::upgraded,
+    },
 ];
-
-/// `make soak` runs these.
-pub(crate) const LONG: &[Scenario] = &[Scenario {
-    name: "one_apply_upgrades_the_agents_and_adds_a_new_setting",
-    proves: "With the agents of the second release, an apply of the app alone refuses `files`. One apply of everything \
-                 upgrades the agents and adds `files` without a lost connection. That release then leaves the app alone.",
-    group: "releases",
-    needs: &[Need::History],
-    seconds: 120,
-    run: agents::upgraded,
-}];
 
 pub(super) struct Release {
     folder: &'static str,

@@ -8,7 +8,7 @@ use serde_json::json;
 use super::{App, MIN_HEALTHY_TIME, expect_serving};
 use crate::lab::{Incus, Lab, VERSION_1, VERSION_2};
 use crate::process::wait_until;
-use crate::scenario::{Context, Need, Scenario};
+use crate::scenario::{Context, Need, Scenario, Tier};
 use crate::watch::watch;
 
 pub(super) const SCENARIOS: &[Scenario] = &[
@@ -18,6 +18,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "rollout",
         needs: &[],
         seconds: 20,
+        tier: Tier::Scenarios,
         run: one_at_a_time,
     },
     Scenario {
@@ -27,6 +28,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "rollout",
         needs: &[Need::Incus7],
         seconds: 45,
+        tier: Tier::Scenarios,
         run: group,
     },
     Scenario {
@@ -36,6 +38,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "members",
         needs: &[Need::Incus7],
         seconds: 60,
+        tier: Tier::Scenarios,
         run: killed,
     },
 ];

@@ -7,7 +7,7 @@ use super::App;
 use super::joins::site::CLIENT;
 use crate::lab::{Incus, Lab, POOL, VERSION_1, VERSION_2};
 use crate::pair::ClientCertificate;
-use crate::scenario::{Context, Need, Scenario};
+use crate::scenario::{Context, Need, Scenario, Tier};
 
 pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
     name: "a_restricted_certificate_rolls_apps_out",
@@ -16,6 +16,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
     group: "restricted",
     needs: &[Need::Incus7],
     seconds: 40,
+    tier: Tier::Test,
     run: |context| run(context, Incus::V7),
 }];
 

@@ -8,7 +8,7 @@ use super::{App, MIN_HEALTHY_TIME, expect_serving};
 use crate::lab::{BROKEN, VERSION_1, VERSION_2};
 use crate::observer::Workload;
 use crate::process::wait_until;
-use crate::scenario::{Context, Scenario};
+use crate::scenario::{Context, Scenario, Tier};
 use crate::watch::watch;
 
 pub(super) const SCENARIOS: &[Scenario] = &[
@@ -19,6 +19,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "rollout",
         needs: &[],
         seconds: 15,
+        tier: Tier::Test,
         run: blue_green,
     },
     Scenario {
@@ -28,6 +29,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "rollout",
         needs: &[],
         seconds: 20,
+        tier: Tier::Smoke,
         run: broken_reverts,
     },
     Scenario {
@@ -37,6 +39,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "rollout",
         needs: &[],
         seconds: 15,
+        tier: Tier::Scenarios,
         run: broken_first,
     },
     Scenario {
@@ -46,6 +49,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "rollout",
         needs: &[],
         seconds: 20,
+        tier: Tier::Scenarios,
         run: ctrl_c,
     },
     Scenario {
@@ -54,6 +58,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "rollout",
         needs: &[],
         seconds: 8,
+        tier: Tier::Test,
         run: no_consequence,
     },
 ];

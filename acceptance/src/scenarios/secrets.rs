@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::provider_for;
 use crate::lab::{Lab, VERSION_1};
 use crate::observer::Observer;
-use crate::scenario::{Context, Scenario};
+use crate::scenario::{Context, Scenario, Tier};
 use crate::workspace::Workspace;
 
 pub(super) const SCENARIOS: &[Scenario] = &[
@@ -19,6 +19,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "secrets",
         needs: &[],
         seconds: 25,
+        tier: Tier::Smoke,
         run: nowhere_else,
     },
     Scenario {
@@ -28,6 +29,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "secrets",
         needs: &[],
         seconds: 25,
+        tier: Tier::Scenarios,
         run: printed,
     },
     Scenario {
@@ -37,6 +39,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "secrets",
         needs: &[],
         seconds: 40,
+        tier: Tier::Scenarios,
         run: of_machines,
     },
 ];

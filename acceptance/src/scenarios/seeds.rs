@@ -7,7 +7,7 @@ mod tunnel;
 
 pub(super) use fleet::prepare;
 
-use crate::scenario::{Need, Scenario};
+use crate::scenario::{Need, Scenario, Tier};
 
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
@@ -18,6 +18,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "seeds",
         needs: &[Need::OpenTofu],
         seconds: 20,
+        tier: Tier::Smoke,
         run: fleet::grows,
     },
     Scenario {
@@ -26,6 +27,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "seeds",
         needs: &[],
         seconds: 4,
+        tier: Tier::Test,
         run: fleet::faults,
     },
     Scenario {
@@ -35,6 +37,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "seeds",
         needs: &[],
         seconds: 8,
+        tier: Tier::Test,
         run: formats::all,
     },
     Scenario {
@@ -43,6 +46,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "seeds",
         needs: &[Need::OpenTofu],
         seconds: 8,
+        tier: Tier::Test,
         run: fleet::modules,
     },
     Scenario {
@@ -52,6 +56,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "seeds",
         needs: &[Need::Incus7],
         seconds: 10,
+        tier: Tier::Test,
         run: incus::preseeds,
     },
     Scenario {
@@ -60,6 +65,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "seeds",
         needs: &[Need::WireGuard],
         seconds: 12,
+        tier: Tier::Test,
         run: tunnel::carries,
     },
 ];

@@ -16,7 +16,7 @@ mod traps;
 mod udp;
 
 use crate::lab::{Incus, Lab};
-use crate::scenario::{Need, Scenario};
+use crate::scenario::{Need, Scenario, Tier};
 use crate::scenarios::real::proxy;
 
 pub(super) const SCENARIOS: &[Scenario] = &[
@@ -27,6 +27,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "service",
         needs: &[],
         seconds: 55,
+        tier: Tier::Smoke,
         run: |context| load::run(context, &*context.cluster()?, "load"),
     },
     Scenario {
@@ -35,6 +36,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "service",
         needs: &[Need::Incus7],
         seconds: 60,
+        tier: Tier::Scenarios,
         run: |context| load::run(context, &Lab::up_with("load", 1, Incus::Os)?, "newload"),
     },
     Scenario {
@@ -44,6 +46,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "service",
         needs: &[],
         seconds: 35,
+        tier: Tier::Scenarios,
         run: interrupted::kills,
     },
     Scenario {
@@ -52,6 +55,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "service",
         needs: &[],
         seconds: 20,
+        tier: Tier::Scenarios,
         run: interrupted::together,
     },
     Scenario {
@@ -61,6 +65,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "service",
         needs: &[],
         seconds: 45,
+        tier: Tier::Scenarios,
         run: traps::run,
     },
     Scenario {
@@ -69,6 +74,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "service",
         needs: &[],
         seconds: 15,
+        tier: Tier::Scenarios,
         run: udp::run,
     },
     Scenario {
@@ -78,6 +84,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "service",
         needs: &[],
         seconds: 15,
+        tier: Tier::Scenarios,
         run: messages::run,
     },
     Scenario {
@@ -87,6 +94,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "service",
         needs: &[Need::Incus7],
         seconds: 100,
+        tier: Tier::Test,
         run: |context| address::run(context, Incus::Os),
     },
     Scenario {
@@ -96,6 +104,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "service",
         needs: &[],
         seconds: 20,
+        tier: Tier::Scenarios,
         run: bridges::first_two,
     },
     Scenario {
@@ -105,6 +114,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "service",
         needs: &[Need::Incus7],
         seconds: 100,
+        tier: Tier::Scenarios,
         run: |context| health::run(context, 1, Incus::Os),
     },
     Scenario {
@@ -113,6 +123,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "service",
         needs: &[],
         seconds: 20,
+        tier: Tier::Scenarios,
         run: slow::run,
     },
     Scenario {
@@ -122,6 +133,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "service",
         needs: &[],
         seconds: 30,
+        tier: Tier::Scenarios,
         run: takeover::run,
     },
     Scenario {
@@ -130,18 +142,16 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "service",
         needs: &[],
         seconds: 90,
+        tier: Tier::Scenarios,
         run: |context| planned::run(context, Incus::V6),
     },
-];
-
-/// The slow scenarios. `make soak` runs them.
-pub(crate) const LONG: &[Scenario] = &[
     Scenario {
         name: "an_app_gets_its_bridge_although_a_member_is_briefly_offline",
         proves: "The apply waits for the member, because Incus creates no bridge without it.",
         group: "service",
         needs: &[],
         seconds: 50,
+        tier: Tier::Soak,
         run: bridges::briefly_offline,
     },
     Scenario {
@@ -150,6 +160,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "service",
         needs: &[],
         seconds: 100,
+        tier: Tier::Soak,
         run: |context| address::run(context, Incus::V6),
     },
     Scenario {
@@ -158,6 +169,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "incusos",
         needs: &[Need::Incus7],
         seconds: 120,
+        tier: Tier::Soak,
         run: |context| load::run(context, &Lab::up_with("loads", 3, Incus::Os)?, "osload"),
     },
     Scenario {
@@ -167,6 +179,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "incusos",
         needs: &[Need::Incus7],
         seconds: 500,
+        tier: Tier::Soak,
         run: |context| health::run(context, 3, Incus::Os),
     },
     Scenario {
@@ -175,6 +188,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "incusos",
         needs: &[Need::Images],
         seconds: 120,
+        tier: Tier::Soak,
         run: |context| proxy::run(context, 3),
     },
     Scenario {
@@ -184,6 +198,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "service",
         needs: &[Need::History],
         seconds: 200,
+        tier: Tier::Soak,
         run: crate::scenarios::releases::agents::upgraded_without_a_member,
     },
     Scenario {
@@ -192,6 +207,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "incusos",
         needs: &[Need::Incus7],
         seconds: 180,
+        tier: Tier::Soak,
         run: |context| planned::run(context, Incus::Os),
     },
     Scenario {
@@ -201,6 +217,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "service",
         needs: &[],
         seconds: 240,
+        tier: Tier::Soak,
         run: |context| address::cut(context, Incus::V6),
     },
     Scenario {
@@ -209,6 +226,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "service",
         needs: &[Need::Incus7],
         seconds: 240,
+        tier: Tier::Soak,
         run: |context| address::cut(context, Incus::V7),
     },
 ];

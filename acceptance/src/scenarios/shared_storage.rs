@@ -10,16 +10,16 @@ use super::{App, endpoint};
 use crate::lab::{self, Machines, VERSION_1};
 use crate::observer::Observer;
 use crate::process::{combined_output, tool, wait_until};
-use crate::scenario::{Context, Need, Scenario};
+use crate::scenario::{Context, Need, Scenario, Tier};
 
-/// `make soak` runs this.
-pub(crate) const LONG: &[Scenario] = &[Scenario {
+pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
     name: "a_dead_lease_leads_to_recovery_and_a_pulled_cable_does_not",
     proves: "On lvmcluster with sanlock, an app stays on a member that has only lost its LAN. After a power cut it \
              restarts on the other member with its data, without a person.",
     group: "shared-storage",
     needs: &[Need::Incus7],
     seconds: 1500,
+    tier: Tier::Soak,
     run,
 }];
 

@@ -10,7 +10,7 @@ use super::{App, endpoint, provider};
 use crate::lab::{VERSION_1, VERSION_2};
 use crate::observer::{APP_KEY, GENERATION_KEY, Observer};
 use crate::proxy::Proxy;
-use crate::scenario::{Context, Scenario};
+use crate::scenario::{Context, Scenario, Tier};
 use crate::simulator::Simulator;
 
 pub(super) const SCENARIOS: &[Scenario] = &[
@@ -21,6 +21,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "simulator",
         needs: &[],
         seconds: 60,
+        tier: Tier::Scenarios,
         run: twenty,
     },
     Scenario {
@@ -30,6 +31,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "simulator",
         needs: &[],
         seconds: 60,
+        tier: Tier::Scenarios,
         run: slow_start,
     },
     Scenario {
@@ -39,6 +41,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "simulator",
         needs: &[],
         seconds: 15,
+        tier: Tier::Test,
         run: machines,
     },
     Scenario {
@@ -48,6 +51,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "simulator",
         needs: &[],
         seconds: 15,
+        tier: Tier::Scenarios,
         run: exclusive_machine,
     },
 ];

@@ -12,7 +12,7 @@ use crate::alike::{ComparedServer, exchanges};
 use crate::lab::{Incus, Lab, POOL, VERSION_1};
 use crate::listener::EventListener;
 use crate::observer::Observer;
-use crate::scenario::{Context, Scenario};
+use crate::scenario::{Context, Scenario, Tier};
 use crate::simulator::Simulator;
 
 pub(super) const SCENARIOS: &[Scenario] = &[
@@ -23,6 +23,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "simulator",
         needs: &[],
         seconds: 20,
+        tier: Tier::Test,
         run: alike,
     },
     Scenario {
@@ -32,6 +33,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "simulator",
         needs: &[],
         seconds: 10,
+        tier: Tier::Test,
         run: races,
     },
     Scenario {
@@ -40,6 +42,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "simulator",
         needs: &[],
         seconds: 10,
+        tier: Tier::Test,
         run: events,
     },
 ];

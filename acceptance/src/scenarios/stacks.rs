@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use crate::lab::POOL;
 use crate::observer::Observer;
-use crate::scenario::{Need, Scenario};
+use crate::scenario::{Need, Scenario, Tier};
 
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
@@ -20,6 +20,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "stacks",
         needs: &[],
         seconds: 15,
+        tier: Tier::Scenarios,
         run: resource::life,
     },
     Scenario {
@@ -29,6 +30,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "stacks",
         needs: &[],
         seconds: 20,
+        tier: Tier::Test,
         run: names::names,
     },
     Scenario {
@@ -38,6 +40,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "stacks",
         needs: &[],
         seconds: 20,
+        tier: Tier::Scenarios,
         run: names::kept_address,
     },
     Scenario {
@@ -47,6 +50,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "stacks",
         needs: &[Need::Incus7, Need::Registry],
         seconds: 25,
+        tier: Tier::Scenarios,
         run: shared::writers,
     },
     Scenario {
@@ -56,6 +60,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "stacks",
         needs: &[Need::Images],
         seconds: 40,
+        tier: Tier::Scenarios,
         run: first_content::run,
     },
 ];

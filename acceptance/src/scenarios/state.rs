@@ -9,7 +9,7 @@ mod operators;
 pub(crate) mod postgres;
 mod search;
 
-use crate::scenario::{Need, Scenario};
+use crate::scenario::{Need, Scenario, Tier};
 
 const WITH_BOTH_BACKENDS: &[Need] = &[Need::OpenTofu, Need::Postgres, Need::S3];
 
@@ -21,6 +21,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "safe-state",
         needs: WITH_BOTH_BACKENDS,
         seconds: 35,
+        tier: Tier::Test,
         run: operators::share,
     },
     Scenario {
@@ -30,16 +31,17 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "safe-state",
         needs: &[Need::OpenTofu, Need::Postgres],
         seconds: 40,
+        tier: Tier::Scenarios,
         run: keys::change_and_lose,
     },
+    Scenario {
+        name: "a_killed_apply_keeps_only_its_lock_in_a_bucket",
+        proves: "PostgreSQL frees the lock of a killed apply. On S3 the lock stays until `tofu force-unlock`. The next \
+                 apply finishes the rollout. An open `tofu console` holds the lock on both.",
+        group: "safe-state",
+        needs: WITH_BOTH_BACKENDS,
+        seconds: 40,
+        tier: Tier::Soak,
+        run: operators::kill,
+    },
 ];
-
-pub(crate) const LONG: &[Scenario] = &[Scenario {
-    name: "a_killed_apply_keeps_only_its_lock_in_a_bucket",
-    proves: "PostgreSQL frees the lock of a killed apply. On S3 the lock stays until `tofu force-unlock`. The next \
-             apply finishes the rollout. An open `tofu console` holds the lock on both.",
-    group: "safe-state",
-    needs: WITH_BOTH_BACKENDS,
-    seconds: 40,
-    run: operators::kill,
-}];

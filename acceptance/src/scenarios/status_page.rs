@@ -12,7 +12,7 @@ pub(crate) mod server;
 
 use std::time::Duration;
 
-use crate::scenario::{Need, Scenario};
+use crate::scenario::{Need, Scenario, Tier};
 
 /// The timeout for anything that should take seconds.
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -25,6 +25,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "status-page",
         needs: &[Need::Chromium],
         seconds: 40,
+        tier: Tier::Scenarios,
         run: |context| network::isolated(|| looks::run(context)),
     },
     Scenario {
@@ -34,6 +35,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "status-page",
         needs: &[Need::Images],
         seconds: 20,
+        tier: Tier::Scenarios,
         run: |context| network::isolated(|| alerts::run(context)),
     },
     Scenario {
@@ -43,17 +45,17 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "status-page",
         needs: &[Need::Incus7],
         seconds: 45,
+        tier: Tier::Test,
         run: server::run,
     },
+    Scenario {
+        name: "the_status_page_follows_a_cluster",
+        proves: "Chromium and Prometheus follow three members through a rollout, an upgrade of the agents, a failed member \
+                 and the loss of quorum.",
+        group: "status-page",
+        needs: &[Need::Chromium, Need::Images],
+        seconds: 300,
+        tier: Tier::Soak,
+        run: cluster::run,
+    },
 ];
-
-/// The slow scenarios. `make soak` runs them.
-pub(crate) const LONG: &[Scenario] = &[Scenario {
-    name: "the_status_page_follows_a_cluster",
-    proves: "Chromium and Prometheus follow three members through a rollout, an upgrade of the agents, a failed member \
-             and the loss of quorum.",
-    group: "status-page",
-    needs: &[Need::Chromium, Need::Images],
-    seconds: 300,
-    run: cluster::run,
-}];

@@ -5,21 +5,20 @@ mod messages;
 mod pushes;
 mod repository;
 
-use crate::scenario::{Need, Scenario};
+use crate::scenario::{Need, Scenario, Tier};
 
-pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
-    name: "sync_applies_pushes_and_reports_what_it_cannot_apply",
-    proves: "A push and a force push are rolled out. A broken commit, a commit that removes a database and a stopped git \
-             server leave all apps running, and each shows in `status`. An unsigned commit never reaches OpenTofu. The \
-             password of the URL appears nowhere.",
-    group: "sync",
-    needs: &[],
-    seconds: 45,
-    run: pushes::run,
-}];
-
-/// The slow scenarios. `make soak` runs them.
-pub(crate) const LONG: &[Scenario] = &[
+pub(super) const SCENARIOS: &[Scenario] = &[
+    Scenario {
+        name: "sync_applies_pushes_and_reports_what_it_cannot_apply",
+        proves: "A push and a force push are rolled out. A broken commit, a commit that removes a database and a stopped git \
+                 server leave all apps running, and each shows in `status`. An unsigned commit never reaches OpenTofu. The \
+                 password of the URL appears nowhere.",
+        group: "sync",
+        needs: &[],
+        seconds: 45,
+        tier: Tier::Test,
+        run: pushes::run,
+    },
     Scenario {
         name: "sync_respects_holds_locks_and_failures",
         proves: "A hold and a locked state delay a commit. A failed apply is not repeated. A person's apply ends the wait. \
@@ -27,6 +26,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "sync",
         needs: &[],
         seconds: 120,
+        tier: Tier::Soak,
         run: guards::run,
     },
     Scenario {
@@ -36,6 +36,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "sync",
         needs: &[Need::Incus7, Need::Registry, Need::Ntfy],
         seconds: 400,
+        tier: Tier::Soak,
         run: messages::run,
     },
 ];

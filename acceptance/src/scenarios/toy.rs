@@ -19,7 +19,7 @@ use std::path::PathBuf;
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 
-use crate::scenario::{Context, Need, Scenario};
+use crate::scenario::{Context, Need, Scenario, Tier};
 use crate::tofu::Programs;
 use crate::workspace::{Run, Workspace};
 
@@ -30,6 +30,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "toy",
         needs: &[],
         seconds: 3,
+        tier: Tier::Test,
         run: |context| functions::called(&ToyFixture::new(context, "functions")?),
     },
     Scenario {
@@ -39,6 +40,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "toy",
         needs: &[],
         seconds: 4,
+        tier: Tier::Test,
         run: |context| kinds::converge(&ToyFixture::new(context, "kinds")?),
     },
     Scenario {
@@ -48,6 +50,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "toy",
         needs: &[],
         seconds: 5,
+        tier: Tier::Test,
         run: |context| kinds::drift(&ToyFixture::new(context, "drift")?),
     },
     Scenario {
@@ -57,6 +60,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "toy",
         needs: &[],
         seconds: 3,
+        tier: Tier::Test,
         run: |context| unknowns::applied(&ToyFixture::new(context, "unknowns")?),
     },
     Scenario {
@@ -66,6 +70,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "toy",
         needs: &[],
         seconds: 8,
+        tier: Tier::Test,
         run: |context| secrets::stored_nowhere(ToyFixture::new(context, "ephemeral")?),
     },
     Scenario {
@@ -75,6 +80,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "toy",
         needs: &[Need::OpenTofu],
         seconds: 6,
+        tier: Tier::Test,
         run: |context| secrets::encrypted(ToyFixture::new(context, "encryption")?),
     },
     Scenario {
@@ -83,6 +89,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "toy",
         needs: &[],
         seconds: 4,
+        tier: Tier::Test,
         run: |context| states::imported_by_name(&ToyFixture::new(context, "import")?),
     },
     Scenario {
@@ -91,6 +98,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "toy",
         needs: &[Need::Identities],
         seconds: 4,
+        tier: Tier::Test,
         run: states::imported_by_identity,
     },
     Scenario {
@@ -99,6 +107,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "toy",
         needs: &[],
         seconds: 5,
+        tier: Tier::Test,
         run: |context| states::moved(&ToyFixture::new(context, "moved")?),
     },
     Scenario {
@@ -107,6 +116,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "toy",
         needs: &[],
         seconds: 3,
+        tier: Tier::Test,
         run: |context| states::upgraded(&ToyFixture::new(context, "upgrade")?),
     },
     Scenario {
@@ -115,6 +125,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "toy",
         needs: &[],
         seconds: 3,
+        tier: Tier::Test,
         run: |context| processes::configured_late(&ToyFixture::new(context, "unknown")?),
     },
     Scenario {
@@ -124,6 +135,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "toy",
         needs: &[],
         seconds: 4,
+        tier: Tier::Test,
         run: |context| processes::reattached(ToyFixture::new(context, "reattach")?, context),
     },
     Scenario {
@@ -133,6 +145,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "toy",
         needs: &[],
         seconds: 6,
+        tier: Tier::Test,
         run: |context| processes::broken(&ToyFixture::new(context, "broken")?),
     },
     Scenario {
@@ -141,6 +154,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "toy",
         needs: &[],
         seconds: 5,
+        tier: Tier::Test,
         run: |context| slow::interrupted(&ToyFixture::new(context, "slow")?),
     },
     Scenario {
@@ -150,6 +164,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "toy",
         needs: &[Need::Terraform],
         seconds: 25,
+        tier: Tier::Scenarios,
         run: terraform::hosts,
     },
 ];

@@ -13,26 +13,26 @@ use remote::{HUB, Program, Remote};
 use super::{App, expect_serving};
 use crate::lab::{VERSION_1, VERSION_2};
 use crate::process::wait_until;
-use crate::scenario::{Context, Need, Scenario};
+use crate::scenario::{Context, Need, Scenario, Tier};
 
-pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
-    name: "an_apply_crosses_two_nats_and_survives_a_restart_of_the_hub",
-    proves: "An apply reaches a machine through `homelabctl tunnel` without privileges and a hub from wg-quick, and \
-             survives a restart of the hub. Machines reach neither each other nor an operator.",
-    group: "tunnel",
-    needs: &[Need::WireGuard],
-    seconds: 40,
-    run: |context| applies(context, "sites", Program::WgQuick, Program::Homelabctl),
-}];
-
-/// `make soak` runs these.
-pub(crate) const LONG: &[Scenario] = &[
+pub(super) const SCENARIOS: &[Scenario] = &[
+    Scenario {
+        name: "an_apply_crosses_two_nats_and_survives_a_restart_of_the_hub",
+        proves: "An apply reaches a machine through `homelabctl tunnel` without privileges and a hub from wg-quick, and \
+                 survives a restart of the hub. Machines reach neither each other nor an operator.",
+        group: "tunnel",
+        needs: &[Need::WireGuard],
+        seconds: 40,
+        tier: Tier::Test,
+        run: |context| applies(context, "sites", Program::WgQuick, Program::Homelabctl),
+    },
     Scenario {
         name: "an_apply_needs_only_wg_quick",
         proves: "With wg-quick on the hub and on the laptop, an apply succeeds and survives a restart of the hub.",
         group: "tunnel",
         needs: &[Need::WireGuard],
         seconds: 40,
+        tier: Tier::Soak,
         run: |context| applies(context, "sites-wg", Program::WgQuick, Program::WgQuick),
     },
     Scenario {
@@ -41,6 +41,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "tunnel",
         needs: &[Need::WireGuard],
         seconds: 60,
+        tier: Tier::Soak,
         run: |context| applies(context, "sites-hub", Program::Homelabctl, Program::WgQuick),
     },
     Scenario {
@@ -49,6 +50,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "tunnel",
         needs: &[Need::WireGuard],
         seconds: 60,
+        tier: Tier::Soak,
         run: |context| {
             applies(
                 context,
@@ -65,6 +67,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "tunnel",
         needs: &[Need::WireGuard, Need::Incus7],
         seconds: 120,
+        tier: Tier::Soak,
         run: joins::through_the_agent,
     },
     Scenario {
@@ -74,6 +77,7 @@ pub(crate) const LONG: &[Scenario] = &[
         group: "tunnel",
         needs: &[Need::WireGuard],
         seconds: 10,
+        tier: Tier::Soak,
         run: keys::crosses,
     },
 ];

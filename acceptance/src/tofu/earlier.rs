@@ -9,7 +9,7 @@ use anyhow::{Context as _, Result};
 use super::{AGENT, HOMELABCTL, PROVIDER, Programs, repository};
 use crate::process::{run, tool};
 
-/// The commit of the last release. `make test` builds no other one.
+/// The commit of the last release. `make scenarios` builds no other one.
 pub const LAST: &str = "052d7a3c004ebbb85e93c60ae2ea9df73870a171";
 
 /// The commit of the second release, for `make soak`.

@@ -215,7 +215,8 @@ fn build(case: &str, actions: &[Action]) -> Declared {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 2000, failure_persistence: None, ..ProptestConfig::default() })]
+    // The nightly workflow raises the number of cases with `PROPTEST_CASES`.
+    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
     /// Rendering is deterministic. If a seed is valid, its files contain the declared values and IncusOS accepts them.
     #[test]

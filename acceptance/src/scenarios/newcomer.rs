@@ -119,7 +119,7 @@ fn offline(workspace: &Workspace) -> Result<()> {
 
 fn without_timeout(context: &Context) -> Result<()> {
     let proxy = context.proxy("newcomer-timeout", &*context.single()?)?;
-    let workspace = context.workspace_via(&proxy, "newcomer-timeout", "validate-newcomer")?;
+    let workspace = context.workspace_via(&proxy, "newcomer-timeout", "validate-notimeout")?;
     let mut app = App::new("notimeout", 1, VERSION_1);
     // The first health check deletes `/bin/timeout` in the workload. Later checks must pass without that program.
     app.check = r#"exec = { command = ["busybox", "rm", "-f", "/bin/timeout"] }"#;

@@ -56,7 +56,8 @@ fn cluster(context: &Context) -> Result<Arc<Lab>> {
 }
 
 fn alike(context: &Context) -> Result<()> {
-    let lab = cluster(context)?;
+    // The exchanges list forwards and other objects of the whole cluster, which other scenarios change.
+    let lab = Lab::up_with("exchanges", 3, Incus::V6)?;
     let simulator = Simulator::start(context, "alike", &["--members", "3"])?;
     let (mut real, mut simulated) = (
         ComparedServer::new(lab.observer())?,

@@ -41,7 +41,7 @@ impl MoveRecord {
         let outage = site.fenced.get(to).cloned();
         if !site.is_reachable(to) && outage.is_none() {
             return Err(format!(
-                "member {to} is offline, and may still run {unit}. Bring it back. If it is really off, run `homelabctl fence-confirm {to}` first"
+                "member {to} is offline, and may still run {unit}. Bring it back. If it is really off, run `homelabctl fence-confirm {to}`, or remove it from the cluster"
             ));
         }
         let undone = Self {
@@ -122,8 +122,9 @@ impl Abort {
                 "It won't have what it has written {since}. That data becomes a rescue volume when {to} returns."
             )
         } else {
+            let place = if from == to { "" } else { " there" };
             format!(
-                "It won't have what it has written {since}. That data stays as a rescue volume."
+                "It won't have what it has written {since}. That data stays{place} as a rescue volume."
             )
         };
         vec![start, loss]

@@ -74,6 +74,15 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         run: |context| aborts::lost_member(context, aborts::while_starting()),
     },
     Scenario {
+        name: "a_move_whose_new_member_is_fenced_can_be_aborted",
+        proves: "The app returns to its old data. The fenced member doesn't start it at its return, and keeps a rescue volume.",
+        group: "moves",
+        needs: &[Need::Incus7],
+        seconds: 90,
+        tier: Tier::Soak,
+        run: aborts::fenced_member,
+    },
+    Scenario {
         name: "an_aborted_move_keeps_the_new_volume",
         proves: "The app returns to its old data, and its new volume stays as a rescue volume.",
         group: "moves",

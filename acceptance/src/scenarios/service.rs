@@ -155,6 +155,15 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         run: bridges::briefly_offline,
     },
     Scenario {
+        name: "an_app_whose_incus_is_dead_is_unknown_and_not_down",
+        proves: "With only Incus dead on a member, its app still answers, and `status` doesn't claim the opposite.",
+        group: "service",
+        needs: &[Need::Incus7],
+        seconds: 60,
+        tier: Tier::Soak,
+        run: address::dead_daemon,
+    },
+    Scenario {
         name: "an_address_follows_its_app_on_plain_linux",
         proves: "The address also follows its app on Incus 6.0.",
         group: "service",

@@ -6,7 +6,7 @@ use crate::lab::{Incus, Lab, VERSION_1};
 use crate::process::tool;
 use crate::proxy::{Fault, RequestFilter, Trap, TrapTiming};
 use crate::scenario::Context;
-use crate::scenarios::agent::site::Site;
+use crate::scenarios::agent::site::{Site, quick_agent};
 use crate::scenarios::exclusive::{app, write_marker};
 use crate::scenarios::exec_in;
 
@@ -83,6 +83,35 @@ pub(super) fn lost_member(context: &Context, trap: Trap) -> Result<()> {
     site.reports("homelabctl move db --abort")?;
     let printed = site.ctl("move db --abort --yes")?;
     ensure!(printed.contains("starts on m1"), "{printed}");
+    expect_back_on_m1(&site)
+}
+
+pub(super) fn fenced_member(context: &Context) -> Result<()> {
+    let start = Trap::first_write(
+        "/1.0/instances/db-g1/state",
+        TrapTiming::After,
+        Fault::KillClient,
+    );
+    let site = interrupted(context, "abort-fenced", start)?;
+    site.until("the app runs on m3", || {
+        write_marker(&site.observer, "db-g1", "later").map(|_| true)
+    })?;
+    let lost = site.lab.member("m3")?;
+    lost.power_off()?;
+    lost.wait_listed(&site.observer, "Offline")?;
+    site.ctl("fence-confirm m3 --yes")?;
+    let printed = site.ctl("move db --abort --yes")?;
+    ensure!(printed.contains("starts on m1"), "{printed}");
+
+    lost.start()?;
+    lost.wait_listed(&site.observer, "Online")?;
+    let left = site.observer.get("/1.0/instances/db-g1")?;
+    ensure!(
+        left["status"] == "Stopped" && left["config"]["boot.autostart"] == "false",
+        "{left}"
+    );
+    site.deploy(&(declared() + &quick_agent()))?;
+    site.reports("has a rescue volume")?;
     expect_back_on_m1(&site)
 }
 

@@ -137,6 +137,27 @@ pub(super) fn run(context: &Context, incus: Incus) -> Result<()> {
         .context("the member that returned has taken the address back")
 }
 
+/// Kills only Incus on the member of an exclusive app.
+pub(super) fn dead_daemon(context: &Context) -> Result<()> {
+    let db = app("db", 1, VERSION_1, DB).replace(
+        "\"generic-stateless\"",
+        "\"generic-exclusive\"\n  placement = { member = \"m3\" }",
+    );
+    let lab = Lab::up_with("daemon", 3, Incus::Os)?;
+    let site = Site::new(context, lab, &(quick_agent() + &db))?;
+    let (_, home) = target(&site, "db")?;
+    home.kill_daemon()?;
+    home.wait_listed(&site.observer, "Offline")?;
+    site.reports("It is unknown whether member m3 answers")?;
+    client(&site, DB)?.expect(VERSION_1)?;
+    let (_, status) = site.try_ctl("status db --json")?;
+    ensure!(
+        status.contains("\"state\": \"unknown\"") && !status.contains("No member answers"),
+        "{status}"
+    );
+    Ok(())
+}
+
 /// Disconnects the database leader for two minutes, while it hosts five apps of one replica each.
 pub(super) fn cut(context: &Context, incus: Incus) -> Result<()> {
     let lab = Lab::up_with("addresses", 3, incus)?;

@@ -40,6 +40,7 @@ sim: ## Run random rollouts, member changes, moves and failovers on the simulate
 
 # `make check` fails while one of these pages is stale. The provider's tests come last, because they check the links of all pages.
 docs: ## Regenerate the reference pages in docs/ from the schemas, the examples and the help of homelabctl
+	@UPDATE_DOCS=1 cargo test --workspace --test operations --quiet
 	@UPDATE_DOCS=1 cargo test --workspace --bin homelabctl --quiet reference::
 	@UPDATE_DOCS=1 cargo test --workspace --bin terraform-provider-homelab --quiet docs::tests
 
@@ -81,7 +82,7 @@ earlier-scenarios: prerequisites ## Run the scenarios of an earlier release agai
 	@./acceptance/earlier-scenarios $(or $(RELEASE),$(error Name a commit or a tag, such as RELEASE=052d7a3)) $(ARGS)
 
 # It covers an app's create, rollout, in-place upgrade, scaling and destroy, and a member's bootstrap, join and removal.
-soak: prerequisites ## Kill the provider before and after every request; slow [ARGS="roll join"]
+soak: prerequisites ## Run the kill sweeps and the scenarios that `make test` leaves out; slow [ARGS="roll join"] [ARGS=chaos]
 	@$(ACCEPTANCE) soak $(ARGS)
 
 bench: prerequisites ## Run the benchmarks of docs/performance.md [ARGS="plan create"]

@@ -20,7 +20,7 @@ pub(crate) struct Move {
     /// The member that it moves to
     #[arg(required_unless_present = "abort")]
     member: Option<String>,
-    /// End an unfinished move, and return to the member and the data from before it
+    /// End an unfinished move, restore or failover, and return to the member and the data from before it
     #[arg(long, conflicts_with_all = ["member", "replica", "allow_stop", "json"])]
     abort: bool,
     /// Move a stack with all its apps

@@ -35,6 +35,18 @@ fn the_page_is_up_to_date() {
     );
 }
 
+#[test]
+fn the_page_has_each_flag_of_each_command() {
+    let page = page();
+    for arg in Cli::command()
+        .get_subcommands()
+        .flat_map(Command::get_arguments)
+    {
+        let flag = format!("--{}", arg.get_long().unwrap_or_default());
+        assert!(page.contains(&flag), "{flag} is missing");
+    }
+}
+
 fn page() -> String {
     let mut cli = Cli::command().disable_help_subcommand(true);
     cli.build();

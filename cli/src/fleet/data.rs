@@ -25,8 +25,6 @@ struct Subject {
     /// The name is that of a stack
     #[arg(long)]
     stack: bool,
-    #[command(flatten)]
-    connection: Connection,
 }
 
 #[derive(Args)]
@@ -39,6 +37,8 @@ pub(crate) struct Snapshots {
     /// Print a JSON list
     #[arg(long)]
     json: bool,
+    #[command(flatten)]
+    connection: Connection,
 }
 
 #[derive(Args)]
@@ -51,6 +51,8 @@ pub(crate) struct Backup {
     /// Print the new backup as a JSON object, like an entry of `snapshots --json`
     #[arg(long)]
     json: bool,
+    #[command(flatten)]
+    connection: Connection,
 }
 
 #[derive(Args)]
@@ -68,6 +70,8 @@ pub(crate) struct Restore {
     /// Don't ask for the name
     #[arg(long)]
     yes: bool,
+    #[command(flatten)]
+    connection: Connection,
 }
 
 #[derive(Args)]
@@ -79,30 +83,45 @@ pub(crate) struct AllowImage {
 }
 
 impl Subject {
-    async fn resolve(self) -> Result<(Context, Unit)> {
-        let cluster: Cluster = self.connection.cluster()?;
-        let fleet = store::read_fleet(&cluster).await?;
-        let app = fleet
-            .apps
-            .get(&self.name)
-            .filter(|record| !self.stack && !record.is_destroyed());
-        let unit = match app.and_then(|record| record.spec()) {
-            Some(spec) => Unit::of(spec),
-            None if fleet.stack(&self.name).is_some() => Unit::Stack(self.name.clone()),
-            None if self.stack => {
-                return Err(format!("the fleet has no stack {:?}", self.name).into());
-            }
-            None => {
-                check_known(&cluster, &fleet, Some(&self.name))?;
-                return Err(format!(
-                    "app {} is being destroyed, or this version of homelabctl can't read it",
-                    self.name
-                )
-                .into());
-            }
-        };
+    async fn resolve(self, connection: Connection) -> Result<(Context, Unit)> {
+        let cluster = connection.cluster()?;
+        let unit = find_unit(
+            &cluster,
+            &*store::read_fleet(&cluster).await?,
+            &self.name,
+            self.stack,
+        )?;
         Ok((interruptible(&cluster, moves::TIMEOUT), unit))
     }
+}
+
+/// Returns the app or the stack with this name. An app in a stack stands for that stack.
+pub(super) fn find_unit(
+    cluster: &Cluster,
+    fleet: &store::Fleet,
+    name: &str,
+    is_stack: bool,
+) -> Result<Unit> {
+    let app = fleet
+        .apps
+        .get(name)
+        .filter(|record| !is_stack && !record.is_destroyed());
+    let unit = match app.and_then(|record| record.spec()) {
+        Some(spec) => Unit::of(spec),
+        None if fleet.stack(name).is_some() => Unit::Stack(name.to_owned()),
+        None if is_stack => {
+            return Err(format!("the fleet has no stack {:?}", name).into());
+        }
+        None => {
+            check_known(cluster, fleet, Some(name))?;
+            return Err(format!(
+                "app {} is being destroyed, or this version of homelabctl can't read it",
+                name
+            )
+            .into());
+        }
+    };
+    Ok(unit)
 }
 
 async fn backups(context: &Context, site: &Site, unit: &Unit) -> Result<Vec<Point>> {
@@ -130,7 +149,7 @@ fn to_json(point: &Point) -> serde_json::Value {
 }
 
 pub(super) async fn snapshots(args: Snapshots) -> Result<String> {
-    let (context, unit) = args.subject.resolve().await?;
+    let (context, unit) = args.subject.resolve(args.connection).await?;
     let (site, mut points) = restore::local_points(&context.cluster, &unit).await?;
     if !args.local {
         points.extend(backups(&context, &site, &unit).await?);
@@ -162,7 +181,7 @@ pub(super) async fn snapshots(args: Snapshots) -> Result<String> {
 }
 
 pub(super) async fn backup(args: Backup) -> Result<String> {
-    let (context, unit) = args.subject.resolve().await?;
+    let (context, unit) = args.subject.resolve(args.connection).await?;
     let _steps = Steps::begin(&format!("Waiting for the agent to back up {unit}"));
     let made = backup::request(&context, &unit, args.start_again).await;
     let point = made.map_err(|error| {
@@ -178,7 +197,7 @@ pub(super) async fn backup(args: Backup) -> Result<String> {
 }
 
 pub(super) async fn restore(args: Restore) -> Result<String> {
-    let (context, unit) = args.subject.resolve().await?;
+    let (context, unit) = args.subject.resolve(args.connection).await?;
     let point = choose(&context, &unit, args.id.as_deref()).await?;
     let (_, plan) = restore::plan(&context, &unit, &point)
         .await

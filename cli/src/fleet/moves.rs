@@ -9,6 +9,7 @@ use reconcile::moves;
 use serde_json::json;
 
 use super::connection::Connection;
+use super::data::find_unit;
 use super::steps::Steps;
 use super::{Result, interruptible, text};
 use crate::output;
@@ -52,10 +53,16 @@ pub(super) async fn run(args: Move) -> Result<String> {
     } else {
         Unit::App(args.name)
     };
+    let fleet = reconcile::store::read_fleet(&cluster).await?;
     let Some(member) = args.member else {
+        // A move can outlive the destroy of its app.
+        let unit = if fleet.moves.contains_key(&unit) {
+            unit
+        } else {
+            find_unit(&cluster, &fleet, unit.name(), args.stack)?
+        };
         return abort(&cluster, &unit, args.dry_run, args.yes).await;
     };
-    let fleet = reconcile::store::read_fleet(&cluster).await?;
     let request = Request {
         allow_stop: args.allow_stop || unit.allows_stop(&fleet),
         unit,
@@ -73,10 +80,7 @@ pub(super) async fn run(args: Move) -> Result<String> {
         if args.json {
             return to_json(&request, None, Some(unfinished));
         }
-        text::print([format!(
-            "An earlier move is unfinished: {}. This command ends that move first.",
-            unfinished.activity()
-        )])?;
+        text::print([describe_earlier(unfinished)])?;
     } else {
         let (plan, site) = moves::dry_run(&cluster, &request).await?;
         let is_known = !site.apps.is_empty() || args.stack && fleet.stack(unit.name()).is_some();
@@ -103,7 +107,11 @@ pub(super) async fn run(args: Move) -> Result<String> {
             ]
         });
         if !args.json {
-            text::print(plan.describe().into_iter().chain(problems))?;
+            let earlier = fleet
+                .moves
+                .get(unit)
+                .map(|(_, record)| describe_earlier(record));
+            text::print(earlier.into_iter().chain(plan.describe()).chain(problems))?;
         } else if plan.issues.is_empty() {
             return to_json(&request, Some(&plan), None);
         } else {
@@ -126,6 +134,11 @@ pub(super) async fn run(args: Move) -> Result<String> {
     .await
     .map_err(|error| error.describe())?;
     Ok(format!("The {unit} has moved to {to}."))
+}
+
+fn describe_earlier(record: &MoveRecord) -> String {
+    let (noun, activity) = (record.noun(), record.activity());
+    format!("An earlier {noun} is unfinished: {activity}. This command ends that {noun} first.")
 }
 
 async fn abort(cluster: &Cluster, unit: &Unit, dry_run: bool, yes: bool) -> Result<String> {
@@ -165,6 +178,9 @@ fn describe_abort(planned: &moves::Unfinished) -> Vec<String> {
     let (noun, unit) = (planned.record.noun(), &planned.record.unit);
     match &planned.abort {
         Some(abort) => abort.describe(&planned.site),
+        None if planned.record.is_returning() => vec![format!(
+            "The {unit} is on its way back already. This command finishes that."
+        )],
         None => vec![format!(
             "The {noun} ends. The {unit} keeps the data that it has now."
         )],

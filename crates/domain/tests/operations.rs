@@ -12,7 +12,7 @@ const PAGE: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
     "/../../docs/guides/overlapping-operations.md"
 );
-const HEAD: &str = "| While this runs | These wait | These take over |\n|---|---|---|\n";
+const HEAD: &str = "| While this runs | These wait or refuse | These take over |\n|---|---|---|\n";
 
 /// Lists each variant with its label. The match makes the compiler check that none is missing.
 macro_rules! labels {

@@ -115,7 +115,11 @@ impl Error {
     pub fn is_overtaken(&self) -> bool {
         matches!(
             self,
-            Self::Store(StoreError::Overtaken { .. }) | Self::Store(StoreError::RecordTaken { .. })
+            Self::Store(
+                StoreError::Overtaken { .. }
+                    | StoreError::RecordTaken { .. }
+                    | StoreError::TaskTaken { .. }
+            )
         )
     }
 

@@ -160,14 +160,22 @@ async fn continue_move(
     if fleet.moving_units().all(|other| other != *unit) {
         return Ok(());
     }
-    let site = site(cluster, unit).await?;
-    let Some(record) = unfinished(context, unit, &site)? else {
-        return Ok(());
-    };
-    Mover::new(context, record, &site.fleet, on_progress)
-        .run()
-        .boxed()
-        .await
+    loop {
+        let site = site(cluster, unit).await?;
+        let Some(record) = unfinished(context, unit, &site)? else {
+            return Ok(());
+        };
+        let mut mover = Mover::new(context, record, &site.fleet, on_progress);
+        match mover.run().boxed().await {
+            // The move has reached its next phase since the read. A person still takes it over.
+            Err(error)
+                if error.is_overtaken()
+                    && context.agent().is_none()
+                    && !mover.has_claimed(&site.fleet)
+                    && !context.deadline.is_expired() => {}
+            result => return result,
+        }
+    }
 }
 
 /// Returns the unit's move, as the caller would take it over.

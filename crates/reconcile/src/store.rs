@@ -284,6 +284,9 @@ async fn claim_revision(
 }
 
 fn overtaken(name: &RevisionName, newest: u64) -> Error {
+    if matches!(name.kind, Kind::Move | Kind::Reboot) {
+        return StoreError::TaskTaken { of: name.subject() }.into();
+    }
     Error::Store(StoreError::Overtaken {
         of: name.subject(),
         ours: name.revision,

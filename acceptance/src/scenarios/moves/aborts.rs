@@ -117,6 +117,9 @@ pub(super) fn fenced_member(context: &Context) -> Result<()> {
 
 pub(super) fn live_member(context: &Context) -> Result<()> {
     let site = interrupted(context, "abort-live", while_starting())?;
+    let (has_ended, printed) = site.try_ctl("move dbb --abort --yes")?;
+    ensure!(!has_ended, "a misspelled name is accepted: {printed}");
+    site.reports("If that process has ended, run `tofu apply`")?;
     let printed = site.ctl("move db --abort --yes")?;
     ensure!(printed.contains("That data stays there"), "{printed}");
     site.reports("has a rescue volume")?;

@@ -226,7 +226,7 @@ MemberStatus::Offline | MemberStatus::Other => report.problems.push(Finding::new
         view.fleet
             .moves
             .values()
-            .filter_map(|(_, record)| record.note(view.members)),
+            .filter_map(|(_, record)| record.note(view)),
     );
     report.problems.extend(view.fleet.join_findings());
     report.notes.extend(

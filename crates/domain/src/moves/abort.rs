@@ -1,11 +1,12 @@
 //! The way back to the old volumes, for a move, a restore or a failover that can't finish.
 //!
 //! The way back is an ordinary record in the phase `Committed`, whose clones come from the old volumes. So any release
-//! can finish it. If the new member is fenced, the record is that of a restore, and leaves the member as a failover does.
+//! can finish it. It is the record of a restore if the new volumes must stay restorable, or if their member is fenced.
 
 use super::old_data::rescue_set;
 use super::{MoveRecord, Phase, Rename, Site};
 use crate::app::observation::Workload;
+use crate::app::spec::place::Place;
 use crate::value::moment::Moment;
 use crate::volume_copy::{Source, StoredVolume, VolumeCopy};
 
@@ -26,6 +27,13 @@ impl MoveRecord {
         let (unit, is_stranded) = (&self.unit, self.check_not_stranded(site).is_err());
         let copy = match self.committed_copy() {
             _ if self.phase == Phase::CleaningUp && !is_stranded => return Ok(None),
+            // A repeated abort finishes the way back, unless that has lost its own member or volumes.
+            _ if self.is_returning()
+                && site.is_reachable(self.home())
+                && self.check_clones(site).is_ok() =>
+            {
+                return Ok(None);
+            }
             Some(copy) => copy,
             None if is_stranded || matches!(self.phase, Phase::Committed | Phase::Starting) => {
                 return Err(self.no_way_back());
@@ -49,14 +57,19 @@ impl MoveRecord {
             ..self.clone()
         };
         let abort = Abort {
-            record: undone.way_back(outage, now),
+            record: undone.way_back(site, outage, now),
             undone,
         };
         abort.holders(site)?;
         Ok(Some(abort))
     }
 
-    fn way_back(&self, outage: Option<String>, now: Moment) -> Self {
+    /// Whether this record is the committed way back, after an abort or after the apps have failed on their new volumes.
+    pub fn is_returning(&self) -> bool {
+        self.error.is_some() && matches!(self.phase, Phase::Committed | Phase::Starting)
+    }
+
+    fn way_back(&self, site: &Site, outage: Option<String>, now: Moment) -> Self {
         let mut record = Self {
             phase: Phase::Committed,
             error: Some(ABORTED.to_owned()),
@@ -72,7 +85,14 @@ impl MoveRecord {
             ..self.clone()
         };
         record.deletable.remove(&self.copy.id);
-        if self.restore.is_some() || outage.is_some() {
+        // A restore covers only the first replica.
+        let has_new_data = self.place.iter().all(|place| *place == Place::FIRST)
+            && self
+                .copy
+                .volumes
+                .iter()
+                .any(|one| self.is_activated(one, site));
+        if self.restore.is_some() || outage.is_some() || has_new_data {
             record.restore_old_volumes(outage, now);
         }
         record.copy = VolumeCopy {

@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use super::{MoveRecord, Phase, Site, Unit};
+use crate::app::observation::Member;
 use crate::app::rollout::relocation::Relocations;
 use crate::app::spec::AppSpec;
 use crate::operation::{self, Kind, Target};
@@ -145,19 +146,18 @@ impl MoveRecord {
     }
 
     /// Returns why the apps can never start on the member that has had their data.
-    pub fn check_home(&self, site: &Site) -> Result<(), String> {
+    pub fn check_home(&self, members: &[Member]) -> Result<(), String> {
         let home = self.home();
-        if home.is_empty()
-            || site.members.is_empty()
-            || site.members.iter().any(|one| one.name == home)
-        {
+        if home.is_empty() || members.is_empty() || members.iter().any(|one| one.name == home) {
             return Ok(());
         }
         Err(format!("member {home} was removed"))
     }
 
     pub fn starter(&self, site: &Site) -> Starter {
-        if self.abandons() && self.phase == Phase::RollingBack || self.check_home(site).is_err() {
+        if self.abandons() && self.phase == Phase::RollingBack
+            || self.check_home(&site.members).is_err()
+        {
             Starter::Agent
         } else {
             Starter::Move

@@ -2,6 +2,7 @@
 
 use super::abort::ABORTED;
 use super::{MoveRecord, Phase};
+use crate::agent::FleetView;
 use crate::agent::report::Finding;
 use crate::app::observation::{Member, MemberStatus};
 use crate::store::history::{Author, Event, EventKind};
@@ -30,7 +31,9 @@ impl MoveRecord {
             }
             Phase::Committed => format!("Switching {unit} to its volumes on {to}"),
             Phase::Starting => format!("Starting {unit} on {to}"),
-            Phase::RollingBack => format!("Keeping {unit} on {from}, because its move has failed"),
+            Phase::RollingBack => {
+                format!("Keeping {unit} on {from}, because its move has not finished")
+            }
             Phase::CleaningUp => {
                 format!("Deleting what the move of {unit} has left on {from} and {to}")
             }
@@ -38,23 +41,34 @@ impl MoveRecord {
     }
 
     /// Returns the problem of an app that the move may have stopped.
-    pub(crate) fn finding(&self, app: &str, members: &[Member]) -> Finding {
+    pub(crate) fn finding(&self, app: &str, view: &FleetView<'_>) -> Finding {
         let what = if self.restore.is_some() {
             "gets other data"
         } else {
             "is being moved"
         };
-        self.describe(format!("App {app} {what}. {}", self.activity()), members)
+        self.describe(format!("App {app} {what}. {}", self.activity()), view)
     }
 
     /// Returns the note about a move that doesn't affect its apps now.
-    pub(crate) fn note(&self, members: &[Member]) -> Option<Finding> {
-        (!self.owns_apps()).then(|| self.describe(self.activity(), members))
+    pub(crate) fn note(&self, view: &FleetView<'_>) -> Option<Finding> {
+        (!self.owns_apps()).then(|| self.describe(self.activity(), view))
     }
 
-    fn describe(&self, summary: String, members: &[Member]) -> Finding {
+    fn describe(&self, summary: String, view: &FleetView<'_>) -> Finding {
         let noun = self.noun();
         let mut help = match self.run {
+            _ if view.fleet.agent().is_none() => {
+                let command = if self.owns_apps() {
+                    "tofu apply".to_owned()
+                } else {
+                    format!("homelabctl move {} --abort", self.unit.argument())
+                };
+                format!(
+                    "{} has begun the {noun}. If that process has ended, run `{command}`.",
+                    self.by
+                )
+            }
             Some(_) => format!(
                 "{} has begun the {noun}. If that process has ended, the agent continues within two minutes.",
                 self.by
@@ -62,10 +76,19 @@ impl MoveRecord {
             None if self.owns_apps() => format!(
                 "The agent continues the {noun}. `homelabctl move` and `tofu apply` continue it too."
             ),
+            None if self.phase == Phase::CleaningUp => {
+                "The agent finishes the clean-up.".to_owned()
+            }
             None => format!("The agent continues the {noun}."),
         };
         if self.obstacle.is_some() && self.owns_apps() {
-            help = format!("{help} {}", self.way_out(members));
+            let way_out = self.way_out(view.members);
+            // Without its member, the move can't continue.
+            help = if self.check_home(view.members).is_err() {
+                way_out
+            } else {
+                format!("{help} {way_out}")
+            };
         }
         Finding {
             reason: self.obstacle.clone().or(self.error.clone()),

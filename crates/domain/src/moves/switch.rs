@@ -47,7 +47,8 @@ impl DataRecord {
                 workloads,
             });
         }
-        if moving.copy.from != moving.copy.to {
+        // The abort of a move brings the data back to where it was.
+        if moving.copy.from != moving.copy.to && moving.retired.is_empty() {
             let (former, home) = self.relocated.get_or_insert_default();
             former.insert(moving.copy.from.clone());
             home.clone_from(&moving.copy.to);

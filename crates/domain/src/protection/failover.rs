@@ -40,30 +40,29 @@ pub fn copy<'a>(view: &FleetView<'a>, unit: &Unit, home: &str) -> Result<&'a Poi
     if let Some(tie) = view.fleet.specs_of(unit).flat_map(ties).next() {
         return Err(format!("{unit} uses {tie} of {home}"));
     }
-    let record = view.fleet.data_of(unit);
-    let is_current = |point: &&Point| {
-        point.member != home && record.is_some_and(|record| record.is_after_switch(point))
-    };
-    let copies: Vec<&Point> = record
-        .into_iter()
-        .flat_map(|record| record.newest(PointKind::Copy))
-        .filter(is_current)
-        .collect();
     let is_online = |name: &str| {
         view.members
             .iter()
             .any(|member| member.name == name && member.status == MemberStatus::Online)
     };
-    match copies.first() {
+    match newest_copy(view.fleet, unit, home) {
         None => Err("it has no good copy yet".to_owned()),
         Some(newest) if is_online(&newest.member) => {
-            autostart::check_off(view.fleet, unit, home).map(|()| *newest)
+            autostart::check_off(view.fleet, unit, home).map(|()| newest)
         }
         Some(newest) => Err(format!(
             "its copy is on {}, which is not online",
             newest.member
         )),
     }
+}
+
+/// Returns the newest copy of the live data on another member than `home`.
+pub(crate) fn newest_copy<'a>(fleet: &'a Fleet, unit: &Unit, home: &str) -> Option<&'a Point> {
+    let record = fleet.data_of(unit)?;
+    record
+        .newest(PointKind::Copy)
+        .find(|point| point.member != home && record.is_after_switch(point))
 }
 
 /// Returns the `outages` for which a person has confirmed that the member is off. A dead lease only shows that the

@@ -3,6 +3,7 @@
 use core::fmt;
 
 use crate::agent::FleetView;
+use crate::agent::report::in_seconds;
 use crate::app::observation::{MemberStatus, Status, Workload};
 use crate::app::rollout::{Inputs, placement};
 use crate::app::spec::Strategy;
@@ -160,9 +161,21 @@ fn fate(view: &FleetView<'_>, inputs: &Inputs<'_>, workload: &Workload) -> Fate 
         None => (Kind::Repair, Target::App(&spec.name)),
     };
     let blocker = operation::blocker(view.fleet, kind, &[target], view.now);
-    let waits = |reason: &str| Fate::Waits(reason.to_owned());
+    // A confirmation still counts when the obstacle has gone, so the person must learn of the loss now.
+    let later = copy
+        .as_ref()
+        .and(failover::newest_copy(view.fleet, &unit, home));
+    let waits = |reason: &str| {
+        Fate::Waits(match later {
+            Some(point) => format!(
+                "{reason}. A later failover would use a copy that is {} old, without the changes since",
+                in_seconds(view.now, point.at)
+            ),
+            None => reason.to_owned(),
+        })
+    };
     match destination {
-        Err(reason) => Fate::Waits(reason),
+        Err(reason) => waits(&reason),
         Ok(_) if !keeps_quorum(view, home) => waits("the cluster has no quorum without the member"),
         Ok(_) if view.fleet.agent().is_none() => waits("the fleet has no agent"),
         Ok(_)
@@ -175,10 +188,10 @@ fn fate(view: &FleetView<'_>, inputs: &Inputs<'_>, workload: &Workload) -> Fate 
             waits("only the agent on that member may act")
         }
         Ok(_) if blocker.as_ref().is_some_and(|one| one.is_hold()) => waits("the app is on hold"),
-        Ok(_) if let Some(blocker) = blocker => Fate::Waits(format!("{blocker} is in the way")),
+        Ok(_) if let Some(blocker) = blocker => waits(&format!("{blocker} is in the way")),
         Ok(to) if let Some(Ok(point)) = copy => Fate::FailsOver {
             to,
-            age: crate::agent::report::in_seconds(view.now, point.at),
+            age: in_seconds(view.now, point.at),
             is_confirmed: failover::is_confirmed(view, home),
         },
         Ok(to) if is_stateless || super::fence(view, home).is_some() => Fate::Restarts(to),

@@ -7,6 +7,11 @@ pub enum StoreError {
     /// This process lost a race: another process has already published the same revision number or a higher one.
     #[error("{}", overtaken(of, *ours, *newest))]
     Overtaken { of: String, ours: u64, newest: u64 },
+    /// Another process has written the next record of a move or a rolling reboot.
+    #[error(
+        "another command or the agent has taken over {of}. `homelabctl status` shows what runs now"
+    )]
+    TaskTaken { of: String },
     /// Another process has written the next rollout record for the same revision.
     #[error("another process is changing app {app} at the same time")]
     RecordTaken { app: String },

@@ -48,7 +48,7 @@ pub async fn plan_abort(cluster: &Cluster, unit: &Unit) -> Result<Option<Unfinis
 /// Executes a plan of [`plan_abort`].
 ///
 /// # Errors
-/// `StoreError::Overtaken` if the move has gone on since the plan.
+/// `StoreError::TaskTaken` if the move has gone on since the plan.
 pub async fn abort(
     context: &Context,
     planned: Unfinished,

@@ -41,7 +41,7 @@ impl<'a> Mover<'a> {
     }
 
     #[tracing::instrument(name = "move", level = "error", skip_all, fields(of = %self.record.unit))]
-    pub(super) async fn run(mut self) -> Result<(), Error> {
+    pub(super) async fn run(&mut self) -> Result<(), Error> {
         let deadline = self.context.deadline.clone();
         loop {
             self.store().await?;
@@ -136,6 +136,11 @@ impl<'a> Mover<'a> {
         }
     }
 
+    /// Whether this process has stored a record since `fleet` was read.
+    pub(super) fn has_claimed(&self, fleet: &Fleet) -> bool {
+        self.latest != task::latest(fleet, Kind::Move, &self.latest.name)
+    }
+
     pub(super) fn fence(&self) -> Fence<'_> {
         Fence::new(&self.context).with_task(&self.latest)
     }
@@ -150,6 +155,7 @@ fn outcome_of(error: &Error) -> Outcome {
         Error::Rollout(RolloutError::RolloutFailed { failure, .. }) => {
             Outcome::Failed(format!("{}: {}", failure.candidate, failure.record.error))
         }
+        Error::Stopped { .. } => Outcome::Failed("it was stopped".to_owned()),
         Error::Rollout(RolloutError::MoveLost(reason)) => Outcome::Lost(reason.clone()),
         Error::Rollout(
             RolloutError::NoMember { .. }

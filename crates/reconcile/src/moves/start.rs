@@ -22,7 +22,11 @@ impl Mover<'_> {
         let site = self.site_with_data().await?;
         let started = self.start_apps(self.record.starter(&site)).await;
         self.site_with_data().await?;
-        started.and_then(|()| self.record.check_home(&site).map_err(Error::refused))
+        started.and_then(|()| {
+            self.record
+                .check_home(&site.members)
+                .map_err(Error::refused)
+        })
     }
 
     /// Reads the site, and fails if only the old volumes still have the data.

@@ -29,7 +29,7 @@ pub(crate) fn latest(fleet: &Fleet, kind: Kind, name: &str) -> RevisionName {
 /// Writes the record after `latest`, and updates `latest`.
 ///
 /// # Errors
-/// `StoreError::Overtaken` if another process has written that record or a later one.
+/// `StoreError::TaskTaken`, or for data `Overtaken`, if another process has written that record or a later one.
 pub(crate) async fn write(
     context: &Context,
     latest: &mut RevisionName,

@@ -44,7 +44,7 @@ pub(super) fn report(
         return report.problems.push(unreadable.finding());
     }
     if let Some(moving) = view.fleet.switching_move(name) {
-        return report.problems.push(moving.finding(name, view.members));
+        return report.problems.push(moving.finding(name, view));
     }
     if view.fleet.has_stray_lock(&unit) {
         return report.problems.push(Finding::new(
@@ -225,9 +225,11 @@ impl App<'_> {
                     since: run.map(|run| run.since),
                     ..Finding::new(
                         unfinished,
-                        self.help(
-                            "If the apply was interrupted, the agent continues within two minutes.",
-                        ),
+                        if self.is_repaired_by_agent {
+                            "If the apply was interrupted, the agent continues within two minutes."
+                        } else {
+                            "Run `tofu apply`, unless it is still running."
+                        },
                     )
                 }
             }

@@ -4,6 +4,7 @@ use domain::app::spec::AppType::{GenericExclusive, GenericStateless};
 use domain::moves::{Phase, Unit};
 use reconcile::error::Error;
 use reconcile::moves;
+use reconcile::protection::restore;
 use reconcile::recovery::{self, Answer};
 use serde_json::json;
 use simulator::server::Fate;
@@ -163,6 +164,13 @@ async fn an_abort_keeps_the_new_data_as_a_rescue_volume() {
     abort(&site).await.expect("an abort");
     expect_back_on_m1(&site).await;
     expect_rescue_on_m2(&site);
+    let (_, points) = restore::local_points(&site.cluster, &db())
+        .await
+        .expect("the points");
+    Box::pin(restore::run(&site.person(), &db(), &points[0], &|_| {}))
+        .await
+        .expect("a restore");
+    assert_eq!(running(&site), Some(("m2".to_owned(), vec![1, 2])));
 }
 
 fn expect_rescue_on_m2(site: &Site) {
@@ -266,4 +274,20 @@ async fn without_an_agent_a_moved_app_starts_at_the_boot_of_its_new_member() {
     site.control.power_off("m2");
     site.control.bring_back("m2");
     assert_eq!(site.describe("db"), ["db-g1 v1"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_interrupted_abort_that_is_repeated_still_returns_to_the_old_member() {
+    let site = started_on_m2().await;
+    let is_back = async {
+        while running(&site).is_none_or(|(member, _)| member != "m1") {
+            sleep(seconds(1) / 10).await;
+        }
+    };
+    tokio::select! {
+        () = is_back => {}
+        ended = abort(&site) => panic!("the abort has ended: {ended:?}"),
+    }
+    abort(&site).await.expect("an abort");
+    expect_back_on_m1(&site).await;
 }

@@ -53,6 +53,10 @@ async fn the_hold_of_a_person_delays_a_failover_until_it_ends() {
     site.hold("db", None).await;
     lose_m1(&site).await;
     assert_eq!(site.running_db(), None);
+    site.expect_in_status("A later failover would use a copy that is")
+        .await;
+    site.expect_in_status("The failover of app db waits for the hold")
+        .await;
     site.unhold().await;
     sleep(seconds(30)).await;
     assert_eq!(site.records(), [1]);

@@ -104,6 +104,17 @@ async fn the_agent_unlocks_an_app_whose_lock_arrives_after_the_end_of_its_move()
     assert_eq!(site.records(), [1]);
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_command_takes_over_a_move_that_has_gone_on_since_it_was_read() {
+    let site = with_copy(Driver::Zfs).await;
+    let first = pause_at(Phase::Copying, |watch| move_db(&site, "m2", watch)).await;
+    let second = move_db(&site, "m3", Box::new(|_| {}));
+    let second = pause_at_request(&site, ("POST /1.0/profiles", Fate::RequestLost), second).await;
+    drop(pause_at_request(&site, ("/db-g0/state", Fate::Answered), first).await);
+    second.await.expect("a move");
+    assert_eq!((&*site.member_of("db"), site.records()), ("m3", vec![1]));
+}
+
 /// Begins a reboot of m1, and leaves the round to the agent while m1 still answers.
 async fn begin_reboot(site: &Site) {
     let (person, members) = (site.person(), vec!["m1".to_owned()]);

@@ -12,10 +12,11 @@ use std::path::{Path, PathBuf};
 const MAX_LINES: usize = 500;
 
 /// Each crate's folder, and the crates of this workspace that its product code may import.
-const CRATES: [(&str, &[&str]); 15] = [
+const CRATES: [(&str, &[&str]); 16] = [
     ("crates/convert", &["domain"]),
     ("crates/domain", &[]),
     ("crates/incus", &[]),
+    ("crates/judge", &[]),
     ("crates/media", &[]),
     ("crates/tfplugin", &[]),
     ("crates/tunnel", &[]),
@@ -44,7 +45,7 @@ const CRATES: [(&str, &[&str]); 15] = [
     ),
     // Acceptance tests parse raw HTTP and JSON. If they used the product's types, bugs in those types would go
     // unnoticed.
-    ("acceptance", &[]),
+    ("acceptance", &["judge"]),
 ];
 
 #[test]

@@ -3,7 +3,7 @@
 
 mod acme;
 mod bridge;
-mod cluster;
+pub(crate) mod cluster;
 mod device;
 mod enter;
 mod exchange;

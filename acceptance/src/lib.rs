@@ -7,6 +7,7 @@
 
 pub mod alike;
 pub mod bench;
+pub mod chaos;
 pub mod demo;
 pub mod http;
 pub mod interrupt;

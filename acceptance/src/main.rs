@@ -26,6 +26,8 @@ const USAGE: &str = "usage:
   acceptance demo                                 examples/quickstart, step by step
   acceptance soak [--shard 2/8] [NAME]...         kill the provider around every request, and run the long scenarios;
                                                   an unknown name prints all names
+  acceptance soak chaos                           random operations and faults on three members;
+                                                  reads CHAOS_SEED, CHAOS_MINUTES and CHAOS_EVENTS
   acceptance bench [NAME]...                      measure the product against baselines from the same run;
                                                   names: start size seeds decide media join service rollout upgrade
                                                   copies plan scale create agent status-page tunnel agent-scale
@@ -46,6 +48,7 @@ fn main() -> ExitCode {
         ["test"] => suite::run(),
         ["smoke"] => smoke::run(),
         ["demo"] => demo::run().map(|()| 0),
+        ["soak", "chaos"] => acceptance::chaos::run().map(|()| 0),
         ["soak", names @ ..] => soak::run(names),
         ["bench", names @ ..] => bench::run(names).map(|()| 0),
         ["lab", "up", options @ ..] => lab_up(options).map(|()| 0),

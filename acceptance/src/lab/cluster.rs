@@ -58,7 +58,7 @@ pub(super) fn bootstrap(first: &Member) -> Result<()> {
         .map(drop)
 }
 
-pub(super) fn join(first: &Member, joiner: &Member, name: &str) -> Result<()> {
+pub(crate) fn join(first: &Member, joiner: &Member, name: &str) -> Result<()> {
     let observer = first.observer();
     let invitation = observer.request(
         "POST",

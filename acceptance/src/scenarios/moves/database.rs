@@ -2,7 +2,7 @@
 //!
 //! The app is PostgreSQL. Incus 6.0 runs no OCI images, so there the client appends lines to a file instead.
 
-mod client;
+pub(crate) mod client;
 
 use std::sync::atomic::AtomicU32;
 use std::time::Duration;

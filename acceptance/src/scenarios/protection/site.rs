@@ -15,7 +15,7 @@ use crate::scenarios::moves::database::{Database, now};
 pub(crate) const HOME: &str = "m3";
 pub(crate) const STANDBY: &str = "m2";
 
-pub(super) const PASSWORD: &str = "password-of-the-backups";
+pub(crate) const PASSWORD: &str = "password-of-the-backups";
 
 /// The shortest interval of copies and backups.
 pub(super) const INTERVAL: Duration = Duration::from_secs(60);
@@ -41,7 +41,7 @@ pub(crate) fn standby() -> String {
 }
 
 /// Returns the attributes of a backup that keeps the last two. `version` must change with the password.
-pub(super) fn backup(every: &str, password: &str, version: u32) -> String {
+pub(crate) fn backup(every: &str, password: &str, version: u32) -> String {
     let (repository, id, key) = (S3::repository(), S3::KEY_ID, S3::SECRET_KEY);
     format!(
         r#"backup = {{

@@ -114,7 +114,7 @@ impl Database {
 }
 
 /// Sends a message of PostgreSQL's protocol, and reads the answers until the server is ready again.
-fn exchange(stream: &mut TcpStream, kind: &[u8], body: &[u8]) -> Result<Vec<String>> {
+pub(crate) fn exchange(stream: &mut TcpStream, kind: &[u8], body: &[u8]) -> Result<Vec<String>> {
     stream.write_all(
         &[
             kind,

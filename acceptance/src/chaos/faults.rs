@@ -18,6 +18,13 @@ use super::site::{Site, eventually, operators_socket};
 use super::{SECOND, containers, lock};
 use crate::lab::{Member, cluster};
 
+/// Deletes the bridges and the rules of Incus, which outlive a power cut in the member's namespace.
+const FORGET_NETWORKS: &str =
+    "for bridge in $(ip -brief link show type bridge | cut -d ' ' -f 1); do
+    [ $bridge = uplink ] || ip link delete $bridge
+done
+nft 'add table inet incus; delete table inet incus'";
+
 impl Site {
     pub(super) fn suffer(&self, fault: Fault, place: Place, time: Duration) -> Result<()> {
         let _only_fault = lock(&self.fault);
@@ -121,7 +128,10 @@ impl Site {
         eventually("the member is off", || {
             own.iter().for_each(containers::Container::thaw);
             self.member(index).power_off()
-        })
+        })?;
+        self.member(index)
+            .run(&["sh", "-ec", FORGET_NETWORKS], "")?;
+        self.member(index).recreate_interface()
     }
 
     fn power_on(&self, index: usize) -> Result<()> {

@@ -80,6 +80,9 @@ impl Site {
             &format!("move {} --abort --yes", unit.argument()),
             None,
             |witness, about, printed| {
+                if about == unit && printed.contains("starts with the data that it had") {
+                    return Some(witness.replaced_data(unit));
+                }
                 let mut members = self.lab.members().iter();
                 let old = members.position(|member| {
                     printed.contains(&format!("starts on {}, with the data", member.name()))

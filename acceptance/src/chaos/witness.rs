@@ -21,6 +21,8 @@ pub(super) struct Witness {
     pub(super) seen_at: [[Duration; 3]; 2],
     /// When `status` has last shown each unit healthy, with no change running.
     pub(super) calm_at: [Duration; 2],
+    /// The values of each volume before it has last returned to other data.
+    replaced: BTreeMap<&'static str, Values>,
     last_values: BTreeMap<&'static str, u64>,
     read_times: BTreeMap<&'static str, Vec<Duration>>,
     /// The announcements whose commands have ended, and when. The agent may still finish their operations.
@@ -56,6 +58,10 @@ impl Witness {
     ) -> Result<(), Violation> {
         let (time, calm_at) = (now(), self.calm_at[volume.unit as usize]);
         self.read_times.entry(volume.name).or_default().push(time);
+        let before = self.judge.held_at(volume.name, time);
+        if !before.is_subset(held) {
+            self.replaced.insert(volume.name, before);
+        }
         let verdict = self.judge.check_data(volume.name, held, time);
         let over = self.ended.extract_if(.., |(about, _, ended_at)| {
             *about == volume && (*ended_at..asked_at).contains(&calm_at)
@@ -75,6 +81,12 @@ impl Witness {
             )
         };
         unit.volumes().map(held).collect()
+    }
+
+    pub(super) fn replaced_data(&self, unit: Unit) -> Promise {
+        unit.volumes()
+            .filter_map(|volume| Some((volume, self.replaced.get(volume.name)?.clone())))
+            .collect()
     }
 
     pub(super) fn announce(&mut self, promise: Promise) -> Vec<(Volume, AnnouncementId)> {

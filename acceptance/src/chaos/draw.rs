@@ -71,7 +71,9 @@ pub(super) fn events(seed: u64, seconds: u64) -> Vec<Timed> {
                 rng.u64(..50),
                 deal(rng, &mut operations, &OPERATIONS)(rng, away),
             );
-            add(after, event);
+            // A reboot begins only while nothing else runs.
+            let is_first = matches!(event, Event::RebootAll(_));
+            add(if is_first { 0 } else { after }, event);
             if let Event::Move(_, _, Some(Mishap::Killed(millis))) = event {
                 add(after + millis / 1000 + rng.u64(1..20), Event::Abort(unit));
             }

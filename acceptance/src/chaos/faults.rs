@@ -1,6 +1,7 @@
 //! The faults of members. Each ends by itself, and leaves a cluster of three running members.
 
 use std::fs;
+use std::net::TcpStream;
 use std::os::unix::fs::symlink;
 use std::os::unix::net::UnixStream;
 use std::sync::atomic::Ordering;
@@ -17,6 +18,7 @@ use super::fleet::{POOL, Unit};
 use super::site::{Site, eventually, operators_socket};
 use super::{SECOND, containers, lock};
 use crate::lab::{Member, cluster};
+use crate::process::in_network;
 
 /// Deletes the bridges and the rules of Incus, which outlive a power cut in the member's namespace.
 const FORGET_NETWORKS: &str =
@@ -197,7 +199,12 @@ impl Site {
             .members_by_health()
             .into_iter()
             .find(|other| other.name() != name);
-        cluster::join(other.context("no other member")?, member, name)?;
+        let other = other.context("no other member")?;
+        let connect = || Ok(TcpStream::connect((other.address(), 8443))?);
+        eventually("the machine reaches the cluster", || {
+            in_network(&member.network(), connect)
+        })?;
+        cluster::join(other, member, name)?;
         Ok(symlink(member.socket(), operators_socket(member))?)
     }
 

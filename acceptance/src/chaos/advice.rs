@@ -1,6 +1,6 @@
 //! An operator who types the commands that `homelabctl status` prints, and knows no others.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
@@ -95,20 +95,20 @@ impl Finding {
 impl Site {
     /// Follows the advice until `status` has no problem. If a problem stays, the operator tries its next command.
     pub(super) fn settle(&self, rescues: Rescues) -> Result<()> {
-        let (since, mut attempts) = (Instant::now(), BTreeMap::new());
+        let since = Instant::now();
         loop {
             let problems = self.problems(rescues)?;
             if problems.is_empty() || since.elapsed() > DEADLINE {
                 let texts = Vec::from_iter(problems.iter().map(Finding::text));
                 return Ok(lock(&self.witness).judge.check_end(&texts, &[])?);
             }
-            self.follow(&problems, &mut attempts)?;
+            self.follow(&problems)?;
             sleep(15 * SECOND);
         }
     }
 
     pub(super) fn follow_status_once(&self) -> Result<()> {
-        self.follow(&self.problems(Rescues::Keep)?, &mut BTreeMap::new())
+        self.follow(&self.problems(Rescues::Keep)?)
     }
 
     /// Returns the problems of `status`. Holds and running changes count too.
@@ -157,12 +157,16 @@ impl Site {
         Ok(problems)
     }
 
-    fn follow(&self, problems: &[Finding], attempts: &mut BTreeMap<String, usize>) -> Result<()> {
+    fn follow(&self, problems: &[Finding]) -> Result<()> {
+        lock(&self.attempts)
+            .retain(|summary, _| problems.iter().any(|problem| problem.summary == *summary));
         let mut typed = BTreeSet::new();
         for problem in problems {
-            let attempt = attempts.entry(problem.summary.clone()).or_default();
-            let command = problem.commands().into_iter().cycle().nth(*attempt);
-            *attempt += 1;
+            let attempt = *lock(&self.attempts)
+                .entry(problem.summary.clone())
+                .and_modify(|count| *count += 1)
+                .or_default();
+            let command = problem.commands().into_iter().cycle().nth(attempt);
             if let Some(command) = command.filter(|command| typed.insert(command.clone())) {
                 let is_db = problem
                     .summary

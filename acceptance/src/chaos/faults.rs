@@ -179,6 +179,20 @@ impl Site {
         }
         let stores = self.stores(&copies)?;
         lock(&self.witness).judge.destroy_disk(name, &stores);
+        fs::remove_file(operators_socket(member))?;
+        // A busy cluster can fail a join halfway. The machine then needs a new installation.
+        eventually("the new machine has joined", || {
+            self.remove_and_join(index).inspect_err(|error| {
+                self.journal
+                    .note(&format!("{name} has not joined: {error:#}"))
+            })
+        })?;
+        Ok(symlink(member.socket(), operators_socket(member))?)
+    }
+
+    fn remove_and_join(&self, index: usize) -> Result<()> {
+        let (member, name) = (self.member(index), self.member(index).name());
+        self.power_off(index)?;
         eventually("the member is removed", || {
             self.incus(&format!("cluster remove {name} --force --yes"))?;
             ensure!(
@@ -189,7 +203,7 @@ impl Site {
             );
             Ok(())
         })?;
-        fs::remove_file(operators_socket(member))?;
+
         member.reinstall()?;
         let disk = Disk::new(&self.lab)?;
         disk.give_to(member)?;
@@ -204,8 +218,7 @@ impl Site {
         eventually("the machine reaches the cluster", || {
             in_network(&member.network(), connect)
         })?;
-        cluster::join(other, member, name)?;
-        Ok(symlink(member.socket(), operators_socket(member))?)
+        cluster::join(other, member, name)
     }
 
     /// Whether another member has the unit's live volumes.

@@ -127,11 +127,18 @@ impl Site {
     }
 }
 
+/// Finds the age in the entry of an app's workload, which may span several lines.
 fn age_of_copy(printed: &str, app: &str) -> Option<Duration> {
-    let mut lines = printed
-        .lines()
-        .filter(|line| line.trim_start().starts_with(&format!("{app}-")));
-    let (age, _) =
-        lines.find_map(|line| line.split_once("a copy that is ")?.1.split_once(" old"))?;
-    age.parse().ok().map(SignedDuration::unsigned_abs)
+    printed
+        .split(&format!("\n  {app}-g"))
+        .skip(1)
+        .find_map(|rest| {
+            // The name of the next workload ends the entry.
+            let words = rest
+                .split_whitespace()
+                .take_while(|word| !word.contains("-g"));
+            let entry = Vec::from_iter(words).join(" ");
+            let (age, _) = entry.split_once("a copy that is ")?.1.split_once(" old")?;
+            age.parse().ok().map(SignedDuration::unsigned_abs)
+        })
 }

@@ -1,5 +1,6 @@
 //! The lab of a chaos run with its servers, and the state that the threads of the run share.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::PathBuf;
@@ -37,6 +38,8 @@ pub(super) struct Site {
     pub(super) configuration: Mutex<Configuration>,
     /// A fault holds this lock, so that the cluster never loses its quorum for good.
     pub(super) fault: Mutex<()>,
+    /// How often the operator has met each current problem before, by its summary.
+    pub(super) attempts: Mutex<BTreeMap<String, usize>>,
     pub(super) image_count: AtomicU64,
     pub(super) witness: Mutex<Witness>,
     pub(super) reader: Mutex<Reader>,
@@ -78,6 +81,7 @@ impl Site {
             homelabctl,
             configuration: Mutex::new(Configuration::first()),
             fault: Mutex::default(),
+            attempts: Mutex::default(),
             image_count: AtomicU64::default(),
             witness: Mutex::default(),
             journal,

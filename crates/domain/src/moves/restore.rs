@@ -22,7 +22,7 @@ pub struct Restore {
     pub images: Images,
     /// The digest of the image that each app leaves.
     pub left: BTreeMap<String, String>,
-    /// The apps whose last rollout has failed, or was stopped with Ctrl-C. They return to their last good declaration.
+    /// The apps whose last rollout has failed, or is unfinished. They return to their last good declaration.
     pub reverts: BTreeSet<String>,
     /// The live volumes that become rescue volumes, and the images that ran on them.
     pub replaced: (Vec<Source>, Images),

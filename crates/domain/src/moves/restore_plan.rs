@@ -210,10 +210,11 @@ impl RestoreRequest {
                 .iter()
                 .filter_map(|(app, _)| Some((app.clone(), site.fleet.apps.get(app)?)))
         };
-        let is_interrupted = |app: &str| {
-            let mut holds = site.fleet.holds.values();
-            holds.any(|hold| hold.interrupted && hold.app.as_deref() == Some(app))
-        };
+        let earlier = site
+            .fleet
+            .moves
+            .get(&self.unit)
+            .and_then(|(_, record)| record.restore.as_ref());
         let current = site.fleet.images_of(&self.unit);
         let mut images: Images = if self.is_failover {
             Images::new()
@@ -235,8 +236,11 @@ impl RestoreRequest {
                 .collect(),
             reverts: records()
                 .filter(|(app, record)| match record.progress() {
-                    Progress::Failed(_) => true,
-                    Progress::WithApply(_) | Progress::WithAgent => is_interrupted(app),
+                    // A lock hides how the last rollout has ended.
+                    _ if record.is_locked() => {
+                        earlier.is_some_and(|restore| restore.reverts.contains(app))
+                    }
+                    Progress::Failed(_) | Progress::WithApply(_) | Progress::WithAgent => true,
                     _ => false,
                 })
                 .map(|(app, _)| app)

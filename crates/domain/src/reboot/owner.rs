@@ -9,7 +9,7 @@ pub enum Claim {
     /// The round belongs to the caller.
     Own,
     /// Store this record, which gives the round to the caller.
-    Take(RebootRecord),
+    Take(Box<RebootRecord>),
     /// Leave the round to the other process.
     Yield,
 }
@@ -24,11 +24,11 @@ impl RebootRecord {
             Claim::Yield
         } else {
             // With a start in the future, the phase would never time out.
-            Claim::Take(Self {
+            Claim::Take(Box::new(Self {
                 run,
                 since: self.since.min(now),
                 ..self.clone()
-            })
+            }))
         }
     }
 

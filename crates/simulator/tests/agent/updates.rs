@@ -5,8 +5,10 @@ use domain::app::spec::{AppSpec, AppType, Replicas};
 use domain::image::Track;
 use domain::moves::Unit;
 use domain::protection::PointKind;
+use domain::protection::Standby;
 use domain::update::LookupRecord;
 use reconcile::protection::restore::local_points;
+use reconcile::recovery::{self, Answer};
 use reconcile::update::allow_rejected;
 use serde_json::{Value, json};
 use simulator::server::Fate;
@@ -283,5 +285,32 @@ async fn the_apps_of_a_stack_need_its_snapshot_and_get_one_each() {
             .filter(|point| point.kind == PointKind::Upgrade)
             .count(),
         2
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failover_during_an_update_starts_the_last_good_image() {
+    let mut db = auto("db");
+    db.protection.standby = Some(Standby {
+        every_seconds: 60,
+        member: None,
+    });
+    let site = with(&db, AgentSettings::default()).await;
+    let home = site.member_of("db");
+    sleep(seconds(20)).await;
+    move_tag(&site, "ends").await;
+    while !site.fleet().await.is_updating("db") {
+        sleep(seconds(1) / 5).await;
+    }
+    site.control.power_off(&home);
+    sleep(seconds(25)).await;
+    recovery::confirm(&site.person(), &home, async |_| Answer::Nothing)
+        .await
+        .expect("a confirmation");
+    sleep(seconds(240)).await;
+    assert!(
+        site.instances_of("db").iter().any(|one| one.runs),
+        "{}",
+        site.history().await
     );
 }

@@ -23,6 +23,7 @@ mod others;
 mod pool;
 mod profile;
 mod project;
+mod restic;
 mod route;
 mod state;
 mod storage;
@@ -43,9 +44,11 @@ use http::Listener;
 use state::State;
 
 pub use control::Control;
+pub use control::truth::TrueInstance;
 pub use fate::{Fate, FaultInjector, RequestView};
 pub use machine::{Certificate, Host, JoinStage, Lan, Machine, System};
 pub use pool::Driver;
+pub use restic::StoredBackup;
 pub use storage::truth::{StoredSnapshot, StoredVolume};
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -12,13 +12,15 @@ use tokio::time::Instant;
 thread_local! {
     /// The time that a test has set for this thread, and the instant at which it did so.
     static MOCK_TIME: Cell<Option<(Moment, Instant)>> = const { Cell::new(None) };
-    /// The last result of [`unique`] under that time.
+    /// The last result of [`unique`] under that time, without the offset.
     static LAST_MOCKED: Cell<Moment> = const { Cell::new(Moment(0)) };
+    /// The milliseconds by which that time is wrong.
+    static MOCK_OFFSET: Cell<i64> = const { Cell::new(0) };
 }
 
 pub fn now() -> Moment {
     match MOCK_TIME.get() {
-        Some((moment, at)) => moment.plus(at.elapsed()),
+        Some((moment, at)) => Moment(moment.0 + MOCK_OFFSET.get()).plus(at.elapsed()),
         None => Moment(Timestamp::now().as_millisecond()),
     }
 }
@@ -28,8 +30,9 @@ pub(crate) fn unique() -> Moment {
     static LAST: Mutex<Moment> = Mutex::new(Moment(0));
     let after = |last: Moment| now().max(Moment(last.0 + 1));
     if MOCK_TIME.get().is_some() {
-        LAST_MOCKED.set(after(LAST_MOCKED.get()));
-        return LAST_MOCKED.get();
+        let next = after(Moment(LAST_MOCKED.get().0 + MOCK_OFFSET.get()));
+        LAST_MOCKED.set(Moment(next.0 - MOCK_OFFSET.get()));
+        return next;
     }
     let mut last = LAST.lock().unwrap_or_else(PoisonError::into_inner);
     *last = after(*last);
@@ -40,6 +43,12 @@ pub(crate) fn unique() -> Moment {
 pub fn set(now: Moment) {
     MOCK_TIME.set(Some((now, Instant::now())));
     LAST_MOCKED.set(Moment(0));
+    MOCK_OFFSET.set(0);
+}
+
+/// Makes the clock of [`set`] wrong by `milliseconds`, for tests. Returns the previous offset.
+pub fn set_offset(milliseconds: i64) -> i64 {
+    MOCK_OFFSET.replace(milliseconds)
 }
 
 /// Returns a unique token, built from the process id and the time in nanoseconds.

@@ -51,8 +51,9 @@ pub(super) fn server(incus: &Incus, call: &Call) -> HandlerResult {
     } else {
         "simulator"
     };
+    let extensions = [&EXTENSIONS[..], &state.later_extensions].concat();
     let mut server = json!({
-        "config": state.config, "api_extensions": EXTENSIONS, "api_status": "stable", "api_version": "1.0",
+        "config": state.config, "api_extensions": extensions, "api_status": "stable", "api_version": "1.0",
         "auth": "trusted", "public": false, "auth_methods": ["tls"], "auth_user_name": "root",
         "auth_user_method": "unix",
         "environment": {

@@ -1,7 +1,9 @@
 //! Lets a test fail members, crash instances and send requests as an administrator.
 
-use std::collections::BTreeSet;
-use std::sync::Arc;
+pub(super) mod truth;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 use http::{HeaderMap, Method, Uri};
@@ -9,7 +11,8 @@ use serde_json::Value;
 
 use super::call::Call;
 use super::forward::Forward;
-use super::{Incus, StoredVolume, instance, member, route};
+use super::state::{Profile, key};
+use super::{Incus, StoredVolume, instance, member, route, trust};
 
 /// A test's handle on the simulated cluster.
 #[derive(Clone)]
@@ -48,6 +51,34 @@ impl Control {
     /// without that key that were running.
     pub fn bring_back(&self, member: &str) {
         member::come_back(&self.0, member);
+    }
+
+    /// Adds an empty member, as a join does.
+    pub fn add_member(&self, name: &str) {
+        let mut state = self.0.state();
+        state
+            .members
+            .push(member::Member::new(name.to_owned(), Weak::new()));
+        state.trust_member(name, trust::fingerprint(name));
+    }
+
+    /// Claims the support for OCI containers that backups need, which Incus 6.0.4 lacks.
+    pub fn allow_restic(&self) {
+        self.0.state().later_extensions = vec!["instance_oci", "instance_oci_entrypoint"];
+    }
+
+    /// Sets whether restic reaches its repository.
+    pub fn set_repository_reachable(&self, is_reachable: bool) {
+        self.0.state().repository.is_unreachable = !is_reachable;
+    }
+
+    /// Creates or replaces a profile that no instance uses. No request can come in between, and no event is sent.
+    pub fn put_profile(&self, project: &str, name: &str, config: BTreeMap<String, String>) {
+        let profile = Profile {
+            config,
+            ..Profile::default()
+        };
+        self.0.state().profiles.insert(key(project, name), profile);
     }
 
     /// Hides this member's instances from the next instance list. Real Incus can omit instances while they move.

@@ -16,6 +16,7 @@ use super::network::BRIDGE;
 use super::operation::Operations;
 use super::others;
 use super::pool::Pool;
+use super::restic::Repository;
 use super::storage::Volume;
 use super::trust::{self, Trusted};
 use super::{Certificate, Options};
@@ -61,6 +62,9 @@ pub(super) struct State {
     /// A member whose instances will be missing from the next response that lists instances.
     pub(super) omitted: Option<String>,
     pub(super) operations: Operations,
+    pub(super) repository: Repository,
+    /// The API extensions of later releases that the server claims to have.
+    pub(super) later_extensions: Vec<&'static str>,
 }
 
 #[derive(Clone)]

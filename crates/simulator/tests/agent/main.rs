@@ -6,8 +6,6 @@ mod archive;
 #[path = "../executor/fixtures.rs"]
 mod fixtures;
 mod machines;
-#[path = "../executor/random.rs"]
-mod random;
 mod site;
 
 mod applies;

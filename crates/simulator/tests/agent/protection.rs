@@ -1,4 +1,4 @@
-//! Tests of snapshots, standby copies, failovers and restores. The simulator has no restic, so the lab tests backups.
+//! Tests of snapshots, standby copies, failovers and restores.
 
 mod blockers;
 mod failover;
@@ -6,9 +6,7 @@ mod overlaps;
 mod problems;
 mod records;
 mod restore;
-mod stories;
 mod stuck;
-mod truth;
 
 use std::collections::BTreeSet;
 

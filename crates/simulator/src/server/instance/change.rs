@@ -238,6 +238,12 @@ pub(in super::super) fn delete(incus: &Arc<Incus>, of: &Key) -> HandlerResult {
     let job = job(of, location, "Deleting instance");
     let (at, incus, of) = (Arc::clone(incus), Arc::clone(incus), of.clone());
     let work = |_| async move {
+        if is_on(
+            &incus.state().instance(&of)?.expanded.0,
+            "security.protection.delete",
+        ) {
+            return Err(ApiError::new(500, "Instance is protected"));
+        }
         incus.state().instance(&of)?.lock_for("delete")?;
         incus.work().await;
         send_event(&incus, "instance-deleted", &of);

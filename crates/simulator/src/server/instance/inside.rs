@@ -1,6 +1,6 @@
 //! Endpoints for exec, command output, the console, logs and files. Commands are faked: `false` fails, `echo` prints
-//! its arguments, names that start with `missing` are not found, and all others succeed. The only files are those
-//! written through the API, plus a heartbeat file while the instance runs.
+//! its arguments, names that start with `missing` are not found, `restic` is simulated, and all others succeed. The
+//! only files are those written through the API, plus a heartbeat file while the instance runs.
 
 use std::sync::Arc;
 
@@ -10,12 +10,12 @@ use jiff::Timestamp;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::super::Incus;
 use super::super::answer::{Answer, ApiError, HandlerResult};
 use super::super::call::{Call, object_url};
 use super::super::clock::timestamp;
 use super::super::operation::{self, Job, set_metadata};
 use super::super::state::Key;
+use super::super::{Incus, restic};
 use super::{Instance, Power, not_found};
 
 /// The heartbeat file of the lab's test images.
@@ -34,18 +34,46 @@ struct Exec {
     command: Vec<String>,
 }
 
-/// Returns the exit code and output of a faked command.
-fn outcome(command: &[String]) -> (u8, String) {
+/// How a command has ended.
+#[derive(Default)]
+pub(in super::super) struct Exit {
+    code: u8,
+    stdout: String,
+    stderr: String,
+}
+
+impl Exit {
+    fn success(stdout: String) -> Self {
+        Self {
+            stdout,
+            ..Self::default()
+        }
+    }
+
+    pub(in super::super) fn failure(code: u8, stderr: &str) -> Self {
+        Self {
+            code,
+            stderr: stderr.to_owned(),
+            ..Self::default()
+        }
+    }
+}
+
+/// Runs a faked command.
+async fn run(incus: &Incus, of: &Key, command: &[String]) -> Exit {
     // Skip a `timeout SECONDS` prefix.
     let command = match command {
         [first, _, rest @ ..] if first == "timeout" => rest,
         other => other,
     };
     match command.first().map(String::as_str) {
-        Some("echo") => (0, format!("{}\n", command[1..].join(" "))),
-        Some("false") => (1, String::new()),
-        Some(name) if name.starts_with("missing") => (127, String::new()),
-        _ => (0, String::new()),
+        Some("echo") => Exit::success(format!("{}\n", command[1..].join(" "))),
+        Some("false") => Exit::failure(1, ""),
+        Some("restic") => restic::run(incus, of, &command[1..])
+            .await
+            .map_or_else(|failure| failure, Exit::success),
+        Some(name) if name.starts_with("missing") => Exit::failure(127, ""),
+        _ => Exit::default(),
     }
 }
 
@@ -72,8 +100,9 @@ pub(in super::super) fn exec(incus: &Arc<Incus>, of: &Key, call: &Call) -> Handl
     let (at, of) = (Arc::clone(incus), of.clone());
     let work = |id: String| async move {
         at.work().await;
-        let (code, written) = outcome(&exec.command);
-        let metadata = record(&at, &of, &id, code, written)?;
+        let exit = run(&at, &of, &exec.command).await;
+        let code = exit.code;
+        let metadata = record(&at, &of, &id, exit)?;
         if code == 127 {
             set_metadata(&at, &id, metadata);
             return Err(ApiError::new(400, "Command not found"));
@@ -84,7 +113,7 @@ pub(in super::super) fn exec(incus: &Arc<Incus>, of: &Key, call: &Call) -> Handl
 }
 
 /// Stores a command's output and returns the operation metadata with its URLs.
-fn record(incus: &Incus, of: &Key, id: &str, code: u8, written: String) -> Result<Value, ApiError> {
+fn record(incus: &Incus, of: &Key, id: &str, exit: Exit) -> Result<Value, ApiError> {
     let names = [format!("exec_{id}.stdout"), format!("exec_{id}.stderr")];
     let [out, err] = names.clone().map(|name| {
         let path = format!("{}/logs/exec-output/{name}", of.1);
@@ -92,10 +121,10 @@ fn record(incus: &Incus, of: &Key, id: &str, code: u8, written: String) -> Resul
     });
     let mut state = incus.state();
     let outputs = &mut state.instance(of)?.outputs;
-    for (name, content) in names.into_iter().zip([written, String::new()]) {
+    for (name, content) in names.into_iter().zip([exit.stdout, exit.stderr]) {
         outputs.insert(name, content.into());
     }
-    Ok(json!({ "output": { "1": out, "2": err }, "return": code }))
+    Ok(json!({ "output": { "1": out, "2": err }, "return": exit.code }))
 }
 
 pub(in super::super) fn output(incus: &Incus, of: &Key, name: &str) -> HandlerResult {

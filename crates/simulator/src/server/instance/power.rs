@@ -18,7 +18,7 @@ use super::{Instance, Power};
 pub(super) const ID_MAP: &str = r#"[{"Isuid":true,"Isgid":false,"Hostid":1000000,"Nsid":0,"Maprange":1000000000},{"Isuid":false,"Isgid":true,"Hostid":1000000,"Nsid":0,"Maprange":1000000000}]"#;
 
 /// The image property that makes instances exit by themselves. Its value is their console output.
-const ENDS: &str = "image.simulator.ends";
+pub(in super::super) const ENDS: &str = "image.simulator.ends";
 
 /// The image property that makes starts fail. Its value is the error text.
 const FAILS: &str = "image.simulator.fails";

@@ -50,7 +50,7 @@ pub(in crate::server) struct Data {
     /// The records that tests have written.
     pub(in crate::server) records: BTreeSet<u64>,
     /// Whether this is all that a volume held at one moment.
-    pub(super) is_complete: bool,
+    pub(in crate::server) is_complete: bool,
 }
 
 /// Where a volume is, or will be. No two volumes have the same place.

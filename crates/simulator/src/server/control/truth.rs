@@ -1,0 +1,71 @@
+//! Shows a test the true state at once, also on unreachable members and without a quorum.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::super::StoredBackup;
+use super::super::instance::Power;
+use super::super::state::{is_on, key};
+use super::Control;
+
+/// The true state of an instance.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TrueInstance {
+    pub name: String,
+    pub member: String,
+    /// False if it is stopped or frozen.
+    pub is_running: bool,
+    /// Whether its image makes it exit soon after each start.
+    pub is_broken: bool,
+    pub is_protected: bool,
+    pub started_at: String,
+}
+
+impl Control {
+    /// Returns the instances of the default project whose config has this key and value.
+    pub fn instances_with(&self, key: &str, value: &str) -> Vec<TrueInstance> {
+        let state = self.0.state();
+        state
+            .instances_of(Some("default"))
+            .filter(|(_, instance)| instance.config.get(key).is_some_and(|set| set == value))
+            .map(|((_, name), instance)| TrueInstance {
+                name: name.clone(),
+                member: instance.location.clone(),
+                is_running: instance.power == Power::Running,
+                is_broken: instance.config.contains_key(super::instance::power::ENDS),
+                is_protected: is_on(&instance.config, "security.protection.delete"),
+                started_at: instance.last_used_at.clone(),
+            })
+            .collect()
+    }
+
+    /// Returns the records that an instance of the default project finds in a volume, unless that isn't attached.
+    pub fn read_volume(&self, instance: &str, name: &str) -> Option<BTreeSet<u64>> {
+        let state = self.0.state();
+        let instance = state.instances.get(&key("default", instance))?;
+        let mut volumes = state.volumes.iter();
+        let volume =
+            volumes.find(|volume| volume.name == name && volume.is_attached_to(instance))?;
+        Some(volume.head.records.clone())
+    }
+
+    /// Returns the config of each profile whose name begins with `prefix`, by the rest of its name.
+    pub fn profiles(
+        &self,
+        project: &str,
+        prefix: &str,
+    ) -> BTreeMap<String, BTreeMap<String, String>> {
+        let state = self.0.state();
+        let following = state.profiles.range(key(project, prefix)..);
+        following
+            .map_while(|((home, name), profile)| {
+                let rest = name.strip_prefix(prefix).filter(|_| home == project)?;
+                Some((rest.to_owned(), profile.config.clone()))
+            })
+            .collect()
+    }
+
+    /// Returns the backups in restic's repository.
+    pub fn backups(&self) -> Vec<StoredBackup> {
+        self.0.state().repository.backups.clone()
+    }
+}

@@ -1,0 +1,196 @@
+//! The clients of the apps. They write numbered values, and tell the judge what they see.
+
+mod copies;
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::time::Duration;
+
+use judge::{AnnouncementId, Judge, Values, Violation, Workload};
+use simulator::server::TrueInstance;
+use tokio::time::{Instant, sleep, timeout};
+use tokio_util::sync::CancellationToken;
+
+use crate::seconds;
+use crate::story::App;
+use crate::world::World;
+
+/// The time between two writes while Incus changes instances or volumes.
+const BUSY_INTERVAL: Duration = Duration::from_millis(150);
+/// The time between two writes otherwise, and between two checks of all stores.
+const IDLE_INTERVAL: Duration = seconds(5);
+
+/// A broken promise.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Failure {
+    /// The same text for all failures of a kind.
+    pub(crate) title: String,
+    pub(crate) detail: String,
+}
+
+impl From<Violation> for Failure {
+    fn from(violation: Violation) -> Self {
+        Self {
+            title: violation.title().to_owned(),
+            detail: violation.to_string(),
+        }
+    }
+}
+
+pub(crate) fn fail<T>(title: &str, detail: impl Into<String>) -> Result<T, Failure> {
+    Err(Failure {
+        title: title.to_owned(),
+        detail: detail.into(),
+    })
+}
+
+#[derive(Default)]
+pub(crate) struct Checks {
+    pub(crate) judge: Judge,
+    pub(crate) last_value: u64,
+    /// When each app has last answered on each member.
+    pub(crate) last_answers: BTreeMap<(App, String), Duration>,
+    pub(crate) copies: copies::Copies,
+    /// The workload to which each app's client is connected.
+    connections: BTreeMap<App, String>,
+    /// The workloads of `db` that still run, although the user has confirmed that their member is off.
+    survivors: Vec<TrueInstance>,
+    announcements: Vec<Announcement>,
+}
+
+struct Announcement {
+    app: App,
+    id: AnnouncementId,
+    /// Cancelled when the operation can no longer begin.
+    expiry: CancellationToken,
+}
+
+impl Checks {
+    /// Notes that a command has announced other data for a volume, which has the values `kept`.
+    pub(crate) fn announce(
+        &mut self,
+        app: App,
+        volume: &str,
+        kept: Values,
+        expiry: &CancellationToken,
+    ) {
+        let id = self.judge.announce_loss(volume, kept);
+        self.announcements.push(Announcement {
+            app: app.writer(),
+            id,
+            expiry: expiry.clone(),
+        });
+    }
+
+    pub(crate) fn confirm_falsely(&mut self, survivor: TrueInstance) {
+        self.judge.confirm_falsely(&survivor.member);
+        self.survivors.push(survivor);
+    }
+
+    /// Returns the workload that the app's client uses now.
+    fn connect(&mut self, world: &World, app: App) -> Result<Option<TrueInstance>, Failure> {
+        let is_same =
+            |a: &TrueInstance, b: &TrueInstance| a.name == b.name && a.started_at == b.started_at;
+        let has_ended = |survivor: &mut TrueInstance| {
+            !world
+                .instances("db")
+                .iter()
+                .any(|workload| is_same(workload, survivor))
+        };
+        for ended in self.survivors.extract_if(.., has_ended) {
+            self.judge.end_false_confirmation(&ended.member);
+        }
+        let mut reachable = world.reachable(app);
+        let workloads = reachable
+            .iter()
+            .cloned()
+            .map(|TrueInstance { name, member, .. }| Workload { name, member });
+        self.judge
+            .check_reachable(app.name(), &Vec::from_iter(workloads))?;
+        // A client that has reached the new workload doesn't return to a survivor.
+        let is_alone = reachable.len() == 1;
+        reachable.retain(|workload| {
+            !self
+                .survivors
+                .iter()
+                .any(|survivor| is_same(workload, survivor))
+                || is_alone && self.connections.get(&app) == Some(&workload.name)
+        });
+        Ok(reachable.pop())
+    }
+
+    /// Reads the app's data, and writes the next value.
+    fn visit(&mut self, world: &World, app: App) -> Result<(), Failure> {
+        let Some(workload) = self.connect(world, app)? else {
+            return Ok(());
+        };
+        let (now, volumes) = (world.began.elapsed(), world.setup.volumes(app));
+        let read = |volume: &String| {
+            world
+                .control
+                .read_volume(&workload.name, volume)
+                .unwrap_or_default()
+        };
+        let contents: Vec<Values> = volumes.iter().map(read).collect();
+        for (volume, held) in volumes.iter().zip(&contents) {
+            self.judge.check_data(volume, held, now)?;
+        }
+        if contents[1..].iter().any(|held| *held != contents[0]) {
+            return fail("an app runs on volumes of different times", workload.name);
+        }
+        let is_over = |announced: &mut Announcement| {
+            announced.app == app
+                && announced.expiry.is_cancelled()
+                && world.record("move", app).is_none()
+        };
+        for announced in self.announcements.extract_if(.., is_over) {
+            self.judge.withdraw(announced.id);
+        }
+        if world.control.write(&workload.name, [self.last_value]) {
+            for volume in &volumes {
+                self.judge.confirm(volume, self.last_value, now);
+            }
+        }
+        self.last_answers.insert((app, workload.member), now);
+        self.connections.insert(app, workload.name);
+        Ok(())
+    }
+}
+
+impl World {
+    pub(crate) fn visit_apps(&self) {
+        let mut checks = self.checks.borrow_mut();
+        checks.last_value += 1;
+        for app in App::WITH_DATA {
+            self.require(checks.visit(self, app));
+        }
+    }
+
+    pub(crate) fn check_stores(&self) -> Result<(), Failure> {
+        let (volumes, Checks { judge, copies, .. }) = (
+            self.control.stored_volumes(),
+            &mut *self.checks.borrow_mut(),
+        );
+        if let Some(torn) = volumes
+            .iter()
+            .find(|volume| !volume.is_complete && !volume.name.starts_with("homelab."))
+        {
+            return fail("a live volume is incomplete", &torn.name);
+        }
+        judge.check_stores(&self.stores(&volumes))?;
+        copies.check(self, judge, &volumes)
+    }
+
+    pub(crate) async fn run_clients(self: Rc<Self>) {
+        let mut checked_at = Instant::now();
+        loop {
+            self.visit_apps();
+            if checked_at.elapsed() >= IDLE_INTERVAL {
+                self.require(self.check_stores());
+                checked_at = Instant::now();
+            }
+            sleep(BUSY_INTERVAL).await;
+            let _ = timeout(IDLE_INTERVAL, self.traffic.changed.notified()).await;
+        }
+    }
+}

@@ -1,0 +1,284 @@
+//! Makes the faults of a story happen, and ends them.
+
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use domain::moves::{MoveRecord, Phase};
+use domain::protection::DataRecord;
+use serde_json::{Value, json};
+use simulator::server::StoredVolume;
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
+
+use crate::checks::fail;
+use crate::fleet::FLEET_PROJECT;
+use crate::process::Process;
+use crate::seconds;
+use crate::story::{App, Fault, Member};
+use crate::truth::store;
+use crate::world::World;
+
+const VOLUMES: &str = "/1.0/storage-pools/local/volumes/custom";
+
+/// The time in which a member doesn't answer.
+#[derive(Clone)]
+pub(crate) struct Outage {
+    pub(crate) cause: Cause,
+    pub(crate) end: CancellationToken,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Cause {
+    Power,
+    Cable,
+    Reboot,
+    /// The member is about to be removed.
+    Death,
+}
+
+impl World {
+    /// Returns when the fault has ended. A fault of a process hits `victim`.
+    pub(crate) async fn inject(self: Rc<Self>, fault: Fault, victim: Option<Arc<Process>>) {
+        match fault {
+            Fault::Kill => victim.iter().for_each(|process| process.end.cancel()),
+            Fault::CtrlC => victim.iter().for_each(|process| process.ctrl_c.cancel()),
+            Fault::Pause(time) => victim
+                .iter()
+                .for_each(|process| process.pause(seconds(time))),
+            Fault::Resume => self.resume_all(),
+            // The trap of the cue has done these.
+            Fault::LoseResponse | Fault::DelayRequest(_) => {}
+            Fault::PowerCut(member, time) => {
+                self.interrupt(&self.member(member), Cause::Power, time)
+                    .await
+            }
+            Fault::PullCable(member, time) => {
+                self.interrupt(&self.member(member), Cause::Cable, time)
+                    .await
+            }
+            Fault::Remove(member, time) => {
+                self.interrupt(&self.member(member), Cause::Death, time)
+                    .await
+            }
+            Fault::Replace => self.replace_members(),
+            Fault::FillPool(member, time) => {
+                let member = self.member(member);
+                self.control.fill_pool(&member);
+                self.last_for(time).await;
+                self.control.free_pool(&member);
+            }
+            Fault::RepositoryDown(time) => {
+                self.control.set_repository_reachable(false);
+                self.last_for(time).await;
+                self.control.set_repository_reachable(true);
+            }
+            Fault::OperatorClock { ahead } => self.traffic.clocks().set(None, ahead * 1000),
+            Fault::MemberClock { of, ahead } => {
+                let member = self.member(of);
+                self.had_wrong_clock.set(true);
+                self.traffic.clocks().set(Some(member), ahead * 1000);
+            }
+            Fault::Protect(app) => self.set_protection(app, true).await,
+            Fault::DeleteClone => self.delete_clone().await,
+            Fault::DeleteSnapshots => self.delete_snapshots().await,
+            Fault::NewerRecord(app, time) => self.write_newer_record(app, time).await,
+        }
+    }
+
+    async fn last_for(&self, time: u64) {
+        let _ = timeout(seconds(time), self.calm.cancelled()).await;
+    }
+
+    pub(crate) fn resume_all(&self) {
+        for process in self.processes.borrow().iter() {
+            process.pause(Duration::ZERO);
+        }
+    }
+
+    /// Takes a member away for `time` seconds, unless it is away already.
+    pub(crate) async fn interrupt(&self, member: &str, cause: Cause, time: u64) {
+        if !self.control.answers(member) {
+            return;
+        }
+        tracing::info!("{member} goes away");
+        let end = CancellationToken::new();
+        self.outages.borrow_mut().insert(
+            member.to_owned(),
+            Outage {
+                cause,
+                end: end.clone(),
+            },
+        );
+        self.visit_apps();
+        match cause {
+            Cause::Cable => self.control.cut_off(member),
+            Cause::Reboot => self.control.shut_down(member),
+            Cause::Power | Cause::Death => self.control.power_off(member),
+        }
+        let _ = timeout(seconds(time), end.cancelled()).await;
+        if cause == Cause::Death {
+            self.remove(member).await;
+        }
+        tracing::info!("the outage of {member} ends");
+        self.control.bring_back(member);
+        self.outages.borrow_mut().remove(member);
+        self.visit_apps();
+        // A failover that has read the member as offline may still store its record.
+        sleep(seconds(5)).await;
+        end.cancel();
+    }
+
+    /// Removes a dead member by force, if the two others answer and have the data of each app.
+    async fn remove(&self, member: &str) {
+        // This waits for an election, so that nothing happens between the checks and the removal.
+        self.control.ask("GET /1.0/cluster", &Value::Null).await;
+        let answering = self
+            .control
+            .members()
+            .into_iter()
+            .filter(|name| self.control.answers(name));
+        if answering.count() < 2
+            || App::WITH_DATA
+                .iter()
+                .any(|app| self.has_only_disk(member, *app))
+        {
+            return;
+        }
+        tracing::info!("{member} is removed");
+        let stores = self.stores(&self.control.stored_volumes());
+        let lost = self
+            .points()
+            .into_iter()
+            .flatten()
+            .filter(|point| point.member == member);
+        self.checks.borrow_mut().judge.destroy_disk(member, &stores);
+        self.checks
+            .borrow_mut()
+            .copies
+            .destroy(lost.map(|point| point.id));
+        self.control
+            .ask(
+                &format!("DELETE /1.0/cluster/members/{member}?force=1"),
+                &Value::Null,
+            )
+            .await;
+    }
+
+    fn has_only_disk(&self, member: &str, app: App) -> bool {
+        let (names, volumes) = (self.setup.volumes(app), self.control.stored_volumes());
+        let elsewhere = || volumes.iter().filter(|volume| volume.member != member);
+        let is_committed = self.moving(app).is_some_and(|record| {
+            matches!(record.phase, Phase::Committed | Phase::Starting)
+                && record.copy.from != record.copy.to
+        });
+        let is_live_elsewhere = names
+            .iter()
+            .all(|name| elsewhere().any(|volume| volume.name == *name))
+            && self.member(Member::Source(app)) != member;
+        let has_copy = app == App::Db
+            && self.newest_copy().is_some_and(|point| {
+                point.member != member && self.content(&point, &names[0], &volumes).is_some()
+            });
+        // Nobody can tell while a record is unreadable.
+        self.points().is_none() || !(is_committed || is_live_elsewhere || has_copy)
+    }
+
+    pub(crate) fn replace_members(&self) {
+        for name in ["m1", "m2", "m3"] {
+            if !self.control.members().iter().any(|member| member == name) {
+                self.control.add_member(name);
+            }
+        }
+    }
+
+    pub(crate) async fn set_protection(&self, app: App, is_on: bool) {
+        let patch = json!({ "config": { "security.protection.delete": is_on.to_string() } });
+        for workload in self
+            .instances(app.name())
+            .iter()
+            .filter(|workload| workload.is_protected != is_on)
+        {
+            self.control
+                .ask(&format!("PATCH /1.0/instances/{}", workload.name), &patch)
+                .await;
+        }
+    }
+
+    /// Deletes a volume as the user.
+    pub(crate) async fn delete_volume(&self, name: &str, member: &str) {
+        self.require(self.check_stores());
+        let is_it = |volume: &StoredVolume| volume.name == name && volume.member == member;
+        let (deleted, others): (Vec<_>, Vec<_>) =
+            self.control.stored_volumes().into_iter().partition(is_it);
+        for deleted in deleted.iter().filter_map(store) {
+            self.checks
+                .borrow_mut()
+                .judge
+                .delete_store(&deleted, &self.stores(&others));
+        }
+        self.control
+            .ask(
+                &format!("DELETE {VOLUMES}/{name}?target={member}"),
+                &Value::Null,
+            )
+            .await;
+    }
+
+    async fn delete_clone(&self) {
+        let mut volumes = self.control.stored_volumes().into_iter();
+        if let Some(clone) = volumes.rfind(|volume| volume.name.starts_with("homelab.clone.")) {
+            self.delete_volume(&clone.name, &clone.member).await;
+        }
+    }
+
+    async fn delete_snapshots(&self) {
+        let member = self.member(Member::Source(App::Db));
+        let names = self
+            .points()
+            .into_iter()
+            .flatten()
+            .filter_map(|point| point.snapshot);
+        for name in names.filter(|name| name.contains("standby")) {
+            self.control
+                .ask(
+                    &format!("DELETE {VOLUMES}/db-data/snapshots/{name}?target={member}"),
+                    &Value::Null,
+                )
+                .await;
+        }
+    }
+
+    /// Writes the next revision of a record with a variant that this release lacks. Later it becomes readable, as after
+    /// an upgrade.
+    async fn write_newer_record(&self, app: App, time: u64) {
+        let (kind, key, field) = match self.record("move", app) {
+            Some(_) => ("move", MoveRecord::KEY, "\"phase\":\""),
+            None => ("data", DataRecord::KEY, "\"kind\":\""),
+        };
+        let record = self
+            .record(kind, app)
+            .filter(|(_, config)| config[key].contains(field) && !config[key].contains("newer-"));
+        let Some((revision, mut readable)) = record else {
+            return;
+        };
+        readable.insert(
+            "user.homelab-ops.writer".to_owned(),
+            "a newer release".to_owned(),
+        );
+        let (name, mut newer) = (
+            format!("{kind}.{}.r{}", app.unit().key(), revision + 1),
+            readable.clone(),
+        );
+        newer.insert(
+            key.to_owned(),
+            readable[key].replace(field, &format!("{field}newer-")),
+        );
+        self.control.put_profile(FLEET_PROJECT, &name, newer);
+        self.last_for(time).await;
+        if !self.control.profiles(FLEET_PROJECT, &name).contains_key("") {
+            return self.require(fail("the record of a newer release was replaced", name));
+        }
+        self.control.put_profile(FLEET_PROJECT, &name, readable);
+    }
+}

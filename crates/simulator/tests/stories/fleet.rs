@@ -1,0 +1,136 @@
+//! The declarations of the fleet.
+
+use domain::app::spec::{AppSpec, AppType, Placement, Replicas, Volume};
+use domain::image::{self, ImageReference, Track};
+use domain::moves::Unit;
+use domain::protection::{Backup, Protection, Standby};
+
+use crate::fixtures::{declare, stacks};
+use crate::seconds;
+use crate::story::{App, Image, Setup};
+
+pub(crate) const STACK: &str = "feeds";
+pub(crate) const AGENT: &str = "agent";
+pub(crate) const FLEET_PROJECT: &str = "homelab";
+
+impl App {
+    pub(crate) const ALL: [Self; 4] = [Self::Db, Self::Store, Self::Reader, Self::Web];
+    pub(crate) const WITH_DATA: [Self; 2] = [Self::Db, Self::Store];
+
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Web => "web",
+            Self::Db => "db",
+            Self::Store => "store",
+            Self::Reader => "reader",
+        }
+    }
+
+    /// Finds an app by its name. The name of the stack stands for the app that has its data.
+    pub(crate) fn named(name: &str) -> Option<Self> {
+        let app = Self::ALL.into_iter().find(|app| app.name() == name);
+        app.or((name == STACK).then_some(Self::Store))
+    }
+
+    pub(crate) fn unit(self) -> Unit {
+        match self {
+            Self::Web | Self::Db => Unit::App(self.name().to_owned()),
+            Self::Store | Self::Reader => Unit::Stack(STACK.to_owned()),
+        }
+    }
+
+    /// Returns the app that writes the data of this app's unit.
+    pub(crate) fn writer(self) -> Self {
+        if self == Self::Reader {
+            Self::Store
+        } else {
+            self
+        }
+    }
+}
+
+impl Image {
+    pub(crate) fn alias(self, app: App) -> &'static str {
+        match self {
+            Self::Tag => app.name(),
+            Self::V1 => "v1",
+            Self::V2 => "v2",
+            Self::V3 => "v3",
+            Self::Broken => "ends",
+        }
+    }
+}
+
+impl Setup {
+    /// Returns the names of the live volumes of the app's unit.
+    pub(crate) fn volumes(self, app: App) -> Vec<String> {
+        match app {
+            App::Web => Vec::new(),
+            App::Db if self.has_two_volumes => vec!["db-data".to_owned(), "db-log".to_owned()],
+            App::Db => vec!["db-data".to_owned()],
+            App::Store | App::Reader => vec![
+                "store-data".to_owned(),
+                domain::stack::volume_name(STACK, "files"),
+            ],
+        }
+    }
+
+    pub(crate) fn spec(self, app: App, image: Image) -> AppSpec {
+        let (name, alias) = (app.name(), image.alias(app));
+        let mut spec = match app {
+            App::Web => declare(name, AppType::GenericStateless, Replicas::Count(1), alias),
+            App::Db => self.database(alias),
+            App::Store => stacks::app(name, AppType::GenericExclusive, alias),
+            App::Reader => stacks::app(name, AppType::GenericStateless, alias),
+        };
+        spec.health.min_healthy_time = seconds(2);
+        if image == Image::Tag {
+            spec.image.track = Track::Auto;
+        }
+        spec
+    }
+
+    fn database(self, alias: &str) -> AppSpec {
+        let mut spec = declare("db", AppType::GenericExclusive, Replicas::Count(1), alias);
+        spec.placement = self.is_pinned.then(|| Placement {
+            allow_stop: true,
+            ..Placement::on_member("m1")
+        });
+        spec.protection = Protection {
+            standby: Some(Standby {
+                every_seconds: 60,
+                member: self.is_pinned.then(|| "m2".to_owned()),
+            }),
+            backup: Some(Backup {
+                repository: "rest:http://backups.example/".to_owned(),
+                every_seconds: 300,
+                keep: [("daily".to_owned(), 7)].into(),
+                image: image::Image::local(ImageReference::Alias("restic".to_owned())),
+                secrets_version: 1,
+            }),
+            ..snapshots()
+        };
+        if self.has_two_volumes {
+            let log = Volume {
+                path: "/log".to_owned(),
+                ..spec.volumes["data"].clone()
+            };
+            spec.volumes.insert("log".to_owned(), log);
+        }
+        spec
+    }
+}
+
+/// Returns the protection that automatic updates of data need.
+pub(crate) fn snapshots() -> Protection {
+    Protection {
+        snapshot_before_upgrade: true,
+        ..Protection::default()
+    }
+}
+
+pub(crate) fn agent() -> AppSpec {
+    let mut spec = declare(AGENT, AppType::Agent, Replicas::PerNode, "v1");
+    spec.health.min_healthy_time = seconds(1);
+    spec
+}

@@ -1,0 +1,190 @@
+//! Reads the true state of a story's cluster without a request: workloads, volumes and stored records.
+
+use std::collections::BTreeMap;
+
+use domain::moves::MoveRecord;
+use domain::protection::{DataRecord, Point, PointKind};
+use judge::{Place, Store, Values};
+use simulator::server::{StoredVolume, TrueInstance};
+
+use crate::fleet::FLEET_PROJECT;
+use crate::story::{App, Member};
+use crate::world::World;
+
+/// Returns the name of the live volume whose data `volume` holds.
+pub(crate) fn origin(volume: &StoredVolume) -> &str {
+    volume
+        .config
+        .get("user.homelab-ops.origin")
+        .unwrap_or(&volume.name)
+}
+
+/// Returns what a user could read from a volume. The judge knows each live volume as an app of its own.
+pub(crate) fn store(volume: &StoredVolume) -> Option<Store> {
+    let member = volume.member.clone();
+    let role = volume
+        .name
+        .strip_prefix("homelab.")
+        .and_then(|rest| rest.split('.').next());
+    let place = match role {
+        None => Place::Live { member },
+        Some("rescue") => Place::Rescue { member },
+        Some(_) => return None,
+    };
+    volume.is_complete.then(|| Store {
+        app: origin(volume).to_owned(),
+        place,
+        values: volume.records.clone(),
+    })
+}
+
+impl World {
+    pub(crate) fn instances(&self, app: &str) -> Vec<TrueInstance> {
+        self.control.instances_with("user.homelab-ops.app", app)
+    }
+
+    /// Returns the workloads that answer a client.
+    pub(crate) fn reachable(&self, app: App) -> Vec<TrueInstance> {
+        let mut all = self.instances(app.name());
+        all.retain(|workload| {
+            workload.is_running && !workload.is_broken && self.control.answers(&workload.member)
+        });
+        all
+    }
+
+    /// Returns the revision and the config of the latest profile `<kind>.<unit>.r<N>`.
+    pub(crate) fn record(&self, kind: &str, app: App) -> Option<(u64, BTreeMap<String, String>)> {
+        let all = self
+            .control
+            .profiles(FLEET_PROJECT, &format!("{kind}.{}.r", app.unit().key()));
+        all.into_iter()
+            .filter_map(|(revision, config)| Some((revision.parse().ok()?, config)))
+            .max()
+    }
+
+    pub(crate) fn moving(&self, app: App) -> Option<MoveRecord> {
+        serde_json::from_str(self.record("move", app)?.1.get(MoveRecord::KEY)?).ok()
+    }
+
+    /// Returns the points of `db` that `homelabctl snapshots` knows, oldest first. `None` if their record is unreadable.
+    pub(crate) fn points(&self) -> Option<Vec<Point>> {
+        let Some((_, config)) = self.record("data", App::Db) else {
+            return Some(Vec::new());
+        };
+        let record: DataRecord = serde_json::from_str(config.get(DataRecord::KEY)?).ok()?;
+        Some(record.points)
+    }
+
+    pub(crate) fn newest_copy(&self) -> Option<Point> {
+        self.points()?
+            .into_iter()
+            .rfind(|point| point.kind == PointKind::Copy)
+    }
+
+    /// Returns what a point holds of the live volume `name`. `None` if that is missing or torn.
+    pub(crate) fn content(
+        &self,
+        point: &Point,
+        name: &str,
+        volumes: &[StoredVolume],
+    ) -> Option<Values> {
+        if point.kind == PointKind::Backup {
+            let mut backups = self.control.backups().into_iter();
+            let mut backup =
+                backups.find(|backup| backup.id.starts_with(&point.id) && backup.is_complete)?;
+            return backup.paths.remove(&format!("/data/{name}"));
+        }
+        let is_in_set = |volume: &StoredVolume| {
+            point.kind == PointKind::Upgrade
+                || point.set.iter().all(|set| volume.name.contains(set))
+        };
+        let mut holders = volumes.iter().filter(|volume| {
+            volume.member == point.member && origin(volume) == name && is_in_set(volume)
+        });
+        let records = match &point.snapshot {
+            None => {
+                &holders
+                    .find(|volume| volume.is_complete && store(volume).is_some())?
+                    .records
+            }
+            Some(name) => {
+                let mut snapshots = holders.flat_map(|volume| &volume.snapshots);
+                &snapshots
+                    .find(|snapshot| snapshot.name == *name && snapshot.is_complete)?
+                    .records
+            }
+        };
+        Some(records.clone())
+    }
+
+    /// Returns the live volumes and rescue volumes among `volumes`, the listed copies, and the backups.
+    pub(crate) fn stores(&self, volumes: &[StoredVolume]) -> Vec<Store> {
+        let mut stores: Vec<Store> = volumes.iter().filter_map(store).collect();
+        for backup in self
+            .control
+            .backups()
+            .into_iter()
+            .filter(|backup| backup.is_complete)
+        {
+            stores.extend(backup.paths.into_iter().map(|(path, values)| Store {
+                app: path.trim_start_matches("/data/").to_owned(),
+                place: Place::Backup,
+                values,
+            }));
+        }
+        for volume in volumes
+            .iter()
+            .filter(|volume| volume.name.starts_with("homelab.standby."))
+        {
+            let complete = volume
+                .snapshots
+                .iter()
+                .filter(|snapshot| snapshot.is_complete);
+            stores.extend(complete.map(|snapshot| Store {
+                app: origin(volume).to_owned(),
+                place: Place::Copy {
+                    member: volume.member.clone(),
+                },
+                values: snapshot.records.clone(),
+            }));
+        }
+        stores
+    }
+
+    /// Returns the name of the member that has a role now.
+    pub(crate) fn member(&self, role: Member) -> String {
+        let mut candidates = Vec::new();
+        let (app, index) = match role {
+            Member::Source(app) => (app, 0),
+            Member::Target(app) => (app, 1),
+            Member::Third(app) => (app, 2),
+            Member::Acting => {
+                candidates.push(self.traffic.clocks().acting.clone());
+                (App::Db, 0)
+            }
+        };
+        candidates.extend(
+            self.moving(app)
+                .into_iter()
+                .flat_map(|record| [record.copy.from, record.copy.to]),
+        );
+        let newest = self
+            .instances(app.name())
+            .into_iter()
+            .max_by_key(|workload| workload.started_at.clone());
+        candidates.extend(newest.map(|workload| workload.member));
+        candidates.extend(
+            self.newest_copy()
+                .filter(|_| app == App::Db)
+                .map(|point| point.member),
+        );
+        let mut members = self.control.members();
+        members.sort_by_key(|member| {
+            candidates
+                .iter()
+                .position(|name| name == member)
+                .unwrap_or(usize::MAX)
+        });
+        members.swap_remove(index.min(members.len() - 1))
+    }
+}

@@ -1,0 +1,155 @@
+//! The user's commands that move or replace data. Each tells the judge which loss it has announced.
+
+use domain::moves::Request;
+use domain::protection::{Point, PointKind};
+use reconcile::moves;
+use reconcile::protection::{backup, restore};
+use reconcile::recovery::{self, Answer, FenceError};
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
+
+use super::{Outcome, Printed, User};
+use crate::checks::fail;
+use crate::faults::Cause;
+use crate::seconds;
+use crate::story::App;
+
+impl User {
+    pub(super) async fn move_to(&self, app: App, to: String) -> Outcome {
+        let request = Request {
+            unit: app.unit(),
+            to,
+            from: None,
+            replica: None,
+            allow_stop: true,
+            reason: "`homelabctl move`".to_owned(),
+        };
+        self.switch(app, Box::pin(moves::run(&self.context, &request, &|_| {})))
+            .await
+    }
+
+    /// Runs a move or a restore. It must refuse a protected workload before it stops the app.
+    async fn switch(
+        &self,
+        app: App,
+        work: impl Future<Output = Result<(), reconcile::error::Error>>,
+    ) -> Outcome {
+        let world = &self.world;
+        let must_refuse = world.record("move", app).is_none()
+            && world
+                .reachable(app)
+                .iter()
+                .any(|workload| workload.is_protected);
+        let outcome = work.await.map_err(Printed::from);
+        let obstacle = world
+            .moving(app)
+            .filter(|record| record.owns_apps())
+            .and_then(|record| record.obstacle);
+        if let Some(obstacle) =
+            obstacle.filter(|text| must_refuse && text.contains("Instance is protected"))
+        {
+            world.require(fail(
+                "a command has stopped an app that it can't replace",
+                obstacle,
+            ));
+        }
+        outcome
+    }
+
+    pub(super) async fn abort(&self, app: App) -> Outcome {
+        let Some(planned) = moves::plan_abort(&self.context.cluster, &app.unit()).await? else {
+            return Ok(());
+        };
+        // The command says that the app returns to the data that it last had on that member.
+        if let Some(abort) = &planned.abort {
+            let mut checks = self.world.checks.borrow_mut();
+            let left_at = checks
+                .last_answers
+                .get(&(app.writer(), abort.record.copy.to.clone()))
+                .copied();
+            for volume in self.world.setup.volumes(app) {
+                let kept = checks
+                    .judge
+                    .held_at(&volume, left_at.unwrap_or(self.world.began.elapsed()));
+                checks.announce(app, &volume, kept, &self.process.end);
+            }
+        }
+        Ok(Box::pin(moves::abort(&self.context, planned, &|_| {})).await?)
+    }
+
+    /// Lists what `homelabctl snapshots` shows.
+    pub(super) async fn points(&self, app: App, with_backups: bool) -> Result<Vec<Point>, Printed> {
+        let (site, mut points) = restore::local_points(&self.context.cluster, &app.unit()).await?;
+        if with_backups && app == App::Db {
+            points.extend(Box::pin(backup::list(&self.context, &site, &app.unit())).await?);
+        }
+        Ok(points)
+    }
+
+    pub(super) async fn restore_newest(&self, app: App, kind: PointKind) -> Outcome {
+        let points = self.points(app, kind == PointKind::Backup).await?;
+        self.restore(
+            app,
+            points
+                .iter()
+                .max_by_key(|point| (point.kind == kind, point.at)),
+        )
+        .await
+    }
+
+    pub(super) async fn restore(&self, app: App, point: Option<&Point>) -> Outcome {
+        let (unit, point) = (
+            app.unit(),
+            point.ok_or_else(|| Printed("nothing to restore".to_owned()))?,
+        );
+        Box::pin(restore::plan(&self.context, &unit, point)).await?;
+        self.announce(app, point, &self.process.end);
+        self.switch(
+            app,
+            Box::pin(restore::run(&self.context, &unit, point, &|_| {})),
+        )
+        .await
+    }
+
+    fn announce(&self, app: App, point: &Point, expiry: &CancellationToken) {
+        let volumes = self.world.control.stored_volumes();
+        for name in self.world.setup.volumes(app) {
+            if let Some(kept) = self.world.content(point, &name, &volumes) {
+                self.world
+                    .checks
+                    .borrow_mut()
+                    .announce(app, &name, kept, expiry);
+            }
+        }
+    }
+
+    pub(super) async fn back_up(&self, starts_again: bool) -> Outcome {
+        backup::request(&self.context, &App::Db.unit(), starts_again).await?;
+        Ok(())
+    }
+
+    /// Confirms a member that doesn't answer. The user thereby accepts the newest copy of `db`.
+    pub(super) async fn fence_confirm(&self) -> Outcome {
+        let world = &self.world;
+        loop {
+            let Some((member, outage)) = world.outages.borrow().clone().pop_first() else {
+                return Err(Printed("all members answer".to_owned()));
+            };
+            let probe = async |_| {
+                if let Some(copy) = world.newest_copy() {
+                    self.announce(App::Db, &copy, &outage.end);
+                }
+                for workload in world.instances("db") {
+                    if outage.cause == Cause::Cable && workload.member == member {
+                        world.checks.borrow_mut().confirm_falsely(workload);
+                    }
+                }
+                Answer::Nothing
+            };
+            match recovery::confirm(&self.context, &member, probe).await {
+                Err(FenceError::NotOffline(_)) => sleep(seconds(5)).await,
+                result => return result.map_err(|error| Printed(error.to_string())),
+            }
+        }
+    }
+}

@@ -64,7 +64,7 @@ impl Control {
 
     /// Claims the support for OCI containers that backups need, which Incus 6.0.4 lacks.
     pub fn allow_restic(&self) {
-        self.0.state().later_extensions = vec!["instance_oci", "instance_oci_entrypoint"];
+        self.0.state().later_extensions = vec!["instance_oci_entrypoint"];
     }
 
     /// Sets whether restic reaches its repository.

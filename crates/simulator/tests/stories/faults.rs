@@ -48,7 +48,8 @@ impl World {
                 .for_each(|process| process.pause(seconds(time))),
             Fault::Resume => self.resume_all(),
             // The trap of the cue has done these.
-            Fault::LoseResponse | Fault::DelayRequest(_) => {}
+            Fault::LoseResponse => {}
+            Fault::DelayRequest(time) => sleep(seconds(time)).await,
             Fault::PowerCut(member, time) => {
                 self.interrupt(&self.member(member), Cause::Power, time)
                     .await

@@ -48,12 +48,11 @@ pub(crate) fn fail<T>(title: &str, detail: impl Into<String>) -> Result<T, Failu
 pub(crate) struct Checks {
     pub(crate) judge: Judge,
     pub(crate) last_value: u64,
-    /// When each app has last answered on each member.
-    pub(crate) last_answers: BTreeMap<(App, String), Duration>,
+
     pub(crate) copies: copies::Copies,
     /// The workload to which each app's client is connected.
     connections: BTreeMap<App, String>,
-    /// The workloads of `db` that still run, although the user has confirmed that their member is off.
+    /// The workloads that still run, although the user has confirmed that their member is off.
     survivors: Vec<TrueInstance>,
     announcements: Vec<Announcement>,
 }
@@ -92,10 +91,7 @@ impl Checks {
         let is_same =
             |a: &TrueInstance, b: &TrueInstance| a.name == b.name && a.started_at == b.started_at;
         let has_ended = |survivor: &mut TrueInstance| {
-            !world
-                .instances("db")
-                .iter()
-                .any(|workload| is_same(workload, survivor))
+            !world.writers().any(|workload| is_same(&workload, survivor))
         };
         for ended in self.survivors.extract_if(.., has_ended) {
             self.judge.end_false_confirmation(&ended.member);
@@ -151,7 +147,7 @@ impl Checks {
                 self.judge.confirm(volume, self.last_value, now);
             }
         }
-        self.last_answers.insert((app, workload.member), now);
+
         self.connections.insert(app, workload.name);
         Ok(())
     }

@@ -266,7 +266,10 @@ impl Generator {
     fn react_to(&mut self, fault: Fault) {
         match (fault, self.random.below(4)) {
             (Fault::PowerCut(_, 25..) | Fault::PullCable(_, 25..) | Fault::Remove(..), 0) => {
-                self.command(Cue::Seconds(21), Command::FenceConfirm)
+                self.command(Cue::Seconds(21), Command::FenceConfirm);
+                if self.random.below(2) == 0 {
+                    self.command(Cue::Seconds(5), Command::Abort(self.focus));
+                }
             }
             (Fault::Remove(_, time), 1) => self.fault(Cue::Seconds(time + 5), Fault::Replace),
             (Fault::Remove(_, time) | Fault::PowerCut(_, time), 2) => {

@@ -43,6 +43,13 @@ impl World {
         self.control.instances_with("user.homelab-ops.app", app)
     }
 
+    /// Returns the workloads of the apps that have data.
+    pub(crate) fn writers(&self) -> impl Iterator<Item = TrueInstance> {
+        App::WITH_DATA
+            .into_iter()
+            .flat_map(|app| self.instances(app.name()))
+    }
+
     /// Returns the workloads that answer a client.
     pub(crate) fn reachable(&self, app: App) -> Vec<TrueInstance> {
         let mut all = self.instances(app.name());
@@ -52,7 +59,7 @@ impl World {
         all
     }
 
-    /// Returns the revision and the config of the latest profile `<kind>.<unit>.r<N>`.
+    /// Returns the revision and the config of the latest profile `<kind>.<unit>.r<N>`, unless it is an end mark.
     pub(crate) fn record(&self, kind: &str, app: App) -> Option<(u64, BTreeMap<String, String>)> {
         let all = self
             .control
@@ -60,6 +67,7 @@ impl World {
         all.into_iter()
             .filter_map(|(revision, config)| Some((revision.parse().ok()?, config)))
             .max()
+            .filter(|(_, config)| !config.contains_key("user.homelab-ops.ended"))
     }
 
     pub(crate) fn moving(&self, app: App) -> Option<MoveRecord> {

@@ -13,6 +13,7 @@ use crate::checks::fail;
 use crate::faults::Cause;
 use crate::seconds;
 use crate::story::App;
+use crate::truth::origin;
 
 impl User {
     pub(super) async fn move_to(&self, app: App, to: String) -> Outcome {
@@ -60,18 +61,21 @@ impl User {
         let Some(planned) = moves::plan_abort(&self.context.cluster, &app.unit()).await? else {
             return Ok(());
         };
-        // The command says that the app returns to the data that it last had on that member.
+        // The command says that the app returns to the data that it had when the move stopped it.
         if let Some(abort) = &planned.abort {
-            let mut checks = self.world.checks.borrow_mut();
-            let left_at = checks
-                .last_answers
-                .get(&(app.writer(), abort.record.copy.to.clone()))
-                .copied();
-            for volume in self.world.setup.volumes(app) {
-                let kept = checks
-                    .judge
-                    .held_at(&volume, left_at.unwrap_or(self.world.began.elapsed()));
-                checks.announce(app, &volume, kept, &self.process.end);
+            let volumes = self.world.control.stored_volumes();
+            for holder in abort.holders(&planned.site).map_err(Printed)? {
+                for old in volumes
+                    .iter()
+                    .filter(|volume| volume.name == holder.name && volume.member == holder.member)
+                {
+                    self.world.checks.borrow_mut().announce(
+                        app,
+                        origin(old),
+                        old.records.clone(),
+                        &self.process.end,
+                    );
+                }
             }
         }
         Ok(Box::pin(moves::abort(&self.context, planned, &|_| {})).await?)
@@ -139,7 +143,7 @@ impl User {
                 if let Some(copy) = world.newest_copy() {
                     self.announce(App::Db, &copy, &outage.end);
                 }
-                for workload in world.instances("db") {
+                for workload in world.writers() {
                     if outage.cause == Cause::Cable && workload.member == member {
                         world.checks.borrow_mut().confirm_falsely(workload);
                     }

@@ -9,7 +9,7 @@ ACCEPTANCE = $(BUILD) && $${CARGO_TARGET_DIR:-target}/debug/acceptance
 # Builds Incus 7.0 and the OCI images of real programs.
 IMAGES = ./acceptance/rootfs-7.0 && ./acceptance/images/build
 
-.PHONY: check fuzz sim docs install release help
+.PHONY: check fuzz sim stories docs install release help
 .PHONY: test smoke demo scenarios earlier-scenarios soak bench lab-up lab-down prerequisites lab-prerequisites
 
 ##@ These need no root, no Incus and, once cargo has the dependencies, no network
@@ -34,9 +34,14 @@ fuzz: ## Fuzz the decoders of the plugin protocol [FUZZ_INPUTS=10000000] [FUZZ_S
 SEEDS ?= 0..10000
 SIM_OPTIMISED = domain incus reconcile simulator serde_json
 sim: ## Run random rollouts, member changes, moves and failovers on the simulated Incus [SEEDS=0..10000]
-	@EXECUTOR_SEEDS=$(SEEDS) EXECUTOR_CUTS=1 MEMBERS_THOROUGH=1 MOVES_THOROUGH=1 DATA_SEEDS=$(SEEDS) nice cargo test \
+	@EXECUTOR_SEEDS=$(SEEDS) EXECUTOR_CUTS=1 MEMBERS_THOROUGH=1 MOVES_THOROUGH=1 nice cargo test \
 		$(SIM_OPTIMISED:%=--config profile.dev.package.%.opt-level=3) \
 		--package simulator --test executor --test members --test agent --quiet
+
+# Each story that fails is saved in target/tmp/stories. crates/simulator/tests/stories/main.rs says how to replay it.
+STORY_SEEDS ?= 0..2000
+stories: ## Play stories that mix all operations and faults, with the real agents [STORY_SEEDS=0..2000]
+	@STORY_SEEDS=$(STORY_SEEDS) nice cargo test --profile sim --package simulator --test stories --quiet -- --nocapture
 
 # `make check` fails while one of these pages is stale. The provider's tests come last, because they check the links of all pages.
 docs: ## Regenerate the reference pages in docs/ from the schemas, the examples and the help of homelabctl

@@ -17,8 +17,10 @@ use crate::world::World;
 
 /// The time between two writes while Incus changes instances or volumes.
 const BUSY_INTERVAL: Duration = Duration::from_millis(150);
-/// The time between two writes otherwise, and between two checks of all stores.
-const IDLE_INTERVAL: Duration = seconds(5);
+/// The time between two writes otherwise.
+const IDLE_INTERVAL: Duration = seconds(15);
+/// The time between two checks of all stores, which are expensive. A value that is gone doesn't come back meanwhile.
+const STORE_INTERVAL: Duration = seconds(40);
 
 /// A broken promise.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -181,7 +183,7 @@ impl World {
         let mut checked_at = Instant::now();
         loop {
             self.visit_apps();
-            if checked_at.elapsed() >= IDLE_INTERVAL {
+            if checked_at.elapsed() >= STORE_INTERVAL {
                 self.require(self.check_stores());
                 checked_at = Instant::now();
             }

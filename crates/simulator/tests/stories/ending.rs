@@ -154,6 +154,7 @@ fn is_rescue(finding: &Finding) -> bool {
 
 async fn recover(world: &Rc<World>) -> Result<(), Failure> {
     let (began, last_value) = (Instant::now(), world.checks.borrow().last_value);
+    world.visit_apps();
     let mut attempts = Attempts::default();
     loop {
         let Report {

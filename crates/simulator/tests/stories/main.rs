@@ -1,7 +1,7 @@
 //! Stories that mix all operations and faults, with the real agents on the simulator.
 //!
-//! - `STORY_SEEDS=0..2000` chooses the random stories. The shortest of each kind of failure is shrunk, and saved in
-//!   `target/tmp/stories`. To keep one as a test, move it to `saved`.
+//! - `STORY_SEEDS=0..2000` chooses the random stories. Those that fail are saved in `target/tmp/stories`. To keep one
+//!   as a test, move it to `saved`. The shortest of each kind of failure is shrunk, unless `STORY_SHRINK=no` is set.
 //! - `STORY_FILE=PATH` replays that file or folder instead of `saved`.
 //! - `STORY_LOG=info` prints the events and the log of all processes. `debug` adds each change, and `trace` each read.
 
@@ -37,6 +37,7 @@ use tracing_subscriber::fmt::format::Writer;
 
 use checks::Failure;
 use play::{play, shrink};
+use story::Story;
 
 const fn seconds(count: u64) -> Duration {
     Duration::from_secs(count)
@@ -45,12 +46,14 @@ const fn seconds(count: u64) -> Duration {
 #[test]
 fn random_stories_keep_all_promises() {
     init_log();
-    let seeds = env::var("STORY_SEEDS").unwrap_or_else(|_| "0..6".to_owned());
+    let seeds = env::var("STORY_SEEDS").unwrap_or_else(|_| "0..4".to_owned());
     let (first, end) = seeds.split_once("..").expect("a range such as 0..100");
     let seeds = first.parse::<u64>().expect("a seed")..end.parse().expect("a seed");
     let failed = on_all_cores(seeds, |seed| {
-        let failure = play(&generate::story(seed)).err()?;
+        let story = generate::story(seed);
+        let failure = play(&story).err()?;
         eprintln!("seed {seed}: {}", failure.title);
+        save(seed, &story, &failure);
         Some((seed, failure))
     });
     let mut groups: BTreeMap<String, BTreeMap<u64, Failure>> = BTreeMap::new();
@@ -100,15 +103,24 @@ fn save_shortest(failures: BTreeMap<u64, Failure>) -> Option<String> {
     let (seed, failure) = failures
         .into_iter()
         .min_by_key(|(seed, _)| generate::story(*seed).events.len())?;
-    let (story, Failure { title, detail }) = shrink(generate::story(seed), failure);
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("stories");
-    let file = folder.join(format!("{seed}.story"));
-    fs::create_dir_all(&folder).expect("a folder");
-    fs::write(&file, format!("# {title}\n{story}")).expect("a file");
+    let (story, failure) = match env::var("STORY_SHRINK").as_deref() {
+        Ok("no") => (generate::story(seed), failure),
+        _ => shrink(generate::story(seed), failure),
+    };
+    let (file, Failure { title, detail }) = (save(seed, &story, &failure), failure);
     Some(format!(
         "== {title}\nSeeds: {seeds:?}\n{detail}\nSTORY_FILE={}\n{story}",
         file.display()
     ))
+}
+
+fn save(seed: u64, story: &Story, failure: &Failure) -> PathBuf {
+    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("stories");
+    let file = folder.join(format!("{seed}.story"));
+    let comment = format!("{}\n{}", failure.title, failure.detail).replace('\n', "\n# ");
+    fs::create_dir_all(&folder).expect("a folder");
+    fs::write(&file, format!("# {comment}\n{story}")).expect("a file");
+    file
 }
 
 fn on_all_cores<T, R: Send>(

@@ -316,6 +316,8 @@ impl App<'_> {
             {
                 (None, "The agent restarts the workload.".to_owned())
             }
+            // A start by hand would run it without its volumes.
+            _ if workload.released => (None, "It stays off until you run `tofu apply`.".to_owned()),
             _ => (
                 None,
                 format!("It stays off until you run `incus start {name}` or `tofu apply`."),

@@ -136,7 +136,15 @@ pub(super) async fn fail_over(context: &Context, unit: &Unit) -> Result<(), Erro
     let Some(point) = failover::due(&snapshot.view(&context.cluster.project), unit) else {
         return Ok(());
     };
-    let (_, record) = plan_request(context, unit, point, true).await?;
+    let planned = plan_request(context, unit, point, true).await;
+    if planned.is_err() && !point.exists(&moves::site(&context.cluster, unit).await?) {
+        // The copy's member was replaced. Without this, `status` would go on promising a failover.
+        record::update(context, unit, |record| {
+            record.points.retain(|other| other != point)
+        })
+        .await?;
+    }
+    let (_, record) = planned?;
     // The record must follow the one that `due` has seen.
     moves::begin(context, record, &snapshot.fleet, &moves::log).await
 }

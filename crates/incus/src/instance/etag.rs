@@ -1,5 +1,5 @@
-//! Removes devices from an instance. This needs a PUT of the whole instance, because a PATCH keeps the devices that it
-//! omits.
+//! Changes an instance only if it is still as it was read. Removing a device needs a PUT of the whole instance, because
+//! a PATCH keeps the devices that it omits.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +19,14 @@ pub struct InstanceWithEtag {
     tag: String,
 }
 
-/// Reads an instance with its ETag, for a later PUT.
+impl InstanceWithEtag {
+    /// Makes Incus refuse `request` with 412 if the instance has changed since the read. A start changes it too.
+    pub fn unless_changed<T>(&self, request: Request<T>) -> Request<T> {
+        request.header("if-match", &self.tag)
+    }
+}
+
+/// Reads an instance with its ETag, for a later change.
 pub fn get_with_etag(project: &str, name: &str) -> Request<InstanceWithEtag> {
     let doing = format!("reading instance {name}");
     Request::get(path(&["instances", name]), doing, read).project(project)

@@ -10,8 +10,10 @@ pub(super) mod power;
 mod status;
 
 use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash, Hasher};
 
 use bytes::Bytes;
+use http::header::ETAG;
 use serde::Serialize;
 use serde_json::json;
 
@@ -141,6 +143,20 @@ impl Instance {
         shown.to_string().into()
     }
 
+    fn etag(&self) -> String {
+        let mut hasher = DefaultHasher::new();
+        (&self.expanded, &self.profiles).hash(&mut hasher);
+        format!("\"{:x}\"", hasher.finish())
+    }
+
+    /// Fails if the request has an ETag from before the instance's last change.
+    fn check_etag(&self, call: &Call) -> Result<(), ApiError> {
+        match call.header("if-match") {
+            tag if tag.is_empty() || tag == self.etag() => Ok(()),
+            _ => Err(ApiError::new(412, "ETag doesn't match")),
+        }
+    }
+
     /// Locks the instance for an operation. Fails if another operation holds the lock.
     fn lock_for(&mut self, work: &'static str) -> Result<(), ApiError> {
         if let Some(busy) = self.busy {
@@ -219,7 +235,9 @@ pub(super) async fn reach(incus: &Incus, of: &Key) -> Result<(), ApiError> {
 pub(super) fn get(incus: &Incus, of: &Key) -> HandlerResult {
     let mut state = incus.state();
     let instance = state.instance(of)?;
-    Ok(Answer::rendered(&[&instance.rendered]))
+    let mut answer = Answer::rendered(&[&instance.rendered]);
+    answer.headers.push((ETAG, instance.etag()));
+    Ok(answer)
 }
 
 pub(super) use status::state;

@@ -50,6 +50,7 @@ pub(in super::super) async fn patch(incus: &Incus, of: &Key, call: &Call) -> Han
         let instance = state.instance(of)?;
         let invalid =
             |refusal: ApiError| ApiError::new(500, format!("Invalid config: {}", refusal.text));
+        instance.check_etag(call)?;
         check_keys(&patch.config).map_err(invalid)?;
         instance.lock_for("update")?;
     }

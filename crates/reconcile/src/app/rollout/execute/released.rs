@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use domain::app::spec::key;
+use incus::Request;
 use incus::instance::{self, Instance};
 
 use crate::context::fence::Fence;
@@ -14,6 +15,9 @@ type Device = BTreeMap<String, String>;
 
 type Devices = BTreeMap<String, Device>;
 
+/// Incus may still change the volatile keys of a workload that has just stopped.
+const ATTEMPTS: usize = 5;
+
 /// Removes device settings from a stopped workload, and adds them to those already saved in its config. `split` divides
 /// the settings of a device into those to keep and those to remove.
 pub(super) async fn release(
@@ -21,8 +25,26 @@ pub(super) async fn release(
     name: &str,
     split: fn(&Device) -> (Device, Device),
 ) -> Result<(), Error> {
-    let instance = read(fence, name).await?;
-    let mut released = saved(&instance);
+    let mut attempts = 1;
+    loop {
+        match release_once(fence, name, split).await {
+            Err(Error::Incus(error)) if error.status() == Some(412) && attempts < ATTEMPTS => {
+                attempts += 1
+            }
+            result => return result,
+        }
+    }
+}
+
+async fn release_once(
+    fence: &Fence<'_>,
+    name: &str,
+    split: fn(&Device) -> (Device, Device),
+) -> Result<(), Error> {
+    let request = instance::get_with_etag(&fence.cluster().project, name);
+    let tagged = fence.cluster().client.send(request).await?;
+    let instance = &tagged.instance;
+    let mut released = saved(instance);
     let mut devices = Devices::new();
     for (device, settings) in instance.devices.clone().unwrap_or_default() {
         let (kept, removed) = split(&settings);
@@ -34,7 +56,9 @@ pub(super) async fn release(
     if devices.is_empty() {
         return Ok(());
     }
-    change(fence, &instance, &devices, &released).await
+    // The request may arrive late, when a rollback has started the workload again.
+    let request = tagged.unless_changed(change(fence, instance, &devices, &released));
+    fence.send(request).await
 }
 
 /// Restores the device settings that [`release`] has removed.
@@ -50,7 +74,9 @@ pub(super) async fn restore(fence: &Fence<'_>, name: &str) -> Result<(), Error> 
             devices.insert(device, settings);
         }
     }
-    change(fence, &instance, &devices, &Devices::new()).await
+    fence
+        .send(change(fence, &instance, &devices, &Devices::new()))
+        .await
 }
 
 async fn read(fence: &Fence<'_>, name: &str) -> Result<Instance, Error> {
@@ -67,12 +93,12 @@ fn saved(instance: &Instance) -> Devices {
         .unwrap_or_default()
 }
 
-async fn change(
+fn change(
     fence: &Fence<'_>,
     instance: &Instance,
     devices: &Devices,
     released: &Devices,
-) -> Result<(), Error> {
+) -> Request<()> {
     // An empty value removes the key.
     let saved = if released.is_empty() {
         String::new()
@@ -80,6 +106,5 @@ async fn change(
         serde_json::to_string(released).unwrap_or_default()
     };
     let config = BTreeMap::from([(key::RELEASED.to_owned(), saved)]);
-    let request = instance::patch_devices(&fence.cluster().project, instance, devices, &config);
-    fence.send(request).await
+    instance::patch_devices(&fence.cluster().project, instance, devices, &config)
 }

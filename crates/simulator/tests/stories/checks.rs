@@ -165,10 +165,13 @@ impl World {
     }
 
     pub(crate) fn check_stores(&self) -> Result<(), Failure> {
-        let (volumes, Checks { judge, copies, .. }) = (
-            self.control.stored_volumes(),
-            &mut *self.checks.borrow_mut(),
-        );
+        let volumes = self.control.stored_volumes();
+        let Checks {
+            judge,
+            copies,
+            announcements,
+            ..
+        } = &mut *self.checks.borrow_mut();
         if let Some(torn) = volumes
             .iter()
             .find(|volume| !volume.is_complete && !volume.name.starts_with("homelab."))
@@ -176,7 +179,12 @@ impl World {
             return fail("a live volume is incomplete", &torn.name);
         }
         judge.check_stores(&self.stores(&volumes))?;
-        copies.check(self, judge, &volumes)
+        // After an announcement, the volumes may hold other data before any client has seen it.
+        let checks_age = !self.had_wrong_clock.get()
+            && announcements
+                .iter()
+                .all(|announced| announced.app != App::Db);
+        copies.check(self, judge, &volumes, checks_age)
     }
 
     pub(crate) async fn run_clients(self: Rc<Self>) {

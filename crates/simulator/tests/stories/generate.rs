@@ -41,6 +41,9 @@ pub(crate) fn story(seed: u64) -> Story {
     for _ in 0..=generator.random.below(3) {
         generator.episode();
     }
+    if generator.random.below(8) == 0 {
+        generator.race();
+    }
     Story {
         setup,
         events: generator.events,
@@ -233,6 +236,19 @@ impl Generator {
         let cue = self.moment_in(operation);
         self.fault(cue, Fault::Resume);
         operation
+    }
+
+    /// Begins two moves. The first has read the fleet, but writes its record only while the second one switches.
+    fn race(&mut self) {
+        let (app, reads) = (self.focus, 8 + self.random.below(6));
+        self.command(Cue::Seconds(10), Command::Move(app, Member::Third(app)));
+        self.fault(Cue::Request(reads), Fault::Pause(150));
+        self.command(Cue::Seconds(0), Command::Move(app, Member::Target(app)));
+        let phase = self
+            .random
+            .pick(&["switching", "committed", "committed", "starting"]);
+        let cue = Cue::Phase(phase.to_owned(), self.random.below(40));
+        self.fault(cue, Fault::Resume);
     }
 
     fn disturb(&mut self, cue: Cue) {

@@ -50,6 +50,9 @@ fn random_stories_keep_all_promises() {
     let (first, end) = seeds.split_once("..").expect("a range such as 0..100");
     let seeds = first.parse::<u64>().expect("a seed")..end.parse().expect("a seed");
     let failed = on_all_cores(seeds, |seed| {
+        if seed % 100 == 99 {
+            eprintln!("playing seed {seed}");
+        }
         let story = generate::story(seed);
         let failure = play(&story).err()?;
         eprintln!("seed {seed}: {}", failure.title);

@@ -33,12 +33,13 @@ impl Copies {
         world: &World,
         judge: &Judge,
         volumes: &[StoredVolume],
+        checks_age: bool,
     ) -> Result<(), Failure> {
         let check_age = |id: &str, at: Moment, content: &Values| {
             // A restore may have replaced the data between the claimed time and the snapshot.
             let owed = &judge.held_at("db-data", at.since(START))
                 & &judge.held_at("db-data", world.began.elapsed());
-            if world.had_wrong_clock.get() || content.is_superset(&owed) {
+            if !checks_age || content.is_superset(&owed) {
                 return Ok(());
             }
             fail("a copy or a backup lacks earlier values", id)

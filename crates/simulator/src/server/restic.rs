@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep_until};
 
 use super::Incus;
 use super::instance::Power;
@@ -34,6 +34,8 @@ pub(super) struct Repository {
     /// Oldest first.
     pub(super) backups: Vec<StoredBackup>,
     last_id: u32,
+    /// When the latest command in each instance ends, by the name of the instance.
+    pub(super) busy_until: BTreeMap<String, Instant>,
 }
 
 /// The true content of a snapshot of restic.
@@ -57,12 +59,17 @@ pub(super) async fn run(incus: &Incus, of: &Key, arguments: &[String]) -> Result
             mounted(&mut incus.state(), of, path)?.head.is_complete = false;
         }
     }
-    sleep(if matches!(verb, "backup" | "restore") {
-        TRANSFER
-    } else {
-        OPEN
-    })
-    .await;
+    let end = Instant::now()
+        + match verb {
+            "backup" | "restore" => TRANSFER,
+            _ => OPEN,
+        };
+    incus
+        .state()
+        .repository
+        .busy_until
+        .insert(of.1.clone(), end);
+    sleep_until(end).await;
     let state = &mut *incus.state();
     if state
         .instances

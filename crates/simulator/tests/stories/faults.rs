@@ -1,25 +1,20 @@
 //! Makes the faults of a story happen, and ends them.
 
+mod outsiders;
+
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use domain::moves::{MoveRecord, Phase};
-use domain::protection::DataRecord;
-use serde_json::{Value, json};
-use simulator::server::StoredVolume;
+use domain::moves::Phase;
+use serde_json::Value;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use crate::checks::fail;
-use crate::fleet::FLEET_PROJECT;
 use crate::process::Process;
 use crate::seconds;
 use crate::story::{App, Fault, Member};
-use crate::truth::store;
 use crate::world::World;
-
-const VOLUMES: &str = "/1.0/storage-pools/local/volumes/custom";
 
 /// The time in which a member doesn't answer.
 #[derive(Clone)]
@@ -191,95 +186,5 @@ impl World {
                 self.control.add_member(name);
             }
         }
-    }
-
-    pub(crate) async fn set_protection(&self, app: App, is_on: bool) {
-        let patch = json!({ "config": { "security.protection.delete": is_on.to_string() } });
-        for workload in self
-            .instances(app.name())
-            .iter()
-            .filter(|workload| workload.is_protected != is_on)
-        {
-            self.control
-                .ask(&format!("PATCH /1.0/instances/{}", workload.name), &patch)
-                .await;
-        }
-    }
-
-    /// Deletes a volume as the user.
-    pub(crate) async fn delete_volume(&self, name: &str, member: &str) {
-        self.require(self.check_stores());
-        let is_it = |volume: &StoredVolume| volume.name == name && volume.member == member;
-        let (deleted, others): (Vec<_>, Vec<_>) =
-            self.control.stored_volumes().into_iter().partition(is_it);
-        for deleted in deleted.iter().filter_map(store) {
-            self.checks
-                .borrow_mut()
-                .judge
-                .delete_store(&deleted, &self.stores(&others));
-        }
-        self.control
-            .ask(
-                &format!("DELETE {VOLUMES}/{name}?target={member}"),
-                &Value::Null,
-            )
-            .await;
-    }
-
-    async fn delete_clone(&self) {
-        let mut volumes = self.control.stored_volumes().into_iter();
-        if let Some(clone) = volumes.rfind(|volume| volume.name.starts_with("homelab.clone.")) {
-            self.delete_volume(&clone.name, &clone.member).await;
-        }
-    }
-
-    async fn delete_snapshots(&self) {
-        let member = self.member(Member::Source(App::Db));
-        let names = self
-            .points()
-            .into_iter()
-            .flatten()
-            .filter_map(|point| point.snapshot);
-        for name in names.filter(|name| name.contains("standby")) {
-            self.control
-                .ask(
-                    &format!("DELETE {VOLUMES}/db-data/snapshots/{name}?target={member}"),
-                    &Value::Null,
-                )
-                .await;
-        }
-    }
-
-    /// Writes the next revision of a record with a variant that this release lacks. Later it becomes readable, as after
-    /// an upgrade.
-    async fn write_newer_record(&self, app: App, time: u64) {
-        let (kind, key, field) = match self.record("move", app) {
-            Some(_) => ("move", MoveRecord::KEY, "\"phase\":\""),
-            None => ("data", DataRecord::KEY, "\"kind\":\""),
-        };
-        let record = self
-            .record(kind, app)
-            .filter(|(_, config)| config[key].contains(field) && !config[key].contains("newer-"));
-        let Some((revision, mut readable)) = record else {
-            return;
-        };
-        readable.insert(
-            "user.homelab-ops.writer".to_owned(),
-            "a newer release".to_owned(),
-        );
-        let (name, mut newer) = (
-            format!("{kind}.{}.r{}", app.unit().key(), revision + 1),
-            readable.clone(),
-        );
-        newer.insert(
-            key.to_owned(),
-            readable[key].replace(field, &format!("{field}newer-")),
-        );
-        self.control.put_profile(FLEET_PROJECT, &name, newer);
-        self.last_for(time).await;
-        if !self.control.profiles(FLEET_PROJECT, &name).contains_key("") {
-            return self.require(fail("the record of a newer release was replaced", name));
-        }
-        self.control.put_profile(FLEET_PROJECT, &name, readable);
     }
 }

@@ -217,6 +217,7 @@ impl World {
         let upload = uploads.find(|restic| {
             restic.is_running
                 && restic.member == member
+                && self.control.runs_restic(&restic.name)
                 && !self.control.read(&restic.name).is_empty()
         });
         moving

@@ -64,6 +64,12 @@ impl Control {
             .collect()
     }
 
+    /// Whether restic is running in an instance.
+    pub fn runs_restic(&self, instance: &str) -> bool {
+        let end = self.0.state().repository.busy_until.get(instance).copied();
+        end > Some(tokio::time::Instant::now())
+    }
+
     /// Returns the backups in restic's repository.
     pub fn backups(&self) -> Vec<StoredBackup> {
         self.0.state().repository.backups.clone()

@@ -289,6 +289,11 @@ impl MoveRecord {
                 source.name
             )
         }));
+        if !self.abandons() && !replaced.is_empty() {
+            lines.push(format!(
+                "If the {unit} fails on the restored data, it returns to the current data."
+            ));
+        }
         lines
     }
 }

@@ -106,7 +106,18 @@ impl User {
             app.unit(),
             point.ok_or_else(|| Printed("nothing to restore".to_owned()))?,
         );
-        Box::pin(restore::plan(&self.context, &unit, point)).await?;
+        let (_, plan) = Box::pin(restore::plan(&self.context, &unit, point)).await?;
+        if plan
+            .describe_restore()
+            .concat()
+            .contains("returns to the current data")
+        {
+            let mut checks = self.world.checks.borrow_mut();
+            for volume in self.world.setup.volumes(app) {
+                let current = checks.judge.held_at(&volume, self.world.began.elapsed());
+                checks.announce(app, &volume, current, &self.process.end);
+            }
+        }
         self.announce(app, point, &self.process.end);
         self.switch(
             app,

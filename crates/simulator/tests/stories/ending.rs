@@ -61,6 +61,7 @@ async fn expect_failover(world: &Rc<World>) -> Result<(), Failure> {
             );
         }
         let _ = world.user().run(Command::Unhold).await;
+        world.set_protection(App::Db, false).await;
         sleep(seconds(5) + began.elapsed() / 2).await;
     }
     Ok(())

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use domain::moves::Phase;
+use judge::Place;
 use serde_json::Value;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
@@ -142,7 +143,15 @@ impl World {
             return;
         }
         tracing::info!("{member} is removed");
-        let stores = self.stores(&self.control.stored_volumes());
+        let volumes = self.control.stored_volumes();
+        let mut stores = self.stores(&volumes);
+        // The next rounds replace older copies, so only the newest one can save a value.
+        stores.retain(|store| {
+            let newest = self
+                .newest_copy()
+                .and_then(|point| self.content(&point, &store.app, &volumes));
+            !matches!(store.place, Place::Copy { .. }) || newest.as_ref() == Some(&store.values)
+        });
         let lost = self
             .points()
             .into_iter()

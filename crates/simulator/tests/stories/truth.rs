@@ -76,11 +76,14 @@ impl World {
 
     /// Returns the points of `db` that `homelabctl snapshots` knows, oldest first. `None` if their record is unreadable.
     pub(crate) fn points(&self) -> Option<Vec<Point>> {
+        Some(self.data()?.points)
+    }
+
+    pub(crate) fn data(&self) -> Option<DataRecord> {
         let Some((_, config)) = self.record("data", App::Db) else {
-            return Some(Vec::new());
+            return Some(DataRecord::default());
         };
-        let record: DataRecord = serde_json::from_str(config.get(DataRecord::KEY)?).ok()?;
-        Some(record.points)
+        serde_json::from_str(config.get(DataRecord::KEY)?).ok()
     }
 
     pub(crate) fn newest_copy(&self) -> Option<Point> {

@@ -56,18 +56,20 @@ impl World {
 
     pub(super) async fn delete_snapshots(&self) {
         let member = self.member(Member::Source(App::Db));
-        let names = self
-            .points()
-            .into_iter()
-            .flatten()
-            .filter_map(|point| point.snapshot);
-        for name in names.filter(|name| name.contains("standby")) {
-            self.control
-                .ask(
-                    &format!("DELETE {VOLUMES}/db-data/snapshots/{name}?target={member}"),
-                    &Value::Null,
-                )
-                .await;
+        for point in self.points().unwrap_or_default() {
+            let Some(name) = point.snapshot.filter(|name| name.contains("standby")) else {
+                continue;
+            };
+            let line = format!("DELETE {VOLUMES}/db-data/snapshots/{name}?target={member}");
+            self.control.ask(&line, &Value::Null).await;
+            // A refresh that has begun repeats the deletion on the standby.
+            let standby = self.data().and_then(|record| record.standby);
+            if standby.is_some_and(|state| state.is_refreshing) {
+                self.checks
+                    .borrow_mut()
+                    .copies
+                    .destroy(std::iter::once(point.id));
+            }
         }
     }
 

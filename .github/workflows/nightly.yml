@@ -20,6 +20,7 @@ jobs:
       - run: rustup toolchain install
       # Each run takes the next seeds. A repeated run keeps its seeds.
       - run: make sim SEEDS=$((GITHUB_RUN_NUMBER * 2000 + 10000))..$((GITHUB_RUN_NUMBER * 2000 + 12000))
+      - run: make stories STORY_SEEDS=$((GITHUB_RUN_NUMBER * 2000))..$((GITHUB_RUN_NUMBER * 2000 + 2000))
       - run: make fuzz FUZZ_SEED="$GITHUB_RUN_NUMBER"
       - run: CONFORMANCE_CASES=256 cargo test --workspace --test conformance --quiet
       - run: PROPTEST_CASES=2000 cargo test --workspace --test seed --quiet properties

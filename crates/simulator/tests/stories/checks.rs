@@ -136,8 +136,14 @@ impl Checks {
         if contents[1..].iter().any(|held| *held != contents[0]) {
             return fail("an app runs on volumes of different times", workload.name);
         }
+        // A survivor answers with the old data, although the announced switch has happened.
+        let is_survivor = self
+            .survivors
+            .iter()
+            .any(|survivor| survivor.name == workload.name);
         let is_over = |announced: &mut Announcement| {
             announced.app == app
+                && !is_survivor
                 && announced.expiry.is_cancelled()
                 && world.record("move", app).is_none()
         };

@@ -21,6 +21,8 @@ const BUSY_INTERVAL: Duration = Duration::from_millis(150);
 const IDLE_INTERVAL: Duration = seconds(15);
 /// The time between two checks of all stores, which are expensive. A value that is gone doesn't come back meanwhile.
 const STORE_INTERVAL: Duration = seconds(40);
+/// How long the last request of a killed command may still be on its way.
+const REQUEST_DELAY: Duration = seconds(20);
 
 /// A broken promise.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -64,6 +66,8 @@ struct Announcement {
     id: AnnouncementId,
     /// Cancelled when the operation can no longer begin.
     expiry: CancellationToken,
+    /// When a client has first noticed that.
+    expired_at: Option<Instant>,
 }
 
 impl Checks {
@@ -80,6 +84,7 @@ impl Checks {
             app: app.writer(),
             id,
             expiry: expiry.clone(),
+            expired_at: None,
         });
     }
 
@@ -145,6 +150,11 @@ impl Checks {
             announced.app == app
                 && !is_survivor
                 && announced.expiry.is_cancelled()
+                && announced
+                    .expired_at
+                    .get_or_insert_with(Instant::now)
+                    .elapsed()
+                    > REQUEST_DELAY
                 && world.record("move", app).is_none()
         };
         for announced in self.announcements.extract_if(.., is_over) {

@@ -185,8 +185,7 @@ impl World {
             && self.newest_copy().is_some_and(|point| {
                 point.member != member && self.content(&point, &names[0], &volumes).is_some()
             });
-        // Nobody can tell while a record is unreadable.
-        self.points().is_none() || !(is_committed || is_live_elsewhere || has_copy)
+        !(is_committed || is_live_elsewhere || has_copy)
     }
 
     pub(crate) fn replace_members(&self) {

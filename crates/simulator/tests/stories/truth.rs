@@ -83,7 +83,8 @@ impl World {
         let Some((_, config)) = self.record("data", App::Db) else {
             return Some(DataRecord::default());
         };
-        serde_json::from_str(config.get(DataRecord::KEY)?).ok()
+        // The user also has the newer release that may have written the record.
+        serde_json::from_str(&config.get(DataRecord::KEY)?.replace("newer-", "")).ok()
     }
 
     pub(crate) fn newest_copy(&self) -> Option<Point> {

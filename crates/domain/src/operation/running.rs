@@ -80,7 +80,10 @@ impl Collector<'_> {
                     None,
                 );
             }
-            Some((_, record)) => self.add_move(State::Move(stage(record)), record),
+            Some((_, record)) => self.add_move(
+                State::Move(stage(record, fleet.locked.contains(unit))),
+                record,
+            ),
             None => {}
         }
         let is_copying = fleet
@@ -154,10 +157,11 @@ impl Collector<'_> {
     }
 }
 
-fn stage(record: &MoveRecord) -> Stage {
+fn stage(record: &MoveRecord, is_locked: bool) -> Stage {
     match record.phase {
-        Phase::Copying => Stage::Preparing,
-        Phase::Switching => Stage::Stopping,
+        Phase::Copying if !is_locked => Stage::Preparing,
+        // A restore that has replaced a move prepares its volumes under the lock of that move.
+        Phase::Copying | Phase::Switching => Stage::Stopping,
         Phase::Committed => Stage::Renaming,
         Phase::Starting | Phase::RollingBack if record.obstacle.is_some() => Stage::Paused,
         Phase::Starting | Phase::RollingBack => Stage::Starting,

@@ -6,10 +6,10 @@ use reconcile::moves;
 use reconcile::protection::restore;
 use serde_json::Value;
 use simulator::server::Driver;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::overlaps::{Command, pause_at};
-use super::{db, with_copy};
+use super::{db, protected, with_copy};
 use crate::site::{Site, play, seconds};
 
 /// Writes record 2, and restores the copy on m2, which lacks it, until `phase` begins.
@@ -74,4 +74,19 @@ fn a_restore_whose_new_member_is_removed_can_be_aborted() {
             abort_as_status_says(&site).await;
         });
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_apply_ends_a_killed_restore_that_has_inherited_a_lock() {
+    let site = &with_copy(Driver::Zfs).await;
+    let copy = site.points(&db(), PointKind::Copy).await.remove(0);
+    drop(restore_until(site, Phase::Committed).await);
+    delete_clone(site).await;
+    let second = pause_at(Phase::Copying, |watch| {
+        Box::pin(async move { restore::run(&site.person(), &db(), &copy, &*watch).await })
+    });
+    drop(second.await);
+    let applied = timeout(seconds(60), site.apply(&protected("v1"))).await;
+    applied.expect("no wait for the agent").expect("an apply");
+    assert_eq!(site.records(), [1, 2]);
 }

@@ -110,7 +110,9 @@ pub(super) fn fenced_member(context: &Context) -> Result<()> {
     site.lab.reconnect(lost)?;
     lost.start()?;
     lost.wait_listed(&site.observer, "Online")?;
-    let left = site.observer.get("/1.0/instances/db-g1")?;
+    let read = || site.observer.get("/1.0/instances/db-g1");
+    site.until("m3 answers", || read().map(|_| true))?;
+    let left = read()?;
     ensure!(
         left["status"] == "Stopped" && left["config"]["boot.autostart"] == "false",
         "{left}"

@@ -25,8 +25,17 @@ pub(super) fn leaving<'a>(spec: &AppSpec, seen: &'a Private) -> Vec<&'a Workload
         .workloads
         .iter()
         .filter(|_| has_changed || Method::of(spec) == Method::Copy);
+    // A member that returns after a failover or an abort still has its old workload, which doesn't move.
+    let is_replaced = |old: &&Workload| {
+        Method::of(spec) == Method::Copy
+            && seen.observation.workloads.iter().any(|new| {
+                new.place == old.place
+                    && new.generation > old.generation
+                    && new.member.as_deref() == Some(to)
+            })
+    };
     workloads
-        .filter(|one| one.member.as_ref().is_some_and(|member| member != to))
+        .filter(|one| one.member.as_ref().is_some_and(|member| member != to) && !is_replaced(one))
         .collect()
 }
 

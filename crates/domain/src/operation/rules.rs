@@ -124,7 +124,7 @@ pub fn rule(kind: Kind, state: State) -> Rule {
         },
         State::Interrupted => match kind {
             Sync | Repair | Spread | Update | ScheduledRound => Wait,
-            // Nobody has chosen this hold, and it never expires. So it must not delay a failover.
+            // An interrupted apply sets this hold without an expiry, so it must not delay a failover.
             Apply | Destroy | Move | Resume | Restore | Failover | Retire | Copy | Backup
             | Round | Reboot | Removal => Start,
         },

@@ -32,7 +32,7 @@ impl Unreadable {
             ..Finding::new(
                 format!("This release can't read the record {profile}, so {effect}"),
                 format!(
-                    "Upgrade the provider, the agents and homelabctl to the release that has written it. If nobody uses a newer release, \
+                    "Upgrade the provider, the agents and homelabctl to the release that has written it. If you use no newer release, \
                      the record is damaged: `incus profile delete {profile} --project {project}` returns to the one before."
                 ),
             )

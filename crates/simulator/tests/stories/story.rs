@@ -93,11 +93,11 @@ pub(crate) enum Fault {
         of: Member,
         ahead: i64,
     },
-    /// Somebody sets `security.protection.delete` on the app's workloads.
+    /// The user sets `security.protection.delete` on the app's workloads.
     Protect(App),
-    /// Somebody deletes a clone that a move or a restore has made.
+    /// The user deletes a clone that a move or a restore has made.
     DeleteClone,
-    /// Somebody deletes the snapshots from which the standby of `db` is refreshed.
+    /// The user deletes the snapshots from which the standby of `db` is refreshed.
     DeleteSnapshots,
     /// A newer release writes the record of the app's move, or else of its data. It is unreadable for this time.
     NewerRecord(App, u64),

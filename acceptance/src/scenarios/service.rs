@@ -155,6 +155,15 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         run: bridges::briefly_offline,
     },
     Scenario {
+        name: "apps_get_their_bridges_through_two_members_at_once",
+        proves: "The applies take turns, because Incus deadlocks if two members create a network at the same time.",
+        group: "service",
+        needs: &[],
+        seconds: 50,
+        tier: Tier::Scenarios,
+        run: bridges::through_two_members,
+    },
+    Scenario {
         name: "an_app_whose_incus_is_dead_is_unknown_and_not_down",
         proves: "With only Incus dead on a member, its app still answers, and `status` doesn't claim the opposite.",
         group: "service",

@@ -51,6 +51,8 @@ pub(crate) struct Shared {
     hosts: tokio::sync::Mutex<BTreeMap<Option<String>, (Ipv4Addr, Instant)>>,
     /// One lock per member. A task holds the lock while it reads, changes and writes a network forward of that member.
     writing: tokio::sync::Mutex<BTreeMap<Option<String>, Arc<tokio::sync::Mutex<()>>>>,
+    /// A task holds this lock while it creates a bridge.
+    unfinished_bridges: tokio::sync::Mutex<bridge::UnfinishedBridges>,
 }
 
 impl Shared {

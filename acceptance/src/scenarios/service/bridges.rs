@@ -6,10 +6,10 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 
 use super::address::{DB, WEB, app};
-use crate::lab::{Lab, VERSION_1};
+use crate::lab::{Lab, NETWORK, VERSION_1};
 use crate::proxy::{Fault, Trap, TrapTiming};
 use crate::scenario::Context;
-use crate::scenarios::exec_in;
+use crate::scenarios::{endpoint, exec_in, provider};
 
 /// Starts two members, of which `m2` lacks the module.
 fn lab(slug: &str) -> Result<Lab> {
@@ -62,5 +62,37 @@ pub(super) fn briefly_offline(context: &Context) -> Result<()> {
     member.start()?;
     apply.wait()?.succeeded()?;
     expect_own_bridges(&lab)?;
+    lab.down()
+}
+
+pub(super) fn through_two_members(context: &Context) -> Result<()> {
+    let lab = lab("two-creates")?;
+    let mut workspaces = Vec::new();
+    for (member, hosts) in lab.members().iter().zip([220..223, 223..226]) {
+        let mut workspace = context.workspace(&format!("two-creates-{}", member.name()))?;
+        workspace.inside(lab.operator()?);
+        let mut text = provider(&[endpoint(&member.socket())], "homelab");
+        text.extend(hosts.map(|host| {
+            app(
+                &format!("web{host}"),
+                1,
+                VERSION_1,
+                &format!("10.99.0.{host}"),
+            )
+        }));
+        workspace.main(&text)?;
+        workspaces.push(workspace);
+    }
+    let applies = Vec::from_iter(workspaces.iter().map(|one| one.start_apply()));
+    for apply in applies {
+        apply?.wait()?.succeeded()?;
+    }
+    let mut bridges = lab.observer().list("/1.0/networks?recursion=1")?;
+    bridges.retain(|one| one["status"] == "Created" && one["name"] != NETWORK);
+    ensure!(
+        bridges.len() == 6,
+        "six apps have {} bridges",
+        bridges.len()
+    );
     lab.down()
 }

@@ -24,7 +24,7 @@ pub fn name(owner: &str) -> String {
     format!("{PREFIX}{:07x}", stable_hash(owner) >> 4)
 }
 
-pub(super) fn is_ours(name: &str) -> bool {
+pub fn is_ours(name: &str) -> bool {
     name.starts_with(PREFIX)
 }
 

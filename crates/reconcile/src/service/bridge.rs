@@ -1,8 +1,10 @@
 //! Creates and deletes the bridge of an app (see `domain::service::bridge`).
 
+mod create;
+
 use std::collections::BTreeMap;
 
-use domain::app::observation::{Member, MemberStatus};
+use domain::app::observation::MemberStatus;
 use domain::app::preflight::Facts;
 use domain::app::spec::AppSpec;
 use domain::service::bridge;
@@ -15,6 +17,9 @@ use crate::context::fence::Fence;
 use crate::devices;
 use crate::error::Error;
 use crate::observe::Listing;
+
+pub(super) use create::UnfinishedBridges;
+pub use create::create;
 
 /// Only this project can have bridges.
 const PROJECT: &str = "default";
@@ -97,37 +102,6 @@ pub async fn get(cluster: &Cluster, app: &str) -> Result<Option<Network>, Error>
         Err(error) if error.is_not_found() => Ok(None),
         bridge => Ok(Some(bridge?).filter(|bridge| bridge.status == "Created")),
     }
-}
-
-/// Creates the bridge of `app` unless it exists. Incus refuses this while a member is offline.
-pub async fn create(
-    cluster: &Cluster,
-    app: &str,
-    config: &BTreeMap<String, String>,
-    members: &[Member],
-) -> Result<(), Error> {
-    if get(cluster, app).await?.is_some() {
-        return Ok(());
-    }
-    // An interrupted attempt may have left the bridge on some members.
-    delete(cluster, app).await;
-    let (name, description) = (
-        name(cluster, app),
-        format!("homelab app {}", owner(&cluster.project, app)),
-    );
-    let on = |member: &Member| {
-        network::create_bridge(PROJECT, &name, "", &BTreeMap::new()).target(&member.name)
-    };
-    let pending = members.iter().map(on);
-    let whole = network::create_bridge(PROJECT, &name, &description, config);
-    let requests: Vec<_> = pending.chain([whole]).collect();
-    for request in requests {
-        if let Err(error) = cluster.client.send(request).await {
-            delete(cluster, app).await;
-            return Err(error.into());
-        }
-    }
-    Ok(())
 }
 
 /// Sets config keys of one of our bridges.

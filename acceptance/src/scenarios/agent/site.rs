@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use crate::lab::{Lab, NETWORK};
 use crate::observer::Observer;
-use crate::process::{combined_output, run, tool, wait_until};
+use crate::process::{combined_output, in_network, run, tool, wait_until};
 use crate::scenario::Context;
 use crate::scenarios::{App, endpoint, provider};
 use crate::workspace::{Run, Workspace};
@@ -103,12 +103,13 @@ impl Site {
             .env("INCUS_CONF", self.workspace.folder().join("incus")))
     }
 
-    /// Runs `homelabctl`. Returns whether it succeeded, and its output.
+    /// Runs `homelabctl` in the lab's network, because it connects to members and registries. Returns whether it
+    /// succeeded, and its output.
     pub(crate) fn try_ctl(&self, line: &str) -> Result<(bool, String)> {
         let words: Vec<&str> = line.split(' ').collect();
-        let output = tool(&self.homelabctl.to_string_lossy(), &words)
-            .args(["--endpoint", &endpoint(self.observer.socket())])
-            .output()?;
+        let mut command = tool(&self.homelabctl.to_string_lossy(), &words);
+        command.args(["--endpoint", &endpoint(self.observer.socket())]);
+        let output = in_network(&self.lab.first().network(), || Ok(command.output()?))?;
         Ok((output.status.success(), combined_output(&output)))
     }
 
@@ -120,9 +121,7 @@ impl Site {
 
     /// Runs `homelabctl` with `--json`, and parses its stdout whatever the exit code is.
     pub(crate) fn ctl_json(&self, line: &str) -> Result<serde_json::Value> {
-        let run = || self.try_ctl(&format!("{line} --json"));
-        // A restore reads the lab's registry.
-        let (_, printed) = crate::process::in_network(&self.lab.first().network(), run)?;
+        let (_, printed) = self.try_ctl(&format!("{line} --json"))?;
         // The lines of stderr follow the document.
         let first = serde_json::Deserializer::from_str(&printed)
             .into_iter()
@@ -137,7 +136,9 @@ impl Site {
         let (program, endpoint) = (self.homelabctl.display(), endpoint(self.observer.socket()));
         let session =
             format!("stty rows 40 cols 100; exec '{program}' {line} --endpoint '{endpoint}'");
-        crate::process::run(tool("script", &["-qec", &session, "/dev/null"]).env("TERM", "xterm"))
+        in_network(&self.lab.first().network(), || {
+            run(tool("script", &["-qec", &session, "/dev/null"]).env("TERM", "xterm"))
+        })
     }
 
     /// Polls `holds` every two seconds. Treats errors as false, because Incus may be unavailable meanwhile.

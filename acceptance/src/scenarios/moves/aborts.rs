@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 
 use crate::lab::{Incus, Lab, VERSION_1};
-use crate::process::{in_network, tool};
+use crate::process::tool;
 use crate::proxy::{Fault, RequestFilter, Trap, TrapTiming};
 use crate::scenario::Context;
 use crate::scenarios::agent::site::{Site, quick_agent};
@@ -101,9 +101,7 @@ pub(super) fn fenced_member(context: &Context) -> Result<()> {
     site.lab.cut(lost)?;
     lost.wait_listed(&site.observer, "Offline")?;
     // The command connects to the member, so it must run in the lab's network.
-    in_network(&site.lab.first().network(), || {
-        site.ctl("fence-confirm m3 --yes")
-    })?;
+    site.ctl("fence-confirm m3 --yes")?;
     let printed = site.ctl("move db --abort --yes")?;
     ensure!(printed.contains("starts on m1"), "{printed}");
 

@@ -6,7 +6,7 @@ use std::thread;
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 
-use super::site::{self, HOME, INTERVAL, PASSWORD, backup, ctl, expect_rows, hcl, points, try_ctl};
+use super::site::{self, HOME, INTERVAL, PASSWORD, backup, ctl, expect_rows, hcl, points};
 use crate::lab::{S3, VERSION_1};
 use crate::process::{run, tool};
 use crate::scenario::Context;
@@ -156,7 +156,7 @@ pub(super) fn failures(context: &Context) -> Result<()> {
         db.site.reports(FAILED)?;
         let before = snapshots(&s3, "app-db")?;
         db.site.reports("wrong password")?;
-        let (has_succeeded, said) = try_ctl(&db, "backup db")?;
+        let (has_succeeded, said) = db.site.try_ctl("backup db")?;
         ensure!(
             !has_succeeded && said.contains("wrong password") && !said.contains("another-password"),
             "{said}"

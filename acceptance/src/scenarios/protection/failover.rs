@@ -8,9 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
 
-use super::site::{
-    self, HOME, STANDBY, copy_after, ctl, expect_rows, hcl, newest, standby, try_ctl,
-};
+use super::site::{self, HOME, STANDBY, copy_after, ctl, expect_rows, hcl, newest, standby};
 use crate::lab::Member;
 use crate::observer::APP_KEY;
 use crate::process::wait_until;
@@ -247,7 +245,7 @@ pub(super) fn not_needed(context: &Context) -> Result<()> {
     db.site.until("the database answers without incusd", || {
         Ok(db.rows().is_ok())
     })?;
-    let (is_fenced, said) = try_ctl(&db, &format!("fence-confirm {HOME} --yes"))?;
+    let (is_fenced, said) = db.site.try_ctl(&format!("fence-confirm {HOME} --yes"))?;
     ensure!(!is_fenced && said.contains("still answers"), "{said}");
     db.add_rows().map(drop)
 }

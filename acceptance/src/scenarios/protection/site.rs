@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result, ensure};
 use serde::{Deserialize, Deserializer, de};
 
 use crate::lab::{Incus, S3};
-use crate::process::{self, run, tool};
+use crate::process::{run, tool};
 use crate::scenario::Context;
 use crate::scenarios::moves::database::{Database, now};
 
@@ -56,14 +56,8 @@ pub(crate) fn backup(every: &str, password: &str, version: u32) -> String {
     )
 }
 
-/// Runs `homelabctl` in the lab's network, where it can connect to the members. Returns whether it succeeded, and its
-/// output.
-pub(super) fn try_ctl(db: &Database, line: &str) -> Result<(bool, String)> {
-    process::in_network(&db.site.lab.first().network(), || db.site.try_ctl(line))
-}
-
 pub(super) fn ctl(db: &Database, line: &str) -> Result<String> {
-    let (has_succeeded, printed) = try_ctl(db, line)?;
+    let (has_succeeded, printed) = db.site.try_ctl(line)?;
     ensure!(
         has_succeeded,
         "homelabctl {line}: {printed}\n{}",

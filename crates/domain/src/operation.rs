@@ -40,11 +40,11 @@ pub enum Kind {
     Copy,
     Backup,
     /// A person begins a rolling reboot.
-    Round,
+    RollingReboot,
     /// The agent begins a rolling reboot.
-    ScheduledRound,
+    ScheduledReboot,
     /// A rolling reboot takes its next member down.
-    Reboot,
+    MemberReboot,
     /// A member that still answers leaves the cluster.
     Removal,
 }
@@ -76,9 +76,9 @@ pub enum State {
     Copy,
     Backup,
     /// A rolling reboot, from its first member to its last.
-    Round,
+    RollingReboot,
     /// A member is down for a rolling reboot, or is about to go down.
-    Reboot,
+    MemberReboot,
     /// A hold by `homelabctl hold`.
     Hold,
     /// The hold that an apply leaves after Ctrl-C.

@@ -123,7 +123,7 @@ impl RebootRecord {
         if let Some(obstacle) = obstacles(view).into_iter().next() {
             return Next::Wait(obstacle);
         }
-        if let Some(other) = member.and_then(|_| blocker(view, Kind::Reboot)) {
+        if let Some(other) = member.and_then(|_| blocker(view, Kind::MemberReboot)) {
             return Next::Wait(format!("The reboot waits for {other}"));
         }
         match (&self.previous, member) {
@@ -186,7 +186,7 @@ impl RebootRecord {
             ));
         }
         // Another operation may have begun between the check and the record of this phase.
-        if blocker(view, Kind::Reboot).is_some() {
+        if blocker(view, Kind::MemberReboot).is_some() {
             return Next::Store(self.in_phase(Phase::Checking, view.now));
         }
         if elapsed < ROLE_TIMEOUT
@@ -239,7 +239,7 @@ impl RebootRecord {
                 "The rolling reboot waits for the apps of its last member",
                 format!("{} has begun it.", self.by),
             ),
-            Phase::Checking if let Some(other) = blocker(view, Kind::Reboot) => Finding::new(
+            Phase::Checking if let Some(other) = blocker(view, Kind::MemberReboot) => Finding::new(
                 format!(
                     "The rolling reboot waits for {other}. Left: {}",
                     self.members.join(", ")

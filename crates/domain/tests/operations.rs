@@ -37,9 +37,9 @@ fn table() -> String {
         Kind::Retire => "clean-up after a failover",
         Kind::Copy => "copy",
         Kind::Backup => "backup",
-        Kind::Round => "`reboot`",
-        Kind::ScheduledRound => "scheduled reboot",
-        Kind::Reboot => "the next member's reboot",
+        Kind::RollingReboot => "`reboot`",
+        Kind::ScheduledReboot => "scheduled reboot",
+        Kind::MemberReboot => "the next member's reboot",
         Kind::Removal => "removal of a member",
     };
     let states = labels! {
@@ -54,8 +54,8 @@ fn table() -> String {
         State::MoveOnMember => "A move of another app",
         State::Copy => "A copy",
         State::Backup => "A backup",
-        State::Round => "A rolling reboot",
-        State::Reboot => "The reboot of one member",
+        State::RollingReboot => "A rolling reboot",
+        State::MemberReboot => "The reboot of one member",
         State::Hold => "`homelabctl hold`",
         State::Interrupted => "The hold after Ctrl-C",
         State::Unreadable => "An unreadable record",

@@ -32,7 +32,7 @@ pub enum RebootError {
 /// Checks that a round may begin now.
 pub fn check(cluster: &Cluster, snapshot: &Snapshot) -> Result<(), RebootError> {
     let view = snapshot.view(&cluster.project);
-    if let Some(other) = blocker(&view, operation::Kind::Round) {
+    if let Some(other) = blocker(&view, operation::Kind::RollingReboot) {
         return Err(RebootError::Blocked(other));
     }
     let obstacles = obstacles(&view);

@@ -143,7 +143,7 @@ impl Collector<'_> {
         let run = round.run.as_deref();
         if round.is_attended(fleet, self.now) {
             self.add(
-                State::Round,
+                State::RollingReboot,
                 format!("the rolling reboot by {}", round.by),
                 run,
             );
@@ -152,7 +152,11 @@ impl Collector<'_> {
             && !fleet.fences.contains_key(member)
             && round.is_recent(self.now)
         {
-            self.add(State::Reboot, format!("the reboot of member {member}"), run);
+            self.add(
+                State::MemberReboot,
+                format!("the reboot of member {member}"),
+                run,
+            );
         }
     }
 }

@@ -51,9 +51,14 @@ pub(super) fn is_allowed(view: &FleetView<'_>) -> bool {
         .agent_settings()
         .is_some_and(|settings| settings.reboot_members)
         && view.is_in_maintenance() == Some(true)
-        && operation::conflicts(view.fleet, Kind::ScheduledRound, &[Target::Fleet], view.now)
-            .iter()
-            .all(|(_, other)| !other.is_hold())
+        && operation::conflicts(
+            view.fleet,
+            Kind::ScheduledReboot,
+            &[Target::Fleet],
+            view.now,
+        )
+        .iter()
+        .all(|(_, other)| !other.is_hold())
 }
 
 /// Returns the operation that a round or one of its reboots must wait for.
@@ -62,5 +67,5 @@ pub fn blocker(view: &FleetView<'_>, kind: Kind) -> Option<Operation> {
 }
 
 pub fn may_begin_by_itself(view: &FleetView<'_>) -> bool {
-    is_allowed(view) && blocker(view, Kind::ScheduledRound).is_none() && obstacles(view).is_empty()
+    is_allowed(view) && blocker(view, Kind::ScheduledReboot).is_none() && obstacles(view).is_empty()
 }

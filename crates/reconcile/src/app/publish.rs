@@ -85,34 +85,36 @@ fn prepare_and_move<'a>(
 ) -> BoxFuture<'a, Result<Box<Prepared>, Error>> {
     Box::pin(async move {
         let (cluster, app) = (&context.cluster, &wanted.spec.name);
-        let data = Box::pin(moves::of_data(cluster, wanted)).await?;
-        // Check the new declaration before the move stops anything.
-        let staying = data.as_ref().map(|(_, spec)| {
-            Box::new(ApplyRequest {
-                spec: spec.clone(),
-                ..wanted.clone()
-            })
-        });
-        let prepared = prepare_in_time(context, staying.as_deref().unwrap_or(wanted)).await;
-        if let Err(Error::Store(
-            StoreError::Refused {
-                refusal: entry::Refusal::Moving,
-                ..
+        loop {
+            let data = Box::pin(moves::of_data(cluster, wanted)).await?;
+            // Check the new declaration before the move stops anything.
+            let staying = data.as_ref().map(|(_, spec)| {
+                Box::new(ApplyRequest {
+                    spec: spec.clone(),
+                    ..wanted.clone()
+                })
+            });
+            let prepared = prepare_in_time(context, staying.as_deref().unwrap_or(wanted)).await;
+            if let Err(Error::Store(
+                StoreError::Refused {
+                    refusal: entry::Refusal::Moving,
+                    ..
+                }
+                | StoreError::Busy(_),
+            )) = prepared
+            {
+                context.deadline.check(app, PHASE)?;
+                for unit in units(&*store::known_fleet(cluster).await?, &wanted.spec) {
+                    Box::pin(operation::before_apply(context, &unit)).await?;
+                }
+                continue;
             }
-            | StoreError::Busy(_),
-        )) = prepared
-        {
-            context.deadline.check(app, PHASE)?;
-            for unit in units(&*store::known_fleet(cluster).await?, &wanted.spec) {
-                Box::pin(operation::before_apply(context, &unit)).await?;
+            if let (Ok(_), Some((request, _))) = (&prepared, &data) {
+                Box::pin(crate::moves::run(context, request, &crate::moves::log)).await?;
+                return prepare_in_time(context, wanted).await;
             }
-            return prepare_and_move(context, wanted).await;
+            return prepared;
         }
-        if let (Ok(_), Some((request, _))) = (&prepared, &data) {
-            Box::pin(crate::moves::run(context, request, &crate::moves::log)).await?;
-            return prepare_in_time(context, wanted).await;
-        }
-        prepared
     })
 }
 

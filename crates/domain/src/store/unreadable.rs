@@ -13,7 +13,7 @@ pub struct Unreadable {
     /// The fleet project.
     pub project: String,
     pub profile: String,
-    /// `None` for the record of a rolling reboot, and for a unit of an unknown kind.
+    /// `None` for the record of a rolling reboot, and if the unit is unknown.
     pub unit: Option<Unit>,
     pub reason: String,
 }

@@ -164,10 +164,15 @@ pub(super) fn fleet(project: &str, profiles: &[Profile]) -> Fleet {
             fleet
                 .runs
                 .extend(read(config, run::KEY).map(|run| (id.to_owned(), run)));
-        } else if let Some(id) = hold::id(name) {
-            fleet
-                .holds
-                .extend(read(config, hold::KEY).map(|hold| (id.to_owned(), hold)));
+        } else if let Some(id) = hold::id(name).filter(|_| config.contains_key(hold::KEY)) {
+            match parse(config, hold::KEY) {
+                Ok(hold) => drop(fleet.holds.insert(id.to_owned(), hold)),
+                Err(reason) => {
+                    let hold: serde_json::Value = read(config, hold::KEY).unwrap_or_default();
+                    let unit = hold["app"].as_str().map(|app| fleet.unit_of(app));
+                    fleet.unreadable.push(unreadable(name, unit, reason));
+                }
+            }
         }
     }
     fleet.link_records();

@@ -55,6 +55,16 @@ fn an_unreadable_record_blocks_only_its_unit_and_status_names_it() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_unreadable_hold_still_keeps_the_agent_away_from_its_app() {
+    let site = Site::with(&["web"]).await;
+    let later = json!({ "app": "web", "by": { "later": 1 } });
+    store(&site, "act.later", domain::store::hold::KEY, &later).await;
+    site.delete("web-g0").await;
+    site.expect_quiet(60).await;
+    site.expect_in_status("act.later").await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_rewritten_record_keeps_the_fields_of_a_later_release() {
     let site = with_copy(Driver::Zfs).await;
     edit_data_record(&site, |record| {

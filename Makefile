@@ -34,7 +34,7 @@ fuzz: ## Fuzz the decoders of the plugin protocol [FUZZ_INPUTS=10000000] [FUZZ_S
 SEEDS ?= 0..10000
 SIM_OPTIMISED = domain incus reconcile simulator serde_json
 sim: ## Run random rollouts, member changes, moves and failovers on the simulated Incus [SEEDS=0..10000]
-	@EXECUTOR_SEEDS=$(SEEDS) EXECUTOR_CUTS=1 MEMBERS_THOROUGH=1 MOVES_THOROUGH=1 nice cargo test \
+	@EXECUTOR_SEEDS=$(SEEDS) EXECUTOR_CUTS=1 MEMBERS_THOROUGH=1 AGENT_THOROUGH=1 nice cargo test \
 		$(SIM_OPTIMISED:%=--config profile.dev.package.%.opt-level=3) \
 		--package simulator --test executor --test members --test agent --quiet
 

@@ -23,3 +23,8 @@ mod stacks;
 mod updates;
 mod upgrades;
 mod versions;
+
+/// Returns the step of a sweep over requests. Only `make sim` plays every request.
+fn stride(usual: usize) -> usize {
+    std::env::var_os("AGENT_THOROUGH").map_or(usual, |_| 1)
+}

@@ -11,7 +11,7 @@ use simulator::server::Fate;
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
-use super::interrupted::{at_request, stride, wait_for_the_agent};
+use super::interrupted::{at_request, wait_for_the_agent};
 use super::{db, pinned, request, volumes};
 use crate::fixtures::stacks::{app, apply_stack};
 use crate::site::{Site, play, seconds, spec};
@@ -213,7 +213,7 @@ fn an_abort_that_is_killed_at_any_request_loses_nothing() {
         );
         true
     };
-    let stride = stride(3);
+    let stride = crate::stride(3);
     let played = (0..).step_by(stride).take_while(|at| play(story(*at)));
     assert!(played.count() * stride > 15);
 }

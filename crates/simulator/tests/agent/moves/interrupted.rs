@@ -9,6 +9,7 @@ use tokio::time::sleep;
 
 use super::{db, move_to, pinned, volumes, with_db_on_m1, with_writes};
 use crate::site::{Site, play, seconds};
+use crate::stride;
 
 /// Lets the person's request number `at` have this fate, and notifies the returned value then.
 pub(super) fn at_request(site: &Site, at: usize, fate: Fate) -> Arc<Notify> {
@@ -23,11 +24,6 @@ pub(super) fn at_request(site: &Site, at: usize, fate: Fate) -> Arc<Notify> {
         Fate::Answered
     });
     reached
-}
-
-/// Only `make sim` plays every request; other runs take every `usual`th.
-pub(super) fn stride(usual: usize) -> usize {
-    std::env::var_os("MOVES_THOROUGH").map_or(usual, |_| 1)
 }
 
 /// Plays `story` for each request of a move that changes something, until the story returns false.
@@ -60,7 +56,7 @@ pub(super) async fn wait_for_the_agent(site: &Site) {
 
 #[test]
 fn the_agent_finishes_a_move_that_was_killed_at_any_request() {
-    for_each_request(1, async |site, at| {
+    for_each_request(3, async |site, at| {
         let reached = at_request(site, at, Fate::ResponseLost);
         let is_killed = tokio::select! {
             () = reached.notified() => true,

@@ -60,6 +60,13 @@ pub struct Wanted {
     pub declaration: Json,
 }
 
+impl Wanted {
+    /// Returns the owner that the stored stack must have. A create expects none.
+    fn expected_owner(&self) -> Option<&str> {
+        (!self.is_new).then_some(&self.owner)
+    }
+}
+
 /// The reason why applying or destroying a stack failed.
 #[derive(Debug, thiserror::Error)]
 pub enum StackError {
@@ -165,8 +172,7 @@ async fn prepare(
     };
     let (snapshot, facts) = retry_transient(read).await?;
     let highest = snapshot.fleet.stacks.get(name);
-    let owner = (!wanted.is_new).then_some(wanted.owner.as_str());
-    let revision = admit::next_revision(name, highest, owner, &cluster.project)?;
+    let revision = admit::next_revision(name, highest, wanted.expected_owner(), &cluster.project)?;
     crate::operation::check(
         &snapshot.fleet,
         operation::Kind::Apply,

@@ -27,15 +27,21 @@ pub fn next_revision(
     let Some(entry) = highest else {
         return owner.map_or(Ok(1), |_| Err(gone(name)));
     };
-    let is_free = entry.deleted.is_some() || entry.created.is_none();
-    if !owner.map_or(is_free, |owner| owner == entry.owner) {
-        return Err(other_owner(name, owner.is_some()));
-    }
+    check_owner(name, entry, owner)?;
     if entry.deleted.is_none() {
         check_entry(name, entry, project)?;
         check_unlocked(name, entry)?;
     }
     Ok(entry.revision + 1)
+}
+
+/// Fails if the stack belongs to another configuration. `owner` is `None` for a create.
+pub fn check_owner(name: &str, entry: &Entry<StackSpec>, owner: Option<&str>) -> Result<(), Issue> {
+    let is_free = entry.deleted.is_some() || entry.created.is_none();
+    if !owner.map_or(is_free, |owner| owner == entry.owner) {
+        return Err(other_owner(name, owner.is_some()));
+    }
+    Ok(())
 }
 
 /// Fails while a move switches the stack's volumes.

@@ -1,17 +1,22 @@
 //! Moves a stack whose `member` has changed, before its apply publishes the next revision.
 
 use domain::moves::{Request, Unit};
-use domain::stack::StackSpec;
+use domain::stack::{StackSpec, admit};
 
 use super::{StackError, Wanted, prepare};
 use crate::context::Context;
+use crate::context::retry::retry_transient;
 use crate::error::Error;
-use crate::{moves, operation};
+use crate::{moves, operation, store};
 
 pub(super) async fn before_apply(context: &Context, wanted: &Wanted) -> Result<(), StackError> {
     let (cluster, name) = (&context.cluster, &wanted.spec.name);
     let unit = Unit::Stack(name.clone());
     cluster.server().await?;
+    let fleet = retry_transient(|| store::read_fleet(cluster)).await?;
+    if let Some(entry) = fleet.stacks.get(name) {
+        admit::check_owner(name, entry, wanted.expected_owner())?;
+    }
     let fleet = operation::before_apply(context, &unit).await?;
     if wanted.is_new {
         return Ok(());

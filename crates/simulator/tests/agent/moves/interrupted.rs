@@ -3,11 +3,15 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use domain::app::spec::AppType;
+use domain::moves::Unit;
+use reconcile::stack::{self, Wanted};
 use simulator::server::Fate;
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
 use super::{db, move_to, pinned, volumes, with_db_on_m1, with_writes};
+use crate::fixtures::stacks::{app, apply_stack};
 use crate::site::{Site, play, seconds};
 use crate::stride;
 
@@ -106,4 +110,38 @@ fn no_write_is_lost_if_the_new_member_is_cut_off_at_any_request() {
         wait_for_the_agent(site).await;
         true
     });
+}
+
+#[tokio::test(start_paused = true)]
+async fn another_configuration_leaves_the_move_of_a_stack_alone() {
+    let (site, feeds) = (Site::bare(3).await, Unit::Stack("feeds".to_owned()));
+    let published = apply_stack(&site.cluster, "feeds").await.expect("a stack");
+    site.apply(&app("db", AppType::GenericExclusive, "v1"))
+        .await
+        .expect("an app");
+    let to = site.other_than(&site.member_of("db"));
+    let locked = async {
+        while !site.fleet().await.locked.contains(&feeds) {
+            sleep(seconds(1) / 100).await;
+        }
+    };
+    tokio::select! {
+        () = locked => {}
+        moved = move_to(&site, feeds.clone(), &to) => panic!("{moved:?}"),
+    }
+    sleep(seconds(120)).await;
+    let before = site.fleet().await.moves.clone();
+    for is_new in [true, false] {
+        let wanted = Wanted {
+            spec: published.spec.clone(),
+            backup_secrets: Default::default(),
+            owner: "another".to_owned(),
+            is_new,
+            declaration: Default::default(),
+        };
+        let failed = Box::pin(stack::apply(&site.person(), &wanted)).await;
+        let error = failed.expect_err("a refusal").error.to_string();
+        assert!(error.contains("another configuration"), "{error}");
+        assert_eq!(site.fleet().await.moves, before);
+    }
 }

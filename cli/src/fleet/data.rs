@@ -9,6 +9,7 @@ use domain::protection::{Point, PointKind};
 use domain::value::moment::Moment;
 use reconcile::cluster::Cluster;
 use reconcile::context::{Context, clock};
+use reconcile::error::Error;
 use reconcile::protection::{backup, restore};
 use reconcile::{moves, store};
 use serde_json::json;
@@ -184,11 +185,11 @@ pub(super) async fn backup(args: Backup) -> Result<String> {
     let (context, unit) = args.subject.resolve(args.connection).await?;
     let _steps = Steps::begin(&format!("Waiting for the agent to back up {unit}"));
     let made = backup::request(&context, &unit, args.start_again).await;
-    let point = made.map_err(|error| {
-        format!(
-            "no backup of {unit} was made: {}",
-            output::plain(&error.describe())
-        )
+    let point = made.map_err(|error| match error {
+        Error::Stopped { .. } | Error::TimedOut { .. } => format!(
+            "the backup of {unit} has not finished yet. The agent continues it, and `homelabctl status` shows the result"
+        ),
+        error => format!("no backup of {unit} was made: {}", output::plain(&error.describe())),
     })?;
     if args.json {
         return Ok(output::json(&to_json(&point))?);

@@ -4,7 +4,9 @@ use std::io::{self, Write as _};
 
 use clap::Args;
 use domain::moves::{Method, MoveRecord, Plan, Request, Unit};
+use domain::value::issue::Issue;
 use reconcile::cluster::Cluster;
+use reconcile::error::Error;
 use reconcile::moves;
 use serde_json::json;
 
@@ -99,13 +101,7 @@ pub(super) async fn run(args: Move) -> Result<String> {
                 _ => Ok(format!("Nothing of {unit} is on another member than {to}.")),
             };
         }
-        let problems = plan.issues.iter().flat_map(|issue| {
-            [
-                String::new(),
-                format!("Problem: {}.", issue.summary),
-                format!("  {}", issue.detail),
-            ]
-        });
+        let problems = plan.issues.iter().flat_map(describe_problem);
         if !args.json {
             let earlier = fleet
                 .moves
@@ -132,8 +128,25 @@ pub(super) async fn run(args: Move) -> Result<String> {
         &|activity| steps.show(activity),
     )
     .await
-    .map_err(|error| error.describe())?;
+    .map_err(|error| describe_failure(&request, &error))?;
     Ok(format!("The {unit} has moved to {to}."))
+}
+
+fn describe_problem(issue: &Issue) -> [String; 3] {
+    [
+        String::new(),
+        format!("Problem: {}.", issue.summary),
+        format!("  {}", issue.detail),
+    ]
+}
+
+/// The move repeats its dry run after the confirmation, and may find new problems.
+fn describe_failure(Request { unit, to, .. }: &Request, error: &Error) -> String {
+    let Error::Preflight { issues, .. } = error else {
+        return error.describe();
+    };
+    let problems = Vec::from_iter(issues.iter().flat_map(describe_problem));
+    format!("{unit} can't move to {to}.\n{}", problems.join("\n"))
 }
 
 fn describe_earlier(record: &MoveRecord) -> String {
@@ -222,4 +235,29 @@ fn to_json(
         "problems": Vec::from_iter(problems),
         "unfinished_move": unfinished.map(MoveRecord::activity),
     }))?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_problem_that_appears_after_the_confirmation_keeps_its_reason() {
+        let request = Request {
+            unit: Unit::App("db".to_owned()),
+            to: "m2".to_owned(),
+            from: None,
+            replica: None,
+            allow_stop: true,
+            reason: String::new(),
+        };
+        let error = Error::Preflight {
+            app: "db".to_owned(),
+            issues: vec![Issue::new([], "App db can't move now", "A rollout runs.")],
+        };
+        assert_eq!(
+            describe_failure(&request, &error),
+            "app db can't move to m2.\n\nProblem: App db can't move now.\n  A rollout runs."
+        );
+    }
 }

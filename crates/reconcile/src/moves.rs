@@ -186,6 +186,11 @@ fn unfinished(context: &Context, unit: &Unit, site: &Site) -> Result<Option<Move
         .then(|| context.cluster.run.id.clone());
     MoveRecord::resume(unit, site, &context.author(), run).map_err(|obstacle| {
         RolloutError::MovePaused {
+            noun: site
+                .fleet
+                .moves
+                .get(unit)
+                .map_or("move", |(_, record)| record.noun()),
             unit: unit.to_string(),
             obstacle,
         }

@@ -77,9 +77,13 @@ pub enum RolloutError {
     MoveLost(String),
     /// A move can't continue now, and its apps may be stopped.
     #[error(
-        "the move of {unit} can't continue now: {obstacle}. The agent tries again, and so does the same command. `homelabctl status` names the other ways out"
+        "the {noun} of {unit} can't continue now: {obstacle}. The agent tries again, and so does the same command. `homelabctl status` names the other ways out"
     )]
-    MovePaused { unit: String, obstacle: String },
+    MovePaused {
+        noun: &'static str,
+        unit: String,
+        obstacle: String,
+    },
     /// Incus has failed to create a workload.
     #[error("a workload could not be created")]
     Unmade(#[source] CreateFailed),

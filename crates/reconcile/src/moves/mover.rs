@@ -117,6 +117,7 @@ impl<'a> Mover<'a> {
         let unit = unit.to_string();
         match (error, obstacle) {
             (_, Some(obstacle)) if self.record.owns_apps() => Err(RolloutError::MovePaused {
+                noun: self.record.noun(),
                 unit,
                 obstacle: obstacle.clone(),
             }

@@ -5,6 +5,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use domain::agent::report::{self, Finding, Report};
+use domain::protection::failover::confirmations;
 use domain::recovery::{Fate, Outlook};
 use reconcile::observe::snapshot;
 use tokio::time::{Instant, sleep};
@@ -12,7 +13,7 @@ use tokio::time::{Instant, sleep};
 use crate::checks::{Failure, fail};
 use crate::faults::Cause;
 use crate::seconds;
-use crate::story::{App, Command, Image};
+use crate::story::{App, Command};
 use crate::user::advice::{self, Advice};
 use crate::world::World;
 
@@ -50,7 +51,8 @@ pub(crate) async fn run(world: &Rc<World>) -> Result<(), Failure> {
     world.check_stores()
 }
 
-/// Keeps a fenced member off for as long as `homelabctl what-if` promises that `db` restarts elsewhere.
+/// Keeps a fenced member off for as long as `homelabctl what-if` promises that `db` restarts elsewhere. A hold is
+/// no excuse, because the user ends each hold of `homelabctl hold`, and no other one may block a failover.
 async fn expect_failover(world: &Rc<World>) -> Result<(), Failure> {
     let began = Instant::now();
     while world.reachable(App::Db).is_empty() && is_failover_promised(world).await {
@@ -69,28 +71,20 @@ async fn expect_failover(world: &Rc<World>) -> Result<(), Failure> {
 
 async fn is_failover_promised(world: &Rc<World>) -> bool {
     let away = Vec::from_iter(world.outages.borrow().keys().cloned());
-    let ([member], false) = (
-        &away[..],
-        world.declared.borrow()[&App::Db] == Image::Broken,
-    ) else {
+    let [member] = &away[..] else {
         return false;
     };
     let Ok(snapshot) = snapshot::read_basic(&world.user().context.cluster).await else {
         return false;
     };
-    let mut fates = Outlook::of(&snapshot.view("default"), member)
-        .workloads
-        .into_iter();
-    snapshot.fleet.agent().is_some()
-        && fates.any(|(.., fate)| {
-            matches!(
-                fate,
-                Fate::FailsOver {
-                    is_confirmed: true,
-                    ..
-                }
-            )
-        })
+    let view = snapshot.view("default");
+    let is_fenced = confirmations(view.fleet, view.outages).contains_key(member);
+    let mut fates = Outlook::of(&view, member).workloads.into_iter();
+    fates.any(|(app, _, fate)| match fate {
+        Fate::FailsOver { is_confirmed, .. } => is_confirmed,
+        Fate::Waits(reason) => is_fenced && app == App::Db.name() && reason.contains("on hold"),
+        _ => false,
+    })
 }
 
 /// Returns the report of `homelabctl status`. Data without protection and an unfinished move count as problems.

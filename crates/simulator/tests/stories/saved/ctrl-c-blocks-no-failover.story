@@ -1,0 +1,17 @@
+# The hold that an apply leaves after Ctrl-C blocked the failover.
+{"driver":"Zfs","has_two_volumes":false,"is_pinned":false}
+[{"Seconds":3},{"Apply":["Db","Broken"]}]
+[{"Change":["POST /1.0/instances?",22]},"CtrlC"]
+[{"Change":["app.",1]},{"PowerCut":[{"Third":"Db"},40]}]
+[{"Seconds":42},{"Abort":"Db"}]
+[{"Seconds":0},{"OperatorClock":{"ahead":3600}}]
+[{"Seconds":3},{"PullCable":[{"Source":"Db"},3600]}]
+[{"Seconds":21},"FenceConfirm"]
+[{"Phase":["committed",1]},{"DelayRequest":3}]
+[{"Seconds":30},"RemoveAgent"]
+[{"Seconds":3},{"Move":["Db",{"Third":"Db"}]}]
+[{"Phase":["starting",0]},{"PowerCut":[{"Source":"Db"},35]}]
+[{"Seconds":21},"FenceConfirm"]
+[{"Seconds":5},"AddAgent"]
+[{"Phase":["committed",7]},"CtrlC"]
+[{"Seconds":3},{"Apply":["Db","V3"]}]

@@ -100,8 +100,15 @@ impl Checks {
         let has_ended = |survivor: &mut TrueInstance| {
             !world.writers().any(|workload| is_same(&workload, survivor))
         };
-        for ended in self.survivors.extract_if(.., has_ended) {
-            self.judge.end_false_confirmation(&ended.member);
+        for ended in Vec::from_iter(self.survivors.extract_if(.., has_ended)) {
+            // A rollout leaves two generations of an app on the member, and the agent may delete the stopped one first.
+            let is_sibling = |other: &TrueInstance| {
+                other.member == ended.member
+                    && other.name.split('-').next() == ended.name.split('-').next()
+            };
+            if !self.survivors.iter().any(is_sibling) {
+                self.judge.end_false_confirmation(&ended.member);
+            }
         }
         let mut reachable = world.reachable(app);
         let workloads = reachable

@@ -113,8 +113,8 @@ resource "homelab_app" "web" {{
                     .ok()
                     .filter(|name| name != old)
             };
-            // The kernel may still track the source port of one connection, and send it to the forward's earlier target.
-            answer = ask().and_then(|_| ask()).and_then(|_| ask());
+            // The kernel may still track a series of source ports, and send them to the forward's earlier target.
+            answer = (0..20).try_fold(String::new(), |_, _| ask());
             Ok(answer.is_some())
         });
         waited.with_context(|| self.site.logs())?;

@@ -1,6 +1,6 @@
 //! The fixture of the agent scenarios: a lab with an agent app, and helpers for the operator's commands.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
@@ -103,13 +103,18 @@ impl Site {
             .env("INCUS_CONF", self.workspace.folder().join("incus")))
     }
 
-    /// Runs `homelabctl` in the lab's network, because it connects to members and registries. Returns whether it
-    /// succeeded, and its output.
+    /// Runs `work` on the lab's network, because commands connect to members and registries. A member's namespace
+    /// doesn't suit, because its reboot ends all processes there.
+    fn as_operator<T: Send>(&self, work: impl FnOnce() -> Result<T> + Send) -> Result<T> {
+        in_network(&Path::new("/run/netns").join(self.lab.operator()?), work)
+    }
+
+    /// Runs `homelabctl`. Returns whether it succeeded, and its output.
     pub(crate) fn try_ctl(&self, line: &str) -> Result<(bool, String)> {
         let words: Vec<&str> = line.split(' ').collect();
         let mut command = tool(&self.homelabctl.to_string_lossy(), &words);
         command.args(["--endpoint", &endpoint(self.observer.socket())]);
-        let output = in_network(&self.lab.first().network(), || Ok(command.output()?))?;
+        let output = self.as_operator(|| Ok(command.output()?))?;
         Ok((output.status.success(), combined_output(&output)))
     }
 
@@ -136,7 +141,7 @@ impl Site {
         let (program, endpoint) = (self.homelabctl.display(), endpoint(self.observer.socket()));
         let session =
             format!("stty rows 40 cols 100; exec '{program}' {line} --endpoint '{endpoint}'");
-        in_network(&self.lab.first().network(), || {
+        self.as_operator(|| {
             run(tool("script", &["-qec", &session, "/dev/null"]).env("TERM", "xterm"))
         })
     }

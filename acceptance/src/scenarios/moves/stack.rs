@@ -78,7 +78,6 @@ pub(super) fn run(context: &Context) -> Result<()> {
 
 fn fence(site: &Site, name: &str) -> Result<()> {
     let member = site.lab.member(name)?;
-    // The command connects to the member, so it must run in the lab's network.
     let confirm = || site.try_ctl(&format!("fence-confirm {name} --yes"));
     member.kill_daemon()?;
     site.reports(&format!("Member {name} is not online"))?;

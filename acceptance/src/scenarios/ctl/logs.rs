@@ -3,6 +3,7 @@
 use anyhow::{Result, ensure};
 
 use super::{Background, Site};
+use crate::lab::Lab;
 use crate::scenario::Context;
 
 /// Returns the HCL of an app whose workloads print their version when they start. `check` is the health check's
@@ -36,7 +37,8 @@ fn say(site: &Site, replica: u32, line: &str) -> Result<()> {
 }
 
 pub(super) fn follows(context: &Context) -> Result<()> {
-    let lab = context.single()?;
+    // `status` names the instances of other fleets, so it would keep changing on a shared lab.
+    let lab = Lab::up("logs", 1)?;
     let site = Site::new(context, &lab, "validate-logs")?;
     site.declare(&app(2, "one", "echo"))?.apply()?.succeeded()?;
     let workloads = site.observer.workloads("talk")?;

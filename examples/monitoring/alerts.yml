@@ -77,3 +77,13 @@ groups:
         annotations:
           summary: The backup of {{ $labels.object }} is overdue
           description: Run `homelabctl status` for the reason.
+
+      - alert: HomelabRestoreTestFailed
+        expr: max by (job, object) (homelab_restore_test_failed) == 1
+        for: 5m
+        keep_firing_for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: The restore test of {{ $labels.object }} has failed
+          description: The backup may not bring the data back. Run `homelabctl status` for the reason.

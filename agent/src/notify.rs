@@ -94,9 +94,9 @@ struct Channel {
 }
 
 impl Channel {
-    fn new() -> Self {
+    fn new(tracker: Tracker) -> Self {
         Self {
-            tracker: Tracker::default(),
+            tracker,
             record: None,
             started_at: Instant::now(),
             paused_until: Instant::now(),
@@ -147,7 +147,13 @@ async fn send_messages(
     mut updates: watch::Receiver<Option<Observed>>,
 ) -> Option<()> {
     // Every agent reports that it can't read the cluster, because none of them can act or store anything then.
-    let (mut of_fleet, mut of_agent) = (Channel::new(), Channel::new());
+    let channels = || {
+        (
+            Channel::new(Tracker::default()),
+            Channel::new(Tracker::of_agent(&agent)),
+        )
+    };
+    let (mut of_fleet, mut of_agent) = channels();
     loop {
         updates.changed().await.ok()?;
         let observed = updates
@@ -155,7 +161,7 @@ async fn send_messages(
             .clone()
             .filter(|observed| observed.receiver.url.is_some());
         let Some(observed) = observed else {
-            (of_fleet, of_agent) = (Channel::new(), Channel::new());
+            (of_fleet, of_agent) = channels();
             continue;
         };
         match &observed.news {

@@ -7,11 +7,12 @@ use domain::agent::role::Role;
 use domain::agent::{FleetView, Pass, report};
 use domain::app::spec::agent::VERSION;
 use domain::health::HealthReport;
+use domain::protection::inventory::Inventory;
 use domain::value::output::without_output;
-use domain::volume_copy::StoredVolume;
 use reconcile::agent::Nic;
 use reconcile::cluster::Cluster;
 use reconcile::observe::stored;
+use reconcile::store;
 use status::{AgentStatus, FleetStatus};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -24,8 +25,10 @@ use crate::page::Page;
 /// The time between two passes while the page shows a running change. Most steps of a rollout start no pass.
 const CHANGE_REFRESH: Duration = Duration::from_secs(5);
 
-/// The time between two reads of the volumes, which the report needs only to name unused ones.
+/// The time between two reads of the volumes.
 const VOLUME_REFRESH: Duration = Duration::from_secs(120);
+/// The same while a volume seems lost. A destroy between two reads looks like that, and must cause no notification.
+const LOST_VOLUME_REFRESH: Duration = Duration::from_secs(15);
 
 pub(crate) struct Reporter {
     status: AgentStatus,
@@ -33,7 +36,7 @@ pub(crate) struct Reporter {
     notifier: Notifier,
     /// The cluster whose volumes are needed.
     wants_volumes: watch::Sender<Option<Cluster>>,
-    volumes: watch::Receiver<Vec<StoredVolume>>,
+    volumes: watch::Receiver<Inventory>,
     _task: JoinSet<Option<()>>,
 }
 
@@ -45,7 +48,7 @@ impl Reporter {
         health: watch::Sender<HealthReport>,
     ) -> Self {
         let ((wants_volumes, wanted), (found, volumes)) =
-            (watch::channel(None), watch::channel(Vec::new()));
+            (watch::channel(None), watch::channel(Inventory::default()));
         let mut task = JoinSet::new();
         task.spawn(read_volumes(wanted, found));
         let status = AgentStatus {
@@ -85,7 +88,7 @@ impl Reporter {
         let is_needed = port.is_some()
             || is_acting && settings.is_some_and(|settings| settings.notify.is_some());
         self.wants_volumes
-            .send_replace((is_needed && !view.fleet.data.is_empty()).then(|| cluster.clone()));
+            .send_replace(is_needed.then(|| cluster.clone()));
         let report = is_needed.then(|| report::complete(view, &self.volumes.borrow()));
         self.notifier
             .update(cluster, view, report.as_ref().filter(|_| is_acting));
@@ -122,16 +125,24 @@ impl Reporter {
 /// Keeps the last list if a read fails, as it can while a member is offline.
 async fn read_volumes(
     mut wanted: watch::Receiver<Option<Cluster>>,
-    found: watch::Sender<Vec<StoredVolume>>,
+    found: watch::Sender<Inventory>,
 ) -> Option<()> {
     loop {
         let cluster = wanted.wait_for(Option::is_some).await.ok()?.clone()?;
-        if let Ok(volumes) = Box::pin(stored::read(&cluster)).await {
-            found.send_replace(volumes);
+        if let Ok(fleet) = Box::pin(store::read_fleet(&cluster)).await
+            && let Ok(volumes) = Box::pin(stored::read(&cluster)).await
+        {
+            found.send_replace(Inventory::of(&fleet, &cluster.project, &volumes));
         }
-        sleep(VOLUME_REFRESH).await;
+        let is_complete = found.borrow().is_complete();
+        sleep(if is_complete {
+            VOLUME_REFRESH
+        } else {
+            LOST_VOLUME_REFRESH
+        })
+        .await;
         if wanted.borrow().is_none() {
-            found.send_replace(Vec::new());
+            found.send_replace(Inventory::default());
         }
     }
 }

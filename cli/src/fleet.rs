@@ -6,6 +6,7 @@ mod data;
 mod device;
 mod exec;
 mod failure;
+mod files;
 mod history;
 mod logs;
 mod moves;
@@ -14,6 +15,7 @@ mod nats_server;
 mod notify;
 mod reboot;
 mod replica;
+mod restore;
 mod stack;
 mod status;
 mod steps;
@@ -93,7 +95,11 @@ pub(crate) enum Command {
     ///
     /// The command first prints what it will do. The data that it replaces stays as rescue volumes, so a second restore
     /// undoes it.
-    Restore(data::Restore),
+    Restore(restore::Restore),
+    /// List or fetch the files of a backup, a snapshot, a copy or a rescue volume
+    ///
+    /// The command lists a folder, and prints a file. The app keeps running, and its data stays as it is.
+    Files(files::Files),
     /// Allow the images again that a restore has left, or whose automatic update has failed
     AllowImage(data::AllowImage),
     /// Show what happens to each app and to the quorum if a member fails now
@@ -154,6 +160,7 @@ pub(crate) fn run(command: Command) -> Result<ExitCode> {
             Command::Sync(args) => return Box::pin(sync::run(args)).await,
             #[cfg(target_os = "linux")]
             Command::Device(command) => return Box::pin(device::run(command)).await,
+            Command::Files(args) => return Box::pin(files::run(args)).await,
             Command::Logs(logs) => return logs::run(logs).await,
             Command::Exec(exec) => return exec::run(exec).await,
             Command::Hold {
@@ -180,7 +187,7 @@ pub(crate) fn run(command: Command) -> Result<ExitCode> {
             Command::Reboot(args) => Box::pin(reboot::run(args)).await?,
             Command::Snapshots(args) => Box::pin(data::snapshots(args)).await?,
             Command::Backup(args) => Box::pin(data::backup(args)).await?,
-            Command::Restore(args) => Box::pin(data::restore(args)).await?,
+            Command::Restore(args) => Box::pin(restore::run(args)).await?,
             Command::AllowImage(args) => Box::pin(data::allow_image(args)).await?,
             Command::WhatIf(args) => failure::what_if(args).await?,
             Command::FenceConfirm(args) => failure::confirm(args).await?,

@@ -421,6 +421,9 @@ fn protection(run: Conformance, name: &str, is_allowed: bool) -> Conformance {
             ["s3:https://s3.example.net/a", "b2:bucket"],
         )
         .hint(name, "backup.every", ["24h", "1440m", "1h"])
+        .hint(name, "backup.at", ["03:00", "23:30"])
+        .hint(name, "backup.timezone", [Value::Null])
+        .hint(name, "backup.test_every", ["168h", "24h"])
         .hint(name, "backup.keep", [Value::Null])
         .hint(name, "backup.image.reference", ["restic/restic:0.18.1"])
         .always(name, ["backup_secrets_wo_version"])

@@ -10,7 +10,7 @@ use reconcile::image;
 
 use super::Result;
 
-#[derive(Args)]
+#[derive(Args, Clone)]
 #[command(next_help_heading = "Connection")]
 pub(crate) struct Connection {
     /// Connect to this remote of your Incus client [env: HOMELAB_REMOTE]

@@ -1,16 +1,17 @@
-//! `homelabctl snapshots`, `backup`, `restore` and `allow-image`: the commands about the data of an app or a stack.
+//! `homelabctl snapshots`, `backup` and `allow-image`, and what all commands about data share.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use clap::Args;
 use domain::agent::report::in_seconds;
-use domain::moves::{Site, Unit};
-use domain::protection::{Point, PointKind};
+use domain::moves::Unit;
+use domain::protection::Point;
+use domain::protection::catalog::Catalog;
 use domain::value::moment::Moment;
 use reconcile::cluster::Cluster;
 use reconcile::context::{Context, clock};
 use reconcile::error::Error;
-use reconcile::protection::{backup, restore};
+use reconcile::protection::{backup, catalog, restore};
 use reconcile::{moves, store};
 use serde_json::json;
 
@@ -20,7 +21,7 @@ use super::{Result, check_known, interruptible, text};
 use crate::output;
 
 #[derive(Args)]
-struct Subject {
+pub(super) struct Subject {
     /// The name of the app, or with --stack of the stack. An app in a stack stands for that stack
     name: String,
     /// The name is that of a stack
@@ -29,9 +30,18 @@ struct Subject {
 }
 
 #[derive(Args)]
+pub(super) struct Origin {
+    /// Use the data of this other app, stack or volume, such as the name before a rename. Volumes that it has left behind come first
+    #[arg(long, value_name = "OLD")]
+    pub(super) from: Option<String>,
+}
+
+#[derive(Args)]
 pub(crate) struct Snapshots {
     #[command(flatten)]
     subject: Subject,
+    #[command(flatten)]
+    origin: Origin,
     /// Leave out the backups, and don't open the repository
     #[arg(long)]
     local: bool,
@@ -49,28 +59,15 @@ pub(crate) struct Backup {
     /// Back up the current data although the repository has only backups of other data. Those backups stay
     #[arg(long)]
     start_again: bool,
+    /// Make no backup. Take over those of a fleet that this one has replaced, so that they expire too
+    #[arg(long, conflicts_with_all = ["start_again", "json"])]
+    take_over: bool,
+    /// Don't ask for the name before --take-over
+    #[arg(long)]
+    yes: bool,
     /// Print the new backup as a JSON object, like an entry of `snapshots --json`
     #[arg(long)]
     json: bool,
-    #[command(flatten)]
-    connection: Connection,
-}
-
-#[derive(Args)]
-pub(crate) struct Restore {
-    #[command(flatten)]
-    subject: Subject,
-    /// An id from `homelabctl snapshots`. By default the newest backup, or the snapshot before the last upgrade if that is newer
-    id: Option<String>,
-    /// Only print what the restore would do
-    #[arg(long)]
-    dry_run: bool,
-    /// Print the dry run as a JSON object
-    #[arg(long, requires = "dry_run")]
-    json: bool,
-    /// Don't ask for the name
-    #[arg(long)]
-    yes: bool,
     #[command(flatten)]
     connection: Connection,
 }
@@ -84,8 +81,13 @@ pub(crate) struct AllowImage {
 }
 
 impl Subject {
-    async fn resolve(self, connection: Connection) -> Result<(Context, Unit)> {
-        let cluster = connection.cluster()?;
+    /// Returns the name, unless the user has said that it is that of a stack.
+    pub(super) fn app(&self) -> Option<&str> {
+        (!self.stack).then_some(&self.name)
+    }
+
+    pub(super) async fn resolve(&self, connection: &Connection) -> Result<(Context, Unit)> {
+        let cluster = connection.clone().cluster()?;
         let unit = find_unit(
             &cluster,
             &*store::read_fleet(&cluster).await?,
@@ -125,21 +127,18 @@ pub(super) fn find_unit(
     Ok(unit)
 }
 
-async fn backups(context: &Context, site: &Site, unit: &Unit) -> Result<Vec<Point>> {
-    if site.fleet.backup(unit).is_none() {
-        return Ok(Vec::new());
-    }
-    let listed = backup::list(context, site, unit).await;
+pub(super) async fn add_backups(context: &Context, catalog: &mut Catalog) -> Result<()> {
+    let listed = catalog::add_backups(context, catalog).await;
     Ok(listed.map_err(|error| {
         format!(
             "can't list the backups: {}. `homelabctl snapshots {} --local` lists the rest",
             error.describe(),
-            unit.argument()
+            catalog.unit.argument()
         )
     })?)
 }
 
-fn to_json(point: &Point) -> serde_json::Value {
+pub(super) fn to_json(point: &Point) -> serde_json::Value {
     let images: BTreeMap<_, _> = point
         .images
         .iter()
@@ -150,17 +149,28 @@ fn to_json(point: &Point) -> serde_json::Value {
 }
 
 pub(super) async fn snapshots(args: Snapshots) -> Result<String> {
-    let (context, unit) = args.subject.resolve(args.connection).await?;
-    let (site, mut points) = restore::local_points(&context.cluster, &unit).await?;
+    let (context, unit) = args.subject.resolve(&args.connection).await?;
+    let mut catalog = catalog::read(&context.cluster, &unit, args.origin.from.as_deref()).await?;
     if !args.local {
-        points.extend(backups(&context, &site, &unit).await?);
+        add_backups(&context, &mut catalog).await?;
     }
+    let foreign = BTreeSet::from_iter(catalog.foreign_backups().map(|point| &point.id));
+    let mut points = Vec::from_iter(catalog.points().cloned());
     points.sort_by_key(|point| core::cmp::Reverse(point.at));
     if args.json {
-        return Ok(output::json(&Vec::from_iter(points.iter().map(to_json)))?);
+        let object = |point: &Point| {
+            let mut object = to_json(point);
+            object["other_fleet"] = foreign.contains(&point.id).into();
+            object
+        };
+        return Ok(output::json(&Vec::from_iter(points.iter().map(object)))?);
     }
     if points.is_empty() {
-        return Ok(format!("The {unit} has nothing to restore."));
+        let from = args.origin.from.map(|old| format!(" from {old:?}"));
+        return Ok(format!(
+            "The {unit} has nothing to restore{}.",
+            from.unwrap_or_default()
+        ));
     }
     let row = |point: &Point| {
         let images =
@@ -171,7 +181,11 @@ pub(super) async fn snapshots(args: Snapshots) -> Result<String> {
             point.kind.as_str().to_owned(),
             time,
             in_seconds(clock::now(), point.at),
-            point.member.clone(),
+            if foreign.contains(&point.id) {
+                "(other fleet)".to_owned()
+            } else {
+                point.member.clone()
+            },
             images,
         ]
     };
@@ -182,7 +196,10 @@ pub(super) async fn snapshots(args: Snapshots) -> Result<String> {
 }
 
 pub(super) async fn backup(args: Backup) -> Result<String> {
-    let (context, unit) = args.subject.resolve(args.connection).await?;
+    let (context, unit) = args.subject.resolve(&args.connection).await?;
+    if args.take_over {
+        return take_over(&context, &unit, args.yes).await;
+    }
     let _steps = Steps::begin(&format!("Waiting for the agent to back up {unit}"));
     let made = backup::request(&context, &unit, args.start_again).await;
     let point = made.map_err(|error| match error {
@@ -197,78 +214,27 @@ pub(super) async fn backup(args: Backup) -> Result<String> {
     Ok(format!("The agent has made backup {} of {unit}.", point.id))
 }
 
-pub(super) async fn restore(args: Restore) -> Result<String> {
-    let (context, unit) = args.subject.resolve(args.connection).await?;
-    let point = choose(&context, &unit, args.id.as_deref()).await?;
-    let (_, plan) = restore::plan(&context, &unit, &point)
-        .await
-        .map_err(|error| format!("{}. Nothing was changed", error.describe()))?;
-    if args.json {
-        let member = Some(&plan.copy.to).filter(|member| !member.is_empty());
-        return Ok(output::json(&json!({
-            "object": unit.to_string(),
-            "point": to_json(&point),
-            "member": member,
-            "steps": plan.describe_restore(),
-        }))?);
-    }
-    text::print(plan.describe_restore())?;
-    if args.dry_run {
-        return Ok("This was a dry run. Nothing was changed.".to_owned());
-    }
-    text::confirm(unit.name(), args.yes)?;
-    let steps = Steps::begin(&format!("Restoring {unit}"));
-    restore::run(&context, &unit, &point, &|activity| steps.show(activity))
-        .await
-        .map_err(|error| error.describe())?;
-    let (_, points) = restore::local_points(&context.cluster, &unit).await?;
-    let rescue = points
-        .iter()
-        .rfind(|one| one.kind == PointKind::Rescue && one.at >= plan.since);
-    let undo = rescue.map(|rescue| {
-        format!(
-            "To undo that, run `homelabctl restore {} {}`.",
-            unit.argument(),
-            rescue.id
-        )
-    });
-    Ok(text::wrap(
-        [format!(
-            "The {unit} runs with the data of {} {}.",
-            point.kind.as_str(),
-            point.id
-        )]
-        .into_iter()
-        .chain(undo),
-    ))
-}
-
-/// Returns the point with this id, or the default one. Opens the repository only if that is needed.
-async fn choose(context: &Context, unit: &Unit, id: Option<&str>) -> Result<Point> {
-    let (site, points) = restore::local_points(&context.cluster, unit).await?;
-    let has_id = |point: &&Point| {
-        id.is_some_and(|id| point.id == id || point.snapshot.as_deref() == Some(id))
+async fn take_over(context: &Context, unit: &Unit, has_yes: bool) -> Result<String> {
+    let mut catalog = catalog::read(&context.cluster, unit, None).await?;
+    catalog
+        .site
+        .fleet
+        .backup(unit)
+        .ok_or_else(|| format!("{unit} has no `backup`"))?;
+    add_backups(context, &mut catalog).await?;
+    let ids = Vec::from_iter(catalog.foreign_backups().map(|point| point.id.clone()));
+    let Some(newest) = catalog.foreign_backups().last() else {
+        return Ok(format!(
+            "No other fleet has a backup of {unit} in the repository."
+        ));
     };
-    if let Some(point) = points.iter().find(has_id) {
-        return Ok(point.clone());
-    }
-    let backups = backups(context, &site, unit).await?;
-    let mut record = site.fleet.data_of(unit).cloned().unwrap_or_default();
-    record.points = points;
-    let found = match id {
-        Some(_) => backups.iter().find(has_id),
-        None => record.default_point(&backups, &site.data_volumes(unit)),
-    };
-    let missing = id.map_or(
-        "no backup, and no snapshot before an upgrade".to_owned(),
-        |id| format!("nothing with the id {id:?}"),
-    );
-    Ok(found.cloned().ok_or_else(|| {
-        format!(
-            "{unit} has {missing}. `homelabctl snapshots {}` lists the ids",
-            unit.argument()
-        )
-    })?)
+    text::print([
+        format!("Other fleets have made {} of the backups of {unit}, and the newest is {} old.", ids.len(), in_seconds(clock::now(), newest.at)),
+        "This fleet will delete those of the current data as `backup.keep` says. Continue only if no other fleet still needs them.".to_owned(),
+    ])?;
+    text::confirm(unit.name(), has_yes)?;
+    backup::take_over(&context.cluster, unit, ids).await?;
+    Ok(format!("The backups of {unit} belong to this fleet now."))
 }
 
 pub(super) async fn allow_image(args: AllowImage) -> Result<String> {

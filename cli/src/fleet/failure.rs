@@ -38,7 +38,10 @@ pub(crate) struct FenceConfirm {
 
 pub(super) async fn what_if(args: WhatIf) -> Result<String> {
     let (cluster, member) = (args.connection.cluster()?, &args.member);
-    let snapshot = snapshot::read_basic(&cluster).await?;
+    let snapshot = snapshot::read_basic(&cluster)
+        .await?
+        .with_volumes(&cluster)
+        .await?;
     check_member(&snapshot, member)?;
     let view = snapshot.view(&cluster.project);
     let outlook = Outlook::of(&view, member);
@@ -81,7 +84,10 @@ pub(super) async fn what_if(args: WhatIf) -> Result<String> {
 
 pub(super) async fn confirm(args: FenceConfirm) -> Result<String> {
     let (cluster, member) = (args.connection.cluster()?, &args.member);
-    let snapshot = snapshot::read_basic(&cluster).await?;
+    let snapshot = snapshot::read_basic(&cluster)
+        .await?
+        .with_volumes(&cluster)
+        .await?;
     check_member(&snapshot, member)?;
     recovery::check(&snapshot, member, recovery::probe).await?;
     let mut lines = vec![format!(

@@ -73,7 +73,7 @@ pub(super) async fn run(args: Status) -> Result<ExitCode> {
     }
     let reading = args
         .scope
-        .select(&cluster, &snapshot::read(&cluster).await?)
+        .select(&cluster, &snapshot::read_for_status(&cluster).await?)
         .await?;
     let text = if args.json {
         output::json(&reading.status)?
@@ -115,7 +115,12 @@ impl Scope {
                 )
             }
         };
-        domain::protection::report::add(&mut report, &view, &look.stored_volumes, unit.as_ref());
+        domain::protection::report::add(
+            &mut report,
+            &view,
+            &look.inventory(&cluster.project),
+            unit.as_ref(),
+        );
         let devices = self.devices().await;
         domain::device::report::add(&mut report, &devices);
         let summary = report.summary(subject.as_deref());

@@ -30,7 +30,7 @@ use crate::recovery::lease::LeaseRecord;
 use crate::store::Fleet;
 use crate::store::history::Author;
 use crate::store::{hold, run};
-use crate::value::moment::Moment;
+use crate::value::moment::{InZone, Moment};
 
 use order::Order;
 use role::{Agents, Role};
@@ -69,8 +69,7 @@ pub struct FleetView<'a> {
     /// The project of the workloads.
     pub project: &'a str,
     pub now: Moment,
-    /// `now` in the time zone of the agent's `maintenance`; `None` without a window.
-    pub local_time: Option<Moment>,
+    pub in_zone: InZone,
 }
 
 impl FleetView<'_> {
@@ -87,7 +86,7 @@ impl FleetView<'_> {
     /// Whether the agent's `maintenance` is open; `None` without a window.
     pub(crate) fn is_in_maintenance(&self) -> Option<bool> {
         let window = self.fleet.agent_settings()?.maintenance.as_ref()?;
-        Some(self.local_time.is_some_and(|time| window.is_open(time)))
+        Some((self.in_zone)(self.now, &window.timezone).is_some_and(|time| window.is_open(time)))
     }
 
     /// Whether an evacuated member doesn't answer. Incus lists it as Evacuated even if it is switched off, for example

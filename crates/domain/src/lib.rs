@@ -24,4 +24,5 @@ pub mod store;
 pub mod sync;
 pub mod update;
 pub mod value;
+pub mod volume_config;
 pub mod volume_copy;

@@ -13,7 +13,10 @@ mod plan;
 mod record;
 mod report;
 mod restore;
+mod restore_content;
 mod restore_plan;
+mod restore_report;
+mod restore_volumes;
 mod switch;
 mod volumes;
 
@@ -34,7 +37,8 @@ pub use pin::kept_member_warning;
 pub use plan::{Method, Plan, Request, Site};
 pub use record::{MoveRecord, Next, Outcome, Phase};
 pub use restore::Restore;
-pub use restore_plan::RestoreRequest;
+pub use restore_plan::{RestoreOptions, RestoreRequest};
+pub use restore_volumes::NewVolume;
 pub use volumes::Rename;
 
 /// What moves as a whole.

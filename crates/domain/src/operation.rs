@@ -39,6 +39,7 @@ pub enum Kind {
     Retire,
     Copy,
     Backup,
+    RestoreTest,
     /// A person begins a rolling reboot.
     RollingReboot,
     /// The agent begins a rolling reboot.
@@ -75,6 +76,7 @@ pub enum State {
     Update,
     Copy,
     Backup,
+    RestoreTest,
     /// A rolling reboot, from its first member to its last.
     RollingReboot,
     /// A member is down for a rolling reboot, or is about to go down.

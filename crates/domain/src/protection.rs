@@ -6,22 +6,40 @@
 pub mod advice;
 pub mod autostart;
 pub mod backup;
+pub mod cache;
+pub mod catalog;
 pub mod declared;
 pub mod duty;
+pub mod failed_upgrade;
 pub mod failover;
+pub mod files;
+pub mod inventory;
+pub mod lost;
+mod matching;
 mod point;
 mod record;
+pub mod renames;
 pub mod report;
+pub mod repository;
 pub mod restic;
+pub mod restore_test;
 pub mod retention;
+pub mod schedule;
+pub mod scratch;
 pub mod snapshot;
 mod spec;
 pub mod standby;
+pub mod stored;
 #[cfg(test)]
 mod tests;
+mod unused;
 pub mod upgrade;
 pub mod upload;
+pub mod volumes;
 
 pub use point::{Images, Point, PointKind};
 pub use record::{Activity, DataRecord, Failure, Freeze, Stale, Workloads};
 pub use spec::{Backup, Protection, Standby};
+pub use stored::StoredBackup;
+
+pub(crate) use matching::{Certainty, match_volumes};

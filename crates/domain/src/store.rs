@@ -52,6 +52,14 @@ pub struct Fleet {
     /// The records of snapshots, copies and backups, each with its number.
     pub data: BTreeMap<Unit, (u64, crate::protection::DataRecord)>,
     pub backup_secrets: BTreeMap<Unit, crate::protection::backup::BackupSecrets>,
+    /// The random id in the tags of this fleet's backups.
+    pub id: Option<String>,
+    pub repositories: BTreeMap<Unit, crate::protection::repository::RepositoryRecord>,
+    pub restore_tests: BTreeMap<Unit, crate::protection::restore_test::TestRecord>,
+    /// The temporary volumes and instances of restore tests and of `homelabctl files`, by their id.
+    pub scratch: BTreeMap<String, crate::protection::scratch::Scratch>,
+    /// By app name.
+    pub failed_upgrades: BTreeMap<String, crate::protection::failed_upgrade::FailedUpgrades>,
     /// The confirmations that a member is off, by member name.
     pub fences: BTreeMap<String, FenceRecord>,
     /// The sanlock leases of the members, by member name.

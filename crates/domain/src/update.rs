@@ -22,6 +22,7 @@ use core::time::Duration;
 use crate::app::spec::AppSpec;
 use crate::image::Track;
 use crate::moves::Unit;
+use crate::protection::failed_upgrade::FailedUpgrades;
 use crate::store::entry::{Entry, ResumeInfo};
 use crate::store::{AppRecord, Fleet, Progress};
 use crate::value::issue::{Issue, Step as PathStep};
@@ -81,7 +82,12 @@ impl Fleet {
                 .values()
                 .filter_map(|record| record.entry.as_ref())
                 .all(|entry| entry.spec.is_some());
+        let upgraded = self
+            .failed_upgrades
+            .keys()
+            .filter(|app| self.apps.get(*app).is_none_or(AppRecord::is_destroyed));
         gone.map(|app| UpdateRecord::profile_name(app))
+            .chain(upgraded.map(|app| FailedUpgrades::profile_name(app)))
             .chain(is_unused.then(|| LookupRecord::PROFILE.to_owned()))
     }
 }

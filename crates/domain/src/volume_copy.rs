@@ -5,11 +5,10 @@
 //!
 //! Only a live volume has the name and the keys by which a rollout finds it. All others have [`ROLE`] and [`DATA_OF`].
 
-use std::collections::BTreeMap;
-
 use serde::{Deserialize, Serialize};
 
 use crate::app::spec::{KEY_PREFIX, key};
+use crate::volume_config::{Config, SIZE, size_of_copy};
 
 /// The config key with a volume's [`Role`].
 pub const ROLE: &str = "user.homelab-ops.role";
@@ -22,12 +21,12 @@ pub const ORIGIN: &str = "user.homelab-ops.origin";
 
 /// The config key that counts a live volume's restores and failovers. Of two volumes with one name, the higher wins.
 pub const COUNTER: &str = "user.homelab-ops.counter";
-/// The config key with a random id of the data. A volume that is created again gets another id.
+/// The config key with the path at which its app mounts a volume. It shows which volume has replaced a renamed one.
+pub const MOUNT_PATH: &str = "user.homelab-ops.path";
+/// The config key with an id of the data. A volume that is created again gets another id.
 pub const DATA_ID: &str = "user.homelab-ops.data-id";
 /// The beginning of the names of a move's snapshots.
 const SNAPSHOT_PREFIX: &str = "homelab-copy-";
-
-type Config = BTreeMap<String, String>;
 
 /// A custom volume, as Incus lists it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -39,6 +38,8 @@ pub struct StoredVolume {
     pub config: Config,
     /// The instances to which the volume is attached.
     pub users: Vec<String>,
+    /// In RFC 3339, with nanoseconds.
+    pub created_at: String,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -53,12 +54,32 @@ pub enum Role {
     Standby,
     /// A clone that restic reads.
     Backup,
+    /// The cache of restic.
+    Cache,
+    /// A temporary volume of a restore test or of `homelabctl files`.
+    Scratch,
 }
 
 impl StoredVolume {
     /// Whether a workload on `member` can use the volume.
     pub fn is_on(&self, member: &str) -> bool {
         self.member.is_empty() || self.member == member
+    }
+
+    /// Returns the command with which a user deletes the volume, in backticks.
+    pub fn delete_command(&self) -> String {
+        let mut command = format!("`incus storage volume delete {} {}", self.pool, self.name);
+        if !self.member.is_empty() {
+            command += &format!(" --target {}", self.member);
+        }
+        if let Some(project) = self
+            .config
+            .get(key::PROJECT)
+            .filter(|project| *project != "default")
+        {
+            command += &format!(" --project {project}");
+        }
+        command + "`"
     }
 }
 
@@ -89,6 +110,8 @@ impl Role {
             Self::Rescue => "rescue",
             Self::Standby => "standby",
             Self::Backup => "backup",
+            Self::Cache => "cache",
+            Self::Scratch => "scratch",
         }
     }
 
@@ -170,6 +193,9 @@ impl VolumeCopy {
             !is_only_for_live(key)
                 && (!key.starts_with("volatile.") || key.starts_with("volatile.idmap."))
         });
+        if matches!(role, Role::Copy | Role::Standby | Role::Backup) && live.contains_key(SIZE) {
+            live.insert(SIZE.to_owned(), size_of_copy(&live).to_owned());
+        }
         live.extend(self.role_keys(role, source));
         live
     }

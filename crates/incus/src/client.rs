@@ -14,7 +14,7 @@ use crate::envelope::{Reply, ResponseError};
 use crate::error::{Attempt, Error, TransportError};
 use crate::event::{EventFilter, EventStream};
 use crate::request::Request;
-use crate::transport::{ConnectionPool, Failure, Messages, WebsocketOpenError};
+use crate::transport::{ConnectionPool, Failure, Messages, SftpStream, UpgradeError};
 use crate::trust::{KnownCluster, Notice, Trust, TrustState};
 
 use choice::EndpointCache;
@@ -206,20 +206,42 @@ impl Client {
         doing: &str,
         path_and_query: &str,
     ) -> Result<(Endpoint, Messages), Error> {
+        self.upgrade(doing, |link| {
+            link.websocket(path_and_query, self.limits.event_silence)
+        })
+        .await
+    }
+
+    /// Opens an SFTP connection, for a client library to use.
+    pub async fn sftp(&self, request: Request<()>) -> Result<SftpStream, Error> {
+        Ok(self
+            .upgrade(request.doing(), |link| link.sftp(&request))
+            .await?
+            .1)
+    }
+
+    /// Opens a connection with another protocol, with failover.
+    async fn upgrade<'a, T, F>(
+        &'a self,
+        doing: &str,
+        open: impl Fn(&'a ConnectionPool) -> F,
+    ) -> Result<(Endpoint, T), Error>
+    where
+        F: Future<Output = Result<T, UpgradeError>>,
+    {
         let mut attempts = Vec::new();
         for _ in 0..self.links.len() {
             let Some(index) = self.choose(&mut attempts).await else {
                 break;
             };
             let link = &self.links[index];
-            let silence = self.limits.event_silence;
-            match link.websocket(path_and_query, silence).await {
-                Ok(messages) => return Ok((link.endpoint.clone(), messages)),
-                Err(WebsocketOpenError::Answered(reply)) => match reply.outage() {
+            match open(link).await {
+                Ok(stream) => return Ok((link.endpoint.clone(), stream)),
+                Err(UpgradeError::Answered(reply)) => match reply.outage() {
                     Some(outage) => self.record_failure(index, outage, &mut attempts).await,
-                    None => return Err(reply.no_websocket().at(&link.endpoint, doing)),
+                    None => return Err(reply.not_upgraded().at(&link.endpoint, doing)),
                 },
-                Err(WebsocketOpenError::Lost(cause)) => {
+                Err(UpgradeError::Lost(cause)) => {
                     self.record_failure(index, cause, &mut attempts).await
                 }
             }

@@ -71,12 +71,12 @@ impl Reply {
     }
 
     /// Returns the error to report when the server answers a websocket handshake without upgrading the connection.
-    pub(crate) fn no_websocket(&self) -> ResponseError {
+    pub(crate) fn not_upgraded(&self) -> ResponseError {
         match self.envelope() {
             Err(unusable) => unusable,
-            Ok(_) => ResponseError::Malformed(malformed(
-                "the server did not upgrade the connection to a websocket",
-            )),
+            Ok(_) => {
+                ResponseError::Malformed(malformed("the server did not upgrade the connection"))
+            }
         }
     }
 

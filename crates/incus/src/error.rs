@@ -128,6 +128,12 @@ impl Error {
         matches!(self, Self::Refused { message, .. } | Self::OperationFailed { message, .. } if message.contains("vanished before they could be transferred"))
     }
 
+    /// Whether a refresh on ZFS has failed because the source got a snapshot meanwhile. Incus sends the last changes
+    /// relative to that snapshot, which it has not sent.
+    pub fn has_newer_snapshot(&self) -> bool {
+        matches!(self, Self::OperationFailed { message, .. } if message.contains("match incremental source"))
+    }
+
     /// Whether a refresh on btrfs has failed because the target lacks the snapshot that the changes refer to. Incus chooses
     /// that snapshot by its name, so it may be one that comes later.
     pub fn lacks_parent_snapshot(&self) -> bool {

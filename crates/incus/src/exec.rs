@@ -13,7 +13,7 @@ use crate::operation::{self, Operation};
 use crate::request::{Request, path};
 
 pub use attached::{Control, Streams, WindowSize, exec_attached};
-pub use captured::exec_captured;
+pub use captured::{exec_captured, exec_streamed};
 
 /// The number of bytes that are kept from the start of stdout and of stderr.
 const OUTPUT_SIZE: usize = 64 << 10;

@@ -50,4 +50,5 @@ pub use lenient::Devices;
 pub use operation::Operation;
 pub use remote::{ClientPaths, Remote, RemoteError};
 pub use request::Request;
+pub use transport::SftpStream;
 pub use trust::{KnownCluster, Notice, Trust, TrustError};

@@ -103,6 +103,10 @@ fn packet(kind: u8, path: &str) -> Vec<u8> {
 fn upgrade<T>(mut request: Request<T>, packet: Vec<u8>) -> Request<T> {
     let init = [&[INIT][..], &VERSION.to_be_bytes()].concat();
     request.sftp = vec![Bytes::from(init), Bytes::from(packet)];
+    with_headers(request)
+}
+
+pub(crate) fn with_headers<T>(request: Request<T>) -> Request<T> {
     request
         .header("connection", "Upgrade")
         .header("upgrade", "sftp")

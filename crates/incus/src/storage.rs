@@ -17,6 +17,7 @@ pub mod volume;
 #[serde(default)]
 pub struct Pool {
     pub name: String,
+    pub description: String,
     /// The storage driver: `dir`, `zfs`, `ceph`, …
     pub driver: String,
     /// `Created`, `Pending`, `Errored` or `Unknown`.
@@ -49,6 +50,17 @@ pub fn create_pool(name: &str, driver: &str, config: &BTreeMap<String, String>) 
     let doing = format!("creating the storage pool {name}");
     Request::post(path(&["storage-pools"]), doing, envelope::nothing)
         .json(json!({ "name": name, "driver": driver, "description": "", "config": config }))
+}
+
+/// Sets keys that all members share, and keeps the others. Resends the description, which Incus would clear.
+pub fn patch_pool(pool: &Pool, config: &BTreeMap<String, String>) -> Request<()> {
+    let doing = format!("changing the storage pool {}", pool.name);
+    Request::patch(
+        path(&["storage-pools", &pool.name]),
+        doing,
+        envelope::nothing,
+    )
+    .json(json!({ "description": pool.description, "config": config }))
 }
 
 /// Deletes a pool, which must be empty.

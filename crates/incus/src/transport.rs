@@ -26,7 +26,8 @@ use crate::trust::{Peer, TrustState};
 use connect::connect;
 
 pub(crate) use connect::{Duplex, to_socket};
-pub(crate) use websocket::{Messages, WebsocketOpenError, WebsocketReader, WebsocketWriter};
+pub use sftp::SftpStream;
+pub(crate) use websocket::{Messages, UpgradeError, WebsocketReader, WebsocketWriter};
 
 /// How long a connection may be idle and still be reused. Incus closes idle connections after 30 seconds.
 /// If the client sent a request at that moment, it could not tell whether Incus has executed the request.

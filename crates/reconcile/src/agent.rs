@@ -121,6 +121,10 @@ async fn execute(
             protection::run(context, &unit, &duty).await,
             format!("protecting the data of {unit}"),
         ),
+        Task::CheckCopies => (
+            Box::pin(protection::catalog::forget_lost_copies(context)).await,
+            "checking the copies".to_owned(),
+        ),
         Task::SetAutostart(changes) => (
             protection::autostart::set(context, &changes).await,
             "changing the autostart".to_owned(),

@@ -9,7 +9,7 @@
 //! Each call may be interrupted at any request. The next call continues from the state in the fleet project.
 
 mod adoption;
-mod agents;
+pub(crate) mod agents;
 pub mod arrival;
 mod destroy;
 mod follow;

@@ -11,7 +11,7 @@ use std::net::SocketAddr;
 use std::sync::OnceLock;
 
 use domain::app::observation::{Nics, Observation, Probe, Workload};
-use domain::app::oci::ExecOptions;
+use domain::app::oci::{Container, ExecOptions};
 use domain::app::spec::secret::Secrets;
 use domain::app::spec::{AppSpec, CHECK_TIMEOUT, Check};
 use domain::service::ServiceState;
@@ -76,6 +76,20 @@ impl Access {
 }
 
 impl ProbeTarget {
+    /// Returns the target for an instance that is no workload. It suits the checks that go through Incus.
+    pub(crate) fn of_instance(spec: &AppSpec, instance: instance::Instance) -> Self {
+        let container = Container::of(
+            &instance.expanded_config.unwrap_or_default(),
+            &instance.last_used_at,
+        );
+        Self {
+            name: instance.name,
+            started_at: clock::parse(&instance.last_used_at),
+            exec: spec.exec_options(container.as_ref()),
+            ..Self::default()
+        }
+    }
+
     pub(crate) fn new(spec: &AppSpec, workload: &Workload, observation: &Observation) -> Self {
         let nics = observation.nics.get(&workload.name);
         Self {

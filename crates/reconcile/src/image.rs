@@ -1,11 +1,13 @@
 //! Resolves image references to digests, and pulls and deletes images. A published declaration carries the digest, so
 //! moving a tag or alias later changes nothing by itself.
 
+mod builds;
 mod config;
 mod keep;
 mod locks;
 mod login;
 mod mark;
+mod preload;
 mod shipped;
 mod sweep;
 
@@ -13,7 +15,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use domain::app::spec::{AppSpec, Kind};
-use domain::image::{Image, ImageReference, ImageServer, Protocol};
+use domain::image::{Image, ImageConfig, ImageReference, ImageServer, Protocol};
 use domain::image::{OciName, Version};
 use incus::image;
 use incus::image_server::{self, ImageQuery, Name};
@@ -22,12 +24,14 @@ use crate::cluster::Cluster;
 use crate::error::{Error, ImageError};
 use crate::observe;
 
+pub(crate) use builds::{Builds, known_equivalent};
 pub(crate) use config::Configs;
 pub use config::config;
 pub(crate) use keep::{PullContext, ensure};
 pub(crate) use locks::{InUse, Pulls};
 pub use login::changed_login;
 pub(crate) use login::check_login;
+pub(crate) use preload::preload;
 pub use shipped::folder as agent_images;
 pub(crate) use shipped::of_members;
 pub(crate) use sweep::{discard, sweep, sweep_after_rollout};
@@ -62,6 +66,28 @@ pub async fn renew(cluster: &Cluster, spec: &AppSpec, digest: String) -> Result<
         // A missing image is no error here, because the rollout may not need to create a workload.
         Err(Error::Image(ImageError::NoImage { .. })) => Ok(digest),
         resolved => resolved,
+    }
+}
+
+/// Fails unless the cluster has the image with the digest of `spec`, or can pull it. Returns its OCI configuration, if
+/// that is known.
+pub(crate) async fn check_available(
+    cluster: &Cluster,
+    spec: &AppSpec,
+) -> Result<Option<ImageConfig>, Error> {
+    let digest = spec.image.digest.as_deref().unwrap_or_default();
+    let is_here = keep::find(cluster, &spec.image, digest).await?.is_some();
+    if is_here && spec.image.config.is_some() {
+        return Ok(spec.image.config.clone());
+    }
+    if !is_here && !spec.image.is_oci() {
+        let mut exact = spec.clone();
+        exact.image.reference = ImageReference::Fingerprint(digest.to_owned());
+        resolve(cluster, &exact).await?;
+    }
+    match config(cluster, spec, digest).await {
+        Err(_) if is_here && !spec.needs_image_config() => Ok(None),
+        config => config,
     }
 }
 

@@ -24,3 +24,4 @@ pub mod stack;
 pub mod store;
 pub mod update;
 mod volume_copy;
+mod volume_space;

@@ -5,14 +5,20 @@
 
 pub(crate) mod autostart;
 pub mod backup;
+pub mod catalog;
+pub(crate) mod fetch;
+pub mod files;
 mod freeze;
 pub(crate) mod lifecycle;
 pub(crate) mod record;
 mod restic;
 pub mod restore;
+pub mod restore_test;
 pub(crate) mod retire;
+mod scratch;
 mod snapshot;
 mod standby;
+pub(crate) mod upgrade;
 
 use domain::moves::Unit;
 use domain::protection::Activity;
@@ -46,6 +52,8 @@ pub fn run<'a>(
             standby::run(context, unit).boxed(),
         )
         .boxed(),
+        Duty::RestoreTest => restore_test::run_scheduled(context, unit).boxed(),
+        Duty::Sweep(id) => scratch::delete(context, id).boxed(),
         Duty::Backup => backup::job::run(context, unit).boxed(),
     }
 }

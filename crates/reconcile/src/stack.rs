@@ -18,8 +18,8 @@ pub(crate) mod observe;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use domain::app::spec::VolumeClass;
 use domain::app::spec::secret::SecretMap;
-use domain::app::spec::{VolumeClass, key};
 use domain::moves::Unit;
 use domain::operation;
 use domain::stack::observed::ObservedVolume;
@@ -29,6 +29,7 @@ use domain::store::Fleet;
 use domain::store::entry::{Applied, Entry, Executor, Kind, RevisionName};
 use domain::store::rollout_record::RolloutRecord;
 use domain::value::issue::Issue;
+use domain::volume_config;
 use futures_util::future::try_join;
 use incus::storage::volume as request;
 use serde_json::Value as Json;
@@ -252,20 +253,8 @@ async fn sync_volumes(
 async fn execute(context: &Context, spec: &StackSpec, step: &Step) -> Result<(), Error> {
     let cluster = &context.cluster;
     let fence = &Fence::new(context);
-    let size = |size: u64| ("size".to_owned(), size.to_string());
     match step {
         Step::Create { volume, declared } => {
-            let keys = [
-                (stack::KEY, spec.name.as_str()),
-                (key::VOLUME, volume),
-                (key::NEW, "true"),
-                (key::PROJECT, &cluster.project),
-                // Map file owners at mount time. Otherwise two containers that start at once may both chown the files.
-                ("security.shifted", "true"),
-            ];
-            let mut config = volume::initial_keys(declared.owner, declared.mode);
-            config.extend(keys.map(|(key, value)| (key.to_owned(), value.to_owned())));
-            config.extend(declared.size.map(size));
             let member = spec.member.as_deref();
             let at = Location {
                 pool: declared.pool.as_deref().unwrap_or_default(),
@@ -273,11 +262,22 @@ async fn execute(context: &Context, spec: &StackSpec, step: &Step) -> Result<(),
                 member: member.filter(|_| declared.class == VolumeClass::Local),
             };
             Box::pin(lifecycle::check_no_copy(cluster, at.name)).await?;
+            let mut config =
+                volume_config::of_stack(&spec.name, volume, declared, &cluster.project);
+            config.extend(volume_config::of_pool(
+                at.pool,
+                &*Box::pin(preflight::known_facts(cluster)).await?,
+            ));
             let create = request::create(at.pool, at.name, &config).project(&cluster.project);
             fence.send(at.aim(create)).await
         }
         Step::Resize(seen, bytes) => {
-            volume::configure(fence, location(seen), &BTreeMap::from([size(*bytes)])).await
+            volume::configure(
+                fence,
+                location(seen),
+                &BTreeMap::from([volume_config::size(*bytes)]),
+            )
+            .await
         }
         Step::SetOwner(seen, owner, mode) => {
             volume::set_owner(fence, location(seen), *owner, *mode).await

@@ -1,8 +1,7 @@
 //! Executes the lookups and the steps of automatic updates. `domain::update` makes the decisions.
 
 use domain::app::spec::AppSpec;
-use domain::moves::Unit;
-use domain::protection::upgrade;
+use domain::protection::failed_upgrade;
 use domain::store::history::EventKind;
 use domain::store::{AppRecord, Fleet};
 use domain::update::{
@@ -18,7 +17,7 @@ use crate::context::{Context, clock};
 use crate::error::{Error, ImageError};
 use crate::image;
 use crate::observe::snapshot;
-use crate::protection::lifecycle;
+use crate::protection::upgrade;
 use crate::store::{self, history, note};
 
 /// Looks the images up, one after the other, and stores the results. Skips the servers that are paused.
@@ -35,11 +34,17 @@ pub(crate) async fn look_up(context: &Context, lookups: &[Lookup]) -> Result<(),
     let mut record = fleet.lookups.pruned(&fleet);
     for lookup in lookups {
         if !record.is_paused(lookup, clock::now()) {
-            let result =
-                image::resolve(&cluster.with_resume_info(&lookup.resume_info), &lookup.spec).await;
-            let result = match result {
+            let (cluster, spec) = (&cluster.with_resume_info(&lookup.resume_info), &lookup.spec);
+            let result = match image::resolve(cluster, spec).await {
+                Ok(digest) => Ok(image::known_equivalent(
+                    cluster,
+                    spec,
+                    digest,
+                    record.known_digests(lookup),
+                )
+                .await),
                 Err(error) if error.is_transient() => return Err(error),
-                result => result.map_err(|error| (classify(&error), error.describe())),
+                Err(error) => Err((classify(&error), error.describe())),
             };
             record.add(lookup, result, fleet.image_check_interval(), clock::now());
         }
@@ -127,6 +132,7 @@ pub(crate) async fn run(context: &Context, record: &AppRecord, step: Step) -> Re
             error,
             is_final,
         } => {
+            upgrade::keep_failed(&context.cluster, &spec.name, fleet).await?;
             update.reject(&digest, &error, is_final).await?;
             match record.last_good() {
                 Some(last_good) => update.publish(last_good.clone()).await,
@@ -157,15 +163,8 @@ impl Update<'_> {
         })
         .await?;
         Error::unless_empty(&spec.name, issues)?;
-        if upgrade::is_upgrade(&spec, record, self.fleet) {
-            let run = format!("update-{}", clock::unique().0);
-            Box::pin(lifecycle::snapshot_before_upgrade(
-                context,
-                &Unit::of(&spec),
-                &run,
-            ))
-            .await?;
-        }
+        let run = format!("update-{}", clock::unique().0);
+        Box::pin(upgrade::prepare(context, &spec, record, self.fleet, &run)).await?;
         Ok(spec)
     }
 
@@ -174,6 +173,11 @@ impl Update<'_> {
         let is_news = self.stored.reject(digest, error, retry, clock::now());
         self.store().await?;
         if is_news {
+            // The advice comes first, because a notification leaves out the app's output and all after it.
+            let way_back = failed_upgrade::way_back(self.spec, self.fleet).filter(|_| is_final);
+            let error = &way_back.map_or(error.to_owned(), |advice| {
+                format!("{advice} The cause: {error}")
+            });
             self.log(
                 format!(
                     "keeps its image, because the update to {} has failed",

@@ -1,21 +1,21 @@
 //! Takes, copies, clones and deletes the snapshots of custom volumes, and changes the roles of volumes.
 
-use std::collections::BTreeMap;
-
-use domain::moves::{PoolSpace, Rename, Site};
-use domain::volume_copy::{Role, Source, StoredVolume, VolumeCopy, is_copy_on_write};
-use futures_util::future::{join_all, try_join_all};
+use domain::moves::Rename;
+use domain::volume_config::{SIZE, size_of_copy};
+use domain::volume_copy::{Role, StoredVolume, VolumeCopy};
+use futures_util::future::try_join_all;
 use incus::Request;
 use incus::storage::copy::{self, CopySource};
 use incus::storage::volume;
 
 use crate::app::rollout::execute;
-use crate::app::volume::{Location, configure, used_bytes};
+use crate::app::volume::{Location, configure};
 use crate::cluster::Cluster;
 use crate::context::fence::Fence;
 use crate::error::Error;
 
 /// On a `dir` pool, a refresh reads the live volume with rsync. It fails if the app deletes a file meanwhile.
+/// On ZFS, it fails if a backup or an upgrade takes a snapshot meanwhile.
 const REFRESH_ATTEMPTS: u32 = 5;
 
 /// Targets a request at `member`, unless that is empty.
@@ -61,13 +61,15 @@ pub(crate) async fn refresh(
     let mut attempt = 1;
     loop {
         let from = CopySource {
+            pool: &job.volumes[index].pool,
             name: &job.volumes[index].name,
             member: &job.from,
             refresh: true,
         };
         match copy_with_live_config(fence, job, (role, index), from).await {
             Err(Error::Incus(error))
-                if error.has_vanished_files() && attempt < REFRESH_ATTEMPTS =>
+                if (error.has_vanished_files() || error.has_newer_snapshot())
+                    && attempt < REFRESH_ATTEMPTS =>
             {
                 attempt += 1
             }
@@ -85,6 +87,7 @@ pub(crate) async fn clone(fence: &Fence<'_>, job: &VolumeCopy, round: u32) -> Re
             job,
             (Role::Clone, index),
             CopySource {
+                pool: &job.volumes[index].pool,
                 name: &name,
                 member: &job.to,
                 refresh: false,
@@ -127,14 +130,25 @@ pub(crate) async fn clone_in_place(
     holder: &StoredVolume,
     snapshot: Option<&str>,
 ) -> Result<(), Error> {
+    let new = StoredVolume {
+        name: job.name(role, index),
+        config: job.config(role, &job.volumes[index], holder.config.clone()),
+        ..holder.clone()
+    };
+    clone_to(fence, holder, snapshot, new).await
+}
+
+/// Creates the volume `new` with the data of `holder`, or of one of its snapshots.
+pub(crate) async fn clone_to(
+    fence: &Fence<'_>,
+    holder: &StoredVolume,
+    snapshot: Option<&str>,
+    mut new: StoredVolume,
+) -> Result<(), Error> {
     let Cluster {
         client, project, ..
     } = fence.cluster();
-    let (source, mut config, mut name): (&Source, _, _) = (
-        &job.volumes[index],
-        holder.config.clone(),
-        holder.name.clone(),
-    );
+    let mut name = holder.name.clone();
     if let Some(snapshot) = snapshot {
         // The files have the owners of that time.
         let then = client
@@ -143,7 +157,7 @@ pub(crate) async fn clone_in_place(
                 &holder.member,
             ))
             .await?;
-        config.extend(
+        new.config.extend(
             then.config
                 .into_iter()
                 .filter(|(key, _)| key.starts_with("volatile.idmap.")),
@@ -151,18 +165,31 @@ pub(crate) async fn clone_in_place(
         name = format!("{name}/{snapshot}");
     }
     let from = CopySource {
+        pool: &holder.pool,
         name: &name,
         member: &holder.member,
         refresh: false,
     };
-    let request = copy::copy(
-        project,
-        &holder.pool,
-        &job.name(role, index),
-        &job.config(role, source, config),
-        from,
-    );
-    fence.finish(on(request, &holder.member)).await.map(drop)
+    let request = copy::copy(project, &new.pool, &new.name, &new.config, from);
+    fence.finish(on(request, &new.member)).await.map(drop)
+}
+
+/// Gives a copy room for the data of `live`. A refresh keeps the config that the copy had at first.
+pub(crate) async fn resize_copy(
+    fence: &Fence<'_>,
+    copy: &StoredVolume,
+    live: &StoredVolume,
+) -> Result<(), Error> {
+    let size = size_of_copy(&live.config);
+    if copy.config.get(SIZE).is_none_or(|own| own == size) {
+        return Ok(());
+    }
+    configure(
+        fence,
+        location(copy),
+        &[(SIZE.to_owned(), size.to_owned())].into(),
+    )
+    .await
 }
 
 /// Lists the names of a volume's snapshots, oldest first.
@@ -193,6 +220,13 @@ pub(crate) async fn delete_snapshot(
     }
 }
 
+/// Creates an empty volume.
+pub(crate) async fn create(fence: &Fence<'_>, new: &StoredVolume) -> Result<(), Error> {
+    let request =
+        volume::create(&new.pool, &new.name, &new.config).project(&fence.cluster().project);
+    fence.send(on(request, &new.member)).await
+}
+
 pub(crate) async fn delete(fence: &Fence<'_>, volume: &StoredVolume) -> Result<(), Error> {
     let at = location(volume);
     execute::delete_volume(fence, at.pool, at.name, at.member).await
@@ -212,51 +246,4 @@ pub(crate) async fn rename(
             name,
         )))
         .await
-}
-
-/// Returns the space on `member` in each pool of `volumes` for which Incus reports it. Without `is_full_copy`, reads the
-/// size of the data only where a snapshot copies it.
-pub(crate) async fn spaces(
-    cluster: &Cluster,
-    site: &Site,
-    volumes: &[StoredVolume],
-    member: &str,
-    is_full_copy: bool,
-) -> Vec<PoolSpace> {
-    let mut pools: BTreeMap<&String, Vec<&StoredVolume>> = BTreeMap::new();
-    volumes
-        .iter()
-        .for_each(|volume| pools.entry(&volume.pool).or_default().push(volume));
-    let read = |(pool, volumes): (&String, Vec<&StoredVolume>)| {
-        let (pool, volumes) = (pool.clone(), Vec::from_iter(volumes.into_iter().cloned()));
-        async move {
-            let driver = site.facts.pools.get(&pool)?.driver.clone();
-            let space = cluster
-                .client
-                .send(on(copy::pool_space(&pool), member))
-                .await
-                .ok()
-                .filter(|space| space.total > 0)?;
-            let mut data = 0;
-            for volume in volumes
-                .iter()
-                .filter(|_| is_full_copy || !is_copy_on_write(&driver))
-            {
-                data += Box::pin(used_bytes(cluster, location(volume)))
-                    .await
-                    .unwrap_or(0);
-            }
-            Some(PoolSpace {
-                pool,
-                driver,
-                free: (space.total - space.used).max(0).unsigned_abs(),
-                data,
-            })
-        }
-    };
-    join_all(Vec::from_iter(pools.into_iter().map(read)))
-        .await
-        .into_iter()
-        .flatten()
-        .collect()
 }

@@ -15,7 +15,9 @@ use domain::recovery;
 use domain::value::moment::Moment;
 use jiff::Timestamp;
 
-use crate::model::{Change, DataCopy, Event, Finding, FleetStatus, Join, Member, MemberState};
+use crate::model::{
+    Change, DataCopy, Event, Finding, FleetStatus, Join, Member, MemberState, RestoreTest,
+};
 
 impl FleetStatus {
     /// `summary` is the first sentence of `report`. With `only`, lists only these apps and their data.
@@ -105,6 +107,10 @@ impl FleetStatus {
             .filter(|event| only.is_none() || subjects.contains(&event.subject));
         Self {
             summary,
+            restore_tests: units
+                .iter()
+                .filter_map(|unit| restore_test(view, unit))
+                .collect(),
             read_at: time(view.now),
             acting_agent: report.acting.clone(),
             problems: report.problems.iter().map(Finding::from).collect(),
@@ -228,5 +234,19 @@ fn data_copy(view: &FleetView<'_>, unit: &Unit, activity: Activity) -> Option<Da
         has_failed: fleet
             .data_of(unit)
             .is_some_and(|record| record.failures.contains_key(&activity)),
+    })
+}
+
+fn restore_test(view: &FleetView<'_>, unit: &Unit) -> Option<RestoreTest> {
+    let last = view
+        .fleet
+        .backup(unit)
+        .and(view.fleet.restore_tests.get(unit))?;
+    Some(RestoreTest {
+        object: unit.to_string(),
+        backup: last.backup.clone(),
+        at: time(last.at),
+        has_failed: last.error.is_some(),
+        last_success: last.passed_at.map(time),
     })
 }

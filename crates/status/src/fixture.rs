@@ -31,6 +31,7 @@ pub(crate) fn status(text: &str) -> AgentStatus {
         "joins": [{ "member": text, "state": text }],
         "changes": [{ "object": text, "activity": text, "by": text }],
         "copies": [copy], "backups": [copy],
+        "restore_tests": [{ "object": text, "backup": text, "at": READ_AT, "has_failed": true, "last_success": READ_AT }],
         "syncs": [{ "name": text, "source": text, "branch": text, "state": "silent", "applied_commit": "0123456789abcdef", "applied_at": READ_AT }],
         "history": [{ "time": READ_AT, "kind": "failover", "subject": text, "text": text, "reason": text, "by": text }],
     });

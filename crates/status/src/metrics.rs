@@ -17,7 +17,7 @@ use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::Registry;
 
 use self::gauges::{Gauges, count};
-use crate::model::{App, AppState, DataCopy, Member, MemberState};
+use crate::model::{App, AppState, DataCopy, Member, MemberState, RestoreTest};
 use crate::{AgentStatus, FleetStatus};
 
 pub(crate) fn render(status: &AgentStatus, now: Timestamp) -> Result<String, fmt::Error> {
@@ -37,6 +37,10 @@ pub(crate) fn render(status: &AgentStatus, now: Timestamp) -> Result<String, fmt
             registry.sub_registry_with_prefix("backup"),
             "backup",
             &fleet.backups,
+        );
+        add_restore_tests(
+            registry.sub_registry_with_prefix("restore_test"),
+            &fleet.restore_tests,
         );
     }
     let mut text = String::new();
@@ -229,6 +233,26 @@ fn add_copies(registry: &mut Registry, noun: &str, copies: &[DataCopy]) {
         "failed",
         format!("Whether the last {noun} has failed"),
         each(|copy| Some(copy.has_failed.into())),
+    );
+}
+
+fn add_restore_tests(registry: &mut Registry, tests: &[RestoreTest]) {
+    let each = |value: fn(&RestoreTest) -> Option<i64>| {
+        Gauges::from_iter(
+            tests
+                .iter()
+                .filter_map(|test| Some(([("object", test.object.clone())], value(test)?))),
+        )
+    };
+    registry.register(
+        "last_success_timestamp_seconds",
+        "The time of the last restore test that has passed",
+        each(|test| test.last_success.map(Timestamp::as_second)),
+    );
+    registry.register(
+        "failed",
+        "Whether the last restore test has failed",
+        each(|test| Some(test.has_failed.into())),
     );
 }
 

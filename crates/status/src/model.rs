@@ -42,6 +42,8 @@ pub struct FleetStatus {
     pub changes: Vec<Change>,
     pub copies: Vec<DataCopy>,
     pub backups: Vec<DataCopy>,
+    #[serde(default)]
+    pub restore_tests: Vec<RestoreTest>,
     /// The git branches that `homelabctl sync` follows.
     #[serde(default)]
     pub syncs: Vec<GitSync>,
@@ -151,6 +153,17 @@ pub struct Change {
 pub struct Progress {
     pub done: usize,
     pub total: usize,
+}
+
+/// The last restore test of an app or a stack.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RestoreTest {
+    pub object: String,
+    /// The id of the backup.
+    pub backup: String,
+    pub at: Timestamp,
+    pub has_failed: bool,
+    pub last_success: Option<Timestamp>,
 }
 
 /// The standby copy or the backup of an app or a stack.

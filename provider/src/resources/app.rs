@@ -3,6 +3,7 @@
 
 mod agent;
 mod change;
+mod data_checks;
 mod import;
 pub(super) mod model;
 mod plan;
@@ -62,6 +63,7 @@ impl Resource for App {
     fn plan(&self, plan: &mut Plan<'_>) {
         let moved = self.planned.record(plan);
         plan.diagnostics.extend(moved);
+        plan.diagnostics.extend(self.planned.check_rename(plan));
         plan::plan(plan);
         plan.diagnostics
             .extend(self.session.stacks.add_app(plan.config));
@@ -89,9 +91,10 @@ impl Resource for App {
             spec.as_ref(),
             model::declared(prior).spec().ok(),
         );
+        let of_volumes = data_checks::check(&self.session, spec.as_ref(), config, prior);
         let all = async {
-            <[Diagnostics; 6]>::from(tokio::join!(
-                of_new_app, of_service, of_bridge, of_change, of_stack, of_data
+            <[Diagnostics; 7]>::from(tokio::join!(
+                of_new_app, of_service, of_bridge, of_change, of_stack, of_data, of_volumes
             ))
         };
         tokio::select! {

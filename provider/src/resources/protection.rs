@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 use std::collections::BTreeSet;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use domain::app::spec::secret::{Secret, SecretMap};
 use domain::app::spec::{AppSpec, Volume};
@@ -13,6 +13,8 @@ use domain::protection::declared::{
 use domain::protection::{Protection, advice};
 use domain::value::given::Given;
 use reconcile::app::preflight;
+use reconcile::cluster::Cluster;
+use reconcile::observe::snapshot::Snapshot;
 use tfplugin::{Attribute, Diagnostics, Type, Value, same_duration};
 use tokio::time::timeout;
 
@@ -42,8 +44,9 @@ pub(super) fn attributes(subject: &str) -> [Attribute; 5] {
         Attribute::number(rule)
             .optional()
             .validate(validate_whole)
-            .describe(format!("The value of restic's `--keep-{rule}`."))
+            .describe(format!("A count, as for restic's `--keep-{rule}`."))
     });
+    let within = Attribute::string("within").optional().same_meaning(same_duration).describe("The time for which all backups stay; `48h` if unset, or `0s` if `last` is the only count.");
     [
         Attribute::bool("snapshot_before_upgrade").optional().describe(format!(
             "Whether an apply takes a snapshot of the {subject}'s volumes before it starts a new generation. The last three are \
@@ -59,8 +62,11 @@ pub(super) fn attributes(subject: &str) -> [Attribute; 5] {
         Attribute::single("backup", [
             Attribute::string("repository").required().describe("A remote repository of restic, such as `s3:https://s3.example.net/homelab`. The agent creates it if it is missing."),
             every("backups"),
-            Attribute::single("keep", keep).optional().describe("How many backups to keep; 7 daily, 4 weekly and 6 monthly ones if unset. All backups of the last 48 hours stay too, unless `last` is the only rule."),
-            Attribute::single("image", [Attribute::string("reference").required().describe("A public OCI image with the programs `restic` (0.17 or later), `sleep` and `timeout`.")])
+            Attribute::string("at").optional().describe("The time of day of the backups, such as `03:00`. `every` must then divide a day, or be whole days. The first backup and a missed one begin at once."),
+            Attribute::string("timezone").optional().describe("The time zone of `at`, such as `Europe/Vienna`; UTC if unset."),
+            Attribute::string("test_every").optional().same_meaning(same_duration).describe("The time between two runs of `homelabctl restore --test` by the agent, such as `168h`. Each downloads the newest backup."),
+            Attribute::single("keep", keep.into_iter().chain([within])).optional().describe("Which backups to keep; 7 daily, 4 weekly and 6 monthly ones if no count is set."),
+            Attribute::single("image", [Attribute::string("reference").required().describe("A public OCI image with the programs `restic` (0.17 or later), `sleep` and `timeout`. A restore test also needs `wget` and `nc` of BusyBox.")])
                 .optional().describe("The image that runs restic; `restic/restic:0.18.0` if unset."),
         ]).optional().describe(format!("Lets the agent make encrypted, incremental backups of the {subject}'s volumes with restic. Needs `backup_secrets_wo`.")),
         Attribute::map("backup_secrets_wo", Type::String).optional().write_only().validate(validate_no_nulls).describe(
@@ -94,6 +100,10 @@ pub(super) fn declared(object: &Value) -> DeclaredProtection {
         backup: given(object.attr("backup"), |backup| DeclaredBackup {
             repository: text(backup.attr("repository")),
             every: text(backup.attr("every")),
+            at: text(backup.attr("at")),
+            timezone: text(backup.attr("timezone")),
+            test_every: text(backup.attr("test_every")),
+            keep_within: text(backup.attr("keep").attr("within")),
             keep: given(backup.attr("keep"), keep),
             image: if backup.attr("image").is_unknown() {
                 Given::Unknown
@@ -141,6 +151,19 @@ impl PlannedMembers {
     }
 }
 
+/// Returns the cluster as the refresh has read it.
+pub(super) async fn look(session: &Session) -> Option<(Cluster, Arc<Snapshot>)> {
+    let cluster = session
+        .cluster()
+        .ok()
+        .filter(|_| !session.first_plan.has_ended())?;
+    let look = timeout(TIME_LIMIT, Box::pin(session.look(&cluster)))
+        .await
+        .ok()?
+        .ok()?;
+    Some((cluster, look))
+}
+
 /// Checks a new or changed protection against the cluster. `pools` has the declared pool of each volume.
 pub(super) async fn check_plan(
     session: &Session,
@@ -174,6 +197,7 @@ pub(super) async fn check_plan(
         let pools = pools
             .iter()
             .map(|pool| pool.as_deref().unwrap_or(&facts.storage_pool));
+        diagnostics.extend(advice::wrong_usage(pools.clone(), &facts).map(diagnose::warning));
         diagnostics
             .extend(advice::slow_pools(unit, protection, pools, &facts).map(diagnose::warning));
         Some(diagnostics)

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use domain::app::spec::declared::SpecError;
 use domain::moves::Unit;
+use domain::protection::lost;
 use domain::stack::admit;
 use reconcile::cluster::Cluster;
 use reconcile::observe::snapshot::Snapshot;
@@ -81,7 +82,18 @@ impl Resource for Stack {
 
     async fn check_plan(&self, config: &Value, prior: &Value, _call: &Call) -> Diagnostics {
         let before = model::declared(prior).spec().ok();
-        match model::declared(config).spec() {
+        let mut lost = Vec::new();
+        if let Some(before) = before.as_ref().filter(|before| !before.volumes.is_empty())
+            && let Some((_, look)) = super::protection::look(&self.session).await
+        {
+            lost = lost::warnings(
+                &look.fleet,
+                &Unit::Stack(before.name.clone()),
+                None,
+                &look.stored_volumes,
+            );
+        }
+        let mut diagnostics = match model::declared(config).spec() {
             Ok(spec) if before.is_none_or(|before| before.protection != spec.protection) => {
                 let pools = spec
                     .volumes
@@ -97,7 +109,9 @@ impl Resource for Stack {
                 .await
             }
             _ => Diagnostics::new(),
-        }
+        };
+        diagnostics.extend(diagnose::warnings(&lost));
+        diagnostics
     }
 
     async fn create(&self, request: CreateRequest, call: &Call) -> Applied {

@@ -136,6 +136,7 @@ pub(super) fn broken() -> Value {
         json!([{ "member": HOSTILE, "state": "suspect" }, { "member": "m5", "state": "joining" }]);
     fleet["copies"][0]["is_overdue"] = json!(true);
     fleet["backups"][0]["is_overdue"] = json!(true);
+    fleet["restore_tests"] = json!([{ "object": "app db", "backup": "4f1c09ab", "at": ago(60), "has_failed": true, "last_success": null }]);
     status
 }
 

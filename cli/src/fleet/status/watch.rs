@@ -52,7 +52,7 @@ async fn repeat(cluster: &Cluster, scope: &Scope, is_json: bool, interval: Durat
         },
     );
     loop {
-        let outcome = match timeout(READ_TIMEOUT, snapshot::read(cluster)).await {
+        let outcome = match timeout(READ_TIMEOUT, snapshot::read_for_status(cluster)).await {
             Ok(Ok(look)) => Ok(scope.select(cluster, &look).await?),
             Ok(Err(error)) => Err(output::plain(&error.describe())),
             Err(_) => Err(format!(

@@ -6,6 +6,8 @@ use std::collections::BTreeMap;
 use crate::app::observation::{Observation, Status, Workload};
 use crate::app::spec::agent::{VERSION, shipped_version, version_sort_key};
 use crate::app::spec::{AppSpec, AppType};
+use crate::moves::Unit;
+use crate::stack::StackSpec;
 use crate::store::{AppRecord, Progress};
 use crate::value::issue::{Issue, attribute};
 
@@ -28,6 +30,17 @@ pub fn required(spec: &AppSpec, published: Option<&AppSpec>) -> Settings {
     if spec.r#type == AppType::Agent {
         return Settings::new();
     }
+    added(settings(spec), &published.map(settings).unwrap_or_default())
+}
+
+/// Like [`required`], for a stack.
+pub fn required_by_stack(spec: &StackSpec, published: Option<&StackSpec>) -> Settings {
+    let settings = |spec: &StackSpec| {
+        spec.protection
+            .recent_settings()
+            .map(|one| (one.name, one.since))
+            .collect()
+    };
     added(settings(spec), &published.map(settings).unwrap_or_default())
 }
 
@@ -95,8 +108,8 @@ impl<'a> OutdatedAgents<'a> {
         !has_failed && hash.is_some_and(|hash| self.agents.iter().any(|one| one.spec != hash))
     }
 
-    /// Returns the error that the agents are too old for `app`. `agent_app` is the published spec of the agent app.
-    pub fn issue(&self, app: &str, agent_app: &AppSpec) -> Issue {
+    /// Returns the error that the agents are too old for `unit`. `agent_app` is the published spec of the agent app.
+    pub fn issue(&self, unit: &Unit, agent_app: &AppSpec) -> Issue {
         let versions = self.agents.iter().map(|one| version(one, self.seen));
         let oldest = versions.map(version_sort_key).min();
         let mut unreadable = self.settings.clone();
@@ -111,7 +124,7 @@ impl<'a> OutdatedAgents<'a> {
         let first = unreadable.keys().find_map(|name| name.split('.').next());
         Issue::new(
             first.map(attribute).unwrap_or_default(),
-            format!("The agents are too old for app {app}"),
+            format!("The agents are too old for {unit}"),
             format!(
                 "An agent needs version {} to read {}. These agents are older: {}. They would stop repairing the app and \
                  answering for its address, so the app was not changed.\n\n{}",

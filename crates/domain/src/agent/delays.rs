@@ -31,7 +31,7 @@ impl Task {
             Self::Resume { .. } | Self::Move { .. } | Self::Join(_) => always(backoff),
             Self::Restart { .. } => always(health::restart::FLEET_PAUSE),
             Self::Protect {
-                duty: Duty::FailOver,
+                duty: Duty::FailOver | Duty::RestoreTest | Duty::Sweep(_),
                 ..
             }
             | Self::LookUp(_) => (Some(SHORT_PAUSE), backoff),
@@ -40,6 +40,7 @@ impl Task {
             Self::SetAutostart(_) | Self::ContinueReboot | Self::Log { .. } => {
                 always(RETRY_INTERVAL)
             }
+            Self::CheckCopies => (Some(crate::protection::lost::CHECK_INTERVAL), backoff),
             Self::BeginReboot => always(reboot::CHECK_INTERVAL),
             Self::SyncHosts { .. } => always(stack::hosts::CHECK_INTERVAL),
         };

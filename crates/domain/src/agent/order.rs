@@ -82,6 +82,8 @@ pub enum Task {
         unit: Unit,
         duty: crate::protection::duty::Duty,
     },
+    /// Forgets the copies whose volumes are gone.
+    CheckCopies,
     SetAutostart(Vec<crate::protection::autostart::Change>),
     /// Joins a machine once it is ready.
     Join(Box<PendingJoin>),
@@ -119,7 +121,12 @@ impl Agent {
             JobKey::Retire(unit) | JobKey::Thaw(unit) | JobKey::Copy(unit) => {
                 view.fleet.data.contains_key(unit) || view.fleet.protection(unit).is_some()
             }
-            JobKey::Backup(_) | JobKey::Autostart | JobKey::Lookups => true,
+            JobKey::Backup(_)
+            | JobKey::CheckCopies
+            | JobKey::RestoreTest
+            | JobKey::Sweep
+            | JobKey::Autostart
+            | JobKey::Lookups => true,
             JobKey::Update(unit) => !unit.apps(view.fleet).is_empty(),
             JobKey::Join(member) => view.fleet.members.contains_key(member),
             JobKey::Restart | JobKey::History | JobKey::Reboot | JobKey::RebootCheck => true,

@@ -8,7 +8,7 @@ use super::{Agent, FleetView};
 use crate::moves::Unit;
 use crate::operation::{self, Kind, Target};
 use crate::protection::duty::{self, Duty};
-use crate::protection::snapshot;
+use crate::protection::{restore_test, snapshot};
 use crate::value::moment::Moment;
 
 /// A job's key, its version, and the work to start.
@@ -101,6 +101,61 @@ impl Agent {
             });
             jobs.push((JobKey::Backup(repository.clone()), String::new(), task));
         }
+        // A member that leaves the cluster takes its copies along, so a change of the members starts the check at once.
+        let members = Vec::from_iter(
+            view.members
+                .iter()
+                .map(|member| (&member.name, member.status)),
+        );
+        let has_copies = view
+            .fleet
+            .data
+            .values()
+            .any(|(_, record)| record.standby.is_some());
+        jobs.push((
+            JobKey::CheckCopies,
+            format!("{members:?}"),
+            has_copies.then_some(Task::CheckCopies),
+        ));
         jobs
+    }
+
+    pub(super) fn scratch_jobs(&mut self, view: &FleetView<'_>) -> [Job; 2] {
+        let (mut test, mut sweep) = (None, None);
+        // Incus neither creates nor deletes a bridge while a member is offline.
+        if view.outages.is_empty() {
+            let units = view
+                .fleet
+                .protected_units()
+                .into_iter()
+                .filter(|unit| duty::is_own(view, unit));
+            let next = units
+                .filter_map(|unit| Some((restore_test::next(view, &unit)?, unit)))
+                .min();
+            test = next
+                .filter(|(at, _)| self.timers.has_elapsed(at.since(view.now)))
+                .map(|(_, unit)| (unit, Duty::RestoreTest));
+            for (id, scratch) in view
+                .fleet
+                .scratch
+                .iter()
+                .filter(|(_, one)| one.project == view.project)
+            {
+                let duty = Some((scratch.unit.clone(), Duty::Sweep(id.clone())));
+                match &scratch.run {
+                    // This task starts only if no test of this agent is running.
+                    None => test = duty,
+                    Some(run) if self.has_ended(view, id, Some(run)) => sweep = duty,
+                    Some(_) => {}
+                }
+            }
+        }
+        [(JobKey::RestoreTest, test), (JobKey::Sweep, sweep)].map(|(key, work)| {
+            (
+                key,
+                String::new(),
+                work.map(|(unit, duty)| Task::Protect { unit, duty }),
+            )
+        })
     }
 }

@@ -14,6 +14,7 @@ use super::role::Agents;
 use super::{FleetView, RESYNC_INTERVAL};
 use crate::app::observation::{MemberStatus, Status, Workload};
 use crate::app::spec::AppSpec;
+use crate::protection::inventory::Inventory;
 use crate::store::run::HEARTBEAT_TIMEOUT;
 use crate::value::duration;
 use crate::value::moment::Moment;
@@ -95,10 +96,10 @@ impl Report {
     }
 }
 
-/// Returns all that `homelabctl status` says about the fleet. `volumes` are the custom volumes of the project.
-pub fn complete(view: &FleetView<'_>, volumes: &[crate::volume_copy::StoredVolume]) -> Report {
+/// Returns all that `homelabctl status` says about the fleet.
+pub fn complete(view: &FleetView<'_>, inventory: &Inventory) -> Report {
     let mut report = for_fleet(view, None);
-    crate::protection::report::add(&mut report, view, volumes, None);
+    crate::protection::report::add(&mut report, view, inventory, None);
     report
 }
 

@@ -42,6 +42,12 @@ pub enum JobKey {
     Copy(Unit),
     /// The backups to one repository.
     Backup(String),
+    /// The check that the recorded copies exist.
+    CheckCopies,
+    /// The restore tests. They share one key, because each needs as much memory as its apps.
+    RestoreTest,
+    /// The clean-up after a person's restore test or `homelabctl files` that was killed.
+    Sweep,
 }
 
 impl JobKey {

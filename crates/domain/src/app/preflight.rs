@@ -79,6 +79,8 @@ pub struct Pool {
     pub driver: String,
     /// Whether the pool has the status `Created` on all its members.
     pub is_ready: bool,
+    /// Whether the pool has the key `volume.zfs.use_refquota`, with any value.
+    pub has_refquota: bool,
 }
 
 /// A storage volume that is visible in the workloads' project, but belongs to an app in a different Incus project.

@@ -102,6 +102,7 @@ pub(super) fn cluster_of(names: &[&str]) -> Cluster {
         members: names.iter().map(|name| member(name, hosts[name])).collect(),
         groups: ["default".to_owned()].into(),
         pools: vec![Pool {
+            has_refquota: true,
             name: "local".to_owned(),
             driver: "zfs".to_owned(),
             created: true,

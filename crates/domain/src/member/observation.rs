@@ -148,6 +148,8 @@ pub struct Pool {
     pub driver: String,
     /// Whether the pool is created. Otherwise it is pending, and defined only on `members`.
     pub created: bool,
+    /// Whether the pool has the key `volume.zfs.use_refquota`, with any value.
+    pub has_refquota: bool,
     /// The members on which the pool is defined.
     pub members: BTreeSet<String>,
 }

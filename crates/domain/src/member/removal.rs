@@ -7,6 +7,7 @@ use super::history::{History, LEADER_WAIT_TIMEOUT, SETTLE_TIMEOUT};
 use super::observation::{Candidate, Cluster, Member, Observation, Status};
 use super::spec::{MemberSpec, OnDestroy, daemon_key};
 use super::step::Step;
+use crate::protection::cache;
 
 mod decision;
 
@@ -189,6 +190,12 @@ fn decide_online(
     if lost.is_some() {
         return remove(spec, cluster, member, true);
     }
+    if let Some(cache) = cluster
+        .volumes_on(&member.name)
+        .find(|one| cache::is_cache(&one.name))
+    {
+        return Removal::Do(Step::DeleteCache(cache.clone()));
+    }
     if let Some(step) = unset_keys(member, &ours) {
         return Removal::Do(step);
     }
@@ -297,7 +304,7 @@ fn volumes(
                 pool: volume.pool.clone(),
                 name: volume.name.clone(),
             })
-        } else {
+        } else if !cache::is_cache(&volume.name) {
             foreign.push(format!("{}/{}", volume.pool, volume.name))
         }
     }

@@ -50,12 +50,16 @@ pub enum Step {
     },
     /// Create a pool that is pending on every member.
     CreatePool { pool: String, driver: String },
+    /// Set `volume.zfs.use_refquota` on a ZFS pool.
+    UseRefquota { pool: String },
     /// Create a daemon volume on the member `name`.
     CreateVolume {
         name: String,
         pool: String,
         volume: String,
     },
+    /// Delete a cache of restic.
+    DeleteCache(super::observation::Volume),
     /// Delete a daemon volume on the member `name`.
     DeleteVolume {
         name: String,
@@ -167,10 +171,20 @@ impl fmt::Display for Step {
             Step::DefinePool { name, pool, .. } => {
                 write!(formatter, "define pool {pool} on {name}")
             }
+            Step::UseRefquota { pool } => write!(
+                formatter,
+                "set {}=true on pool {pool}",
+                crate::volume_config::POOL_REFQUOTA
+            ),
             Step::CreatePool { pool, .. } => write!(formatter, "create pool {pool}"),
             Step::CreateVolume { name, pool, volume } => {
                 write!(formatter, "create volume {pool}/{volume} on {name}")
             }
+            Step::DeleteCache(volume) => write!(
+                formatter,
+                "delete the cache {}/{} on {}",
+                volume.pool, volume.name, volume.member
+            ),
             Step::DeleteVolume { name, pool, volume } => {
                 write!(formatter, "delete volume {pool}/{volume} of {name}")
             }

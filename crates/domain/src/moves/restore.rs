@@ -18,6 +18,10 @@ use crate::volume_copy::{COUNTER, Source, counter};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Restore {
     pub point: Point,
+    /// The new volumes that don't get the data of their namesake in the point, each with the volume whose data it gets.
+    /// `None` leaves a volume empty.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub origins: BTreeMap<String, Option<String>>,
     /// The images with which the apps start. A failover keeps the current ones, and has none here.
     pub images: Images,
     /// The digest of the image that each app leaves.
@@ -68,12 +72,9 @@ impl Restore {
     }
 
     pub(super) fn activity(&self, record: &MoveRecord) -> String {
-        let (unit, Point { kind, id, .. }) = (&record.unit, &self.point);
+        let (unit, point) = (&record.unit, &self.point);
         match record.phase {
-            Phase::Copying => format!(
-                "Preparing new volumes for {unit} from {} {id}",
-                kind.as_str()
-            ),
+            Phase::Copying => format!("Preparing new volumes for {unit} from {point}"),
             Phase::Switching => format!("Stopping {unit}"),
             Phase::Committed => format!("Switching {unit} to the new volumes"),
             Phase::Starting => format!("Starting {unit}"),
@@ -120,15 +121,10 @@ impl MoveRecord {
         let id = self.copy.id.clone();
         Point {
             set: Some(id.clone()),
-            id,
-            kind: PointKind::Rescue,
-            at,
             member: self.copy.from.clone(),
-            snapshot: None,
             volumes,
             images,
-            took_ms: None,
-            unknown: Default::default(),
+            ..Point::new(id, PointKind::Rescue, at)
         }
     }
 
@@ -161,6 +157,7 @@ impl MoveRecord {
             images: point.images.clone(),
             point,
             replaced: (failed, images),
+            origins: BTreeMap::new(),
             left: BTreeMap::new(),
             reverts,
             outage,

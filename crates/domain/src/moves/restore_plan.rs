@@ -3,18 +3,31 @@
 use super::restore::{Restore, check_entries, count_above};
 use super::{MoveRecord, Site, Unit, check, ties};
 use crate::agent::report::in_seconds;
-use crate::app::observation::MemberStatus;
-use crate::app::spec::key;
+use crate::app::observation::{Member, MemberStatus};
+use crate::app::rollout::placement::is_eligible;
+use crate::app::spec::{Placement, VolumeClass};
 use crate::operation::{self, Kind, Target};
-use crate::protection::{Images, Point, PointKind, autostart};
-use crate::store::Progress;
+use crate::protection::{Point, autostart};
 use crate::store::history::Author;
 use crate::volume_copy::{Source, StoredVolume, VolumeCopy, counter};
+
+/// What a person can choose about a restore.
+#[derive(Debug, Clone, Default)]
+pub struct RestoreOptions {
+    /// The name of another app, stack or volume, to which the point belongs.
+    pub from: Option<String>,
+    /// The only volume to replace, by its name or its key; or the only app whose volumes to replace.
+    pub into: Option<String>,
+    /// Whether the apps keep their images, instead of getting those of the point.
+    pub keeps_images: bool,
+    pub skips_space_check: bool,
+}
 
 #[derive(Debug, Clone)]
 pub struct RestoreRequest {
     pub unit: Unit,
     pub point: Point,
+    pub options: RestoreOptions,
     /// The outage in which a person has fenced the unit's member.
     pub outage: Option<String>,
     pub is_failover: bool,
@@ -30,11 +43,7 @@ impl RestoreRequest {
     ) -> Result<MoveRecord, Vec<String>> {
         let Self { unit, point, .. } = self;
         let (live, from) = (site.data_volumes(unit), site.home(unit));
-        let to = if point.member.is_empty() {
-            from.clone()
-        } else {
-            point.member.clone()
-        };
+        let to = self.destination(site, &from);
         let kind = if self.is_failover {
             Kind::Failover
         } else {
@@ -50,7 +59,15 @@ impl RestoreRequest {
             check_entries(site, unit),
         ];
         let mut reasons = Vec::from_iter(checks.into_iter().filter_map(Result::err));
-        let mut volumes = self.volumes(site, &live, &mut reasons);
+        let (mut volumes, restore) = self.content(site, from != to, &mut reasons);
+        let is_emptied = |one: &&StoredVolume| restore.origins.get(&one.name) == Some(&None);
+        if let Some(other) = live
+            .iter()
+            .find(is_emptied)
+            .filter(|_| self.options.into.is_some())
+        {
+            reasons.push(format!("{point} is on {to}, but volume {} must keep its data on {from}. Run `homelabctl move {} {to}` first, or restore a backup", other.name, unit.argument()));
+        }
         let is_restored =
             |one: &&StoredVolume| volumes.iter().any(|source| source.name == one.name);
         let replaced: Vec<Source> = live.iter().filter(is_restored).map(Source::from).collect();
@@ -65,22 +82,14 @@ impl RestoreRequest {
                 one.name
             )
         }));
-        if from != to {
-            let left = live.iter().filter(|one| !is_restored(one));
-            reasons.extend(left.map(|one| {
-                format!(
-                    "{} {} lacks volume {}, which would stay on {from}",
-                    point.kind.as_str(),
-                    point.id,
-                    one.name
-                )
-            }));
-            reasons.extend(
-                site.specs()
-                    .flat_map(|(spec, _)| ties(spec))
-                    .map(|tie| format!("{unit} uses {tie} of its member")),
-            );
-        }
+        let moved = site
+            .specs()
+            .filter(|(spec, _)| from != to && spec.member() != Some(&to));
+        reasons.extend(
+            moved
+                .flat_map(|(spec, _)| ties(spec))
+                .map(|tie| format!("{unit} uses {tie} of its member")),
+        );
         self.check_members(site, &from, &to, &volumes, &mut reasons);
         // The workloads and volumes of an offline member stay until it returns.
         if site.is_reachable(&from) {
@@ -105,14 +114,19 @@ impl RestoreRequest {
             .chain(&site.superseded)
             .filter(|one| volumes.iter().any(|source| source.name == one.name));
         let counters: Vec<u64> = named_alike
+            .chain(&live)
             .map(|one| counter(&one.config))
-            .chain(volumes.iter().map(|source| counter(&source.keys)))
+            .chain(point.volumes.iter().map(|source| counter(&source.keys)))
             .collect();
         count_above(&mut volumes, counters);
-        let (reason, age) = (
-            format!("{} {}", point.kind.as_str(), point.id),
-            in_seconds(author.at, point.at),
-        );
+        let reason = if point.is_left_behind() {
+            format!("from {point}")
+        } else {
+            format!(
+                "from {point}, which was {} old",
+                in_seconds(author.at, point.at)
+            )
+        };
         let copy = VolumeCopy {
             id: author.at.0.to_string(),
             owner: unit.key(),
@@ -123,53 +137,73 @@ impl RestoreRequest {
         };
         // The old volumes of a replaced move stay, because they may be newer than the point.
         Ok(MoveRecord {
-            restore: Some(self.restore(site, replaced)),
-            reason: format!("from {reason}, which was {age} old"),
+            restore: Some(Restore {
+                replaced: (replaced, site.fleet.images_of(unit)),
+                ..restore
+            }),
+            reason,
             ..MoveRecord::new(unit, &site.facts.project, copy, author, run)
         })
     }
 
-    /// Returns the volumes to create, with the keys that they get.
-    fn volumes(
-        &self,
-        site: &Site,
-        live: &[StoredVolume],
-        reasons: &mut Vec<String>,
-    ) -> Vec<Source> {
-        let (point, mut volumes) = (&self.point, Vec::new());
-        for source in &point.volumes {
-            let current = live.iter().find(|one| one.name == source.name);
-            let mut restored = match (point.kind, current) {
-                (PointKind::Backup, Some(current)) => Source::from(current),
-                (PointKind::Backup, None) => {
-                    reasons.push(format!("the backup has a volume {}, which {} lacks. Declare it, and run `tofu apply`", source.name, self.unit));
-                    continue;
-                }
-                _ if point.holder(source, site).is_some() => source.clone(),
-                (_, Some(_)) => {
-                    reasons.push(format!(
-                        "the data of volume {} in {} {} is gone",
-                        source.name,
-                        point.kind.as_str(),
-                        point.id
-                    ));
-                    continue;
-                }
-                // A destroy has deleted this volume.
-                (_, None) => continue,
-            };
-            restored.keys.extend(source.keys.clone());
-            restored.keys.remove(key::NEW);
-            volumes.push(restored);
+    /// Returns the command that asks for this restore.
+    pub fn command(&self) -> String {
+        let flags = [
+            ("--from", &self.options.from),
+            ("--into", &self.options.into),
+        ];
+        let flags = flags
+            .into_iter()
+            .filter_map(|(flag, value)| Some(format!(" {flag} {}", value.as_ref()?)));
+        format!(
+            "homelabctl restore {} {}{}",
+            self.unit.argument(),
+            self.point.id,
+            String::from_iter(flags)
+        )
+    }
+
+    /// Returns the member that gets the new volumes. The unit goes to its own copies, and other data comes to the unit.
+    fn destination(&self, site: &Site, home: &str) -> String {
+        let Self { unit, point, .. } = self;
+        let record = site.fleet.data_of(unit);
+        let is_own =
+            record.is_some_and(|record| record.points.iter().any(|one| one.id == point.id));
+        if !point.member.is_empty() && (self.is_failover || is_own && self.options.from.is_none()) {
+            return point.member.clone();
         }
-        if volumes.is_empty() && !point.volumes.is_empty() && reasons.is_empty() {
-            reasons.push(format!(
-                "the volumes of {} {} are gone",
-                point.kind.as_str(),
-                point.id
-            ));
+        let declared = site.fleet.declared_volumes(unit, &site.facts.project);
+        let is_shared =
+            home.is_empty() && declared.iter().all(|one| one.class != VolumeClass::Local);
+        if is_shared || site.members.iter().any(|one| one.name == home) && site.is_reachable(home) {
+            return home.to_owned();
         }
-        volumes
+        let is_allowed = |member: &&Member| {
+            member.status == MemberStatus::Online
+                && site.specs().all(|(spec, seen)| {
+                    is_eligible(
+                        seen,
+                        &member.name,
+                        spec.group().map(Placement::in_group).as_ref(),
+                    )
+                })
+        };
+        let rank = |member: &&Member| {
+            let is_declared = site
+                .specs()
+                .any(|(spec, _)| spec.member() == Some(&member.name));
+            (
+                !is_declared,
+                member.name != point.member,
+                !member.schedulable,
+            )
+        };
+        site.members
+            .iter()
+            .filter(is_allowed)
+            .min_by_key(rank)
+            .map_or(home, |member| &member.name)
+            .to_owned()
     }
 
     fn check_members(
@@ -202,98 +236,5 @@ impl RestoreRequest {
         {
             reasons.push(format!("member {to} still has the volumes from before a failover. Wait until the agent has renamed them"));
         }
-    }
-
-    fn restore(&self, site: &Site, replaced: Vec<Source>) -> Restore {
-        let records = || {
-            site.apps
-                .iter()
-                .filter_map(|(app, _)| Some((app.clone(), site.fleet.apps.get(app)?)))
-        };
-        let earlier = site
-            .fleet
-            .moves
-            .get(&self.unit)
-            .and_then(|(_, record)| record.restore.as_ref());
-        let current = site.fleet.images_of(&self.unit);
-        let mut images: Images = if self.is_failover {
-            Images::new()
-        } else {
-            self.point.images.clone()
-        };
-        images.retain(|app, _| current.contains_key(app));
-        for (app, image) in &mut images {
-            // The current image knows its OCI configuration, and how the user has spelled it.
-            if let Some(same) = current.get(app).filter(|same| same.digest == image.digest) {
-                image.clone_from(same);
-            }
-        }
-        Restore {
-            point: self.point.clone(),
-            images,
-            left: records()
-                .filter_map(|(app, record)| Some((app, record.spec()?.image.digest.clone()?)))
-                .collect(),
-            reverts: records()
-                .filter(|(app, record)| match record.progress() {
-                    // A lock hides how the last rollout has ended.
-                    _ if record.is_locked() => {
-                        earlier.is_some_and(|restore| restore.reverts.contains(app))
-                    }
-                    Progress::Failed(_) | Progress::WithApply(_) | Progress::WithAgent => true,
-                    _ => false,
-                })
-                .map(|(app, _)| app)
-                .collect(),
-            replaced: (replaced, current),
-            outage: self.outage.clone(),
-            is_failover: self.is_failover,
-        }
-    }
-}
-
-impl MoveRecord {
-    /// Describes a planned restore, one sentence per line.
-    pub fn describe_restore(&self) -> Vec<String> {
-        let Some(Restore {
-            point,
-            images,
-            replaced: (replaced, current),
-            ..
-        }) = &self.restore
-        else {
-            return Vec::new();
-        };
-        let (unit, age) = (&self.unit, in_seconds(self.since, point.at));
-        let mut lines = vec![format!(
-            "The {unit} stops, and starts with the data of {} {}, which is {age} old.",
-            point.kind.as_str(),
-            point.id
-        )];
-        if self.copy.from != self.copy.to {
-            lines.push(format!("It then runs on {}.", self.copy.to));
-        }
-        for (app, image) in images
-            .iter()
-            .filter(|(app, image)| current.get(*app) != Some(image))
-        {
-            lines.push(format!(
-                "App {app} gets the image of that time, {} ({}).",
-                image.reference.as_str(),
-                image.digest.as_deref().unwrap_or_default()
-            ));
-        }
-        lines.extend(replaced.iter().map(|source| {
-            format!(
-                "The current data of {} stays as a rescue volume.",
-                source.name
-            )
-        }));
-        if !self.abandons() && !replaced.is_empty() {
-            lines.push(format!(
-                "If the {unit} fails on the restored data, it returns to the current data."
-            ));
-        }
-        lines
     }
 }

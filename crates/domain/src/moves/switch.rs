@@ -24,7 +24,7 @@ impl DataRecord {
         self.points = self
             .points
             .iter()
-            .filter(|point| point.exists(site) || is_awaited(point))
+            .filter(|point| point.exists(&site.volumes) || is_awaited(point))
             .cloned()
             .collect();
         // The snapshots of the live volumes stay with them.
@@ -70,6 +70,9 @@ impl DataRecord {
                 self.refused_images.insert(app.clone(), left.clone());
             }
         }
+        // A person has chosen this data, so it gets backups whatever the repository has.
+        self.backup.starts_again |= !restore.is_failover;
+        self.backup.starts_again &= moving.error.is_none();
         self.switched_at = Some(self.switch_time(site, now));
         (self.switched_to, self.freeze) = (Some(rescue.id.clone()), None);
         // A round that is still running copies the replaced data.

@@ -103,15 +103,10 @@ impl Message {
     }
 
     /// `titles` are those of the earlier messages. `remaining` is the number of problems that the fleet still has.
-    pub(super) fn resolved(titles: &[String], remaining: usize) -> Self {
-        let title = match remaining {
-            0 => "Everything is as declared again".to_owned(),
-            1 => "A problem is over, and 1 remains".to_owned(),
-            count => format!("A problem is over, and {count} remain"),
-        };
+    pub(super) fn resolved(title: &str, titles: &[String]) -> Self {
         Self::new(
             MessageKind::Resolved,
-            &title,
+            title,
             titles.iter().map(|title| format!("Resolved: {title}.")),
         )
     }

@@ -89,6 +89,8 @@ impl News {
 /// The times at which problems began and ended, by the agent's uptime. Losing them only delays a message.
 #[derive(Debug, Default)]
 pub struct Tracker {
+    /// The agent whose own problem this follows. Such a tracker doesn't know the problems of the fleet.
+    agent: Option<String>,
     /// By object and patience. A gap shorter than [`QUIET_TIME`] doesn't end a problem.
     sightings: BTreeMap<(String, Duration), Sighting>,
     /// Since when each reported problem is gone, by object.
@@ -102,6 +104,14 @@ struct Sighting {
 }
 
 impl Tracker {
+    /// Returns a tracker for [`News::without_cluster`].
+    pub fn of_agent(agent: &str) -> Self {
+        Self {
+            agent: Some(agent.to_owned()),
+            ..Self::default()
+        }
+    }
+
     /// Returns the next message, if any, and the record to store once that message is delivered.
     pub fn next(
         &mut self,
@@ -236,7 +246,13 @@ impl Tracker {
                 .extract_if(.., |incident| incident.objects.is_empty())
                 .map(|incident| incident.title),
         );
-        (!closed.is_empty()).then(|| Message::resolved(&closed, news.problems.len()))
+        let title = match (&self.agent, news.problems.len()) {
+            (Some(agent), _) => format!("Agent {agent} can read the cluster again"),
+            (None, 0) => "Everything is as declared again".to_owned(),
+            (None, 1) => "A problem is over, and 1 remains".to_owned(),
+            (None, count) => format!("A problem is over, and {count} remain"),
+        };
+        (!closed.is_empty()).then(|| Message::resolved(&title, &closed))
     }
 }
 

@@ -23,81 +23,82 @@ pub fn rule(kind: Kind, state: State) -> Rule {
             // A removal reads no record of a unit.
             Removal => Start,
             Apply | Destroy | Sync | Repair | Spread | Update | Move | Resume | Restore
-            | Failover | Retire | Copy | Backup | RollingReboot | ScheduledReboot
+            | Failover | Retire | Copy | Backup | RestoreTest | RollingReboot | ScheduledReboot
             | MemberReboot => Wait,
         },
         State::Move(Stage::Preparing) => match kind {
             Move | Resume | Restore => TakeOver,
             // The move checks the apps, the volumes and the members again before it stops anything.
             Apply | Destroy | Sync | Repair | Retire | Removal => Start,
-            Spread | Update | Failover | Copy | Backup | RollingReboot | ScheduledReboot
-            | MemberReboot => Wait,
+            Spread | Update | Failover | Copy | Backup | RestoreTest | RollingReboot
+            | ScheduledReboot | MemberReboot => Wait,
         },
         State::Move(Stage::Stopping) => match kind {
             Apply | Move | Resume | Restore => TakeOver,
             // A sync runs an apply. A removal refuses a member that has volumes.
             Sync | Retire | Removal => Start,
-            Destroy | Repair | Spread | Update | Failover | Copy | Backup | RollingReboot
-            | ScheduledReboot | MemberReboot => Wait,
+            Destroy | Repair | Spread | Update | Failover | Copy | Backup | RestoreTest
+            | RollingReboot | ScheduledReboot | MemberReboot => Wait,
         },
         State::Move(Stage::Renaming) => match kind {
             Apply | Move | Resume | Restore => TakeOver,
             Sync | Removal => Start,
             // Only some volumes may have their live name.
             Destroy | Repair | Spread | Update | Failover | Retire | Copy | Backup
-            | RollingReboot | ScheduledReboot | MemberReboot => Wait,
+            | RestoreTest | RollingReboot | ScheduledReboot | MemberReboot => Wait,
         },
         State::Move(Stage::Starting) => match kind {
             // The entries are unlocked, but the move must still learn whether the apps work.
             Apply | Move | Resume | Restore => TakeOver,
             Destroy | Sync | Retire | Removal => Start,
-            Repair | Spread | Update | Failover | Copy | Backup | RollingReboot
+            Repair | Spread | Update | Failover | Copy | Backup | RestoreTest | RollingReboot
             | ScheduledReboot | MemberReboot => Wait,
         },
         State::Move(Stage::Paused) => match kind {
             // The move may be waiting for the member that has failed.
             Apply | Move | Resume | Restore | Failover => TakeOver,
             Destroy | Sync | Retire | Removal => Start,
-            Repair | Spread | Update | Copy | Backup | RollingReboot | ScheduledReboot
-            | MemberReboot => Wait,
+            Repair | Spread | Update | Copy | Backup | RestoreTest | RollingReboot
+            | ScheduledReboot | MemberReboot => Wait,
         },
         State::Move(Stage::CleaningUp) => match kind {
             // The next clean-up also deletes what this one has left.
             Move | Resume | Restore | Failover => TakeOver,
             Spread | Update | RollingReboot | ScheduledReboot | MemberReboot => Wait,
             // A clean-up can wait for an offline member for days.
-            Apply | Destroy | Sync | Repair | Retire | Copy | Backup | Removal => Start,
+            Apply | Destroy | Sync | Repair | Retire | Copy | Backup | RestoreTest | Removal => {
+                Start
+            }
         },
         State::MoveOnMember => match kind {
             // The load of the members is about to change.
             Spread => Wait,
             Apply | Destroy | Sync | Repair | Update | Move | Resume | Restore | Failover
-            | Retire | Copy | Backup | RollingReboot | ScheduledReboot | MemberReboot | Removal => {
-                Start
-            }
+            | Retire | Copy | Backup | RestoreTest | RollingReboot | ScheduledReboot
+            | MemberReboot | Removal => Start,
         },
         State::Rollout => match kind {
             // A newer revision or rollout record stops the running rollout.
             Apply | Destroy | Sync | Repair | Restore | Failover => TakeOver,
             Resume | Retire | Removal => Start,
             // A freeze or a stop would break the health trial.
-            Spread | Update | Move | Copy | Backup | RollingReboot | ScheduledReboot
-            | MemberReboot => Wait,
+            Spread | Update | Move | Copy | Backup | RestoreTest | RollingReboot
+            | ScheduledReboot | MemberReboot => Wait,
         },
         State::Update => match kind {
             Apply | Destroy | Sync | Restore | Failover => TakeOver,
             // The apps of a stack share their data, so they take turns.
             Update => Wait,
             // The rollout of an update counts separately.
-            Repair | Spread | Move | Resume | Retire | Copy | Backup | RollingReboot
-            | ScheduledReboot | MemberReboot | Removal => Start,
+            Repair | Spread | Move | Resume | Retire | Copy | Backup | RestoreTest
+            | RollingReboot | ScheduledReboot | MemberReboot | Removal => Start,
         },
         State::Copy => match kind {
             // The agent cancels the round, or repeats one that was interrupted.
             Move | Restore | Failover | Copy => TakeOver,
             // An interrupted round harms no earlier copy, and rounds may follow each other without a gap.
             Apply | Destroy | Sync | Repair | Spread | Update | Resume | Retire | Backup
-            | RollingReboot | ScheduledReboot | MemberReboot | Removal => Start,
+            | RestoreTest | RollingReboot | ScheduledReboot | MemberReboot | Removal => Start,
         },
         State::Backup => match kind {
             // The agent repeats a backup that was interrupted.
@@ -106,17 +107,26 @@ pub fn rule(kind: Kind, state: State) -> Rule {
             ScheduledReboot | MemberReboot => Wait,
             // restic reads clones, so the live volumes may change.
             Apply | Destroy | Sync | Repair | Spread | Update | Move | Resume | Restore
-            | Failover | Retire | Copy | RollingReboot | Removal => Start,
+            | Failover | Retire | Copy | RestoreTest | RollingReboot | Removal => Start,
+        },
+        State::RestoreTest => match kind {
+            // A reboot would make the test fail.
+            ScheduledReboot | MemberReboot => Wait,
+            // Each test has its own volumes, instances and bridge.
+            Apply | Destroy | Sync | Repair | Spread | Update | Move | Resume | Restore
+            | Failover | Retire | Copy | Backup | RestoreTest | RollingReboot | Removal => Start,
         },
         State::RollingReboot => match kind {
             RollingReboot | ScheduledReboot => Wait,
             // The round waits for the others before it takes its next member down.
             Apply | Destroy | Sync | Repair | Spread | Update | Move | Resume | Restore
-            | Failover | Retire | Copy | Backup | MemberReboot | Removal => Start,
+            | Failover | Retire | Copy | Backup | RestoreTest | MemberReboot | Removal => Start,
         },
         State::MemberReboot => match kind {
             // These would fail half-way. A removal could cost the quorum.
-            Apply | Spread | Update | Move | Restore | Copy | Backup | Removal => Wait,
+            Apply | Spread | Update | Move | Restore | Copy | Backup | RestoreTest | Removal => {
+                Wait
+            }
             // These bring apps back. The agent changes nothing on the rebooting member.
             Repair | Resume | Failover | Retire => Start,
             // A destroy can be repeated, and a sync runs an apply. `State::RollingReboot` decides about further reboots.
@@ -125,14 +135,14 @@ pub fn rule(kind: Kind, state: State) -> Rule {
         State::Hold => match kind {
             Sync | Repair | Spread | Update | Failover | ScheduledReboot => Wait,
             // A hold stops neither a person nor the protection of data.
-            Apply | Destroy | Move | Resume | Restore | Retire | Copy | Backup | RollingReboot
-            | MemberReboot | Removal => Start,
+            Apply | Destroy | Move | Resume | Restore | Retire | Copy | Backup | RestoreTest
+            | RollingReboot | MemberReboot | Removal => Start,
         },
         State::Interrupted => match kind {
             Sync | Repair | Spread | Update | ScheduledReboot => Wait,
             // An interrupted apply sets this hold without an expiry, so it must not delay a failover.
             Apply | Destroy | Move | Resume | Restore | Failover | Retire | Copy | Backup
-            | RollingReboot | MemberReboot | Removal => Start,
+            | RestoreTest | RollingReboot | MemberReboot | Removal => Start,
         },
     }
 }

@@ -92,6 +92,16 @@ impl Collector<'_> {
         if is_copying && fleet.standby(unit).is_some() {
             self.add(State::Copy, format!("the copy of {unit}"), None);
         }
+        for test in fleet
+            .running_tests(self.now)
+            .filter(|test| test.unit == *unit)
+        {
+            self.add(
+                State::RestoreTest,
+                format!("the restore test of {unit}"),
+                test.run.as_deref(),
+            );
+        }
         if fleet.upload(unit).is_some() {
             self.add(State::Backup, format!("the backup of {unit}"), None);
         }

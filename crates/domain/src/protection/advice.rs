@@ -7,6 +7,7 @@ use crate::app::preflight::Facts;
 use crate::app::spec::{AppSpec, Extension};
 use crate::moves::{Unit, ties};
 use crate::value::issue::{Issue, attribute};
+use crate::volume_config::POOL_REFQUOTA;
 
 /// Refuses a protection that can't work. `members` are the names of the cluster's members.
 pub fn check(protection: &Protection, members: &BTreeSet<String>, facts: &Facts) -> Vec<Issue> {
@@ -68,6 +69,24 @@ pub fn slow_pools<'a>(
         format!("Each snapshot pauses {unit} for a full copy of its data"),
         format!(
             "The pool {pool} has the driver dir. Each kept snapshot also takes as much space as the data. A ZFS or btrfs pool needs neither."
+        ),
+    ))
+}
+
+/// Warns about a ZFS pool among `pools` for which Incus reports too little data.
+pub fn wrong_usage<'a>(pools: impl IntoIterator<Item = &'a str>, facts: &Facts) -> Option<Issue> {
+    let lacks_key = |name: &&str| {
+        facts
+            .pools
+            .get(*name)
+            .is_some_and(|pool| pool.driver == "zfs" && !pool.has_refquota)
+    };
+    let pool = pools.into_iter().find(lacks_key)?;
+    Some(Issue::new(
+        attribute("volumes"),
+        format!("Incus reports a moved or restored volume in the pool {pool} as nearly empty"),
+        format!(
+            "A move or a copy may then accept a member that is too full. Run `incus storage set {pool} {POOL_REFQUOTA}=true`, unless the plan of a `homelab_cluster_member` sets that key."
         ),
     ))
 }

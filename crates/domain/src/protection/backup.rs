@@ -4,12 +4,11 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Activity, DataRecord, Point, PointKind};
+use super::{Activity, DataRecord, Point, StoredBackup};
 use crate::app::spec::secret::Secrets;
 use crate::moves::Unit;
 use crate::store::unreadable::UnknownFields;
 use crate::value::moment::Moment;
-use crate::volume_copy::DATA_ID;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
@@ -70,30 +69,12 @@ impl DataRecord {
     }
 
     pub fn add_backup(&mut self, repository: &str, point: Point) {
+        // A restore may have brought other data while this backup ran.
+        let is_current = self.is_after_switch(&point);
         let state = self.backup_mut(repository);
-        (state.last, state.starts_again) = (Some(point), false);
+        state.starts_again &= !is_current;
+        state.last = Some(point);
         self.failures.remove(&Activity::Backup);
-    }
-
-    /// Returns the point that `homelabctl restore` uses without an id. `backups` are those of the repository.
-    pub fn default_point<'a>(
-        &'a self,
-        backups: &'a [Point],
-        live: &[crate::volume_copy::StoredVolume],
-    ) -> Option<&'a Point> {
-        // A later upgrade snapshot may already show the damage of a failed upgrade, and a copy nearly always does.
-        let upgrade = self
-            .points
-            .iter()
-            .filter(|point| Some(&point.id) == self.before_upgrade.as_ref());
-        let is_lost = |source: &crate::volume_copy::Source| {
-            live.iter().all(|volume| volume.name != source.name)
-        };
-        let copy = self
-            .newest(PointKind::Copy)
-            .next()
-            .filter(|point| point.volumes.iter().any(is_lost));
-        copy.or_else(|| upgrade.chain(backups).max_by_key(|point| point.at))
     }
 }
 
@@ -104,14 +85,14 @@ impl BackupState {
     }
 
     /// Returns why the data with the id `data_id` gets no backup: an empty app must not hide the backups of its data.
-    pub fn check_series(&self, unit: &Unit, data_id: &str, stored: &[Point]) -> Result<(), String> {
-        let is_own = |point: &Point| {
-            point
-                .volumes
-                .iter()
-                .any(|source| source.keys.get(DATA_ID).is_some_and(|id| id == data_id))
-        };
-        if stored.is_empty() || self.starts_again || stored.iter().any(is_own) {
+    pub fn check_series(
+        &self,
+        unit: &Unit,
+        data_id: &str,
+        stored: &[StoredBackup],
+    ) -> Result<(), String> {
+        if stored.is_empty() || self.starts_again || stored.iter().any(|one| one.data_id == data_id)
+        {
             return Ok(());
         }
         let name = unit.argument();

@@ -3,6 +3,7 @@
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::schedule::TimeOfDay;
 use super::{Backup, Protection, Standby};
 use crate::app::spec::declared::parse;
 use crate::image::Image;
@@ -13,7 +14,7 @@ use crate::value::{duration, name};
 const MIN_INTERVAL: Duration = Duration::from_secs(60);
 const DEFAULT_IMAGE: &str = "restic/restic:0.18.0";
 const DEFAULT_KEEP: [(&str, u64); 3] = [("daily", 7), ("weekly", 4), ("monthly", 6)];
-/// The attributes of `backup.keep`.
+/// The counts in `backup.keep`.
 pub const KEEP_RULES: [&str; 6] = ["last", "hourly", "daily", "weekly", "monthly", "yearly"];
 /// The prefixes of restic's remote repositories.
 const BACKENDS: [&str; 8] = ["s3", "rest", "sftp", "b2", "azure", "gs", "swift", "rclone"];
@@ -42,7 +43,12 @@ pub struct DeclaredStandby {
 pub struct DeclaredBackup {
     pub repository: Given<String>,
     pub every: Given<String>,
-    /// The rules that are set.
+    pub at: Given<String>,
+    pub timezone: Given<String>,
+    pub test_every: Given<String>,
+    /// The attribute `keep.within`.
+    pub keep_within: Given<String>,
+    /// The counts in `keep` that are set.
     pub keep: Given<BTreeMap<String, Given<u64>>>,
     /// The attribute `image.reference`.
     pub image: Given<String>,
@@ -99,8 +105,33 @@ impl DeclaredProtection {
             .repository
             .known()
             .and_then(|text| repository(text, issues));
-        let every = interval("backup", &backup.every, issues);
-        let keep = keep(&backup.keep, issues);
+        let every = backup
+            .every
+            .known()
+            .and_then(|text| interval(at("backup", "every"), text, issues));
+        let time = TimeOfDay::read(backup, every, issues);
+        let test_every = backup
+            .test_every
+            .optional(|text| interval(at("backup", "test_every"), text, issues));
+        let keep = keep(backup, issues);
+        let within = backup.keep_within.optional(|text| {
+            seconds(
+                ["backup", "keep", "within"].map(Step::Attribute).into(),
+                text,
+                issues,
+            )
+        });
+        if !backup.image.is_set()
+            && repository
+                .as_ref()
+                .is_some_and(|text| text.starts_with("rclone:"))
+        {
+            issues.push(Issue::new(
+                at("backup", "repository"),
+                "The image of restic has no rclone",
+                "Set `backup.image.reference` to an image with restic and rclone, or choose another kind of repository.",
+            ));
+        }
         let image = parse::parsed::<Image>(
             &backup.image,
             "The image reference",
@@ -111,6 +142,9 @@ impl DeclaredProtection {
         Some(Backup {
             repository: repository?,
             every_seconds: every?,
+            at: time?,
+            test_every_seconds: test_every?,
+            keep_within_seconds: within?,
             keep: keep?,
             image: image?.or_else(|| DEFAULT_IMAGE.parse().ok())?,
             secrets_version: *self.secrets_version.known()?,
@@ -163,7 +197,10 @@ pub fn missing_password() -> Issue {
 
 impl DeclaredStandby {
     fn read(&self, home: Option<&String>, issues: &mut Vec<Issue>) -> Option<Standby> {
-        let every = interval("standby", &self.every, issues);
+        let every = self
+            .every
+            .known()
+            .and_then(|text| interval(at("standby", "every"), text, issues));
         if let Some(member) = self.member.known() {
             issues.extend(name::issue(at("standby", "member"), "member", member));
             if Some(member) == home {
@@ -188,19 +225,21 @@ fn at(object: &'static str, name: &'static str) -> Vec<Step> {
     vec![Step::Attribute(object), Step::Attribute(name)]
 }
 
-fn interval(object: &'static str, given: &Given<String>, issues: &mut Vec<Issue>) -> Option<u64> {
-    let text = given.known()?;
-    let every = duration::parse_at(at(object, "every"), text)
-        .map_err(|issue| issues.push(issue))
-        .ok()?;
-    if every < MIN_INTERVAL {
+fn seconds(path: Vec<Step>, text: &str, issues: &mut Vec<Issue>) -> Option<u64> {
+    let time = duration::parse_at(path, text).map_err(|issue| issues.push(issue));
+    Some(time.ok()?.as_secs())
+}
+
+fn interval(path: Vec<Step>, text: &str, issues: &mut Vec<Issue>) -> Option<u64> {
+    let every = seconds(path.clone(), text, issues)?;
+    if every < MIN_INTERVAL.as_secs() {
         issues.push(Issue::new(
-            at(object, "every"),
+            path,
             "The interval is too short",
             format!("It is {text:?}. Expected at least \"1m\"."),
         ));
     }
-    Some(every.as_secs())
+    Some(every)
 }
 
 /// The issues never quote the repository, which may contain a password.
@@ -229,11 +268,11 @@ fn repository(text: &str, issues: &mut Vec<Issue>) -> Option<String> {
     None
 }
 
-fn keep(
-    given: &Given<BTreeMap<String, Given<u64>>>,
-    issues: &mut Vec<Issue>,
-) -> Option<BTreeMap<String, u64>> {
-    if !given.is_set() {
+fn keep(backup: &DeclaredBackup, issues: &mut Vec<Issue>) -> Option<BTreeMap<String, u64>> {
+    let given = &backup.keep;
+    if !given.is_set()
+        || backup.keep_within.is_set() && given.known().is_some_and(BTreeMap::is_empty)
+    {
         return Some(
             DEFAULT_KEEP
                 .map(|(rule, count)| (rule.to_owned(), count))

@@ -2,12 +2,13 @@
 
 use core::time::Duration;
 
-use super::{Activity, DataRecord, Freeze, Point, PointKind, autostart, failover};
+use super::schedule::TimeOfDay;
+use super::{Activity, DataRecord, Freeze, Images, Point, PointKind, autostart, failover};
 use crate::agent::FleetView;
 use crate::app::observation::MemberStatus;
 use crate::moves::Unit;
 use crate::operation::{self, Kind, Operation, State, Target};
-use crate::store::Progress;
+use crate::store::{Fleet, Progress};
 use crate::value::moment::Moment;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -20,23 +21,30 @@ pub enum Duty {
     Retire,
     Copy,
     Backup,
+    RestoreTest,
+    /// Deletes the scratch space with this id, whose process has ended.
+    Sweep(String),
 }
 
 /// Whether the agent of this project looks after the unit.
 pub fn is_own(view: &FleetView<'_>, unit: &Unit) -> bool {
-    let project = match unit {
-        Unit::App(name) => view
-            .fleet
-            .apps
-            .get(name)
-            .and_then(|record| record.entry.as_ref()?.project.as_deref()),
-        Unit::Stack(name) => view
-            .fleet
-            .stacks
-            .get(name)
-            .and_then(|entry| entry.project.as_deref()),
-    };
-    project.is_none_or(|project| project == view.project)
+    view.fleet.is_in_project(unit, view.project)
+}
+
+impl Fleet {
+    pub fn is_in_project(&self, unit: &Unit, project: &str) -> bool {
+        let own = match unit {
+            Unit::App(name) => self
+                .apps
+                .get(name)
+                .and_then(|record| record.entry.as_ref()?.project.as_deref()),
+            Unit::Stack(name) => self
+                .stacks
+                .get(name)
+                .and_then(|entry| entry.project.as_deref()),
+        };
+        own.is_none_or(|own| own == project)
+    }
 }
 
 /// Returns why the unit's volumes can't be read: their member is offline, or a move may be changing them.
@@ -131,7 +139,7 @@ pub(crate) fn copy_time(view: &FleetView<'_>, unit: &Unit) -> Option<Moment> {
     let last = record
         .newest(PointKind::Copy)
         .next()
-        .filter(|point| !has_moved && point.images.keys().eq(view.fleet.images_of(unit).keys()));
+        .filter(|point| !has_moved && fits_declaration(view, unit, point));
     Some(next(
         view,
         unit,
@@ -139,7 +147,24 @@ pub(crate) fn copy_time(view: &FleetView<'_>, unit: &Unit) -> Option<Moment> {
         Activity::Copy,
         last,
         standby.every(),
+        None,
     ))
+}
+
+/// Whether a copy has all volumes of the unit, and was made with its current images.
+fn fits_declaration(view: &FleetView<'_>, unit: &Unit, copy: &Point) -> bool {
+    let digests = |images: &Images| {
+        Vec::from_iter(
+            images
+                .iter()
+                .map(|(app, image)| (app.clone(), image.digest.clone())),
+        )
+    };
+    let declared = view.fleet.declared_volumes(unit, view.project);
+    digests(&copy.images) == digests(&view.fleet.images_of(unit))
+        && declared
+            .iter()
+            .all(|one| copy.volumes.iter().any(|source| one.has_name(&source.name)))
 }
 
 /// Returns when the next backup is due; `None` if the unit has no `backup`, or can't be backed up now.
@@ -172,6 +197,7 @@ pub(crate) fn backup_time(view: &FleetView<'_>, unit: &Unit) -> Option<Moment> {
         Activity::Backup,
         last,
         backup.every(),
+        backup.at.as_ref(),
     ))
 }
 
@@ -182,6 +208,7 @@ fn next(
     activity: Activity,
     last: Option<&Point>,
     every: Duration,
+    time_of_day: Option<&TimeOfDay>,
 ) -> Moment {
     // A time in the future comes from a wrong clock.
     let is_plausible = |at: Moment| at.since(view.now) < every;
@@ -194,6 +221,9 @@ fn next(
         Some(failure) => failure.at.min(view.now),
         None => last
             .filter(|point| record.is_after_switch(point) && is_plausible(point.at))
-            .map_or(view.now, |point| point.at.plus(every)),
+            .map_or(view.now, |point| match time_of_day {
+                Some(time) => time.next(point.at, every, view.in_zone),
+                None => point.at.plus(every),
+            }),
     }
 }

@@ -1,16 +1,16 @@
 //! A state of a unit's data that can be restored, and the volumes that hold it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use core::fmt;
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::app::spec::place::Place;
 use crate::image::Image;
-use crate::moves::{Site, Unit};
+use crate::moves::Unit;
 use crate::store::Fleet;
 use crate::store::unreadable::UnknownFields;
 use crate::value::moment::Moment;
-use crate::volume_copy::{ORIGIN, Role, Source, StoredVolume};
+use crate::volume_copy::{DATA_ID, ORIGIN, Role, Source, StoredVolume};
 
 /// The image of each app, by app name.
 pub type Images = BTreeMap<String, Image>;
@@ -56,15 +56,49 @@ pub struct Point {
     pub images: Images,
     /// How long the copy or the backup has taken.
     pub took_ms: Option<u64>,
+    /// The size of the files in a backup.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bytes: Option<u64>,
     #[serde(flatten)]
     pub unknown: UnknownFields,
 }
 
 impl Point {
+    /// Returns a point without volumes.
+    pub fn new(id: String, kind: PointKind, at: Moment) -> Self {
+        Self {
+            id,
+            kind,
+            at,
+            member: String::new(),
+            set: None,
+            snapshot: None,
+            volumes: Vec::new(),
+            images: Images::new(),
+            took_ms: None,
+            bytes: None,
+            unknown: UnknownFields::new(),
+        }
+    }
+
+    /// Whether the point is a set of volumes that no app uses any more.
+    pub fn is_left_behind(&self) -> bool {
+        self.set.is_none() && self.snapshot.is_none()
+    }
+
+    pub fn data_id(&self) -> Option<&String> {
+        self.volumes
+            .iter()
+            .find_map(|source| source.keys.get(DATA_ID))
+    }
+
     /// Returns the volume that holds this point's data of `source`.
-    pub fn holder<'a>(&self, source: &Source, site: &'a Site) -> Option<&'a StoredVolume> {
-        let mut here = site
-            .volumes
+    pub fn holder<'a>(
+        &self,
+        source: &Source,
+        volumes: &'a [StoredVolume],
+    ) -> Option<&'a StoredVolume> {
+        let mut here = volumes
             .iter()
             .filter(|one| one.pool == source.pool && one.is_on(&self.member));
         let is_in_set = |one: &&StoredVolume| {
@@ -75,22 +109,58 @@ impl Point {
                 })
         };
         // A restore of only some volumes leaves the others live, with their snapshots.
-        here.clone()
-            .find(is_in_set)
-            .or_else(|| here.find(|one| self.kind == PointKind::Upgrade && one.name == source.name))
+        here.clone().find(is_in_set).or_else(|| {
+            here.find(|one| {
+                (self.kind == PointKind::Upgrade || self.is_left_behind())
+                    && one.name == source.name
+            })
+        })
     }
 
     /// Whether a volume with this point's data still exists.
-    pub fn exists(&self, site: &Site) -> bool {
+    pub fn exists(&self, volumes: &[StoredVolume]) -> bool {
         self.volumes.is_empty()
             || self
                 .volumes
                 .iter()
-                .any(|source| self.holder(source, site).is_some())
+                .any(|source| self.holder(source, volumes).is_some())
+    }
+}
+
+/// Prints a phrase such as "backup 4f1c09ab".
+impl fmt::Display for Point {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.is_left_behind() {
+            let names = Vec::from_iter(self.volumes.iter().map(|source| source.name.as_str()));
+            return write!(formatter, "volume {}", names.join(" and "));
+        }
+        write!(formatter, "{} {}", self.kind.as_str(), self.id)
     }
 }
 
 impl Fleet {
+    /// Returns the images of the snapshots, copies and rescue volumes of all declared units, and of running restores.
+    pub fn restorable_images(&self) -> impl Iterator<Item = &Image> {
+        let is_declared = |unit: &Unit| {
+            unit.apps(self)
+                .iter()
+                .any(|app| !self.apps[app].is_destroyed())
+        };
+        let points = self
+            .data
+            .iter()
+            .filter(move |(unit, _)| is_declared(unit))
+            .flat_map(|(_, (_, record))| &record.points);
+        let restores = self
+            .moves
+            .values()
+            .filter_map(|(_, moving)| moving.restore.as_ref());
+        points
+            .map(|point| &point.images)
+            .chain(restores.map(|restore| &restore.images))
+            .flat_map(Images::values)
+    }
+
     /// Returns the images with which the unit's apps last ran successfully.
     pub fn images_of(&self, unit: &Unit) -> Images {
         let image = |app: String| {
@@ -98,101 +168,5 @@ impl Fleet {
             Some((app, record.last_good().or(record.spec())?.image.clone()))
         };
         unit.apps(self).into_iter().filter_map(image).collect()
-    }
-}
-
-impl Site {
-    /// Returns the live volumes that a snapshot of `unit` covers, sorted by name.
-    pub fn data_volumes(&self, unit: &Unit) -> Vec<StoredVolume> {
-        let is_declared = |volume: &StoredVolume| {
-            self.specs().any(|(spec, seen)| {
-                let mut own = seen
-                    .volumes
-                    .iter()
-                    .filter(|one| one.name == volume.name && one.pool == volume.pool);
-                own.any(|one| {
-                    let declared = spec.volumes.get(&one.volume);
-                    one.place == Place::FIRST
-                        && declared.is_some_and(|declared| {
-                            declared.pool.iter().all(|pool| *pool == one.pool)
-                        })
-                })
-            })
-        };
-        let home = self.stack(unit).and_then(|stack| stack.member.as_deref());
-        let is_kept = |volume: &StoredVolume| {
-            let mut of_apps = self.apps.iter().flat_map(|(_, seen)| &seen.volumes);
-            home.is_none_or(|home| volume.is_on(home))
-                && (self.stack_volumes.contains(&volume.name)
-                    || of_apps.any(|one| one.name == volume.name && one.pool == volume.pool))
-        };
-        let belongs = |volume: &&StoredVolume| match unit {
-            Unit::App(_) => is_declared(volume),
-            Unit::Stack(_) => is_kept(volume),
-        };
-        let mut volumes: Vec<StoredVolume> = self.volumes.iter().filter(belongs).cloned().collect();
-        volumes.sort_by(|one, other| one.name.cmp(&other.name));
-        volumes
-    }
-
-    /// Returns why a snapshot would be incomplete: a declared volume doesn't exist.
-    pub fn check_complete(&self, unit: &Unit) -> Result<(), String> {
-        let live = self.data_volumes(unit);
-        let of_apps = self.specs().flat_map(|(spec, _)| {
-            spec.volumes
-                .keys()
-                .map(|volume| spec.volume_name(&Place::FIRST, volume))
-        });
-        let shared = self
-            .stack(unit)
-            .into_iter()
-            .flat_map(|stack| stack.volumes.keys())
-            .map(|volume| crate::stack::volume_name(unit.name(), volume));
-        // An app that once had several replicas keeps the name with an ordinal.
-        let of_first = |name: &String| {
-            self.apps
-                .iter()
-                .flat_map(|(app, seen)| seen.volumes.iter().map(move |one| (app, one)))
-                .any(|(app, one)| {
-                    one.place == Place::FIRST
-                        && *name == crate::app::spec::volume_name(app, None, &one.volume)
-                })
-        };
-        match of_apps
-            .chain(shared)
-            .find(|name| live.iter().all(|volume| volume.name != *name) && !of_first(name))
-        {
-            Some(name) => Err(format!("volume {name} doesn't exist")),
-            None => Ok(()),
-        }
-    }
-
-    /// Returns the member that has the unit's live data. Empty in a shared pool and on a standalone server.
-    pub fn home(&self, unit: &Unit) -> String {
-        let of_volumes = self
-            .data_volumes(unit)
-            .into_iter()
-            .map(|volume| volume.member)
-            .find(|member| !member.is_empty());
-        of_volumes
-            .or_else(|| self.stack(unit)?.member.clone())
-            .unwrap_or_default()
-    }
-
-    /// Returns the names of the volumes that backups leave out.
-    pub fn excluded_volumes(&self, unit: &Unit) -> BTreeSet<String> {
-        let of_apps = self.specs().flat_map(|(spec, _)| {
-            spec.protection
-                .excluded
-                .iter()
-                .map(|volume| spec.volume_name(&Place::FIRST, volume))
-        });
-        let shared = self
-            .stack(unit)
-            .into_iter()
-            .flat_map(|stack| &stack.protection.excluded);
-        of_apps
-            .chain(shared.map(|volume| crate::stack::volume_name(unit.name(), volume)))
-            .collect()
     }
 }

@@ -141,8 +141,8 @@ impl DataRecord {
             || Some(point.at) > self.switched_at
     }
 
-    /// Adds a point, and forgets all but the newest `count` of its kind.
-    pub(super) fn add_point(&mut self, point: Point, count: usize) {
+    /// Adds a point, and forgets all but the newest `count` of its kind and those with the ids `kept`.
+    pub(super) fn add_point(&mut self, point: Point, count: usize, kept: &[&String]) {
         let kind = point.kind;
         self.points.retain(|other| other.id != point.id);
         self.points.push(point);
@@ -151,9 +151,8 @@ impl DataRecord {
             .skip(count)
             .map(|point| point.id.clone())
             .collect();
-        self.points.retain(|point| {
-            !old.contains(&point.id) || Some(&point.id) == self.before_upgrade.as_ref()
-        });
+        self.points
+            .retain(|point| !old.contains(&point.id) || kept.contains(&&point.id));
         self.pending.remove(&kind);
     }
 
@@ -203,6 +202,13 @@ impl Fleet {
             Unit::App(name) => self.apps.get(name).map_or(0, |record| record.revision()),
             Unit::Stack(name) => self.stacks.get(name).map_or(0, |entry| entry.revision),
         }
+    }
+
+    /// Returns when each app of the unit was created.
+    pub(super) fn creation_times(&self, unit: &Unit) -> impl Iterator<Item = Moment> {
+        unit.apps(self)
+            .into_iter()
+            .filter_map(|app| self.apps.get(&app)?.entry.as_ref()?.created)
     }
 
     /// Tells the rollout record of each app which of its workloads are frozen or abandoned.

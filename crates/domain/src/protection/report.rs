@@ -4,14 +4,14 @@
 
 use core::time::Duration;
 
-use super::{Activity, DataRecord, Point, PointKind, duty, failover, standby};
+use super::inventory::Inventory;
+use super::{Activity, DataRecord, Point, PointKind, duty, failover, repository, restore_test};
 use crate::agent::FleetView;
 use crate::agent::report::{Finding, Object, Report, in_seconds};
 use crate::moves::Unit;
 use crate::operation::report::{transfers, waits};
 use crate::store::Fleet;
 use crate::value::moment::Moment;
-use crate::volume_copy::{DATA_OF, Role, StoredVolume};
 
 /// A copy or a backup is overdue after its interval and this time, or after two intervals if that is less.
 const MAX_DELAY: Duration = Duration::from_secs(6 * 60 * 60);
@@ -54,13 +54,8 @@ pub fn ages<'a>(
     lines
 }
 
-/// Adds the ages, problems and notes of the fleet, or of one unit. `volumes` are the custom volumes of the project.
-pub fn add(
-    report: &mut Report,
-    view: &FleetView<'_>,
-    volumes: &[StoredVolume],
-    only: Option<&Unit>,
-) {
+/// Adds the ages, problems and notes of the fleet, or of one unit.
+pub fn add(report: &mut Report, view: &FleetView<'_>, inventory: &Inventory, only: Option<&Unit>) {
     let is_wanted = |unit: &Unit| only.is_none_or(|only| only == unit);
     let units: Vec<Unit> = view
         .fleet
@@ -72,88 +67,20 @@ pub fn add(
     for unit in &units {
         let record = view.fleet.data_of(unit).cloned().unwrap_or_default();
         // Copies and backups fail without the volume, and their advice would mislead.
-        report.problems.extend(
-            lost_volume(view.fleet, unit, &record, volumes)
-                .map_or_else(|| problems(view, unit, &record), |lost| vec![lost]),
-        );
+        if !inventory.has_lost_data(unit) {
+            report.problems.extend(problems(view, unit, &record));
+        }
+        restore_test::report(report, view, unit);
         report.notes.extend(notes(unit, &record));
+        report
+            .notes
+            .extend(repository::note(view.fleet, unit, view.now));
         report.notes.extend(waits(view, unit));
         report
             .data
             .extend(transfers(view, unit).into_iter().map(|line| line + "."));
     }
-    for volume @ StoredVolume {
-        pool, name, member, ..
-    } in volumes
-    {
-        let Some(unit) = volume
-            .config
-            .get(DATA_OF)
-            .and_then(|key| Unit::parse(key))
-            .filter(is_wanted)
-        else {
-            continue;
-        };
-        let target = if member.is_empty() {
-            String::new()
-        } else {
-            format!(" --target {member}")
-        };
-        let delete = format!("`incus storage volume delete {pool} {name}{target}`");
-        let look = format!("`homelabctl snapshots {}`", unit.argument());
-        if Role::Rescue.set_of(volume).is_some() && !view.fleet.moves.contains_key(&unit) {
-            let pause = view
-                .fleet
-                .backup(&unit)
-                .map_or("", |_| " Until then, the agent deletes no old backups.");
-            let help = format!(
-                "It holds data that is no longer in use; see {look}. When you no longer need it, run {delete}.{pause}"
-            );
-            report.problems.push(
-                Finding::new(
-                    format!("The {unit} has a rescue volume, {pool}/{name}"),
-                    help,
-                )
-                .about(Object::Volume(format!("{pool}/{name}"))),
-            );
-        } else if Role::Standby.set_of(volume).is_some() && view.fleet.standby(&unit).is_none() {
-            report.notes.push(Finding::new(
-                format!("Nothing updates the copy {pool}/{name} of {unit}"),
-                format!("If you no longer need it, run {delete}."),
-            ));
-        }
-    }
-}
-
-/// Returns the problem of a unit whose live volume is gone, for example with its member, while a copy has its data.
-fn lost_volume(
-    fleet: &Fleet,
-    unit: &Unit,
-    record: &DataRecord,
-    volumes: &[StoredVolume],
-) -> Option<Finding> {
-    let is_switching = fleet
-        .moves
-        .get(unit)
-        .is_some_and(|(_, moving)| moving.owns_apps());
-    let copy = record
-        .newest(PointKind::Copy)
-        .next()
-        .filter(|_| !is_switching && !unit.apps(fleet).is_empty())?;
-    let lost = copy.volumes.iter().find(|source| {
-        volumes.iter().all(|one| one.name != source.name)
-            && standby::check_no_copy(&source.name, volumes).is_err()
-    })?;
-    let summary = format!(
-        "Volume {} of {unit} is gone, but {} has a copy",
-        lost.name, copy.member
-    );
-    let help = format!(
-        "To start from that copy, run `homelabctl restore {} {}`.",
-        unit.argument(),
-        copy.id
-    );
-    Some(Finding::new(summary, help).about(Object::Data(unit.clone(), Activity::Copy)))
+    inventory.report(report, only);
 }
 
 fn problems(view: &FleetView<'_>, unit: &Unit, record: &DataRecord) -> Vec<Finding> {
@@ -236,16 +163,9 @@ pub fn overdue_since(
     let due = last
         .map(|point| point.at)
         .or_else(switched_at)
-        .or_else(|| created(view.fleet, unit))?
+        .or_else(|| view.fleet.creation_times(unit).max())?
         .plus(every);
     (view.now.since(due) > every.min(MAX_DELAY) + GRACE).then_some(due)
-}
-
-fn created(fleet: &Fleet, unit: &Unit) -> Option<Moment> {
-    unit.apps(fleet)
-        .iter()
-        .filter_map(|app| fleet.apps.get(app)?.entry.as_ref()?.created)
-        .max()
 }
 
 fn notes(unit: &Unit, record: &DataRecord) -> Vec<Finding> {

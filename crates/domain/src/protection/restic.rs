@@ -1,26 +1,19 @@
-//! The commands of restic, and the tags that describe a backup.
+//! The commands of restic, and the place of its container.
 //!
 //! A backup has the host `app-db` or `stack-wiki`, and the path `/data/<volume>` for each volume.
 
 use std::collections::BTreeMap;
 
-use super::{Backup, Images, Point, PointKind, retention};
+use super::StoredBackup;
 use crate::app::preflight::{Devices, devices_of_profiles};
-use crate::image::{Image, ImageReference, ImageServer, Protocol};
 use crate::moves::{Site, Unit};
-use crate::value::moment::Moment;
-use crate::volume_copy::{DATA_ID, Source};
 
 /// The exit code of restic if the repository doesn't exist.
 pub const NO_REPOSITORY: i64 = 10;
 /// restic would retry an unreachable server for 15 minutes.
 const OPEN_TIMEOUT_SECONDS: &str = "60";
-const DATA_TAG: &str = "data:";
-const IMAGE_TAG: &str = "image:";
-/// Marks a backup that has compared the ctime of files. Version 0.2 didn't, and may have stored a new ctime with old
-/// content. So the backup after one without this tag reads all files.
-const CTIME_TAG: &str = "compared:ctime";
-const SHORT_ID: usize = 8;
+/// The folder of restic's cache in its container.
+pub const CACHE_PATH: &str = "/cache";
 
 pub type Command = Vec<String>;
 
@@ -33,17 +26,18 @@ pub fn path(volume: &str) -> String {
     format!("/data/{volume}")
 }
 
-pub fn list(unit: &Unit) -> Command {
-    words(&[
+/// Lists the backups of `unit`, or with `None` all backups.
+pub fn list(unit: Option<&Unit>) -> Command {
+    let mut command = words(&[
         "timeout",
         OPEN_TIMEOUT_SECONDS,
         "restic",
         "snapshots",
         "--json",
         "--no-lock",
-        "--host",
-        &unit.key(),
-    ])
+    ]);
+    command.extend(unit.map(|unit| format!("--host={}", unit.key())));
+    command
 }
 
 pub fn init() -> Command {
@@ -63,63 +57,43 @@ pub fn interrupt() -> Command {
     words(&["sh", "-c", script])
 }
 
-/// `time` is the time of `point`, as `2026-01-31 12:00:00` in UTC. `parent_tags` are those of the unit's newest backup.
-pub fn backup(
-    unit: &Unit,
-    point: &Point,
-    data_id: &str,
-    time: &str,
-    parent_tags: &[String],
-) -> Command {
+/// Makes the backup `new`. Without a `parent`, restic reads all files.
+pub fn backup(new: &StoredBackup, parent: Option<&StoredBackup>) -> Command {
+    let time = String::from_iter(
+        new.time
+            .replace('T', " ")
+            .chars()
+            .take("2026-01-31 12:00:00".len()),
+    );
+    let parent = parent.and_then(|parent| parent.point.snapshot.as_ref());
     // Don't add `--ignore-inode`: restic would also ignore the ctime, and miss a change that keeps size and mtime.
     let mut command = words(&[
         "restic",
         "backup",
         "--json",
         "--quiet",
-        "--retry-lock",
-        "10m",
-        "--group-by",
-        "host",
+        "--cleanup-cache",
+        "--retry-lock=10m",
     ]);
     command.extend([
-        format!("--host={}", unit.key()),
+        format!("--host={}", new.host),
         format!("--time={time}"),
-        format!("--tag={DATA_TAG}{data_id}"),
-        format!("--tag={CTIME_TAG}"),
+        parent.map_or("--force".to_owned(), |id| format!("--parent={id}")),
     ]);
-    if !parent_tags.iter().any(|tag| tag == CTIME_TAG) {
-        command.push("--force".to_owned());
-    }
-    command.extend(
-        point
-            .images
-            .iter()
-            .filter_map(|(app, image)| image_tag(app, image))
-            .map(|tag| format!("--tag={tag}")),
-    );
-    command.extend(point.volumes.iter().map(|source| path(&source.name)));
+    command.extend(new.tags().iter().map(|tag| format!("--tag={tag}")));
+    command.extend(new.point.volumes.iter().map(|source| path(&source.name)));
     command
 }
 
-/// Deletes the old backups of this data, and of no other.
-pub fn prune(unit: &Unit, backup: &Backup, data_id: &str) -> Command {
-    let mut forget = words(&[
-        "restic",
-        "forget",
-        "--quiet",
-        "--prune",
-        "--retry-lock",
-        "1m",
-        "--group-by",
-        "host",
-    ]);
-    forget.extend([
-        format!("--host={}", unit.key()),
-        format!("--tag={DATA_TAG}{data_id}"),
-    ]);
-    forget.extend(retention::options(backup));
-    forget
+pub fn forget(expired: &[&StoredBackup]) -> Command {
+    let mut command = words(&["restic", "forget", "--quiet", "--retry-lock=1m"]);
+    command.extend(expired.iter().filter_map(|one| one.point.snapshot.clone()));
+    command
+}
+
+/// Frees the space of the forgotten backups.
+pub fn prune() -> Command {
+    words(&["restic", "prune", "--quiet", "--retry-lock=1m"])
 }
 
 pub fn check() -> Command {
@@ -133,7 +107,7 @@ pub fn check() -> Command {
     ])
 }
 
-pub fn restore(snapshot: &str, volumes: &[Source]) -> Command {
+pub fn restore(snapshot: &str, volumes: &[&str]) -> Command {
     let mut command = words(&[
         "restic",
         "restore",
@@ -147,80 +121,23 @@ pub fn restore(snapshot: &str, volumes: &[Source]) -> Command {
     command.extend(
         volumes
             .iter()
-            .map(|source| format!("--include={}", path(&source.name))),
+            .map(|name| format!("--include={}", path(name))),
     );
     command
 }
 
-/// Returns `image:APP NAME DIGEST [PROTOCOL SERVER]`. restic would split a tag at a comma.
-fn image_tag(app: &str, image: &Image) -> Option<String> {
-    let mut parts = vec![app, image.reference.as_str(), image.digest.as_deref()?];
-    parts.extend(
-        image
-            .server
-            .iter()
-            .flat_map(|server| [server.protocol.as_str(), &server.url]),
-    );
-    parts
-        .iter()
-        .all(|part| !part.contains([' ', ',']))
-        .then(|| format!("{IMAGE_TAG}{}", parts.join(" ")))
+/// Lists a file, or a folder and its entries.
+pub fn ls(snapshot: &str, path: &str) -> Command {
+    words(&["restic", "ls", "--json", "--no-lock", snapshot, path])
 }
 
-fn parse_image_tag(tag: &str) -> Option<(String, Image)> {
-    let parts: Vec<&str> = tag.strip_prefix(IMAGE_TAG)?.split(' ').collect();
-    let [app, name, digest, server @ ..] = parts.as_slice() else {
-        return None;
-    };
-    let server = match server {
-        [] => None,
-        [protocol, url] => Some(ImageServer::parse(Protocol::parse(protocol)?, url).ok()?),
-        _ => return None,
-    };
-    let reference = if digest.starts_with(name) {
-        ImageReference::Fingerprint
-    } else {
-        ImageReference::Alias
-    };
-    let image = Image {
-        server,
-        digest: Some((*digest).to_owned()),
-        ..Image::local(reference((*name).to_owned()))
-    };
-    Some(((*app).to_owned(), image))
+pub fn dump_file(snapshot: &str, path: &str) -> Command {
+    words(&["restic", "dump", "--quiet", "--no-lock", snapshot, path])
 }
 
-/// Returns the id that restic shows for a snapshot.
-pub fn short_id(id: &str) -> String {
-    id.chars().take(SHORT_ID).collect()
-}
-
-/// Converts a snapshot of restic. Returns `None` if homelab didn't make it.
-pub fn point(id: &str, at: Moment, paths: &[String], tags: &[String]) -> Option<Point> {
-    let data_id = tags.iter().find_map(|tag| tag.strip_prefix(DATA_TAG))?;
-    let source = |stored: &String| {
-        let keys = BTreeMap::from([(DATA_ID.to_owned(), data_id.to_owned())]);
-        Some(Source {
-            pool: String::new(),
-            name: stored.strip_prefix(&path(""))?.to_owned(),
-            keys,
-        })
-    };
-    let images: Images = tags.iter().filter_map(|tag| parse_image_tag(tag)).collect();
-    id.bytes()
-        .all(|digit| digit.is_ascii_hexdigit())
-        .then(|| Point {
-            id: short_id(id),
-            kind: PointKind::Backup,
-            at,
-            member: String::new(),
-            set: None,
-            snapshot: Some(id.to_owned()),
-            volumes: paths.iter().filter_map(source).collect(),
-            images,
-            took_ms: None,
-            unknown: Default::default(),
-        })
+/// Prints the entries of a folder as a tar archive.
+pub fn dump_folder(snapshot: &str, path: &str) -> Command {
+    dump_file(&format!("{snapshot}:{path}"), "/")
 }
 
 /// Returns a NIC in the network of the unit's apps, without their addresses. `None` leaves it to the profile `default`.

@@ -3,6 +3,8 @@
 use core::time::Duration;
 use std::collections::BTreeSet;
 
+use sha2::{Digest as _, Sha256};
+
 use super::{DataRecord, Freeze, Point, PointKind, Workloads};
 use crate::agent::FleetView;
 use crate::app::observation::{ListedInstance, Observation, Power, Status};
@@ -21,7 +23,7 @@ const MAX_FREEZE: Duration = Duration::from_secs(30);
 /// How long scheduled snapshots pause after a longer freeze.
 const LONG_FREEZE_PAUSE: Duration = Duration::from_secs(24 * 60 * 60);
 /// The space that a snapshot or a copy must leave in a pool, in bytes.
-const RESERVE: u64 = 256 << 20;
+pub(crate) const RESERVE: u64 = 256 << 20;
 
 /// Returns the point that a new snapshot of `volumes` gives. `at` must be unique.
 pub fn new_point(
@@ -32,16 +34,11 @@ pub fn new_point(
     at: Moment,
 ) -> Point {
     Point {
-        id: at.0.to_string(),
-        kind,
-        at,
         member: site.home(unit),
-        set: None,
         snapshot: Some(format!("{}{}", prefix(kind), at.0)),
         volumes: volumes.iter().map(Source::from).collect(),
         images: site.fleet.images_of(unit),
-        took_ms: None,
-        unknown: Default::default(),
+        ..Point::new(at.0.to_string(), kind, at)
     }
 }
 
@@ -133,10 +130,22 @@ pub fn check_space(space: &PoolSpace, member: &str, copies: u64) -> Result<(), S
     Ok(())
 }
 
+/// Derives the id from the volumes' creation, because an apply and the agent may both give them their first id.
+fn new_data_id(volumes: &[StoredVolume]) -> String {
+    let created = volumes
+        .iter()
+        .map(|one| format!("{} {}\n", one.name, one.created_at));
+    let digest = Sha256::digest(String::from_iter(created));
+    digest[..8]
+        .iter()
+        .map(|byte| format!("{byte:02x}"))
+        .collect()
+}
+
 impl DataRecord {
-    /// Returns the id that all `volumes` must have. The data counts as new, and gets the id `fresh`, if a volume has
-    /// lost its id: it was deleted and created again.
-    pub fn data_id(&self, volumes: &[StoredVolume], fresh: &str) -> String {
+    /// Returns the id that all `volumes` must have. The data counts as new if a volume has lost its id: it was deleted
+    /// and created again.
+    pub fn data_id(&self, volumes: &[StoredVolume]) -> String {
         let is_recreated = |volume: &StoredVolume| {
             !volume.config.contains_key(DATA_ID) && self.identified.contains(&volume.name)
         };
@@ -147,7 +156,7 @@ impl DataRecord {
         let id = identified
             .max()
             .filter(|_| !volumes.iter().any(is_recreated));
-        id.map_or(fresh, |(_, id)| id).to_owned()
+        id.map_or_else(|| new_data_id(volumes), |(_, id)| id.clone())
     }
 
     /// Takes the freeze for `holder`. Returns false if another process has it, unless that is still at `expired`.

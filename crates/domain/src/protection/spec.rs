@@ -6,7 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::app::spec::AppSpec;
+use super::schedule::TimeOfDay;
+use crate::app::spec::{AppSpec, Setting};
 use crate::image::Image;
 use crate::moves::Unit;
 use crate::store::Fleet;
@@ -49,6 +50,15 @@ pub struct Backup {
     pub repository: String,
     /// The time between two backups.
     pub every_seconds: u64,
+    /// The time of day of the backups.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub at: Option<TimeOfDay>,
+    /// The time between two restore tests.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub test_every_seconds: Option<u64>,
+    /// The time for which all backups stay.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub keep_within_seconds: Option<u64>,
     /// How many backups to keep, by the suffix of restic's `--keep-*` option.
     pub keep: BTreeMap<String, u64>,
     /// The image that has restic.
@@ -77,6 +87,22 @@ impl Protection {
     /// Whether the declaration asks for snapshots, copies or backups.
     pub fn is_active(&self) -> bool {
         self.snapshot_before_upgrade || self.standby.is_some() || self.backup.is_some()
+    }
+
+    /// Returns the attributes that an agent of release 0.2 can't read.
+    pub fn recent_settings(&self) -> impl Iterator<Item = Setting> {
+        let all = self.backup.iter().flat_map(|backup| {
+            [
+                (backup.at.is_some(), "backup.at"),
+                (backup.test_every_seconds.is_some(), "backup.test_every"),
+                (backup.keep_within_seconds.is_some(), "backup.keep.within"),
+            ]
+        });
+        all.filter(|(is_set, _)| *is_set).map(|(_, name)| Setting {
+            name,
+            extension: None,
+            since: "0.3.0",
+        })
     }
 
     /// Takes the values that the user doesn't declare from `published`. So restic's image keeps its digest.

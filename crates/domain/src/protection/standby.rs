@@ -9,7 +9,7 @@ use super::{Activity, DataRecord, Point, PointKind, Standby};
 use crate::app::observation::{Member, MemberStatus};
 use crate::app::rollout::placement::supports_architecture;
 use crate::moves::{Site, Unit};
-use crate::volume_copy::{DATA_ID, DATA_OF, Role, Source, StoredVolume, VolumeCopy};
+use crate::volume_copy::{DATA_OF, Role, StoredVolume, VolumeCopy};
 
 /// Incus doesn't sync a copy to disk, so a power cut can damage the newest snapshot.
 const KEPT_COPIES: usize = 2;
@@ -29,7 +29,7 @@ pub struct SnapshotLists {
 }
 
 impl SnapshotLists {
-    /// Returns the snapshots to delete on the copy. If the oldest snapshots differ, a refresh on ZFS deletes all.
+    /// Returns the snapshots to delete on the copy. If the oldest snapshots differ, Incus 6.0 deletes all on ZFS.
     pub fn only_on_copy(&self) -> impl Iterator<Item = &String> {
         self.copy.iter().filter(|name| !self.live.contains(name))
     }
@@ -169,8 +169,8 @@ impl DataRecord {
             .find(|one| one.set == set && self.is_after_switch(one));
         let has_base = base.is_some_and(|base| lists.iter().all(|list| has(&list.live, base)));
         let is_other_data = |old: &Point| {
-            data_id(&old.volumes)
-                .zip(data_id(&point.volumes))
+            old.data_id()
+                .zip(point.data_id())
                 .is_some_and(|(old, new)| old != new)
         };
         if base.is_some_and(|base| !has_base || is_other_data(base)) {
@@ -236,7 +236,7 @@ impl DataRecord {
         self.pending.remove(&PointKind::Copy);
         if took_ms.is_some() {
             self.failures.remove(&Activity::Copy);
-            self.add_point(good, KEPT_COPIES);
+            self.add_point(good, KEPT_COPIES, &[]);
         }
     }
 
@@ -269,10 +269,6 @@ impl DataRecord {
             .filter(|(volume, is_rescue)| *is_rescue || may_delete || is_known(volume))
             .collect()
     }
-}
-
-fn data_id(volumes: &[Source]) -> Option<&String> {
-    volumes.iter().find_map(|source| source.keys.get(DATA_ID))
 }
 
 /// Returns why the live volume `name` must not be created empty: a copy still has its data.

@@ -1,10 +1,13 @@
 //! Tests of the declarations, of the data id, and of restic's commands. The simulator tests the rest.
 
+mod retention;
+
 use core::time::Duration;
 
 use super::backup::BackupState;
 use super::declared::{DeclaredBackup, DeclaredProtection, DeclaredStandby};
-use super::{Activity, DataRecord, Point, Protection, restic};
+use super::stored::ResticSnapshot;
+use super::{Activity, DataRecord, Protection, StoredBackup, restic};
 use crate::app::spec::{AppSpec, AppType, Replicas};
 use crate::image::Image;
 use crate::moves::Unit;
@@ -42,15 +45,15 @@ fn read(declared: &DeclaredProtection) -> (Option<Protection>, String) {
     )
 }
 
-fn stored(data_id: &str, tags: &[String]) -> Point {
-    let tags = [tags, &[format!("data:{data_id}")]].concat();
-    restic::point(
-        "0123456789abcdef",
-        Moment(1),
-        &["/data/db-data".to_owned()],
-        &tags,
-    )
-    .expect("a backup")
+fn stored(data_id: &str, tags: &[String]) -> StoredBackup {
+    let listed = ResticSnapshot {
+        id: "0123456789abcdef".to_owned(),
+        hostname: db().key(),
+        paths: vec!["/data/db-data".to_owned()],
+        tags: [tags, &[format!("data:{data_id}")]].concat(),
+        ..ResticSnapshot::default()
+    };
+    StoredBackup::parse(&listed, Moment(1)).expect("a backup")
 }
 
 #[test]
@@ -61,7 +64,6 @@ fn only_remote_repositories_without_a_password_are_accepted() {
         "sftp://me@nas:2222//srv",
         "rest:http://nas:8000/",
         "b2:bucket:path",
-        "rclone:drive:homelab",
     ] {
         assert_eq!(read(&with_backup(valid)).1, "", "{valid}");
     }
@@ -154,19 +156,10 @@ fn data_gets_a_new_id_only_if_a_known_volume_was_created_again() {
         ..DataRecord::default()
     };
     let a = volume("a", &[(DATA_ID, "old")]);
+    assert_eq!(record.data_id(&[a.clone(), volume("added", &[])]), "old");
+    assert_ne!(record.data_id(&[a.clone(), volume("b", &[])]), "old");
     assert_eq!(
-        record.data_id(&[a.clone(), volume("added", &[])], "fresh"),
-        "old"
-    );
-    assert_eq!(
-        record.data_id(&[a.clone(), volume("b", &[])], "fresh"),
-        "fresh"
-    );
-    assert_eq!(
-        record.data_id(
-            &[a, volume("b", &[(DATA_ID, "adopted"), (COUNTER, "1")])],
-            "fresh"
-        ),
+        record.data_id(&[a, volume("b", &[(DATA_ID, "adopted"), (COUNTER, "1")])]),
         "adopted"
     );
 }
@@ -192,18 +185,22 @@ fn other_data_gets_no_backup_until_a_person_starts_again() {
 }
 
 #[test]
-fn the_retention_covers_only_the_backups_of_this_data() {
-    let backup = read(&with_backup("b2:bucket"))
-        .0
-        .and_then(|protection| protection.backup)
-        .expect("a backup");
-    let forget = restic::prune(&db(), &backup, "new");
-    assert!(
-        forget.join(" ").ends_with(
-            "--host=app-db --tag=data:new --keep-daily=7 --keep-monthly=6 --keep-weekly=4 --keep-within=48h"
-        ),
-        "{forget:?}"
-    );
+fn rclone_is_refused_because_the_default_image_lacks_it() {
+    let issues = read(&with_backup("rclone:drive:homelab")).1;
+    assert!(issues.contains("rclone"), "{issues}");
+}
+
+#[test]
+fn an_apply_and_an_agent_give_new_data_the_same_id() {
+    let id = |created: u8| {
+        DataRecord::default().data_id(&[StoredVolume {
+            name: "db-data".to_owned(),
+            created_at: created.to_string(),
+            ..StoredVolume::default()
+        }])
+    };
+    assert_eq!(id(1), id(1));
+    assert_ne!(id(1), id(2));
 }
 
 #[test]
@@ -212,18 +209,16 @@ fn a_backup_names_the_images_of_its_time() {
         digest: Some("sha256:ab".to_owned()),
         .."ghcr.io/org/db:17".parse().expect("an image")
     };
-    let point = Point {
-        images: [("db".to_owned(), image)].into(),
-        ..stored("id", &[])
-    };
-    let command = restic::backup(&db(), &point, "id", "2026-01-31 12:00:00", &[]);
+    let mut new = stored("id", &[]);
+    new.point.images = [("db".to_owned(), image)].into();
+    let command = restic::backup(&new, None);
     let tags = Vec::from_iter(
         command
             .iter()
             .filter_map(|word| word.strip_prefix("--tag="))
             .map(str::to_owned),
     );
-    assert_eq!(stored("id", &tags), point);
+    assert_eq!(stored("id", &tags).point.images, new.point.images);
 }
 
 #[test]

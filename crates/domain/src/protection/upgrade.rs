@@ -1,9 +1,10 @@
 //! Decides when an upgrade gets a snapshot, which of them stay, and which image a restore has ruled out.
 
 use super::{DataRecord, Point};
-use crate::app::spec::AppSpec;
+use crate::app::spec::{AppSpec, Replicas};
 use crate::moves::Unit;
 use crate::store::{AppRecord, Fleet, Progress};
+use crate::sync::PendingState;
 use crate::value::issue::{Issue, attribute};
 
 const KEPT_UPGRADES: usize = 3;
@@ -21,7 +22,13 @@ impl DataRecord {
             self.before_upgrade = Some(point.id.clone());
         }
         self.upgrade_run = Some(run.to_owned());
-        self.add_point(point, KEPT_UPGRADES);
+        let before_upgrade = self.before_upgrade.clone();
+        let failed = fleet.before_failed_upgrades(unit).map(|point| &point.id);
+        self.add_point(
+            point,
+            KEPT_UPGRADES,
+            &Vec::from_iter(failed.chain(&before_upgrade)),
+        );
     }
 }
 
@@ -37,6 +44,24 @@ pub fn is_upgrade(spec: &AppSpec, before: &AppRecord, fleet: &Fleet) -> bool {
         && before
             .last_good()
             .is_some_and(|old| old.unsized_hash() != spec.unsized_hash())
+}
+
+/// Whether `homelabctl sync` gives an app with data another image. No person has seen that plan, so the apply takes a
+/// snapshot although none is declared.
+pub fn is_unattended(spec: &AppSpec, before: &AppRecord, fleet: &Fleet) -> bool {
+    let mut commits = fleet
+        .syncs
+        .values()
+        .filter_map(|sync| sync.pending.as_ref());
+    let has_data = match &spec.stack {
+        Some(stack) => fleet.has_volumes(stack),
+        None => !spec.volumes.is_empty() && spec.replicas == Replicas::Count(1),
+    };
+    commits.any(|commit| commit.state == PendingState::Applying)
+        && has_data
+        && before
+            .last_good()
+            .is_some_and(|old| old.image.digest != spec.image.digest)
 }
 
 /// Refuses the image that a restore has left.
@@ -55,24 +80,10 @@ pub fn check_image(spec: &AppSpec, fleet: &Fleet) -> Option<Issue> {
             attribute("image"),
             format!("A restore has taken app {} back from this image", spec.name),
             format!(
-                "The image would change the restored data again. Declare {}, or run `homelabctl allow-image {}` to try the upgrade again.",
+                "Applies refuse the image, because it would change the restored data again. Declare {}, or run `homelabctl allow-image {}` to try the upgrade again.",
                 running.map_or("another image".to_owned(), |image| format!("the image {image:?}")),
                 spec.name
             ),
         )
     })
-}
-
-/// Returns the sentence that tells how to undo what a failed upgrade has done to the data.
-pub fn way_back(spec: &AppSpec, fleet: &Fleet) -> Option<String> {
-    let unit = Unit::of(spec);
-    let id = fleet.data_of(&unit)?.before_upgrade.as_ref().filter(|_| {
-        fleet
-            .protection(&unit)
-            .is_some_and(|one| one.snapshot_before_upgrade)
-    })?;
-    Some(format!(
-        "If the upgrade has damaged the data, run `homelabctl restore {} {id}`.",
-        unit.argument()
-    ))
 }

@@ -98,7 +98,7 @@ impl DeclaredWindow {
 }
 
 /// Parses `HH:MM`.
-fn minutes(text: &str) -> Option<i64> {
+pub(crate) fn minutes(text: &str) -> Option<i64> {
     let (hour, minute) = text
         .split_once(':')
         .filter(|(_, minute)| minute.len() == 2)?;

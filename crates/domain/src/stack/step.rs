@@ -13,6 +13,13 @@ const DEFAULT_MODE: Mode = Mode(0o755);
 /// The mode bits that Incus can set when it creates a volume. A later step adds the others, such as setgid.
 pub(super) const PERMISSIONS: u32 = 0o777;
 
+impl SharedVolume {
+    pub(crate) fn initial_mode(&self) -> Mode {
+        self.mode
+            .map_or(DEFAULT_MODE, |mode| Mode(mode.0 & PERMISSIONS))
+    }
+}
+
 /// One change of a shared volume.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Step {
@@ -33,13 +40,10 @@ pub fn steps(spec: &StackSpec, observed: &ObservedStack) -> Vec<Step> {
     let mut steps = Vec::new();
     for (volume, declared) in &spec.volumes {
         let Some(seen) = observed.volume(spec, volume) else {
-            let mode = declared
-                .mode
-                .map_or(DEFAULT_MODE, |mode| Mode(mode.0 & PERMISSIONS));
             steps.push(Step::Create {
                 volume: volume.clone(),
                 declared: SharedVolume {
-                    mode: Some(mode),
+                    mode: Some(declared.initial_mode()),
                     ..declared.clone()
                 },
             });

@@ -132,6 +132,19 @@ impl LookupRecord {
         lookups.into_iter().map(due).collect()
     }
 
+    /// Returns the digests that the tag may have had before: those of its apps, and that of the last lookup.
+    pub fn known_digests(&self, lookup: &Lookup) -> Vec<String> {
+        let last = self.tags.get(&key(&lookup.spec)).map(|tag| &tag.digest);
+        lookup
+            .running
+            .values()
+            .flatten()
+            .chain(last)
+            .filter(|digest| !digest.is_empty())
+            .cloned()
+            .collect()
+    }
+
     fn pause(&self, lookup: &Lookup) -> Option<&Pause> {
         self.pauses.get(&lookup.spec.image.server.as_ref()?.url)
     }

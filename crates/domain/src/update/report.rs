@@ -8,7 +8,7 @@ use crate::agent::FleetView;
 use crate::agent::report::{Finding, Object, Report};
 use crate::app::spec::AppSpec;
 use crate::image::Track;
-use crate::protection::upgrade;
+use crate::protection::failed_upgrade;
 use crate::store::AppRecord;
 
 /// After this time, failing lookups are a problem. Before, they are a note.
@@ -31,7 +31,7 @@ pub(crate) fn note(view: &FleetView<'_>, spec: &AppSpec, record: &AppRecord) -> 
         Obstacle::Rejected(rejection) => {
             let help = match rejection.retry_at {
                 Some(_) => vec!["Correct the cause, and the agent tries again.".to_owned()],
-                None => [format!("The agent waits for the next image. To try this one again, run `homelabctl allow-image {app}`.")].into_iter().chain(upgrade::way_back(spec, fleet)).collect(),
+                None => [format!("The agent waits for the next image. To try this one again, run `homelabctl allow-image {app}`.")].into_iter().chain(failed_upgrade::way_back(spec, fleet)).collect(),
             };
             Finding {
                 reason: Some(rejection.error.clone()).filter(|error| !error.is_empty()),

@@ -11,6 +11,9 @@ use serde::{Deserialize, Serialize};
 #[serde(transparent)]
 pub struct Moment(pub i64);
 
+/// Returns what a clock in a time zone shows at a moment, counted like a UTC time. `None` if the zone is unknown.
+pub type InZone = fn(Moment, &str) -> Option<Moment>;
+
 impl Moment {
     /// Returns the time since `earlier`, or zero if `earlier` is later, which clock skew between machines can cause.
     pub fn since(self, earlier: Moment) -> Duration {

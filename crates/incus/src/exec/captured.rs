@@ -1,7 +1,7 @@
 //! Runs a command without input over websockets, and collects its output.
 
 use bytes::Bytes;
-use tokio::sync::mpsc::{Receiver, channel};
+use tokio::sync::mpsc::{Receiver, Sender, channel};
 
 use super::{ExecOutcome, OUTPUT_SIZE, Streams, exec_attached};
 use crate::client::Client;
@@ -15,7 +15,23 @@ pub async fn exec_captured(
     name: &str,
     command: &Command,
 ) -> Result<ExecOutcome, Error> {
-    let ((stdout, output), (stderr, errors)) = (channel(1), channel(1));
+    let (sender, output) = channel(1);
+    let (outcome, stdout) = tokio::join!(
+        exec_streamed(client, project, name, command, sender),
+        collect(output)
+    );
+    Ok(ExecOutcome { stdout, ..outcome? })
+}
+
+/// Like [`exec_captured`], but sends all of the output to `stdout`.
+pub async fn exec_streamed(
+    client: &Client,
+    project: &str,
+    name: &str,
+    command: &Command,
+    stdout: Sender<Bytes>,
+) -> Result<ExecOutcome, Error> {
+    let (stderr, errors) = channel(1);
     let streams = Streams {
         terminal: None,
         stdin: channel(1).1,
@@ -23,14 +39,13 @@ pub async fn exec_captured(
         stderr,
         control: channel(1).1,
     };
-    let (code, stdout, stderr) = tokio::join!(
+    let (code, stderr) = tokio::join!(
         exec_attached(client, project, name, command, streams),
-        collect(output),
         collect(errors)
     );
     Ok(ExecOutcome {
         return_code: code?,
-        stdout,
+        stdout: String::new(),
         stderr,
     })
 }

@@ -13,7 +13,8 @@ use crate::request::{Request, path};
 /// The volume or snapshot from which a copy is made.
 #[derive(Debug, Clone, Copy)]
 pub struct CopySource<'a> {
-    /// `VOLUME` or `VOLUME/SNAPSHOT`, in the pool and the project of the copy.
+    pub pool: &'a str,
+    /// `VOLUME` or `VOLUME/SNAPSHOT`, in the project of the copy.
     pub name: &'a str,
     pub member: &'a str,
     /// Whether to update an existing copy with the changes since the last common snapshot.
@@ -114,7 +115,7 @@ pub fn copy(
             "type": "custom",
             "content_type": "filesystem",
             "config": config,
-            "source": { "type": "copy", "pool": pool, "name": source.name, "location": source.member, "refresh": source.refresh },
+            "source": { "type": "copy", "pool": source.pool, "name": source.name, "location": source.member, "refresh": source.refresh },
         }))
 }
 

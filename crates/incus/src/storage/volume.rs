@@ -26,6 +26,8 @@ pub struct Volume {
     pub location: String,
     pub project: String,
     pub description: String,
+    /// In RFC 3339.
+    pub created_at: String,
     #[serde(deserialize_with = "texts")]
     pub config: BTreeMap<String, String>,
     /// The URLs of the objects that use the volume.
@@ -121,6 +123,13 @@ pub fn set_top_folder(
     let doing = format!("setting the owner and mode of the custom volume {name} of pool {pool}");
     let path = path(&["storage-pools", pool, "volumes", "custom", name, "sftp"]);
     crate::sftp::setstat(path, doing, "/", owner, mode).project(project)
+}
+
+/// Asks for an SFTP connection to the files of a custom volume; see [`Client::sftp`](crate::Client::sftp).
+pub fn sftp(project: &str, pool: &str, name: &str) -> Request<()> {
+    let doing = format!("opening the files of the custom volume {name} of pool {pool}");
+    let path = path(&["storage-pools", pool, "volumes", "custom", name, "sftp"]);
+    crate::sftp::with_headers(Request::get(path, doing, envelope::nothing)).project(project)
 }
 
 /// Reads the id of the user who owns a custom volume's root folder.

@@ -8,13 +8,53 @@ use hyper::upgrade::Upgraded;
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
+use super::{ConnectionPool, Failure, UpgradeError, collect, message};
 use crate::envelope::Reply;
 use crate::error::TransportError;
+use crate::request::Request;
 use crate::sftp::{self, DATA, HANDLE, HEADER};
+use crate::timeout::timeout;
 use crate::trust::Peer;
 
 /// The size limit of a response packet. The longest expected packet has 32 KiB of a file.
 const LONGEST_PACKET: u32 = 64 << 10;
+
+/// A connection on which Incus speaks SFTP.
+pub type SftpStream = TokioIo<Upgraded>;
+
+impl ConnectionPool {
+    /// Sends a request for SFTP on a new connection, and returns that connection.
+    pub(crate) async fn sftp(&self, request: &Request<()>) -> Result<SftpStream, UpgradeError> {
+        let open = async {
+            let message = message(request, &self.endpoint).map_err(TransportError::Unwritable)?;
+            let mut connection = self.open().await?;
+            let mut answer = connection
+                .sender
+                .send_request(message)
+                .await
+                .map_err(TransportError::Broken)?;
+            if answer.status() == http::StatusCode::SWITCHING_PROTOCOLS {
+                return Ok(TokioIo::new(
+                    hyper::upgrade::on(&mut answer)
+                        .await
+                        .map_err(TransportError::Broken)?,
+                ));
+            }
+            Err(
+                match collect(answer, connection.peer, request.max_response_size).await {
+                    Ok((reply, _)) => UpgradeError::Answered(reply),
+                    Err(
+                        Failure::NotSent(cause) | Failure::CutOff(cause) | Failure::TimedOut(cause),
+                    ) => cause.into(),
+                },
+            )
+        };
+        let limit = request.response_timeout;
+        timeout(limit, open)
+            .await
+            .ok_or(TransportError::AnswerTimeout(limit))?
+    }
+}
 
 /// Sends each packet and reads its response. Returns the last response as the body of the reply. If that response is
 /// an open file, returns [`DATA`] and the file's content instead, which must not be longer than `limit`.

@@ -16,12 +16,18 @@ use crate::timeout::timeout;
 use super::ConnectionPool;
 use super::connect::{Duplex, connect};
 
-/// The failure to open a websocket.
-pub(crate) enum WebsocketOpenError {
+/// The failure to open a websocket or an SFTP connection.
+pub(crate) enum UpgradeError {
     /// The server sent a plain HTTP response instead of upgrading.
     Answered(Reply),
     /// The connection failed or broke.
     Lost(TransportError),
+}
+
+impl From<TransportError> for UpgradeError {
+    fn from(cause: TransportError) -> Self {
+        Self::Lost(cause)
+    }
 }
 
 /// A websocket that receives text messages. Reading from it also answers pings.
@@ -43,9 +49,9 @@ impl ConnectionPool {
         &self,
         path_and_query: &str,
         silence: Duration,
-    ) -> Result<Messages, WebsocketOpenError> {
+    ) -> Result<Messages, UpgradeError> {
         let stream = connect(&self.endpoint, &self.trusted).await;
-        let stream = stream.map_err(WebsocketOpenError::Lost)?.io;
+        let stream = stream.map_err(UpgradeError::Lost)?.io;
         let address = format!("ws://{}{path_and_query}", self.endpoint.authority());
         let handshake = tokio_tungstenite::client_async(address, stream);
         match timeout(silence, handshake).await {
@@ -55,12 +61,10 @@ impl ConnectionPool {
                 heard: Instant::now(),
             }),
             Some(Err(tungstenite::Error::Http(answer))) => {
-                Err(WebsocketOpenError::Answered(refused(*answer)))
+                Err(UpgradeError::Answered(refused(*answer)))
             }
-            Some(Err(error)) => Err(WebsocketOpenError::Lost(websocket(error))),
-            None => Err(WebsocketOpenError::Lost(TransportError::AnswerTimeout(
-                silence,
-            ))),
+            Some(Err(error)) => Err(UpgradeError::Lost(websocket(error))),
+            None => Err(UpgradeError::Lost(TransportError::AnswerTimeout(silence))),
         }
     }
 }

@@ -6,8 +6,9 @@
 
 use core::time::Duration;
 
-use domain::agent::compatibility::{self, OutdatedAgents};
+use domain::agent::compatibility::{self, OutdatedAgents, Settings};
 use domain::app::spec::AppSpec;
+use domain::moves::Unit;
 use domain::store::AppRecord;
 use tokio::time::{Instant, sleep};
 
@@ -35,6 +36,16 @@ pub(super) async fn wait_for_upgrade(
     let record = first.fleet.apps.get(&spec.name);
     let record = record.filter(|record| !record.is_destroyed());
     let settings = compatibility::required(spec, record.and_then(AppRecord::spec));
+    wait_for_settings(cluster, &Unit::App(spec.name.clone()), &settings, first).await
+}
+
+/// Like [`wait_for_upgrade`], for any `settings` of a unit.
+pub(crate) async fn wait_for_settings(
+    cluster: &Cluster,
+    unit: &Unit,
+    settings: &Settings,
+    first: &Snapshot,
+) -> Result<bool, Error> {
     if settings.is_empty() {
         return Ok(false);
     }
@@ -46,7 +57,7 @@ pub(super) async fn wait_for_upgrade(
             return Ok(latest.is_some());
         };
         let observation = snapshot.app(&agent_app.name);
-        let Some(outdated) = OutdatedAgents::find(&settings, &observation) else {
+        let Some(outdated) = OutdatedAgents::find(settings, &observation) else {
             return Ok(latest.is_some());
         };
         // Whether another apply has begun to upgrade the agents. If that apply dies, the acting agent takes over.
@@ -58,8 +69,8 @@ pub(super) async fn wait_for_upgrade(
             idle_since = Instant::now();
         } else if idle_since.elapsed() >= GRACE {
             return Err(Error::Preflight {
-                app: spec.name.clone(),
-                issues: vec![outdated.issue(&spec.name, agent_app)],
+                app: unit.name().to_owned(),
+                issues: vec![outdated.issue(unit, agent_app)],
             });
         }
         if latest.is_none() {

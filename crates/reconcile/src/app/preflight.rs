@@ -183,7 +183,16 @@ async fn pools(cluster: &Cluster) -> Result<Map<Pool>, Error> {
         // "Unknown" counts as ready: it means that a member does not answer, and the rollout handles such members.
         let is_ready = !matches!(pool.status.as_str(), "Pending" | "Errored" | "Unavailable");
         let driver = pool.driver;
-        (pool.name, Pool { driver, is_ready })
+        (
+            pool.name,
+            Pool {
+                driver,
+                is_ready,
+                has_refquota: pool
+                    .config
+                    .contains_key(domain::volume_config::POOL_REFQUOTA),
+            },
+        )
     };
     Ok(pools.map(pool).collect())
 }

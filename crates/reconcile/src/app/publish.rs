@@ -62,10 +62,18 @@ pub(super) async fn publish(
 ) -> Result<(Arc<Fleet>, Published), Error> {
     let deadline = &context.deadline;
     let prepared = prepare_and_move(context, wanted).await?;
-    if upgrade::is_upgrade(&prepared.spec, &prepared.before, &prepared.fleet) && !wanted.is_new {
-        Box::pin(lifecycle::snapshot_before_upgrade(
+    if !wanted.is_new {
+        let Prepared {
+            spec,
+            before,
+            fleet,
+            ..
+        } = &*prepared;
+        Box::pin(crate::protection::upgrade::prepare(
             context,
-            &Unit::of(&prepared.spec),
+            spec,
+            before,
+            fleet,
             &context.cluster.run.id,
         ))
         .await?;
@@ -218,7 +226,9 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
         (relocations, issues) = Box::pin(moves::relocations(cluster, &spec, fleet)).await?;
     }
     refuse(&spec, issues)?;
-    let is_for_agent = !wanted.waits && can_leave_to_agent(cluster, &snapshot, &spec);
+    let is_for_agent = !wanted.waits
+        && can_leave_to_agent(cluster, &snapshot, &spec)
+        && !lifecycle::has_lost_volume(cluster, fleet, &spec).await?;
     Ok(Prepared {
         is_for_agent,
         relocations,

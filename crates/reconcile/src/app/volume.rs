@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use domain::app::spec::{Mode, Owner, key};
+use domain::volume_config::{GID, MODE, UID, initial_keys};
 use incus::Request;
 use incus::instance::Instance;
 use incus::storage::volume;
@@ -17,10 +18,6 @@ use crate::context::fence::Fence;
 use crate::error::Error;
 
 pub(crate) use relay::{sftp_location, used_bytes};
-
-const UID: &str = "initial.uid";
-const GID: &str = "initial.gid";
-const MODE: &str = "initial.mode";
 
 /// The lowest host uid or gid to which Incus maps the ids of a container.
 const FIRST_HOST_ID: u32 = 100_000;
@@ -44,17 +41,6 @@ impl Location<'_> {
     pub(crate) fn aim<T>(self, request: Request<T>) -> Request<T> {
         self.member.into_iter().fold(request, Request::target)
     }
-}
-
-/// The keys that give a new volume this owner and mode.
-pub(crate) fn initial_keys(owner: Option<Owner>, mode: Option<Mode>) -> Keys {
-    let ids = owner
-        .map(Owner::ids)
-        .into_iter()
-        .flat_map(|(uid, gid)| [(UID, uid), (GID, gid)]);
-    let ids = ids.map(|(key, id)| (key.to_owned(), id.to_string()));
-    let mode = mode.map(|mode| (MODE.to_owned(), mode.to_string()));
-    ids.chain(mode).collect()
 }
 
 /// Reads the owner and mode that we last set from a volume's `initial.*` config keys.

@@ -105,7 +105,7 @@ fn pulled(images: &[image::Image]) -> Vec<(String, String)> {
         .collect()
 }
 
-/// Returns the digests that apps declare. `None` if any declaration is unreadable.
+/// Returns the digests that apps declare, or that a restore may need. `None` if any declaration is unreadable.
 fn declared(fleet: &Fleet) -> Option<BTreeSet<&str>> {
     let entries = fleet.apps.values().filter_map(|app| app.entry.as_ref());
     let live = entries.filter(|entry| entry.deleted.is_none());
@@ -123,11 +123,15 @@ fn declared(fleet: &Fleet) -> Option<BTreeSet<&str>> {
         .protected_units()
         .into_iter()
         .map(|unit| fleet.backup(&unit)?.image.digest.as_deref());
+    let restorable = fleet
+        .restorable_images()
+        .map(|image| image.digest.as_deref());
     Some(
         digests?
             .into_iter()
             .chain(last_good)
             .chain(restic)
+            .chain(restorable)
             .flatten()
             .collect(),
     )

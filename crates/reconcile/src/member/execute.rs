@@ -86,12 +86,26 @@ pub(super) async fn execute(
                 .send(create_pool(pool, driver, &BTreeMap::new()))
                 .await,
         ),
+        Step::UseRefquota { pool } => {
+            let seen = cluster.client.send(incus::storage::pool(pool)).await?;
+            let key = [(
+                domain::volume_config::POOL_REFQUOTA.to_owned(),
+                "true".to_owned(),
+            )];
+            incus
+                .send(incus::storage::patch_pool(&seen, &key.into()))
+                .await
+        }
         Step::CreateVolume { name, pool, volume } => {
             let request = volume::create(pool, volume, &BTreeMap::new());
             ignore_conflict(incus.send(request.target(name)).await)
         }
         Step::DeleteVolume { name, pool, volume } => {
             ignore_not_found(incus.send(volume::delete(pool, volume).target(name)).await)
+        }
+        Step::DeleteCache(cache) => {
+            let request = volume::delete(&cache.pool, &cache.name).project(&cache.project);
+            ignore_not_found(incus.send(request.target(&cache.member)).await)
         }
         Step::DeleteWorkload { workload, .. } => {
             let seen = match cluster

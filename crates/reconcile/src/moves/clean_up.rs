@@ -2,7 +2,8 @@
 
 use core::time::Duration;
 
-use domain::protection::autostart;
+use domain::moves::Site;
+use domain::protection::{Point, autostart, snapshot};
 use domain::store::history::EventKind;
 use domain::volume_copy::{DATA_OF, Role, StoredVolume, is_own_snapshot};
 
@@ -46,40 +47,59 @@ impl Mover<'_> {
                 execute::delete(&fence, &instance.name, Duration::ZERO).await?;
             }
         }
-        let mut kept = Vec::new();
         for (role, volume) in self.record.leftovers(&site) {
-            if role == Role::Rescue
-                && !self
-                    .snapshots(volume)
-                    .await?
-                    .iter()
-                    .all(|name| is_own_snapshot(name) || domain::protection::snapshot::is_own(name))
-            {
-                kept.push(volume);
-            } else {
+            if role != Role::Rescue || !self.keep_old_volume(&site, volume).await? {
                 volume_copy::delete(&fence, volume).await?;
             }
         }
-        for StoredVolume {
-            pool, name, member, ..
-        } in kept
-        {
-            let text = format!("keeps its old volume as {pool}/{name} on {member}");
-            (self.on_progress)(super::Activity::new(&format!(
-                "The {} {text}, because that volume has your snapshots",
-                self.record.unit
-            )));
-            let event =
-                self.context
-                    .author()
-                    .event(EventKind::Move, self.record.unit.to_string(), text);
-            history::add(
-                cluster,
-                event.because("the volume has snapshots that homelab didn't take"),
-            )
-            .await;
-        }
         Ok(())
+    }
+
+    /// Returns whether an old volume stays, because it has snapshots that are still needed.
+    async fn keep_old_volume(&self, site: &Site, volume: &StoredVolume) -> Result<bool, Error> {
+        let (unit, names) = (&self.record.unit, self.snapshots(volume).await?);
+        let has = |point: &Point| {
+            point
+                .snapshot
+                .as_ref()
+                .is_some_and(|name| names.contains(name))
+        };
+        let content = if site.fleet.before_failed_upgrades(unit).any(has) {
+            protection::record::update(&self.context, unit, |record| {
+                for point in record
+                    .points
+                    .iter_mut()
+                    .filter(|point| point.set.is_none() && has(point))
+                {
+                    point.set = Role::Rescue.set_of(volume).map(str::to_owned);
+                }
+            })
+            .await?;
+            "the snapshot before a failed upgrade"
+        } else if names
+            .iter()
+            .all(|name| is_own_snapshot(name) || snapshot::is_own(name))
+        {
+            return Ok(false);
+        } else {
+            "your snapshots"
+        };
+        let StoredVolume {
+            pool, name, member, ..
+        } = volume;
+        let (text, reason) = (
+            format!("keeps its old volume as {pool}/{name} on {member}"),
+            format!("that volume has {content}"),
+        );
+        (self.on_progress)(super::Activity::new(&format!(
+            "The {unit} {text}, because {reason}"
+        )));
+        let event = self
+            .context
+            .author()
+            .event(EventKind::Move, unit.to_string(), text);
+        history::add(&self.context.cluster, event.because(&reason)).await;
+        Ok(true)
     }
 
     async fn snapshots(&self, volume: &StoredVolume) -> Result<Vec<String>, Error> {

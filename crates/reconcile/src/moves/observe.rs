@@ -91,7 +91,7 @@ pub(crate) async fn dry_run_of(
         if plan.method == Method::Copy {
             let volumes = Vec::from_iter(plan.volumes.iter().map(|(_, volume)| volume.clone()));
             let spaces =
-                crate::volume_copy::spaces(cluster, &site, &volumes, &request.to, true).await;
+                crate::volume_space::of_copies(cluster, &site, &volumes, &request.to, true).await;
             plan.issues.extend(Vec::from_iter(
                 spaces.iter().filter_map(|space| check_space(&plan, space)),
             ));

@@ -1,67 +1,34 @@
 //! The phases in which a restore or a failover differs from a move.
 
 use domain::moves::Restore;
-use domain::protection::PointKind;
-use domain::volume_copy::Role;
-use futures_util::future::try_join_all;
+use domain::volume_copy::{DATA_OF, Role};
 
 use super::mover::Mover;
 use crate::error::Error;
-use crate::image::{self, PullContext};
-use crate::{observe, protection, volume_copy};
+use crate::observe;
+use crate::protection::fetch;
 
 impl Mover<'_> {
     /// Pulls the images, and creates the new volumes, while the apps run.
     pub(super) async fn fetch(&self, restore: &Restore) -> Result<(), Error> {
-        let (fence, site, job, point) = (
+        let (site, unit, job) = (&self.site().await?, &self.record.unit, &self.record.copy);
+        for app in restore.images.keys() {
+            if let Some(spec) = restore.spec(app, site) {
+                fetch::image(&self.context, site, app, &spec).await?;
+            }
+        }
+        let volumes = restore
+            .new_volumes(site, unit, job, Role::Clone)
+            .map_err(Error::refused)?;
+        fetch::volumes(
             &self.fence(),
-            &self.site().await?,
-            &self.record.copy,
+            (site, unit),
             &restore.point,
-        );
-        for (app, spec) in restore
-            .images
-            .keys()
-            .filter_map(|app| Some((app, restore.spec(app, site)?)))
-        {
-            let cluster = site
-                .fleet
-                .app(app)
-                .resume_info()
-                .map_or(self.context.cluster.clone(), |info| {
-                    self.context.cluster.with_resume_info(info)
-                });
-            image::ensure(
-                &cluster,
-                &spec.image,
-                &PullContext {
-                    app,
-                    kind: spec.workload.kind,
-                    deadline: &self.context.deadline,
-                },
-            )
-            .await?;
-        }
-        if point.kind == PointKind::Backup {
-            return protection::backup::fetch(fence, site, &self.record, point).await;
-        }
-        let clone_one = |index: usize| async move {
-            let source = &job.volumes[index];
-            let holder = point.holder(source, site).ok_or_else(|| {
-                Error::refused(format!("the data of volume {} is gone", source.name))
-            })?;
-            volume_copy::clone_in_place(
-                fence,
-                job,
-                (Role::Clone, index),
-                holder,
-                point.snapshot.as_deref(),
-            )
-            .await
-        };
-        try_join_all((0..job.volumes.len()).map(clone_one))
-            .await
-            .map(drop)
+            &volumes,
+            &job.to,
+            (DATA_OF, unit.key()),
+        )
+        .await
     }
 
     /// Locks the entries, and stops the old workloads unless their member is fenced.

@@ -2,19 +2,17 @@
 
 use core::time::Duration;
 
-use domain::app::observation::{BASE_IMAGE, Workload};
+use domain::app::observation::Workload;
 use domain::app::rollout::grace::grace_period;
 use domain::app::rollout::step::Step;
 use domain::moves::{Site, Unit};
-use domain::volume_copy::DATA_OF;
-use incus::instance::{self, InstancePost, Source};
 
 use super::mover::Mover;
 use crate::app::rollout::{Rollout, execute};
 use crate::context::clock;
 use crate::context::retry::retry_transient;
 use crate::error::{Error, RolloutError};
-use crate::{observe, store, volume_copy};
+use crate::{image, store, volume_copy};
 
 impl Mover<'_> {
     pub(super) async fn copy(&self) -> Result<(), Error> {
@@ -22,57 +20,10 @@ impl Mover<'_> {
             return Box::pin(self.fetch(restore)).await;
         }
         if self.record.copy.rounds == 0 {
-            self.unpack_images().await?;
+            // The stop then doesn't cover the download.
+            image::preload(&self.fence(), &self.site().await?, &self.record.copy).await?;
         }
         volume_copy::run_round(&self.fence(), &self.record.copy).await
-    }
-
-    /// Creates and deletes an instance of each image on the new member, so that the stop doesn't cover the download.
-    async fn unpack_images(&self) -> Result<(), Error> {
-        let (cluster, fence, site) = (&self.context.cluster, self.fence(), self.site().await?);
-        let listing = observe::list(cluster).await?;
-        for (index, (app, workload)) in self.record.old_workloads(&site).into_iter().enumerate() {
-            let listed = listing
-                .instances
-                .iter()
-                .find(|one| one.name == workload.name);
-            let image = listed.and_then(|one| one.config.as_ref()?.get(BASE_IMAGE));
-            let record = site.fleet.app(app);
-            let (Some(image), Some(info), Some(spec)) =
-                (image, record.resume_info(), record.spec())
-            else {
-                continue;
-            };
-            let root = [
-                ("type", "disk"),
-                ("path", "/"),
-                ("pool", &info.storage_pool),
-            ];
-            let name = format!("homelab-move-{}-{index}", self.record.copy.id);
-            let post = InstancePost {
-                r#type: spec.workload.kind.instance_type().to_owned(),
-                config: [(DATA_OF.to_owned(), self.record.copy.owner.clone())].into(),
-                devices: [(
-                    "root".to_owned(),
-                    root.map(|(key, value)| (key.to_owned(), value.to_owned()))
-                        .into(),
-                )]
-                .into(),
-                profiles: Some(Vec::new()),
-                ..InstancePost::new(&name, Source::Fingerprint(image.clone()))
-            };
-            // The move also works without this, for example in a project whose limits refuse the instance.
-            if fence
-                .finish(instance::create(&cluster.project, &post).target(&self.record.copy.to))
-                .await
-                .is_ok()
-            {
-                fence
-                    .finish(instance::delete(&cluster.project, &name))
-                    .await?;
-            }
-        }
-        Ok(())
     }
 
     pub(super) async fn switch(&self) -> Result<(), Error> {

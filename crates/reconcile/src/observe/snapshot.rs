@@ -10,6 +10,7 @@ use domain::app::observation::{Observation, ObservedVolume, Workload};
 use domain::app::rollout::Inputs;
 use domain::app::rollout::phase;
 use domain::app::spec::key;
+use domain::protection::inventory::Inventory;
 use domain::service::{Network, ServiceState, routes};
 use domain::store::rollout_record::RolloutRecord;
 use domain::value::moment::Moment;
@@ -73,6 +74,16 @@ async fn read_once(cluster: &Cluster) -> Result<Snapshot, Error> {
     snapshot.with_volumes(cluster).await
 }
 
+/// Like [`read`], but also lists the volumes if no app declares one. An earlier app may have left some.
+pub async fn read_for_status(cluster: &Cluster) -> Result<Snapshot, Error> {
+    read_basic(cluster)
+        .await?
+        .with_forwards(cluster)
+        .await?
+        .with_volumes(cluster)
+        .await
+}
+
 /// Reads a snapshot without volumes and forwards: members, profiles and instances, in three requests.
 pub async fn read_basic(cluster: &Cluster) -> Result<Snapshot, Error> {
     // Call `server()` first: it connects the client, which `known_cluster()` needs.
@@ -129,9 +140,24 @@ impl Snapshot {
         })
     }
 
-    /// Adds the volumes of apps and stacks.
-    pub(crate) async fn with_volumes(self, cluster: &Cluster) -> Result<Self, Error> {
-        Ok(self.with_listed_volumes(&cluster.project, observe::custom_volumes(cluster).await?))
+    /// Adds the volumes of apps and stacks, and removes the copies from the records that are not among them.
+    pub async fn with_volumes(self, cluster: &Cluster) -> Result<Self, Error> {
+        let mut snapshot =
+            self.with_listed_volumes(&cluster.project, observe::custom_volumes(cluster).await?);
+        for (unit, ids) in snapshot
+            .fleet
+            .lost_copies(&cluster.project, &snapshot.stored_volumes)
+        {
+            let revision = snapshot.fleet.revision_of(&unit);
+            if let Some((_, record)) = Arc::make_mut(&mut snapshot.fleet).data.get_mut(&unit) {
+                record.forget_copies(&ids, revision, snapshot.at);
+            }
+        }
+        Ok(snapshot)
+    }
+
+    pub fn inventory(&self, project: &str) -> Inventory {
+        Inventory::of(&self.fleet, project, &self.stored_volumes)
     }
 
     pub(crate) fn with_listed_volumes(
@@ -170,9 +196,7 @@ impl Snapshot {
             reports: &self.listing.reports,
             project,
             now: self.at,
-            local_time: self.fleet.agent_settings().and_then(|settings| {
-                clock::in_zone(self.at, &settings.maintenance.as_ref()?.timezone)
-            }),
+            in_zone: clock::in_zone,
         }
     }
 

@@ -58,6 +58,7 @@ fn stored(pool: &str, volume: &Volume) -> StoredVolume {
             volume.location.clone()
         },
         config: volume.config.clone(),
+        created_at: volume.created_at.clone(),
         users: users.map(str::to_owned).collect(),
     }
 }

@@ -1,99 +1,55 @@
-//! Lists backups, fetches one into new volumes, and asks the agent for a new one.
+//! Lists backups, and asks the agent for a new one.
 
+pub(super) mod cache;
 pub(super) mod job;
+mod repository;
 
 use core::time::Duration;
 
-use domain::moves::{MoveRecord, Site, Unit};
-use domain::protection::{Activity, Point, duty, restic};
-use domain::volume_copy::{DATA_OF, Role};
-use incus::storage::volume;
-use tokio::time::sleep;
+use domain::moves::{Site, Unit};
+use domain::protection::{Activity, Point, StoredBackup, duty, restic};
+use tokio::time::{Instant, sleep};
 
 use super::record;
-use super::restic::{Container, disk};
+use super::restic::Container;
 use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
 use crate::context::{Context, clock};
 use crate::error::{Error, RolloutError};
-use crate::{observe, volume_copy};
+use crate::observe;
+
+pub use repository::take_over;
 
 /// The config key on the containers that list backups for a person.
 const LIST_OF: &str = "user.homelab-ops.list-of";
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
+const MIN_POLL_INTERVAL: Duration = Duration::from_millis(250);
+const MAX_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Lists the unit's backups, oldest first.
-pub async fn list(context: &Context, site: &Site, unit: &Unit) -> Result<Vec<Point>, Error> {
+/// Lists all backups in the unit's repository, oldest first.
+pub(super) async fn list(
+    context: &Context,
+    site: &Site,
+    unit: &Unit,
+) -> Result<Vec<StoredBackup>, Error> {
     let fence = &Fence::new(context);
-    let restic = Container {
-        fence,
-        site,
-        unit,
-        mark: LIST_OF,
-        disks: Vec::new(),
-    }
-    .start()
-    .await?;
-    let listed = match restic.list().await {
+    let restic = Container::new(fence, site, unit, (LIST_OF, unit.key()))
+        .start()
+        .await?;
+    let listed = match restic.list(None).await {
         Err(Error::Rollout(RolloutError::Restic {
             code: restic::NO_REPOSITORY,
             ..
         })) => Ok(Vec::new()),
-        listed => listed.map(|stored| stored.points),
+        listed => listed,
     };
     restic.end(listed).await
-}
-
-/// Creates the new volumes of a restore, and fills them from a backup.
-pub(crate) async fn fetch(
-    fence: &Fence<'_>,
-    site: &Site,
-    moving: &MoveRecord,
-    point: &Point,
-) -> Result<(), Error> {
-    let (job, unit, mut disks) = (&moving.copy, &moving.unit, Vec::new());
-    let live = site.data_volumes(unit);
-    for (index, source) in job.volumes.iter().enumerate() {
-        let current = live
-            .iter()
-            .find(|one| one.name == source.name)
-            .ok_or_else(|| Error::refused(format!("volume {} is gone", source.name)))?;
-        let (name, mut config) = (
-            job.name(Role::Clone, index),
-            job.config(Role::Clone, source, current.config.clone()),
-        );
-        config.retain(|key, _| !key.starts_with("volatile."));
-        fence
-            .send(volume_copy::on(
-                volume::create(&source.pool, &name, &config).project(&fence.cluster().project),
-                &current.member,
-            ))
-            .await?;
-        disks.push(disk(&source.pool, &name, &source.name, false));
-    }
-    let restic = Container {
-        fence,
-        site,
-        unit,
-        mark: DATA_OF,
-        disks,
-    }
-    .start()
-    .await?;
-    let restored = restic
-        .run(restic::restore(
-            point.snapshot.as_deref().unwrap_or_default(),
-            &job.volumes,
-        ))
-        .await;
-    restic.end(restored).await.map(drop)
 }
 
 /// Asks the agent for a backup now, and waits for it. `starts_again` allows it although the repository has only backups
 /// of other data.
 pub async fn request(context: &Context, unit: &Unit, starts_again: bool) -> Result<Point, Error> {
     let cluster = &context.cluster;
-    let mut request = None;
+    let (mut request, began) = (None, Instant::now());
     loop {
         let snapshot = retry_transient(|| observe::snapshot::read_basic(cluster)).await?;
         let backup = snapshot
@@ -129,9 +85,10 @@ pub async fn request(context: &Context, unit: &Unit, starts_again: bool) -> Resu
             };
             request = record::update(context, unit, ask).await?;
         }
+        let pause = (began.elapsed() / 20).clamp(MIN_POLL_INTERVAL, MAX_POLL_INTERVAL);
         context
             .deadline
-            .wait_for(unit.name(), "being backed up", sleep(POLL_INTERVAL))
+            .wait_for(unit.name(), "being backed up", sleep(pause))
             .await?;
     }
 }

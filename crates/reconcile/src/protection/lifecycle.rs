@@ -7,13 +7,15 @@ use domain::app::spec::secret::{SecretMap, Secrets};
 use domain::app::spec::{AppSpec, AppType, Replicas};
 use domain::moves::Unit;
 use domain::protection::backup::BackupSecrets;
-use domain::protection::{PointKind, Protection, advice, declared, standby};
+use domain::protection::restore_test::TestRecord;
+use domain::protection::{PointKind, Protection, advice, declared, lost, standby};
 use domain::store::Fleet;
 use domain::value::issue::Issue;
 use domain::volume_copy::{ORIGIN, Role};
 
-use super::record;
-use super::snapshot::{self, Subject, log_leftover};
+use super::backup::cache;
+use super::snapshot::{self, log_leftover};
+use super::{record, scratch};
 use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::context::fence::Fence;
@@ -107,10 +109,7 @@ pub(crate) async fn after_publish(
     fleet: &Fleet,
 ) {
     if protection.backup.is_none() && fleet.backup_secrets.contains_key(unit) {
-        log_leftover(
-            unit,
-            note::delete(&context.cluster, &BackupSecrets::profile_name(unit)).await,
-        );
+        log_leftover(unit, Box::pin(end_backups(context, unit)).await);
     }
     if protection.standby.is_none()
         && fleet
@@ -138,39 +137,32 @@ pub(crate) async fn after_publish(
     }
 }
 
-/// Takes the snapshot before an upgrade. The apps of a stack share one for each `run`.
-pub(crate) async fn snapshot_before_upgrade(
-    context: &Context,
-    unit: &Unit,
-    run: &str,
-) -> Result<(), Error> {
-    let subject = Subject::read(context, unit).await?;
-    if subject.volumes.is_empty() || subject.record.upgrade_run.as_deref() == Some(run) {
-        return Ok(());
-    }
-    let point = subject.point(unit, PointKind::Upgrade);
-    record::update(context, unit, |record| {
-        record.pending.extend(
-            point
-                .snapshot
-                .clone()
-                .map(|name| (PointKind::Upgrade, name)),
+/// Deletes the cache, the last restore test and the secrets of a unit that no longer has a `backup`.
+async fn end_backups(context: &Context, unit: &Unit) -> Result<(), Error> {
+    let cluster = &context.cluster;
+    cache::delete(
+        &Fence::new(context),
+        unit,
+        &observe::stored::read(cluster).await?,
+    )
+    .await;
+    note::delete(cluster, &TestRecord::profile_name(unit)).await?;
+    note::delete(cluster, &BackupSecrets::profile_name(unit)).await
+}
+
+/// Whether the rollout of `spec` must create a volume again, which the agent doesn't do.
+pub(crate) async fn has_lost_volume(
+    cluster: &Cluster,
+    fleet: &Fleet,
+    spec: &AppSpec,
+) -> Result<bool, Error> {
+    Ok(!spec.volumes.is_empty()
+        && !lost::volumes(
+            fleet,
+            &Unit::of(spec),
+            &observe::stored::read(cluster).await?,
         )
-    })
-    .await?;
-    let taken = subject.take(context, unit, &point).await;
-    record::update(context, unit, |record| match taken {
-        Ok(()) => record.add_upgrade(point.clone(), run, &subject.site.fleet, unit),
-        Err(_) => drop(record.pending.remove(&PointKind::Upgrade)),
-    })
-    .await?;
-    log_leftover(unit, snapshot::prune(context, unit, &subject.volumes).await);
-    taken.map_err(|error| {
-        Error::refused(format!(
-            "the snapshot of {unit} before the upgrade has failed, so nothing was changed: {}",
-            error.describe()
-        ))
-    })
+        .is_empty())
 }
 
 /// Fails if a standby or an unfinished move has the data of the live volume `name`, which is about to be created empty.
@@ -197,8 +189,12 @@ pub(crate) async fn after_destroy(
 ) -> Result<(), Error> {
     let (cluster, fence) = (&context.cluster, &Fence::new(context));
     let fleet = store::read_fleet(cluster).await?;
+    log_leftover(
+        unit,
+        scratch::delete_where(context, |one| is_whole_unit && one.unit == *unit).await,
+    );
     if is_whole_unit && fleet.backup_secrets.contains_key(unit) {
-        note::delete(cluster, &BackupSecrets::profile_name(unit)).await?;
+        end_backups(context, unit).await?;
     }
     if fleet.data_of(unit).is_none() {
         return Ok(());

@@ -1,62 +1,34 @@
-//! Lists the points of a unit, and plans and starts restores and failovers.
+//! Plans and starts restores and failovers.
 
-use domain::moves::{MoveRecord, RestoreRequest, Site, Unit};
-use domain::protection::{Point, PointKind, failover};
+use domain::moves::{MoveRecord, RestoreOptions, RestoreRequest, Site, Unit};
+use domain::protection::{Point, failover};
 use domain::store::history::EventKind;
+use domain::volume_copy::Role;
 
-use super::record;
-use crate::cluster::Cluster;
+use super::{catalog, fetch, record};
+use crate::app::agents;
 use crate::context::Context;
 use crate::context::retry::retry_transient;
 use crate::error::{Error, RolloutError};
 use crate::moves::{self, OnProgress};
 use crate::observe::snapshot::read_basic;
 use crate::store::{self, history, run};
-use crate::{image, volume_copy};
-
-/// Returns the snapshots, copies and rescue volumes of a unit that still exist, oldest first.
-pub async fn local_points(cluster: &Cluster, unit: &Unit) -> Result<(Site, Vec<Point>), Error> {
-    let site = moves::site(cluster, unit).await?;
-    let mut points = Vec::new();
-    for point in site
-        .fleet
-        .data_of(unit)
-        .into_iter()
-        .flat_map(|record| &record.points)
-        .filter(|point| point.exists(&site))
-    {
-        // A move leaves the snapshots of upgrades behind, and a person may delete them.
-        let holder = point
-            .volumes
-            .iter()
-            .find_map(|source| point.holder(source, &site));
-        if let Some(holder) = holder
-            .filter(|holder| point.kind == PointKind::Upgrade && site.is_reachable(&holder.member))
-            && !volume_copy::snapshots(cluster, volume_copy::location(holder))
-                .await?
-                .iter()
-                .any(|name| Some(name) == point.snapshot.as_ref())
-        {
-            continue;
-        }
-        points.push(point.clone());
-    }
-    Ok((site, points))
-}
 
 /// Plans a restore, and changes nothing.
 pub async fn plan(
     context: &Context,
     unit: &Unit,
     point: &Point,
+    options: &RestoreOptions,
 ) -> Result<(Site, MoveRecord), Error> {
-    plan_request(context, unit, point, false).await
+    plan_request(context, unit, point, options, false).await
 }
 
 async fn plan_request(
     context: &Context,
     unit: &Unit,
     point: &Point,
+    options: &RestoreOptions,
     is_failover: bool,
 ) -> Result<(Site, MoveRecord), Error> {
     let cluster = &context.cluster;
@@ -71,6 +43,7 @@ async fn plan_request(
     let request = RestoreRequest {
         unit: unit.clone(),
         point: point.clone(),
+        options: options.clone(),
         outage,
         is_failover,
     };
@@ -78,29 +51,29 @@ async fn plan_request(
     let mut record = request
         .plan(&site, &context.author(), run)
         .map_err(|reasons| Error::refused(reasons.join("; ")))?;
-    // A backup names its images, but lacks their OCI configuration.
-    if let Some(restore) = record
-        .restore
-        .as_mut()
-        .filter(|restore| restore.point.kind == PointKind::Backup)
-    {
-        for app in Vec::from_iter(restore.images.keys().cloned()) {
-            if let Some(spec) = restore
-                .spec(&app, &site)
-                .filter(|spec| spec.image.config.is_none())
-                && let Some(restored) = restore.images.get_mut(&app)
-            {
-                match image::config(
-                    cluster,
-                    &spec,
-                    spec.image.digest.as_deref().unwrap_or_default(),
-                )
-                .await
-                {
-                    Err(_) if !spec.needs_image_config() => {}
-                    config => restored.config = config?,
-                }
-            }
+    // A failover has nothing to lose by trying.
+    if let Some(restore) = record.restore.as_mut().filter(|_| !is_failover) {
+        let volumes = restore
+            .new_volumes(&site, unit, &record.copy, Role::Clone)
+            .map_err(Error::refused)?;
+        Box::pin(fetch::check(
+            cluster,
+            &site,
+            (options, &request.command()),
+            restore,
+            &volumes,
+        ))
+        .await?;
+        if !restore.origins.is_empty() {
+            // An older agent that takes this restore over would look for the data under the new names.
+            let settings = [("restore --from", "0.3.0")].into();
+            agents::wait_for_settings(
+                cluster,
+                unit,
+                &settings,
+                &retry_transient(|| read_basic(cluster)).await?,
+            )
+            .await?;
         }
     }
     Ok((site, record))
@@ -112,10 +85,11 @@ pub async fn run(
     context: &Context,
     unit: &Unit,
     point: &Point,
+    options: &RestoreOptions,
     on_progress: OnProgress<'_>,
 ) -> Result<(), Error> {
     let restoring = async {
-        if !plan(context, unit, point)
+        if !plan(context, unit, point, options)
             .await
             .is_ok_and(|(_, record)| record.abandons())
         {
@@ -124,7 +98,7 @@ pub async fn run(
                 settled => settled?,
             }
         }
-        let (site, record) = plan(context, unit, point).await?;
+        let (site, record) = plan(context, unit, point, options).await?;
         moves::begin(context, record, &site.fleet, on_progress).await
     };
     run::with_heartbeat(&context.cluster, Box::pin(restoring)).await
@@ -136,13 +110,9 @@ pub(super) async fn fail_over(context: &Context, unit: &Unit) -> Result<(), Erro
     let Some(point) = failover::due(&snapshot.view(&context.cluster.project), unit) else {
         return Ok(());
     };
-    let planned = plan_request(context, unit, point, true).await;
-    if planned.is_err() && !point.exists(&moves::site(&context.cluster, unit).await?) {
-        // The copy's member was replaced. Without this, `status` would go on promising a failover.
-        record::update(context, unit, |record| {
-            record.points.retain(|other| other != point)
-        })
-        .await?;
+    let planned = plan_request(context, unit, point, &RestoreOptions::default(), true).await;
+    if planned.is_err() {
+        catalog::forget_lost_copies(context).await?;
     }
     let (_, record) = planned?;
     // The record must follow the one that `due` has seen.

@@ -1,7 +1,5 @@
 //! Takes a snapshot of all volumes of a unit at one moment, and deletes the snapshots that are no longer needed.
 
-use std::hash::{BuildHasher as _, RandomState};
-
 use domain::moves::{Site, Unit};
 use domain::protection::{DataRecord, Point, PointKind, snapshot};
 use domain::volume_copy::{DATA_ID, StoredVolume};
@@ -39,15 +37,33 @@ impl Subject {
         let site = moves::site(&context.cluster, unit).await?;
         let (mut volumes, excluded) = (site.data_volumes(unit), site.excluded_volumes(unit));
         let record = site.fleet.data_of(unit).cloned().unwrap_or_default();
+        for volume in &mut volumes {
+            // ZFS refuses its key while the data exceeds `size`. The snapshot matters more than any of these keys.
+            for key in site.missing_keys(volume) {
+                match configure(
+                    &Fence::new(context),
+                    location(volume),
+                    &[key.clone()].into(),
+                )
+                .await
+                {
+                    Ok(()) => volume.config.extend([key]),
+                    Err(error) => tracing::warn!(
+                        "volume {} lacks {}: {}",
+                        volume.name,
+                        key.0,
+                        error.describe()
+                    ),
+                }
+            }
+        }
         let mut kept: Vec<&mut StoredVolume> = volumes
             .iter_mut()
             .filter(|volume| !excluded.contains(&volume.name))
             .collect();
-        let fresh = format!("{:016x}", RandomState::new().hash_one(clock::writer()));
-        let data_id = record.data_id(
-            &Vec::from_iter(kept.iter().map(|volume| (**volume).clone())),
-            &fresh,
-        );
+        let data_id = record.data_id(&Vec::from_iter(
+            kept.iter().map(|volume| (**volume).clone()),
+        ));
         // A new volume gets its id last, so that an interruption leaves the sign that the data is new.
         kept.sort_by_key(|volume| !volume.config.contains_key(DATA_ID));
         for volume in kept
@@ -89,7 +105,7 @@ impl Subject {
         member: &str,
         copies: u64,
     ) -> Result<(), Error> {
-        let spaces = volume_copy::spaces(
+        let spaces = crate::volume_space::of_copies(
             &context.cluster,
             &self.site,
             &self.volumes,

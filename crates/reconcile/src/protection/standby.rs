@@ -14,7 +14,7 @@ use crate::cluster::Cluster;
 use crate::context::fence::Fence;
 use crate::context::{Context, clock};
 use crate::error::Error;
-use crate::{store, volume_copy};
+use crate::{image, store, volume_copy};
 
 pub(super) async fn run(context: &Context, unit: &Unit) -> Result<(), Error> {
     match Box::pin(run_round(context, unit)).await {
@@ -64,6 +64,12 @@ async fn run_round(context: &Context, unit: &Unit) -> Result<(), Error> {
         .then(|| u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX));
     record::update(context, unit, |record| record.end_round(&point, took)).await?;
     log_leftover(unit, clean_up(context, unit, &subject, &copy).await);
+    if result.is_ok() {
+        log_leftover(
+            unit,
+            Box::pin(image::preload(&Fence::new(context), &subject.site, &copy)).await,
+        );
+    }
     result
 }
 
@@ -81,6 +87,12 @@ async fn prepare(
     subject
         .check_space(context, &copy.to, u64::from(is_new))
         .await?;
+    for (index, live) in subject.volumes.iter().enumerate() {
+        let name = copy.name(Role::Standby, index);
+        if let Some(existing) = subject.site.volumes.iter().find(|one| one.name == name) {
+            volume_copy::resize_copy(&Fence::new(context), existing, live).await?;
+        }
+    }
     subject.take(context, unit, point).await?;
     match_snapshots(context, copy).await
 }

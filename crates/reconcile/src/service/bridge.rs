@@ -123,9 +123,19 @@ pub async fn patch(
 
 /// Deletes the bridge of `app`. Only logs a failure, because an unused bridge does no harm.
 pub(crate) async fn delete(cluster: &Cluster, app: &str) {
-    let name = name(cluster, app);
-    match cluster.client.send(network::delete(PROJECT, &name)).await {
-        Err(error) if !error.is_not_found() => tracing::warn!("the bridge {name} stays: {error}"),
-        _ => {}
+    if let Err(error) = try_delete(cluster, app).await {
+        tracing::warn!("the bridge {} stays: {error}", name(cluster, app));
+    }
+}
+
+/// Deletes the bridge of `app`. Treats 404 as success.
+pub(crate) async fn try_delete(cluster: &Cluster, app: &str) -> Result<(), Error> {
+    match cluster
+        .client
+        .send(network::delete(PROJECT, &name(cluster, app)))
+        .await
+    {
+        Err(error) if !error.is_not_found() => Err(error.into()),
+        _ => Ok(()),
     }
 }

@@ -111,7 +111,12 @@ fn stack_and_path(config: &BTreeMap<String, String>) -> Option<(&str, &str)> {
 }
 
 /// Updates one hosts file. Returns whether it had to write.
-async fn update(fence: &Fence<'_>, name: &str, path: &str, names: &Names) -> Result<bool, Error> {
+pub(crate) async fn update(
+    fence: &Fence<'_>,
+    name: &str,
+    path: &str,
+    names: &Names,
+) -> Result<bool, Error> {
     let Cluster {
         client, project, ..
     } = fence.cluster();

@@ -1,12 +1,15 @@
 //! Moves a stack whose `member` has changed, before its apply publishes the next revision.
 
+use domain::agent::compatibility;
 use domain::moves::{Request, Unit};
 use domain::stack::{StackSpec, admit};
 
 use super::{StackError, Wanted, prepare};
+use crate::app::agents;
 use crate::context::Context;
 use crate::context::retry::retry_transient;
 use crate::error::Error;
+use crate::observe::snapshot::read_basic;
 use crate::{moves, operation, store};
 
 pub(super) async fn before_apply(context: &Context, wanted: &Wanted) -> Result<(), StackError> {
@@ -16,6 +19,20 @@ pub(super) async fn before_apply(context: &Context, wanted: &Wanted) -> Result<(
     let fleet = retry_transient(|| store::read_fleet(cluster)).await?;
     if let Some(entry) = fleet.stacks.get(name) {
         admit::check_owner(name, entry, wanted.expected_owner())?;
+    }
+    let published = fleet.stack(name).and_then(|entry| entry.spec.as_ref());
+    let settings = compatibility::required_by_stack(&wanted.spec, published);
+    if !settings.is_empty() {
+        let snapshot = retry_transient(|| read_basic(cluster)).await?;
+        let upgraded = agents::wait_for_settings(cluster, &unit, &settings, &snapshot);
+        match context
+            .deadline
+            .wait_for(name, "being prepared", upgraded)
+            .await?
+        {
+            Err(Error::Preflight { issues, .. }) => return Err(StackError::Refused(issues)),
+            result => result?,
+        };
     }
     let fleet = operation::before_apply(context, &unit).await?;
     if wanted.is_new {

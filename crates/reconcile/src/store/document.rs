@@ -1,6 +1,8 @@
 //! Converts between the profiles of the fleet project and domain types. Reading never fails: an unreadable document
 //! affects only its own app or member.
 
+mod protection;
+
 use std::collections::BTreeMap;
 
 use domain::app::spec::secret::Secrets;
@@ -10,8 +12,6 @@ use domain::moves::MoveRecord;
 use domain::moves::Unit;
 use domain::notify::{NotifyRecord, Receiver};
 use domain::protection::DataRecord;
-use domain::protection::backup::BackupSecrets;
-use domain::protection::upload::Upload;
 use domain::reboot::RebootRecord;
 use domain::recovery::FenceRecord;
 use domain::recovery::lease::LeaseRecord;
@@ -132,10 +132,6 @@ pub(super) fn fleet(project: &str, profiles: &[Profile]) -> Fleet {
                         .push(unreadable(name, Some(fleet.unit_of(app)), reason))
                 }
             }
-        } else if let Some(unit) = Upload::unit_of(name) {
-            fleet
-                .uploads
-                .extend(read(config, Upload::KEY).map(|upload| (unit, upload)));
         } else if let Some(sync) = SyncRecord::name_of(name) {
             fleet
                 .syncs
@@ -152,14 +148,6 @@ pub(super) fn fleet(project: &str, profiles: &[Profile]) -> Fleet {
             fleet
                 .leases
                 .extend(read(config, LeaseRecord::KEY).map(|leases| (member.to_owned(), leases)));
-        } else if let Some(unit) = BackupSecrets::unit_of(name) {
-            let values = config
-                .get(SECRET)
-                .and_then(|text| Secrets::from_stored(text));
-            let secrets = read(config, BackupSecrets::VERSION_KEY).zip(values);
-            fleet
-                .backup_secrets
-                .extend(secrets.map(|(version, values)| (unit, BackupSecrets { version, values })));
         } else if let Some(id) = run::id(name) {
             fleet
                 .runs
@@ -173,6 +161,8 @@ pub(super) fn fleet(project: &str, profiles: &[Profile]) -> Fleet {
                     fleet.unreadable.push(unreadable(name, unit, reason));
                 }
             }
+        } else {
+            protection::add_note(&mut fleet, name, config);
         }
     }
     fleet.link_records();

@@ -22,6 +22,29 @@ pub(crate) async fn write(
     replace(cluster, name, document::write(key, note)?).await
 }
 
+/// Writes a note, and fails if it exists.
+pub(crate) async fn create(
+    cluster: &Cluster,
+    name: &str,
+    key: &str,
+    note: &impl Serialize,
+) -> Result<(), Error> {
+    let request = profile::create(
+        &cluster.fleet_project,
+        name,
+        &put(document::write(key, note)?),
+    );
+    Ok(cluster.client.send(request).await?)
+}
+
+fn put(config: BTreeMap<String, String>) -> ProfilePut {
+    ProfilePut {
+        description: "A note of homelab.".to_owned(),
+        config,
+        ..ProfilePut::default()
+    }
+}
+
 pub(crate) async fn write_backup_secrets(
     cluster: &Cluster,
     unit: &Unit,
@@ -42,11 +65,7 @@ async fn replace(
     config: BTreeMap<String, String>,
 ) -> Result<(), Error> {
     let (client, project) = (&cluster.client, &cluster.fleet_project);
-    let put = ProfilePut {
-        description: "A note of homelab.".to_owned(),
-        config,
-        ..ProfilePut::default()
-    };
+    let put = put(config);
     match client.send(profile::replace(project, name, &put)).await {
         Err(error) if error.is_not_found() => {
             Ok(client.send(profile::create(project, name, &put)).await?)

@@ -40,6 +40,22 @@ pub(super) fn list(incus: &Incus, call: &Call) -> HandlerResult {
     Ok(Answer::sync(&shown.collect::<Vec<_>>()))
 }
 
+/// Creates a bridge at the request without a target. Only instances can use it.
+pub(super) fn create(incus: &Incus, call: &Call) -> HandlerResult {
+    let post: Value = call.json()?;
+    let name = post["name"].as_str().unwrap_or_default();
+    if call.target().is_none() {
+        if post["config"]["ipv4.routing"] != "false" {
+            return Err(ApiError::new(
+                400,
+                "The simulator creates only bridges without an uplink",
+            ));
+        }
+        incus.state().networks.insert(name.to_owned());
+    }
+    Ok(Answer::created(format!("/1.0/networks/{name}")))
+}
+
 pub(super) fn delete(incus: &Incus, name: &str) -> HandlerResult {
     let deleted = incus.state().networks.take(name);
     deleted.ok_or_else(|| ApiError::new(404, "Network not found"))?;

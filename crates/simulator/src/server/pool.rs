@@ -137,6 +137,18 @@ pub(super) fn create(incus: &Incus, call: &Call) -> HandlerResult {
     Ok(Answer::created(format!("/1.0/storage-pools/{}", post.name)))
 }
 
+pub(super) fn patch(incus: &Incus, call: &Call, name: &str) -> HandlerResult {
+    let patch: Post = call.json()?;
+    incus
+        .state()
+        .pools
+        .get_mut(name)
+        .ok_or_else(no_pool)?
+        .config
+        .extend(patch.config);
+    Ok(Answer::done())
+}
+
 /// Deletes a pool and its dataset.
 pub(super) fn delete(incus: &Incus, name: &str) -> HandlerResult {
     let mut state = incus.state();

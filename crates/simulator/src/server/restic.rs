@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep_until};
 
@@ -12,20 +12,12 @@ use super::instance::Power;
 use super::instance::inside::Exit;
 use super::state::{Key, State};
 use super::storage::Volume;
+use super::storage::space::RECORD_SIZE;
 
 /// How long a backup or a restore takes.
 const TRANSFER: Duration = Duration::from_secs(8);
 /// How long each other command takes.
 const OPEN: Duration = Duration::from_millis(300);
-/// The options of `forget` that keep the last backup of a period, with a time format that names the period.
-const PERIODS: [(&str, &str); 6] = [
-    ("--keep-last", "%s"),
-    ("--keep-hourly", "%F %H"),
-    ("--keep-daily", "%F"),
-    ("--keep-weekly", "%G %V"),
-    ("--keep-monthly", "%Y %m"),
-    ("--keep-yearly", "%Y"),
-];
 
 #[derive(Default)]
 pub(super) struct Repository {
@@ -48,7 +40,7 @@ pub struct StoredBackup {
     pub is_complete: bool,
     pub time: Timestamp,
     host: String,
-    tags: Vec<String>,
+    pub tags: Vec<String>,
 }
 
 /// Runs restic in an instance, and returns its output.
@@ -91,8 +83,10 @@ pub(super) async fn run(incus: &Incus, of: &Key, arguments: &[String]) -> Result
         "snapshots" => return Ok(repository.list(arguments).to_string()),
         "backup" => return back_up(state, of, arguments),
         "restore" => restore(state, of, arguments)?,
-        "forget" => repository.forget(arguments),
-        "unlock" | "check" => {}
+        "forget" => repository
+            .backups
+            .retain(|backup| !arguments.contains(&backup.id)),
+        "unlock" | "check" | "prune" => {}
         _ => return Err(fatal("unknown command")),
     }
     Ok(String::new())
@@ -126,9 +120,8 @@ fn mounted<'a>(state: &'a mut State, of: &Key, path: &str) -> Result<&'a mut Vol
 
 fn back_up(state: &mut State, of: &Key, arguments: &[String]) -> Result<String, Exit> {
     let time = option(arguments, "--time").find_map(|time| format!("{time}Z").parse().ok());
-    state.repository.last_id += 1;
     let mut backup = StoredBackup {
-        id: format!("{:08x}", state.repository.last_id).repeat(8),
+        id: String::new(),
         paths: BTreeMap::new(),
         is_complete: true,
         time: time.ok_or_else(|| fatal("error in time option"))?,
@@ -140,9 +133,9 @@ fn back_up(state: &mut State, of: &Key, arguments: &[String]) -> Result<String, 
         backup.paths.insert(path.clone(), data.records.clone());
         backup.is_complete &= data.is_complete;
     }
-    let summary = json!({ "message_type": "summary", "snapshot_id": backup.id });
-    state.repository.backups.push(backup);
-    state.repository.backups.sort_by_key(|backup| backup.time);
+    let bytes = backup.bytes();
+    let summary =
+        json!({ "total_bytes_processed": bytes, "snapshot_id": state.repository.add(backup) });
     Ok(summary.to_string())
 }
 
@@ -166,9 +159,11 @@ fn restore(state: &mut State, of: &Key, arguments: &[String]) -> Result<(), Exit
 }
 
 impl StoredBackup {
-    fn matches(&self, arguments: &[String]) -> bool {
-        option(arguments, "--host").all(|host| host == self.host)
-            && option(arguments, "--tag").all(|tag| self.tags.iter().any(|own| own == tag))
+    fn bytes(&self) -> usize {
+        self.paths
+            .values()
+            .map(|records| records.len() * RECORD_SIZE)
+            .sum()
     }
 }
 
@@ -176,38 +171,27 @@ impl Repository {
     fn list(&self, arguments: &[String]) -> Value {
         let show = |backup: &StoredBackup| {
             let paths = Vec::from_iter(backup.paths.keys());
-            json!({ "id": backup.id, "time": backup.time.to_string(), "paths": paths, "tags": backup.tags })
+            json!({
+                "id": backup.id, "time": backup.time.to_string(), "hostname": backup.host, "paths": paths,
+                "tags": backup.tags, "summary": { "total_bytes_processed": backup.bytes() },
+            })
         };
         self.backups
             .iter()
-            .filter(|backup| backup.matches(arguments))
+            .filter(|backup| option(arguments, "--host").all(|host| host == backup.host))
             .map(show)
             .collect()
     }
 
-    fn forget(&mut self, arguments: &[String]) {
-        let newest_first = || {
-            self.backups
-                .iter()
-                .rev()
-                .filter(|backup| backup.matches(arguments))
-        };
-        let mut kept = Vec::new();
-        for (name, format) in PERIODS {
-            let count = option(arguments, name).find_map(|count| count.parse().ok());
-            let mut last_of_each = Vec::from_iter(newest_first());
-            last_of_each.dedup_by_key(|backup| backup.time.strftime(format).to_string());
-            kept.extend(last_of_each.into_iter().take(count.unwrap_or(0)));
-        }
-        let within =
-            option(arguments, "--keep-within").find_map(|time| time.parse::<SignedDuration>().ok());
-        if let Some((within, newest)) = within.zip(newest_first().next()) {
-            kept.extend(
-                newest_first().filter(|backup| newest.time.duration_since(backup.time) < within),
-            );
-        }
-        let kept: BTreeSet<String> = kept.into_iter().map(|backup| backup.id.clone()).collect();
-        self.backups
-            .retain(|backup| !backup.matches(arguments) || kept.contains(&backup.id));
+    /// Stores a backup under a new id, and returns that id.
+    pub(super) fn add(&mut self, backup: StoredBackup) -> String {
+        self.last_id += 1;
+        let id = format!("{:08x}", self.last_id).repeat(8);
+        self.backups.push(StoredBackup {
+            id: id.clone(),
+            ..backup
+        });
+        self.backups.sort_by_key(|backup| backup.time);
+        id
     }
 }

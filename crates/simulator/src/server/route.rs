@@ -163,6 +163,7 @@ async fn pools(incus: &Arc<Incus>, call: &Call, path: &[&str]) -> HandlerResult 
         ("GET", []) => pool::list(incus, call),
         ("POST", []) => pool::create(incus, call),
         ("GET", [pool]) => pool::get(incus, pool),
+        ("PATCH", [pool]) => pool::patch(incus, call, pool),
         ("DELETE", [pool]) => pool::delete(incus, pool),
         ("GET", [pool, "volumes", "custom"]) => storage::volumes(incus, call, pool),
         ("POST", [pool, "volumes", "custom"]) => storage::create_volume(incus, call, pool).await,
@@ -224,6 +225,7 @@ async fn networks(incus: &Incus, call: &Call, path: &[&str]) -> HandlerResult {
     }
     match (call.method.as_str(), path) {
         ("GET", []) => network::list(incus, call),
+        ("POST", []) => network::create(incus, call),
         ("DELETE", [name]) => network::delete(incus, name),
         ("GET", [name]) => network::get(incus, name),
         ("GET", [_, "forwards"]) => forward::list(incus, call),

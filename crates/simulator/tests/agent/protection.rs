@@ -1,7 +1,10 @@
 //! Tests of snapshots, standby copies, failovers and restores.
 
+mod backups;
 mod blockers;
+mod changes;
 mod failover;
+mod losses;
 mod overlaps;
 mod problems;
 mod records;
@@ -15,7 +18,7 @@ use domain::app::spec::{AppSpec, Placement};
 use domain::moves::Unit;
 use domain::protection::{Point, PointKind, Protection, Standby, report};
 use reconcile::observe::snapshot;
-use reconcile::protection::restore::local_points;
+use reconcile::protection::catalog;
 use reconcile::recovery::{self, Answer};
 use simulator::server::Driver;
 use tokio::time::sleep;
@@ -91,7 +94,10 @@ impl Site {
 
     /// Returns the points of a kind, newest first.
     async fn points(&self, unit: &Unit, kind: PointKind) -> Vec<Point> {
-        let (_, points) = local_points(&self.cluster, unit).await.expect("the points");
+        let points = catalog::read(&self.cluster, unit, None)
+            .await
+            .expect("the points")
+            .local;
         points
             .into_iter()
             .rev()
@@ -101,9 +107,16 @@ impl Site {
 
     /// Returns the report of `homelabctl status`.
     async fn full_report(&self) -> Report {
-        let look = snapshot::read(&self.cluster).await.expect("a look");
+        let look = snapshot::read_for_status(&self.cluster)
+            .await
+            .expect("a look");
         let mut all = self.report().await;
-        report::add(&mut all, &look.view("default"), &look.stored_volumes, None);
+        report::add(
+            &mut all,
+            &look.view("default"),
+            &look.inventory("default"),
+            None,
+        );
         all
     }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use domain::agent::report::{self, Report};
 use domain::agent::settings::AgentSettings;
+use domain::app::spec::secret::Secret;
 use domain::app::spec::{AppSpec, AppType, Replicas};
 use domain::store::hold::Hold;
 use domain::value::moment::Moment;
@@ -145,8 +146,9 @@ impl Site {
     pub(crate) fn apply_in(cluster: Cluster, spec: AppSpec, how: ApplyOptions) -> Process {
         Box::pin(async move {
             let entry = store::read_fleet(&cluster).await?.app(&spec.name).entry;
+            let password = |_| ("RESTIC_PASSWORD".to_owned(), Secret::new("correct horse"));
             let wanted = ApplyRequest {
-                backup_secrets: Default::default(),
+                backup_secrets: spec.protection.backup.iter().map(password).collect(),
                 declaration: json!(spec.image.reference.as_str()),
                 spec,
                 secrets: Default::default(),

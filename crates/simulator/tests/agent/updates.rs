@@ -7,7 +7,7 @@ use domain::moves::Unit;
 use domain::protection::PointKind;
 use domain::protection::Standby;
 use domain::update::LookupRecord;
-use reconcile::protection::restore::local_points;
+use reconcile::protection::catalog;
 use reconcile::recovery::{self, Answer};
 use reconcile::update::allow_rejected;
 use serde_json::{Value, json};
@@ -186,9 +186,10 @@ async fn each_update_of_a_database_has_a_snapshot_and_none_happens_without() {
         move_and_wait(&site, image).await;
         expect_image(&site, "db", "v2").await;
     }
-    let (_, points) = local_points(&site.cluster, &Unit::App("db".to_owned()))
+    let points = catalog::read(&site.cluster, &Unit::App("db".to_owned()), None)
         .await
-        .expect("the points");
+        .expect("the points")
+        .local;
     assert_eq!(
         points
             .iter()
@@ -276,9 +277,10 @@ async fn the_apps_of_a_stack_need_its_snapshot_and_get_one_each() {
     for spec in &apps {
         expect_image(&site, &spec.name, "v2").await;
     }
-    let (_, points) = local_points(&site.cluster, &Unit::Stack("feeds".to_owned()))
+    let points = catalog::read(&site.cluster, &Unit::Stack("feeds".to_owned()), None)
         .await
-        .expect("the points");
+        .expect("the points")
+        .local;
     assert_eq!(
         points
             .iter()

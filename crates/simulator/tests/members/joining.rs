@@ -53,7 +53,15 @@ async fn a_join_sets_the_pool_source_and_then_creates_the_daemon_volumes() {
     let keys = "a: PATCH /1.0?target=b";
     assert_eq!(
         fleet.writes(),
-        [JOIN[0], JOIN[1], volume, volume, volume, keys]
+        [
+            JOIN[0],
+            JOIN[1],
+            "a: PATCH /1.0/storage-pools/local",
+            volume,
+            volume,
+            volume,
+            keys
+        ]
     );
 
     let mut join = fleet.body(JOIN[1]);

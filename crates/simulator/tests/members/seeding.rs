@@ -6,6 +6,7 @@ use simulator::server::System;
 use crate::direct::{apply_defaults, entries};
 use crate::fleet::Fleet;
 
+const USE_REFQUOTA: &str = "a: PATCH /1.0/storage-pools/local";
 const MAKE_VOLUME: &str = "a: POST /1.0/storage-pools/local/volumes/custom?target=a";
 
 /// On IncusOS only the seed creates the cluster, never the provider.
@@ -51,7 +52,11 @@ async fn default_volumes_are_kept_and_missing_ones_are_added() {
     let fleet = Fleet::with_cluster(&["a"]).await;
     assert_eq!(fleet.describe_pass(&fleet.bootstrap("a")).await, "joined");
     let keys = "a: PATCH /1.0?target=a";
-    assert_eq!(fleet.writes(), [MAKE_VOLUME, keys]);
+    assert_eq!(fleet.writes(), [USE_REFQUOTA, MAKE_VOLUME, keys]);
+    assert_eq!(
+        fleet.body(USE_REFQUOTA)["config"]["volume.zfs.use_refquota"],
+        "true"
+    );
     let expected =
         json!({ "name": "logs", "type": "custom", "content_type": "filesystem", "config": {} });
     assert_eq!(fleet.body(MAKE_VOLUME), expected);
@@ -75,6 +80,7 @@ async fn a_first_machine_without_pool_gets_the_one_that_incusos_makes() {
     assert_eq!(
         writes[2..],
         [
+            USE_REFQUOTA,
             MAKE_VOLUME,
             MAKE_VOLUME,
             MAKE_VOLUME,

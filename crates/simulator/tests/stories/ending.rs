@@ -93,7 +93,7 @@ async fn status(world: &Rc<World>) -> Report {
         summary,
         ..Finding::default()
     };
-    let snapshot = match snapshot::read(&world.user().context.cluster).await {
+    let snapshot = match snapshot::read_for_status(&world.user().context.cluster).await {
         Ok(snapshot) => snapshot,
         Err(error) => {
             return Report {
@@ -102,7 +102,7 @@ async fn status(world: &Rc<World>) -> Report {
             };
         }
     };
-    let mut report = report::complete(&snapshot.view("default"), &snapshot.stored_volumes);
+    let mut report = report::complete(&snapshot.view("default"), &snapshot.inventory("default"));
     let moves = Vec::from_iter(
         snapshot
             .fleet

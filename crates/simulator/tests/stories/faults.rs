@@ -77,7 +77,8 @@ impl World {
                 self.traffic.clocks().set(Some(member), ahead * 1000);
             }
             Fault::Protect(app) => self.set_protection(app, true).await,
-            Fault::DeleteClone => self.delete_clone().await,
+            Fault::DeleteClone => self.delete_last("homelab.clone.").await,
+            Fault::DeleteCache => self.delete_last("homelab.cache.").await,
             Fault::DeleteSnapshots => self.delete_snapshots().await,
             Fault::NewerRecord(app, time) => self.write_newer_record(app, time).await,
         }

@@ -107,6 +107,9 @@ impl Setup {
                 keep: [("daily".to_owned(), 7)].into(),
                 image: image::Image::local(ImageReference::Alias("restic".to_owned())),
                 secrets_version: 1,
+                at: None,
+                keep_within_seconds: None,
+                test_every_seconds: None,
             }),
             ..snapshots()
         };

@@ -56,6 +56,8 @@ pub(crate) enum Command {
     /// Restores the newest point of a kind, or else the newest of any kind.
     Restore(App, domain::protection::PointKind),
     Backup,
+    /// Runs `restore --test` with the newest backup of `db`.
+    TestRestore,
     /// Confirms that a member is off, as soon as Incus lists it as offline. After a pulled cable, that is false.
     FenceConfirm,
     /// Reboots this member and the next ones, up to this count.
@@ -97,6 +99,8 @@ pub(crate) enum Fault {
     Protect(App),
     /// The user deletes a clone that a move or a restore has made.
     DeleteClone,
+    /// The user deletes the volume with restic's cache.
+    DeleteCache,
     /// The user deletes the snapshots from which the standby of `db` is refreshed.
     DeleteSnapshots,
     /// A newer release writes the record of the app's move, or else of its data. It is unreadable for this time.

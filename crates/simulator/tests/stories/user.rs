@@ -74,6 +74,7 @@ impl User {
             Command::Abort(app) => self.abort(app).boxed_local(),
             Command::Restore(app, kind) => self.restore_newest(app, kind).boxed_local(),
             Command::Backup => self.back_up(false).boxed_local(),
+            Command::TestRestore => self.test_restore().boxed_local(),
             Command::FenceConfirm => self.fence_confirm().boxed_local(),
             Command::Reboot(first, count) => self.reboot(world.member(first), count).boxed_local(),
             Command::Hold(app) => self.hold(app).boxed_local(),

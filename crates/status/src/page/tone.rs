@@ -3,7 +3,9 @@
 use std::fmt;
 
 use crate::FleetStatus;
-use crate::model::{App, AppState, DataCopy, Finding, Join, Member, MemberState, SyncState};
+use crate::model::{
+    App, AppState, DataCopy, Finding, Join, Member, MemberState, RestoreTest, SyncState,
+};
 
 /// Ordered from the most urgent to the least.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -111,6 +113,17 @@ impl DataCopy {
             (Tone::Busy, "pending")
         } else {
             (Tone::Good, "on time")
+        }
+    }
+}
+
+impl RestoreTest {
+    /// Returns the tone and the word for it.
+    pub(super) fn verdict(&self) -> (Tone, &'static str) {
+        if self.has_failed {
+            (Tone::Warning, "failed")
+        } else {
+            (Tone::Good, "passed")
         }
     }
 }

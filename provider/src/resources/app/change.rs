@@ -119,7 +119,10 @@ async fn way_back(cluster: &Cluster, failed: &ApplyError) -> Option<String> {
         .spec
         .as_ref()
         .filter(|spec| has_failed && (spec.stack.is_some() || spec.protection.is_active()))?;
-    domain::protection::upgrade::way_back(spec, &*reconcile::store::read_fleet(cluster).await.ok()?)
+    domain::protection::failed_upgrade::way_back(
+        spec,
+        &*reconcile::store::read_fleet(cluster).await.ok()?,
+    )
 }
 
 pub(super) async fn delete(

@@ -4,19 +4,31 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use domain::app::spec::{AppSpec, AppType};
+use domain::protection::renames::Layout;
 use domain::service::bridge::Neighbour;
 use domain::service::check::contends;
 use tfplugin::{Diagnostic, Plan};
 
+use super::data_checks::layout;
 use super::model::declared;
 use super::private::Private;
 use crate::activity::Activity;
+use crate::diagnose;
 
 #[derive(Default)]
 pub(super) struct PlannedApps {
     /// The refreshes and plans. While one runs, OpenTofu may yet plan another app.
     pub(super) activity: Activity,
     apps: Mutex<BTreeMap<String, PlannedApp>>,
+    unpaired: Mutex<Unpaired>,
+}
+
+/// The apps with volumes that this plan creates or destroys. A pair of them may be one app under a new address.
+#[derive(Default)]
+struct Unpaired {
+    created: Vec<Layout>,
+    /// Each with whether the destroy deletes its volumes.
+    destroyed: Vec<(Layout, bool)>,
 }
 
 /// The plan for one app name. Two resources can have the name if OpenTofu destroys one and creates the other.
@@ -55,6 +67,33 @@ impl PlannedApps {
                  moved the resource, add a block `moved { from = … to = … }`, which keeps the app running.",
             )
         })
+    }
+
+    /// Returns a warning if the plan destroys an app, and creates one with another name and the same volumes.
+    pub(super) fn check_rename(&self, plan: &Plan<'_>) -> Option<Diagnostic> {
+        let mut unpaired = self.unpaired.lock().unwrap_or_else(PoisonError::into_inner);
+        let Unpaired { created, destroyed } = &mut *unpaired;
+        let (new, (old, deletes_volumes)) = if plan.is_destroy() {
+            let deletes_volumes = plan
+                .prior
+                .attr("on_destroy")
+                .attr("delete_volumes")
+                .as_bool()
+                == Some(true);
+            destroyed.push((layout(plan.prior)?, deletes_volumes));
+            let last = destroyed.last()?;
+            (created.iter().find(|new| new.may_replace(&last.0))?, last)
+        } else {
+            created.push(layout(plan.config).filter(|_| plan.is_create())?);
+            let last = created.last()?;
+            (
+                last,
+                destroyed.iter().find(|(old, _)| last.may_replace(old))?,
+            )
+        };
+        Some(diagnose::warning(
+            new.replacement_warning(old, *deletes_volumes),
+        ))
     }
 
     /// Whether this plan takes from `rival` what `spec` needs. Waits until OpenTofu has planned `rival`. Returns `false`

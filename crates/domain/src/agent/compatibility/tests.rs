@@ -85,7 +85,12 @@ fn the_error_names_the_settings_the_agents_and_the_fix() {
     let refusal = |image: &str| {
         let seen = running(image);
         let outdated = OutdatedAgents::find(&settings, &seen).expect("an old agent");
-        outdated.issue("web", &agent_app(image)).to_string()
+        outdated
+            .issue(
+                &crate::moves::Unit::App("web".to_owned()),
+                &agent_app(image),
+            )
+            .to_string()
     };
     for (image, text) in [
         (OLD, "files: The agents are too old for app web"),

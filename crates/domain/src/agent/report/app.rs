@@ -12,7 +12,7 @@ use crate::app::rollout::phase::{self, Phase};
 use crate::app::rollout::placement;
 use crate::app::rollout::slot::{self, Slot};
 use crate::app::spec::AppSpec;
-use crate::protection::upgrade;
+use crate::protection::failed_upgrade;
 use crate::recovery;
 use crate::store::hold::Hold;
 use crate::store::rollout_record::StopCause;
@@ -203,7 +203,7 @@ impl App<'_> {
                 next_attempt: retry_at(fleet, self.record).filter(|_| self.is_repaired_by_agent),
                 ..Finding::new(
                     format!("The rollout of app {name} has failed"),
-                    match upgrade::way_back(self.spec, fleet) {
+                    match failed_upgrade::way_back(self.spec, fleet) {
                         _ if fleet.is_updating(name) => {
                             self.help("The agent returns to the last image.")
                         }

@@ -17,6 +17,7 @@ pub enum Object {
     App(String),
     /// The copies, backups or failovers of an app or a stack.
     Data(Unit, Activity),
+    RestoreTest(Unit),
     /// A storage volume, as `pool/name`.
     Volume(String),
     /// An image that the agent looks up, or its server.
@@ -38,6 +39,7 @@ impl fmt::Display for Object {
             Self::Agent(name) => write!(formatter, "agent {name}"),
             Self::App(name) => write!(formatter, "app {name}"),
             Self::Data(unit, activity) => write!(formatter, "{} of {unit}", activity.as_str()),
+            Self::RestoreTest(unit) => write!(formatter, "restore test of {unit}"),
             Self::Volume(name) => write!(formatter, "volume {name}"),
             Self::Image(name) => write!(formatter, "image {name}"),
             Self::Sync(name) => write!(formatter, "sync {name}"),

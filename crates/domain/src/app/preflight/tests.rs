@@ -75,6 +75,7 @@ fn proxy(listen: &str) -> BTreeMap<String, String> {
 /// Returns the facts of a cluster that accepts any app.
 fn facts() -> Facts {
     let pool = |driver: &str| Pool {
+        has_refquota: false,
         driver: driver.to_owned(),
         is_ready: true,
     };

@@ -7,7 +7,7 @@ use core::time::Duration;
 
 use super::Inputs;
 use crate::app::observation::Workload;
-use crate::app::spec::HEALTHY_DEADLINE;
+use crate::app::spec::{HEALTHY_DEADLINE, Health};
 use crate::value::moment::Moment;
 
 /// The longest time between two starts. The first pause is a second, and each further one is twice as long.
@@ -15,6 +15,18 @@ const MAX_PAUSE_SECONDS: u64 = 10;
 
 /// When the restarts end under the default deadline, so that a wrong setting doesn't cost the user ten minutes.
 const DEFAULT_LIMIT: Duration = Duration::from_secs(120);
+
+impl Health {
+    /// Returns for how long a workload that keeps exiting is started again.
+    pub(crate) fn restart_time(&self) -> Duration {
+        let limit = self.healthy_deadline.saturating_sub(self.min_healthy_time);
+        if self.healthy_deadline == HEALTHY_DEADLINE {
+            limit.min(DEFAULT_LIMIT)
+        } else {
+            limit
+        }
+    }
+}
 
 impl Inputs<'_> {
     /// Returns when an exited candidate starts again, or `None` if it has failed.
@@ -27,13 +39,7 @@ impl Inputs<'_> {
         if self.work.serves(candidate) || self.observation.workloads.iter().any(is_fallback) {
             return None;
         }
-        let health = &self.spec.health;
-        let mut limit = health
-            .healthy_deadline
-            .saturating_sub(health.min_healthy_time);
-        if health.healthy_deadline == HEALTHY_DEADLINE {
-            limit = limit.min(DEFAULT_LIMIT);
-        }
+        let limit = self.spec.health.restart_time();
         let restarts = self
             .memory
             .steps

@@ -132,6 +132,7 @@ impl AppSpec {
         ]
         .into_iter()
         .filter_map(|(is_set, setting)| is_set.then_some(setting))
+        .chain(self.protection.recent_settings())
         .collect()
     }
 

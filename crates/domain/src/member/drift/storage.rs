@@ -6,6 +6,7 @@ use super::Difference;
 use crate::member::observation::{Cluster, Member, MemberServer, Status, Volume};
 use crate::member::spec::{DAEMON_VOLUMES, MemberSpec, Storage, daemon_key};
 use crate::member::step::Step;
+use crate::volume_config::POOL_REFQUOTA;
 
 /// The project that holds the daemon volumes.
 const PROJECT: &str = "default";
@@ -48,7 +49,18 @@ pub(super) fn pool(
         return lack(words, None);
     }
     let is_noted = pool.members.contains(&member.name);
+    // Incus changes a pool only while all members answer.
+    let is_complete = cluster
+        .members
+        .iter()
+        .all(|one| one.status != Status::Offline);
     match (pool.created, is_noted) {
+        (true, true) if pool.driver == "zfs" && !pool.has_refquota && is_complete => {
+            lack(
+                format!("{POOL_REFQUOTA} = true on storage pool {name}"),
+                Some(Step::UseRefquota { pool: name.clone() }),
+            );
+        }
         (true, true) => {}
         // The pool exists, but not on this member. No step repairs that: Incus creates a pool on all members at once.
         (true, false) => lack(format!("storage pool {name}"), None),

@@ -48,6 +48,7 @@ fn pending_on(members: &[&str]) -> Observation {
     changed(complete(), |cluster| {
         remove_storage(cluster);
         cluster.pools.push(Pool {
+            has_refquota: true,
             name: "local".to_owned(),
             driver: "zfs".to_owned(),
             members: set(members),

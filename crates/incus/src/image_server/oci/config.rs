@@ -2,7 +2,7 @@
 //! blob.
 //! Each document is verified against its digest. No layer is downloaded.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use http::Method;
 use serde::Deserialize;
@@ -95,6 +95,22 @@ impl Repository {
         })?;
         let blob: Blob = self.document("blobs", &config.digest, &wanted).await?;
         Ok(blob.config)
+    }
+
+    /// Returns the digest of the manifest that each of `architectures` would pull for `digest`.
+    pub async fn builds(
+        &mut self,
+        digest: &str,
+        architectures: &BTreeSet<String>,
+    ) -> Result<Vec<Option<String>>, Error> {
+        let manifest: Manifest = self
+            .document("manifests", digest, &format!("{}@{digest}", self.name))
+            .await?;
+        let build = |architecture: &String| match &manifest.manifests {
+            Some(index) => Some(choose(index, architecture)?.digest.clone()),
+            None => Some(digest.to_owned()),
+        };
+        Ok(architectures.iter().map(build).collect())
     }
 
     async fn document<T: DeserializeOwned>(

@@ -16,23 +16,26 @@ use domain::app::render::{Files, RenderContext, render};
 use domain::app::rollout::step::{AttachedVolume, Step, StepOutput, without_volume};
 use domain::app::spec::place::Place;
 use domain::app::spec::secret::redact;
-use domain::app::spec::{AppSpec, AppType, Mode, Strategy, Volume, VolumeClass, key};
+use domain::app::spec::{AppSpec, AppType, Strategy, Volume, VolumeClass, key};
+use domain::protection::lost;
 use domain::service::Nic;
+use domain::volume_config;
 use incus::Request;
 use incus::instance::{self, InstancePost, Source};
 use incus::storage::volume;
 
+use crate::app::preflight;
 use crate::app::volume::Location;
 use crate::cluster::Cluster;
 use crate::context::clock;
 use crate::context::fence::Fence;
 use crate::error::Error;
-use crate::{agent, service, stack};
+use crate::{agent, service, stack, store};
 
+pub(crate) use container::prepare as prepare_container;
 pub(crate) use files::write as write_files;
 use owners::Owners;
-use power::start;
-pub(crate) use power::{delete, stop};
+pub(crate) use power::{delete, start, stop};
 
 /// The number of bytes kept from the end of a workload's output.
 const LONGEST_OUTPUT: usize = 2000;
@@ -73,7 +76,13 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
             // If the workload was created stopped, write its files and then start it.
             if !starts {
                 files::write(fence, name, &files).await?;
-                Box::pin(container::prepare(template, name)).await?;
+                Box::pin(container::prepare(
+                    fence,
+                    template.spec,
+                    &template.render.target,
+                    name,
+                ))
+                .await?;
                 template.start(name, volumes).await?;
             }
         }
@@ -154,7 +163,13 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
             if *with_files {
                 let (_, files) = template.post(place, *generation, name, &[], None);
                 files::write(fence, name, &files).await?;
-                Box::pin(container::prepare(template, name)).await?;
+                Box::pin(container::prepare(
+                    fence,
+                    template.spec,
+                    &template.render.target,
+                    name,
+                ))
+                .await?;
             }
             template.start(name, volumes).await?;
         }
@@ -275,19 +290,21 @@ impl Template<'_> {
             name,
         ))
         .await?;
-        let mut config = self.spec.volume_keys(place, volume);
-        config.insert(
-            key::PROJECT.to_owned(),
-            self.fence.cluster().project.clone(),
-        );
-        config.extend(
-            declared
-                .size
-                .map(|size| ("size".to_owned(), size.to_string())),
-        );
-        // As under Docker, if the image lacks the folder. With the default of Incus, only the owner could list it.
-        let mode = self.spec.image.is_oci().then_some(Mode(0o755));
-        config.extend(crate::app::volume::initial_keys(declared.owner, mode));
+        let cluster = self.fence.cluster();
+        if self.fence.context.agent().is_some() {
+            lost::check_agent_may_create(
+                &*store::read_fleet(cluster).await?,
+                &self.spec.name,
+                volume,
+            )
+            .map_err(Error::refused)?;
+        }
+        let mut config =
+            volume_config::of_app(self.spec, place, volume, declared, &cluster.project);
+        config.extend(volume_config::of_pool(
+            pool,
+            &*Box::pin(preflight::known_facts(cluster)).await?,
+        ));
         let request = volume::create(pool, name, &config).project(&self.fence.cluster().project);
         // Volumes in a shared pool belong to no member, so the request takes no target.
         let member = member.filter(|_| declared.class == VolumeClass::Local);
@@ -320,14 +337,14 @@ impl Template<'_> {
         let may_overlap = self.spec.strategy() == Strategy::BlueGreen;
         post.start = rendered.files.0.is_empty()
             && self.spec.stack.is_none()
-            && !container::needs_preparation(self)
+            && !container::needs_preparation(self.spec, &self.render.target)
             && may_overlap;
         (post, rendered.files)
     }
 }
 
 /// Returns about the last `LONGEST_OUTPUT` bytes of `output`, starting at a line boundary where possible.
-fn tail(output: &str) -> String {
+pub(crate) fn tail(output: &str) -> String {
     let output = output.replace('\r', "");
     let output = output.trim_matches(|c: char| c.is_whitespace() || c == '\0');
     let mut start = output.len().saturating_sub(LONGEST_OUTPUT);

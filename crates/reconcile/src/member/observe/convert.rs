@@ -57,6 +57,9 @@ pub(super) fn managed(networks: Vec<network::Network>) -> impl Iterator<Item = S
 
 pub(super) fn pool_of(pool: storage::Pool) -> Pool {
     Pool {
+        has_refquota: pool
+            .config
+            .contains_key(domain::volume_config::POOL_REFQUOTA),
         created: pool.status == "Created",
         name: pool.name,
         driver: pool.driver,

@@ -2,20 +2,23 @@
 
 use core::time::Duration;
 
-use domain::moves::{Site, Unit};
+use domain::moves::Unit;
+use domain::protection::repository::Ownership;
+use domain::protection::stored::{ResticSummary, short_id};
 use domain::protection::upload::Upload;
-use domain::protection::{Activity, Backup, Point, PointKind, restic, retention};
+use domain::protection::{Activity, Backup, Point, PointKind, StoredBackup, restic};
 use domain::volume_copy::{DATA_OF, Role, VolumeCopy};
 use futures_util::FutureExt as _;
 use tokio::time::Instant;
 
+use super::{cache, repository};
 use crate::app::rollout::execute;
 use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
 use crate::context::{Context, clock};
 use crate::error::{Error, RolloutError};
 use crate::protection::record;
-use crate::protection::restic::{Container, Device, Restic, Stored, disk, interrupt};
+use crate::protection::restic::{Container, Device, Restic, disk, interrupt};
 use crate::protection::snapshot::{self, Subject, log_leftover};
 use crate::store::note;
 use crate::{moves, observe, store, volume_copy};
@@ -76,22 +79,10 @@ pub(crate) async fn run(context: &Context, unit: &Unit) -> Result<(), Error> {
 }
 
 impl Job<'_> {
-    async fn start<'a>(&'a self, site: &'a Site, disks: Vec<Device>) -> Result<Restic<'a>, Error> {
-        Container {
-            fence: &self.fence,
-            site,
-            unit: self.unit,
-            mark: BACKUP_OF,
-            disks,
-        }
-        .start()
-        .await
-    }
-
     async fn make(&self, is_requested: bool) -> Result<(), Error> {
         let Self { context, unit, .. } = *self;
         let began = Instant::now();
-        // Open the repository first, so that a backup that can't work freezes nothing.
+        retry_transient(|| repository::identify(&context.cluster)).await?;
         let mut subject = Subject::read(context, unit).await?;
         subject.release();
         if !is_requested {
@@ -100,10 +91,36 @@ impl Job<'_> {
                 .check_schedule(clock::now())
                 .map_err(Error::refused)?;
         }
-        let restic = self.start(&subject.site, Vec::new()).await?;
-        let stored = self.open(&restic, &subject).await;
-        let stored = restic.end(stored).await?;
+        let (fence, site) = (&self.fence, &subject.site);
+        let mut container = Container::new(fence, site, unit, (BACKUP_OF, unit.key()));
+        container
+            .disks
+            .extend(cache::prepare(fence, site, unit, &container.member).await);
+        let restic = container.start().await?;
+        let result = async {
+            // Open the repository first, so that a backup that can't work freezes nothing.
+            let stored = self.open(&restic, &subject).await?;
+            let new = Box::pin(self.back_up(&restic, &stored, began)).await?;
+            let maintain = repository::maintain(context, unit, self.backup, &restic, &stored, &new);
+            // The backup itself is good, and `status` shows this failure separately.
+            log_leftover(
+                unit,
+                record::attempt(context, unit, Activity::Maintenance, maintain.boxed()).await,
+            );
+            Ok(())
+        }
+        .await;
+        restic.end(result).await
+    }
 
+    /// Backs up a new snapshot, and records the backup.
+    async fn back_up(
+        &self,
+        restic: &Restic<'_>,
+        stored: &[StoredBackup],
+        began: Instant,
+    ) -> Result<StoredBackup, Error> {
+        let Self { context, unit, .. } = *self;
         let mut subject = Subject::read(context, unit).await?;
         subject.site.check_complete(unit).map_err(Error::refused)?;
         let excluded = subject.site.excluded_volumes(unit);
@@ -116,17 +133,59 @@ impl Job<'_> {
         subject
             .record
             .backup
-            .check_series(unit, &subject.data_id, &stored.points)
+            .check_series(unit, &subject.data_id, stored)
             .map_err(Error::refused)?;
+        let ownership = Ownership::of(&subject.site.fleet, unit, stored);
+        repository::update(&context.cluster, unit, |record| {
+            record.adopted.extend(ownership.record.adopted.clone());
+            record.newest_foreign = ownership
+                .foreign(stored, &subject.data_id)
+                .last()
+                .map(|one| one.point.at);
+        })
+        .await?;
         let point = subject.point(unit, PointKind::Backup);
-        let disks = self.clone_volumes(&mut subject, &point).await?;
-        let restic = self.start(&subject.site, disks).await?;
-        let result = self.upload(&restic, &subject, &stored, point, began).await;
-        restic.end(result).await
+        restic
+            .attach(self.clone_volumes(&mut subject, &point).await?)
+            .await?;
+        let mut new = StoredBackup {
+            time: clock::rfc3339(point.at),
+            point,
+            host: unit.key(),
+            fleet: ownership.fleet.clone(),
+            is_fork: ownership.is_fork(stored, &subject.data_id),
+            data_id: subject.data_id,
+            has_compared_ctime: true,
+        };
+        let output = restic
+            .run(restic::backup(&new, ownership.parent(stored)))
+            .await?;
+        let summary: ResticSummary =
+            serde_json::from_str(output.lines().last().unwrap_or_default()).unwrap_or_default();
+        let id = summary
+            .snapshot_id
+            .ok_or_else(|| Error::refused("restic has named no new snapshot".to_owned()))?;
+        new.point = Point {
+            id: short_id(&id),
+            snapshot: Some(id),
+            member: String::new(),
+            took_ms: u64::try_from(began.elapsed().as_millis()).ok(),
+            bytes: summary.total_bytes_processed,
+            ..new.point
+        };
+        record::update(context, unit, |record| {
+            record.add_backup(&self.backup.repository, new.point.clone())
+        })
+        .await?;
+        Ok(new)
     }
 
     /// Returns the unit's backups. Creates the repository, unless it has been opened before.
-    async fn open(&self, restic: &Restic<'_>, subject: &Subject) -> Result<Stored, Error> {
+    async fn open(
+        &self,
+        restic: &Restic<'_>,
+        subject: &Subject,
+    ) -> Result<Vec<StoredBackup>, Error> {
         let repository = &self.backup.repository;
         if !subject
             .record
@@ -140,7 +199,11 @@ impl Job<'_> {
                 result => drop(result?),
             }
         }
-        let stored = restic.list().await?;
+        // A killed prune or check leaves a lock that blocks all backups. A server that forbids deletions still gets one.
+        let (stored, unlocked) =
+            tokio::join!(restic.list(Some(self.unit)), restic.run(restic::unlock()));
+        let stored = stored?;
+        log_leftover(self.unit, unlocked.map(drop));
         record::update(self.context, self.unit, |record| {
             record.backup_mut(repository).is_initialized = true
         })
@@ -193,85 +256,11 @@ impl Job<'_> {
             disk(
                 &source.pool,
                 &set.name(Role::Backup, index),
-                &source.name,
+                &restic::path(&source.name),
                 true,
             )
         });
         result.map(|()| disks.collect())
-    }
-
-    async fn upload(
-        &self,
-        restic: &Restic<'_>,
-        subject: &Subject,
-        stored: &Stored,
-        point: Point,
-        began: Instant,
-    ) -> Result<(), Error> {
-        let Self {
-            context,
-            unit,
-            backup,
-            ..
-        } = *self;
-        let time: String = clock::rfc3339(point.at)
-            .replace('T', " ")
-            .chars()
-            .take("2026-01-31 12:00:00".len())
-            .collect();
-        // A killed prune or check leaves a lock that blocks all backups. A server that forbids deletions still gets one.
-        log_leftover(unit, restic.run(restic::unlock()).await.map(drop));
-        let summary = restic
-            .run(restic::backup(
-                unit,
-                &point,
-                &subject.data_id,
-                &time,
-                &stored.newest_tags,
-            ))
-            .await?;
-        let summary: serde_json::Value = summary
-            .lines()
-            .last()
-            .and_then(|line| serde_json::from_str(line).ok())
-            .unwrap_or_default();
-        let id = summary["snapshot_id"]
-            .as_str()
-            .ok_or_else(|| Error::refused("restic has named no new snapshot".to_owned()))?;
-        let took_ms = u64::try_from(began.elapsed().as_millis()).ok();
-        let point = Point {
-            id: restic::short_id(id),
-            snapshot: Some(id.to_owned()),
-            member: String::new(),
-            took_ms,
-            ..point
-        };
-        record::update(context, unit, |record| {
-            record.add_backup(&backup.repository, point.clone())
-        })
-        .await?;
-        let maintain = async {
-            restic.run(restic::unlock()).await?;
-            if !retention::is_paused(&subject.site, unit, stored.points.len()) {
-                restic
-                    .run(restic::prune(unit, backup, &subject.data_id))
-                    .await?;
-            }
-            if subject.record.backup.is_check_due(clock::now()) {
-                restic.run(restic::check()).await?;
-                record::update(context, unit, |record| {
-                    record.backup_mut(&backup.repository).checked_at = Some(clock::now())
-                })
-                .await?;
-            }
-            Ok(())
-        };
-        // The backup itself is good, and `status` shows this failure separately.
-        log_leftover(
-            unit,
-            record::attempt(context, unit, Activity::Maintenance, maintain.boxed()).await,
-        );
-        Ok(())
     }
 
     /// Deletes the containers and the clones of the unit's backups.
@@ -288,6 +277,10 @@ impl Job<'_> {
                 interrupt(&self.fence, &instance.name).await;
                 execute::delete(&self.fence, &instance.name, Duration::ZERO).await?;
             }
+        }
+        // A destroy can't delete the cache of a running backup.
+        if site.fleet.backup(self.unit).is_none() {
+            cache::delete(&self.fence, self.unit, &site.volumes).await;
         }
         for volume in &site.volumes {
             if Role::Backup.set_of(volume).is_some()

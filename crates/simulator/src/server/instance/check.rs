@@ -1,7 +1,6 @@
 //! Validates a new instance, with the error texts of Incus.
 
 use super::super::answer::ApiError;
-use super::super::network::BRIDGE;
 use super::super::state::{Config, Devices, Key, State, check_keys};
 use super::Instance;
 use super::create::{AcceptedCreate, Origin};
@@ -84,7 +83,10 @@ fn devices(state: &State, of: &Key, instance: &Instance) -> Result<(), ApiError>
     }
     for (name, device) in &devices {
         let network = text(device, "network");
-        if text(device, "type") == "nic" && !network.is_empty() && network != BRIDGE {
+        if text(device, "type") == "nic"
+            && !network.is_empty()
+            && !state.networks.contains(&network)
+        {
             let text = format!(
                 "Failed initializing instance: Invalid devices: Device validation failed for \"{name}\": Failed \
                  loading device \"{name}\": Failed to load network \"{network}\" for project \"default\": Network not \

@@ -11,7 +11,7 @@ use crate::server::instance::Instance;
 use crate::server::state::State;
 
 /// The size of one record in a volume, and of each member's pool.
-const RECORD_SIZE: usize = 1 << 20;
+pub(in crate::server) const RECORD_SIZE: usize = 1 << 20;
 const POOL_SIZE: usize = 100 << 30;
 
 impl State {

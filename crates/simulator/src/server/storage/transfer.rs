@@ -1,5 +1,5 @@
 //! The steps in which a copy moves its data, and what each driver leaves behind if it is interrupted. They follow
-//! trials with Incus 6.0.4 on `dir` and btrfs, and the Incus sources for ZFS.
+//! trials with Incus 6.0.4 on `dir` and btrfs, and with Incus 7.0 on ZFS.
 //!
 //! If the target's member fails, its operation is dropped between two steps, and nothing is cleaned up.
 
@@ -8,6 +8,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::record::{Data, Snapshot, Volume};
+use super::space::RECORD_SIZE;
 use crate::server::answer::ApiError;
 use crate::server::state::State;
 use crate::server::{Driver, Incus};
@@ -46,7 +47,7 @@ impl Transfer {
     fn announce(&self, state: &mut State) -> Result<Vec<u64>, ApiError> {
         let source = state.volume(self.source)?;
         let is_backwards = source.copy_of == Some(self.target);
-        let offered = match self.snapshot {
+        let mut offered = match self.snapshot {
             Some(_) => Vec::new(),
             None => source.snapshots.clone(),
         };
@@ -60,7 +61,7 @@ impl Transfer {
         }
         let has_common = !target.snapshots.is_empty();
         match self.driver {
-            Driver::Zfs => roll_back(target, &offered),
+            Driver::Zfs => roll_back(target, &mut offered),
             Driver::Btrfs if is_backwards && has_common && !is_shared => {
                 return Err(refuse_own_copy(target));
             }
@@ -99,7 +100,34 @@ impl Transfer {
         if self.driver == Driver::Dir {
             head = head.read_until(&self.read(&mut state, self.snapshot)?);
         }
+        if self.driver == Driver::Zfs {
+            self.check_last_stream(&mut state, &head)?;
+        }
         state.volume(self.target)?.head = head;
+        Ok(())
+    }
+
+    /// Incus sends the head relative to the source's newest snapshot, even if that was taken during the refresh. And a
+    /// refresh keeps the `size` of its target.
+    fn check_last_stream(&self, state: &mut State, head: &Data) -> Result<(), ApiError> {
+        let newest = state
+            .volume(self.source)?
+            .snapshots
+            .last()
+            .map(|one| one.id);
+        let target = state.volume(self.target)?;
+        if !self.is_new && newest.is_some_and(|id| target.snapshot(id).is_err()) {
+            return Err(failed(
+                "cannot receive incremental stream: most recent snapshot does not\nmatch incremental source",
+            ));
+        }
+        let size = target
+            .config
+            .get("size")
+            .and_then(|size| size.parse::<usize>().ok());
+        if size.is_some_and(|size| (1..head.records.len() * RECORD_SIZE).contains(&size)) {
+            return Err(failed("size is less than current used or reserved space"));
+        }
         Ok(())
     }
 
@@ -145,12 +173,10 @@ impl Transfer {
     }
 }
 
-/// ZFS starts afresh unless both sides have the same oldest snapshot. Otherwise it rolls the target back to its newest.
-fn roll_back(target: &mut Volume, offered: &[Snapshot]) {
-    let oldest = |snapshots: &[Snapshot]| snapshots.first().map(|one| one.id);
-    if oldest(&target.snapshots) != oldest(offered) {
-        target.snapshots.clear();
-    }
+/// ZFS rolls the target back to the newest common snapshot, and takes only the `offered` snapshots after that one.
+fn roll_back(target: &mut Volume, offered: &mut Vec<Snapshot>) {
+    let base = target.snapshots.last().map(|one| one.id);
+    offered.retain(|one| Some(one.id) > base);
     if let Some(data) = target.snapshots.last().and_then(|one| one.data.clone()) {
         target.head = data;
     }

@@ -1,10 +1,10 @@
 //! Tests of moves that lose their new member after the commit, and of the way back.
 
 use domain::app::spec::AppType::{GenericExclusive, GenericStateless};
-use domain::moves::{Phase, Unit};
+use domain::moves::{Phase, RestoreOptions, Unit};
 use reconcile::error::Error;
 use reconcile::moves;
-use reconcile::protection::restore;
+use reconcile::protection::{catalog, restore};
 use reconcile::recovery::{self, Answer};
 use serde_json::json;
 use simulator::server::Fate;
@@ -164,12 +164,19 @@ async fn an_abort_keeps_the_new_data_as_a_rescue_volume() {
     abort(&site).await.expect("an abort");
     expect_back_on_m1(&site).await;
     expect_rescue_on_m2(&site);
-    let (_, points) = restore::local_points(&site.cluster, &db())
+    let points = catalog::read(&site.cluster, &db(), None)
         .await
-        .expect("the points");
-    Box::pin(restore::run(&site.person(), &db(), &points[0], &|_| {}))
-        .await
-        .expect("a restore");
+        .expect("the points")
+        .local;
+    Box::pin(restore::run(
+        &site.person(),
+        &db(),
+        &points[0],
+        &RestoreOptions::default(),
+        &|_| {},
+    ))
+    .await
+    .expect("a restore");
     assert_eq!(running(&site), Some(("m2".to_owned(), vec![1, 2])));
 }
 

@@ -2,7 +2,7 @@
 
 use domain::app::spec::AppSpec;
 use domain::app::spec::AppType::{GenericExclusive, GenericStateless};
-use domain::moves::Unit;
+use domain::moves::{RestoreOptions, Unit};
 use domain::protection::{Point, PointKind, Protection};
 use reconcile::error::Error;
 use reconcile::protection::restore;
@@ -28,7 +28,14 @@ fn declared(image: &str) -> AppSpec {
 }
 
 pub(super) async fn restore(site: &Site, point: &Point) -> Result<(), Error> {
-    Box::pin(restore::run(&site.person(), &db(), point, &|_| {})).await
+    Box::pin(restore::run(
+        &site.person(),
+        &db(),
+        point,
+        &RestoreOptions::default(),
+        &|_| {},
+    ))
+    .await
 }
 
 /// Record 1 is from v1, and record 2 from v2. Returns the snapshot between them.

@@ -1,6 +1,6 @@
 //! Tests of restores that lose a clone or their new member, and of the ways out.
 
-use domain::moves::Phase;
+use domain::moves::{Phase, RestoreOptions};
 use domain::protection::PointKind;
 use reconcile::moves;
 use reconcile::protection::restore;
@@ -17,7 +17,16 @@ async fn restore_until(site: &Site, phase: Phase) -> Command<'_> {
     let copy = site.points(&db(), PointKind::Copy).await.remove(0);
     site.write(2);
     pause_at(phase, |watch| {
-        Box::pin(async move { restore::run(&site.person(), &db(), &copy, &*watch).await })
+        Box::pin(async move {
+            restore::run(
+                &site.person(),
+                &db(),
+                &copy,
+                &RestoreOptions::default(),
+                &*watch,
+            )
+            .await
+        })
     })
     .await
 }
@@ -83,7 +92,16 @@ async fn an_apply_ends_a_killed_restore_that_has_inherited_a_lock() {
     drop(restore_until(site, Phase::Committed).await);
     delete_clone(site).await;
     let second = pause_at(Phase::Copying, |watch| {
-        Box::pin(async move { restore::run(&site.person(), &db(), &copy, &*watch).await })
+        Box::pin(async move {
+            restore::run(
+                &site.person(),
+                &db(),
+                &copy,
+                &RestoreOptions::default(),
+                &*watch,
+            )
+            .await
+        })
     });
     drop(second.await);
     let applied = timeout(seconds(60), site.apply(&protected("v1"))).await;

@@ -109,16 +109,20 @@ async fn a_failed_refresh_on_zfs_deletes_a_copy_without_snapshots() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn zfs_resends_all_snapshots_if_the_oldest_differ() {
-    for (driver, kept) in [(Driver::Zfs, "b{}!"), (Driver::Btrfs, "b{1, 2, 3, 4}")] {
+async fn zfs_sends_nothing_older_than_the_newest_common_snapshot() {
+    let without_a = "{1, 2, 3, 4} b{1, 2, 3, 4}";
+    for (driver, during, after) in [
+        (Driver::Zfs, without_a, without_a),
+        (Driver::Btrfs, "{1, 2, 3, 4} a{}! b{1, 2, 3, 4}", REFRESHED),
+    ] {
         let site = Site::with_copy(driver).await;
         site.refresh().await.expect("a refresh");
         site.delete_snapshot("copy", "a").await;
         let refresh = site.refresh();
         pass(100).await;
-        assert_eq!(site.truth("copy"), format!("{{1, 2, 3, 4}} a{{}}! {kept}"));
+        assert_eq!(site.truth("copy"), during);
         refresh.await.expect("a refresh");
-        assert_eq!(site.truth("copy"), REFRESHED);
+        assert_eq!(site.truth("copy"), after);
     }
 }
 

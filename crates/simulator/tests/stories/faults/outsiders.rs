@@ -47,10 +47,10 @@ impl World {
             .await;
     }
 
-    pub(super) async fn delete_clone(&self) {
+    pub(super) async fn delete_last(&self, prefix: &str) {
         let mut volumes = self.control.stored_volumes().into_iter();
-        if let Some(clone) = volumes.rfind(|volume| volume.name.starts_with("homelab.clone.")) {
-            self.delete_volume(&clone.name, &clone.member).await;
+        if let Some(last) = volumes.rfind(|volume| volume.name.starts_with(prefix)) {
+            self.delete_volume(&last.name, &last.member).await;
         }
     }
 

@@ -23,6 +23,7 @@ pub(crate) enum Advice {
     Backup {
         starts_again: bool,
     },
+    TestRestore,
     AllowImage(App),
     Unhold(App),
     Power {
@@ -65,6 +66,7 @@ fn parse_command(command: &str, sentence: &str, subject: Option<App>) -> Option<
         ["homelabctl", "restore", app] | ["homelabctl", "restore", app, "ID"] => {
             Advice::Restore(App::named(app)?, None)
         }
+        ["homelabctl", "restore", _, "--test"] => Advice::TestRestore,
         ["homelabctl", "restore", app, id] => {
             Advice::Restore(App::named(app)?, Some(id.to_owned()))
         }
@@ -113,6 +115,7 @@ impl User {
                     .await?;
             }
             Advice::Backup { starts_again } => self.back_up(starts_again).await?,
+            Advice::TestRestore => self.test_restore().await?,
             Advice::AllowImage(app) => {
                 restore::allow_image(&self.context, app.name()).await?;
                 update::allow_rejected(&self.context, app.name()).await?;

@@ -1,9 +1,9 @@
 //! The user's commands that move or replace data. Each tells the judge which loss it has announced.
 
-use domain::moves::Request;
+use domain::moves::{Request, RestoreOptions};
 use domain::protection::{Point, PointKind};
 use reconcile::moves;
-use reconcile::protection::{backup, restore};
+use reconcile::protection::{backup, catalog, restore, restore_test};
 use reconcile::recovery::{self, Answer, FenceError};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
@@ -83,11 +83,11 @@ impl User {
 
     /// Lists what `homelabctl snapshots` shows.
     pub(super) async fn points(&self, app: App, with_backups: bool) -> Result<Vec<Point>, Printed> {
-        let (site, mut points) = restore::local_points(&self.context.cluster, &app.unit()).await?;
-        if with_backups && app == App::Db {
-            points.extend(Box::pin(backup::list(&self.context, &site, &app.unit())).await?);
+        let mut catalog = catalog::read(&self.context.cluster, &app.unit(), None).await?;
+        if with_backups {
+            catalog::add_backups(&self.context, &mut catalog).await?;
         }
-        Ok(points)
+        Ok(catalog.points().cloned().collect())
     }
 
     pub(super) async fn restore_newest(&self, app: App, kind: PointKind) -> Outcome {
@@ -106,9 +106,10 @@ impl User {
             app.unit(),
             point.ok_or_else(|| Printed("nothing to restore".to_owned()))?,
         );
-        let (_, plan) = Box::pin(restore::plan(&self.context, &unit, point)).await?;
+        let options = RestoreOptions::default();
+        let (site, plan) = Box::pin(restore::plan(&self.context, &unit, point, &options)).await?;
         if plan
-            .describe_restore()
+            .describe_restore(&site)
             .concat()
             .contains("returns to the current data")
         {
@@ -121,9 +122,25 @@ impl User {
         self.announce(app, point, &self.process.end);
         self.switch(
             app,
-            Box::pin(restore::run(&self.context, &unit, point, &|_| {})),
+            Box::pin(restore::run(&self.context, &unit, point, &options, &|_| {})),
         )
         .await
+    }
+
+    /// A test announces no loss, so the judge accepts none.
+    pub(super) async fn test_restore(&self) -> Outcome {
+        let (context, unit) = (&self.context, App::Db.unit());
+        let mut catalog = catalog::read(&context.cluster, &unit, None).await?;
+        catalog::add_backups(context, &mut catalog).await?;
+        let point = catalog.choose_backup(None).map_err(Printed)?;
+        let (site, plan) = Box::pin(restore_test::plan(
+            context,
+            &unit,
+            point,
+            &RestoreOptions::default(),
+        ))
+        .await?;
+        Ok(Box::pin(restore_test::run(context, &site, &plan, &|_| {})).await?)
     }
 
     fn announce(&self, app: App, point: &Point, expiry: &CancellationToken) {

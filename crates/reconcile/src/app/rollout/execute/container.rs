@@ -1,27 +1,32 @@
 //! Gives a stopped OCI container what depends on its instance: the hosts file, and the ids of a named user.
 
 use domain::app::oci::{UserName, hosts};
-use domain::app::render::Files;
+use domain::app::render::{Files, Target};
+use domain::app::spec::AppSpec;
 use incus::file::{self, Content};
 use incus::instance;
 
-use super::{Template, files};
+use super::files;
 use crate::cluster::Cluster;
+use crate::context::fence::Fence;
 use crate::error::{Error, RolloutError};
 
 /// The number of bytes that are read of `/etc/passwd` and of `/etc/group`.
 const MAX_SIZE: usize = 1 << 20;
 
-pub(super) fn needs_preparation(template: &Template<'_>) -> bool {
-    hosts::is_managed(template.spec, &template.render.target)
-        || template.spec.workload.process.user_name().is_some()
+pub(super) fn needs_preparation(spec: &AppSpec, target: &Target) -> bool {
+    hosts::is_managed(spec, target) || spec.workload.process.user_name().is_some()
 }
 
-pub(super) async fn prepare(template: &Template<'_>, name: &str) -> Result<(), Error> {
-    if !needs_preparation(template) {
+pub(crate) async fn prepare(
+    fence: &Fence<'_>,
+    spec: &AppSpec,
+    target: &Target,
+    name: &str,
+) -> Result<(), Error> {
+    if !needs_preparation(spec, target) {
         return Ok(());
     }
-    let (fence, spec, target) = (&template.fence, template.spec, &template.render.target);
     let cluster = fence.cluster();
     let instance = cluster
         .client

@@ -10,7 +10,7 @@ use super::unguarded::{self, Termination};
 use crate::context::fence::Fence;
 use crate::error::Error;
 
-pub(super) async fn start(fence: &Fence<'_>, name: &str) -> Result<(), Error> {
+pub(crate) async fn start(fence: &Fence<'_>, name: &str) -> Result<(), Error> {
     let (project, no_limit) = (&fence.cluster().project, Duration::ZERO);
     fence
         .finish(instance::set_state(

@@ -1,0 +1,79 @@
+//! Tells the user what a planned restore does.
+
+use super::{MoveRecord, Restore, Site};
+use crate::agent::report::in_seconds;
+use crate::volume_copy::Source;
+
+impl MoveRecord {
+    /// Describes a planned restore, one sentence per line.
+    pub fn describe_restore(&self, site: &Site) -> Vec<String> {
+        let Some(
+            restore @ Restore {
+                point,
+                images,
+                replaced: (replaced, current),
+                ..
+            },
+        ) = &self.restore
+        else {
+            return Vec::new();
+        };
+        let unit = &self.unit;
+        let mut lines = vec![if point.is_left_behind() {
+            format!("The {unit} stops, and starts with a copy of {point}.")
+        } else {
+            format!(
+                "The {unit} stops, and starts with the data of {point}, which is {} old.",
+                in_seconds(self.since, point.at)
+            )
+        }];
+        if self.copy.from != self.copy.to {
+            lines.push(format!("It then runs on {}.", self.copy.to));
+        }
+        for (app, image) in images
+            .iter()
+            .filter(|(app, image)| current.get(*app) != Some(image))
+        {
+            lines.push(format!(
+                "App {app} gets the image of that time, {} ({}).",
+                image.reference.as_str(),
+                image.digest.as_deref().unwrap_or_default()
+            ));
+        }
+        lines.extend(restore.describe_volumes(&self.copy.volumes));
+        let kept = site
+            .wanted_volumes(unit)
+            .into_iter()
+            .filter(|one| self.copy.volumes.iter().all(|new| new.name != one.name));
+        lines.extend(kept.map(|one| format!("Volume {} keeps its current data.", one.name)));
+        lines.extend(replaced.iter().map(|source| {
+            format!(
+                "The current data of {} stays as a rescue volume.",
+                source.name
+            )
+        }));
+        if !self.abandons() && !replaced.is_empty() {
+            lines.push(format!(
+                "If the {unit} fails on the restored data, it returns to the current data."
+            ));
+        }
+        lines
+    }
+}
+
+impl Restore {
+    /// Describes how the `new` volumes differ from those of the point.
+    pub(crate) fn describe_volumes(&self, new: &[Source]) -> Vec<String> {
+        let point = &self.point;
+        let changed = self.origins.iter().map(|(new, old)| match old {
+            Some(old) => format!("Volume {new} gets the data of {old}."),
+            None => format!("Volume {new} starts empty, because {point} lacks it."),
+        });
+        let unused = point
+            .volumes
+            .iter()
+            .filter(|old| new.iter().all(|one| self.origin(&one.name) != Some(old)));
+        let unused = unused.map(|Source { name, .. }| format!("No volume gets the data of {name}. A restore with `--from {name} --into VOLUME` would choose one."));
+        changed.chain(unused).collect()
+    }
+}

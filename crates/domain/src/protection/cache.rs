@@ -1,0 +1,35 @@
+//! The volume in which restic keeps the index and the trees of its repository between two backups. They are encrypted.
+
+use crate::app::spec::key;
+use crate::moves::Unit;
+use crate::service::stable_hash;
+use crate::volume_copy::{DATA_OF, ROLE, Role, StoredVolume, VolumeCopy};
+
+/// Returns the cache of a unit in a pool of `member`.
+pub fn volume(unit: &Unit, project: &str, pool: &str, member: &str) -> StoredVolume {
+    let id = format!("{:08x}", stable_hash(&format!("{project}/{unit}")));
+    let keys = [
+        (ROLE, Role::Cache.as_str()),
+        (DATA_OF, &unit.key()),
+        (key::PROJECT, project),
+    ];
+    StoredVolume {
+        pool: pool.to_owned(),
+        name: VolumeCopy::prefix(Role::Cache, &id) + "0",
+        member: member.to_owned(),
+        config: keys
+            .map(|(key, value)| (key.to_owned(), value.to_owned()))
+            .into(),
+        ..StoredVolume::default()
+    }
+}
+
+pub fn is_cache(name: &str) -> bool {
+    name.starts_with("homelab.cache.")
+}
+
+pub fn of_unit<'a>(unit: &Unit, volumes: &'a [StoredVolume]) -> Vec<&'a StoredVolume> {
+    let is_own =
+        |one: &&StoredVolume| is_cache(&one.name) && one.config.get(DATA_OF) == Some(&unit.key());
+    volumes.iter().filter(is_own).collect()
+}

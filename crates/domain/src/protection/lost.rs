@@ -1,0 +1,221 @@
+//! Notices that a volume or a copy is gone, for example with its member, and keeps its app from starting empty unnoticed.
+
+use core::time::Duration;
+
+use super::volumes::DeclaredVolume;
+use super::{Activity, DataRecord, Point, PointKind, report, standby};
+use crate::agent::report::{Finding, Object};
+use crate::app::preflight::image_volumes::NEEDS_PERSON;
+use crate::app::spec::{AppSpec, Replicas, key};
+use crate::moves::Unit;
+use crate::store::Fleet;
+use crate::value::issue::{Issue, element};
+use crate::value::moment::Moment;
+use crate::volume_copy::{DATA_ID, Source, StoredVolume};
+
+/// The time between two checks of the agent that the copies exist.
+pub const CHECK_INTERVAL: Duration = Duration::from_secs(5 * 60);
+
+/// Whether the app has run with data in this volume. Several replicas are expected to replicate their data themselves.
+fn has_had_data(fleet: &Fleet, app: &str, volume: &str) -> bool {
+    let record = fleet.apps.get(app).filter(|record| !record.is_destroyed());
+    let has = |spec: &AppSpec| {
+        spec.replicas == Replicas::Count(1)
+            && spec.volumes.contains_key(volume)
+            && !spec.protection.excluded.contains(volume)
+    };
+    record
+        .and_then(|record| record.last_good())
+        .is_some_and(has)
+}
+
+/// Returns why the agent must not create this volume of an app. Only an apply may, because its plan has said so.
+pub fn check_agent_may_create(fleet: &Fleet, app: &str, volume: &str) -> Result<(), String> {
+    if has_had_data(fleet, app, volume) {
+        return Err(format!(
+            "its volume {volume} is gone, and the agent starts no app empty that has had data"
+        ));
+    }
+    Ok(())
+}
+
+/// Returns the volumes of a unit that have existed, and are not among `stored`.
+pub fn volumes(fleet: &Fleet, unit: &Unit, stored: &[StoredVolume]) -> Vec<DeclaredVolume> {
+    // A move renames the volumes, and has its own advice.
+    if fleet
+        .moves
+        .get(unit)
+        .is_some_and(|(_, moving)| moving.owns_apps())
+    {
+        return Vec::new();
+    }
+    let has_existed = |one: &DeclaredVolume| match (
+        one.new.config.get(key::APP),
+        one.new.config.get(key::VOLUME),
+    ) {
+        // An app that changes its stack is in both until its rollout ends.
+        (Some(app), Some(volume)) => {
+            fleet.unit_of(app) == *unit && has_had_data(fleet, app, volume)
+        }
+        _ => fleet
+            .stack(unit.name())
+            .is_some_and(|entry| entry.is_idle()),
+    };
+    let mut lost = fleet.declared_volumes(unit, "");
+    lost.retain(|one| has_existed(one) && stored.iter().all(|volume| !one.has_name(&volume.name)));
+    lost
+}
+
+/// Returns the newest copy or backup that still exists, as far as the cluster knows.
+fn best_point<'a>(fleet: &'a Fleet, unit: &Unit, stored: &[StoredVolume]) -> Option<&'a Point> {
+    let copy = fleet
+        .data_of(unit)?
+        .newest(PointKind::Copy)
+        .find(|copy| copy.exists(stored));
+    report::last_backup(fleet, unit)
+        .into_iter()
+        .chain(copy)
+        .max_by_key(|point| point.at)
+}
+
+fn restore_advice(unit: &Unit, point: &Point) -> String {
+    format!(
+        "To start from that {}, run `homelabctl restore {} {}`.",
+        point.kind.as_str(),
+        unit.argument(),
+        point.id
+    )
+}
+
+/// Returns the problem of a unit whose volume is gone, or was created again without its data.
+pub(super) fn problem(fleet: &Fleet, unit: &Unit, stored: &[StoredVolume]) -> Option<Finding> {
+    let Some(DeclaredVolume {
+        new: StoredVolume { name, .. },
+        ..
+    }) = volumes(fleet, unit, stored).pop()
+    else {
+        return recreated(fleet, unit, stored);
+    };
+    let gone = format!("Volume {name} of {unit} is gone");
+    let finding = match best_point(fleet, unit, stored) {
+        Some(copy) if copy.kind == PointKind::Copy => Finding::new(
+            format!("{gone}, but {} has a copy", copy.member),
+            restore_advice(unit, copy),
+        ),
+        Some(backup) => Finding::new(
+            format!("{gone}, but it has a backup"),
+            restore_advice(unit, backup),
+        ),
+        None => Finding::new(
+            gone,
+            format!(
+                "`homelabctl snapshots {}` lists what is left of the data. If that is nothing, `tofu apply` creates an empty volume.",
+                unit.argument()
+            ),
+        ),
+    };
+    Some(finding.about(Object::Data(unit.clone(), Activity::Copy)))
+}
+
+fn recreated(fleet: &Fleet, unit: &Unit, stored: &[StoredVolume]) -> Option<Finding> {
+    let record = fleet
+        .data_of(unit)
+        .filter(|record| !record.backup.starts_again && !fleet.moves.contains_key(unit))?;
+    let backup =
+        report::last_backup(fleet, unit).filter(|backup| record.is_after_switch(backup))?;
+    let declared = fleet.declared_volumes(unit, "");
+    let is_other_data = |old: &&Source| {
+        let mut namesakes = stored
+            .iter()
+            .filter(|one| (&one.pool, &one.name) == (&old.pool, &old.name));
+        declared.iter().any(|one| one.has_name(&old.name))
+            && namesakes.any(|one| one.config.get(DATA_ID) != old.keys.get(DATA_ID))
+    };
+    backup.volumes.iter().find(is_other_data)?;
+    let help = format!(
+        "{} To keep the new data instead, run `homelabctl backup {} --start-again`.",
+        restore_advice(unit, backup),
+        unit.argument()
+    );
+    let summary =
+        format!("The {unit} has started on an empty volume, and its earlier data is in {backup}");
+    Some(Finding::new(summary, help).about(Object::Data(unit.clone(), Activity::Copy)))
+}
+
+/// Returns the warnings of a plan about the lost volumes of `app`, or with `None` about those of the stack itself.
+pub fn warnings(
+    fleet: &Fleet,
+    unit: &Unit,
+    app: Option<&str>,
+    stored: &[StoredVolume],
+) -> Vec<Issue> {
+    let warning = |DeclaredVolume { new, .. }| {
+        let effect = match standby::check_no_copy(&new.name, stored) {
+            Ok(()) => "The apply creates it again, empty.",
+            Err(_) => "The apply refuses to create it empty.",
+        };
+        let advice = best_point(fleet, unit, stored)
+            .map(|point| format!(" Its data is in {point}. {}", restore_advice(unit, point)));
+        let path = element("volumes", new.config.get(key::VOLUME)?);
+        let issue = Issue::new(
+            path,
+            format!("Volume {} of {unit} is gone", new.name),
+            format!("{effect}{} {NEEDS_PERSON}", advice.unwrap_or_default()),
+        );
+        (new.config.get(key::APP).map(String::as_str) == app).then_some(issue)
+    };
+    volumes(fleet, unit, stored)
+        .into_iter()
+        .filter_map(warning)
+        .collect()
+}
+
+impl Fleet {
+    /// Returns the ids of the copies whose volumes are not among those `stored` in `project`. Read those after the fleet.
+    pub fn lost_copies(&self, project: &str, stored: &[StoredVolume]) -> Vec<(Unit, Vec<String>)> {
+        let own = self
+            .data
+            .iter()
+            .filter(|(unit, _)| self.standby(unit).is_some() && self.is_in_project(unit, project));
+        let lost = own.map(|(unit, (_, record))| (unit.clone(), record.lost_copies(stored)));
+        lost.filter(|(_, ids)| !ids.is_empty()).collect()
+    }
+}
+
+impl DataRecord {
+    fn lost_copies(&self, stored: &[StoredVolume]) -> Vec<String> {
+        // A destroy deletes a volume together with its copy.
+        let is_live = |source: &&Source| {
+            stored.iter().any(|one| {
+                one.name == source.name && one.config.get(DATA_ID) == source.keys.get(DATA_ID)
+            })
+        };
+        let is_lost = |copy: &&Point| {
+            !copy.exists(stored)
+                || copy
+                    .volumes
+                    .iter()
+                    .filter(is_live)
+                    .any(|source| copy.holder(source, stored).is_none())
+        };
+        self.newest(PointKind::Copy)
+            .filter(is_lost)
+            .map(|copy| copy.id.clone())
+            .collect()
+    }
+
+    /// Forgets the [`Fleet::lost_copies`]. The loss of the newest one counts as a failed round.
+    pub fn forget_copies(&mut self, ids: &[String], revision: u64, now: Moment) {
+        let newest = self
+            .newest(PointKind::Copy)
+            .next()
+            .filter(|copy| ids.contains(&copy.id));
+        if let Some(reason) = newest.map(|copy| format!("the copy on {} is gone", copy.member)) {
+            // A running round still needs its snapshot.
+            let pending = self.pending.clone();
+            self.record_failure(Activity::Copy, &reason, revision, now);
+            self.pending = pending;
+        }
+        self.points.retain(|point| !ids.contains(&point.id));
+    }
+}

@@ -1,0 +1,136 @@
+//! A restore test starts a copy of a unit on the data of a backup, and runs its health checks. This module has the
+//! schedule and the result.
+
+mod plan;
+mod sandbox;
+mod trial;
+
+use core::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::report::last_backup;
+use crate::agent::FleetView;
+use crate::agent::report::{Finding, Object, Report, in_seconds};
+use crate::moves::Unit;
+use crate::operation::{self, Kind, Target};
+use crate::store::rollout_record::truncate_error;
+use crate::store::unreadable::UnknownFields;
+use crate::value::moment::Moment;
+
+pub use plan::TestPlan;
+pub use sandbox::{Sandbox, TestApp};
+pub use trial::{Sighting, Trial, Verdict, judge_network_check, network_check};
+
+/// The longest time until the agent repeats a failed test.
+const RETRY_INTERVAL: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// The profile `restore-test.<unit>`: the result of the last test of the unit's newest backup.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct TestRecord {
+    pub at: Moment,
+    /// The id of the backup.
+    pub backup: String,
+    pub error: Option<String>,
+    /// The time of the last test that has passed.
+    pub passed_at: Option<Moment>,
+    #[serde(flatten)]
+    pub unknown: UnknownFields,
+}
+
+impl TestRecord {
+    pub const KEY: &str = "user.homelab-ops.restore-test";
+
+    pub fn profile_name(unit: &Unit) -> String {
+        format!("restore-test.{}", unit.key())
+    }
+
+    pub fn unit_of(profile: &str) -> Option<Unit> {
+        Unit::parse(profile.strip_prefix("restore-test.")?)
+    }
+
+    pub fn set_result(&mut self, backup: &str, error: Option<&str>, now: Moment) {
+        (self.at, self.backup, self.error) = (now, backup.to_owned(), error.map(truncate_error));
+        if error.is_none() {
+            self.passed_at = Some(now);
+        }
+    }
+}
+
+/// Returns when the agent's next test is due; `None` if the unit has none, or can't be tested now.
+pub(crate) fn next(view: &FleetView<'_>, unit: &Unit) -> Option<Moment> {
+    let fleet = view.fleet;
+    let every = Duration::from_secs(fleet.backup(unit)?.test_every_seconds?);
+    // The first apply of a stack creates its apps one by one.
+    last_backup(fleet, unit)
+        .filter(|backup| backup.images.keys().eq(fleet.images_of(unit).keys()))?;
+    operation::check(
+        fleet,
+        Kind::RestoreTest,
+        &[Target::Unit(unit), Target::AllMembers],
+        view.now,
+    )
+    .ok()?;
+    // A time far in the future comes from a wrong clock.
+    Some(
+        match fleet
+            .restore_tests
+            .get(unit)
+            .filter(|last| last.at.since(view.now) < every)
+        {
+            None => Moment(0),
+            Some(last) if last.error.is_some() => last.at.plus(every.min(RETRY_INTERVAL)),
+            Some(last) => last.at.plus(every),
+        },
+    )
+}
+
+pub(super) fn report(report: &mut Report, view: &FleetView<'_>, unit: &Unit) {
+    let Some(declared) = view.fleet.backup(unit) else {
+        return;
+    };
+    match view.fleet.restore_tests.get(unit) {
+        None => report.data.extend(
+            declared
+                .test_every_seconds
+                .map(|_| format!("No restore test of {unit} has ended yet.")),
+        ),
+        Some(TestRecord {
+            at,
+            backup,
+            error: None,
+            ..
+        }) => {
+            report.data.push(format!(
+                "Backup {backup} of {unit} passed a restore test {} ago.",
+                in_seconds(view.now, *at)
+            ));
+        }
+        Some(TestRecord {
+            at, backup, error, ..
+        }) => {
+            let name = unit.argument();
+            let help = format!(
+                "Backup {backup} may not bring the {unit} back. Correct the cause, run `homelabctl backup {name}`, and then `homelabctl restore {name} --test`."
+            );
+            let problem = Finding::new(format!("The restore test of {unit} has failed"), help)
+                .about(Object::RestoreTest(unit.clone()))
+                .since(*at);
+            report.problems.push(Finding {
+                reason: error.clone(),
+                next_attempt: next(view, unit),
+                ..problem
+            });
+        }
+    }
+    if view
+        .fleet
+        .running_tests(view.now)
+        .any(|test| test.unit == *unit)
+    {
+        report
+            .data
+            .push(format!("A restore test of {unit} is running."));
+    }
+}

@@ -1,0 +1,74 @@
+//! Reads the points that a unit can be restored from, and forgets the copies that are gone.
+
+use domain::moves::{Site, Unit};
+use domain::protection::catalog::Catalog;
+use domain::protection::{Point, PointKind};
+use domain::volume_copy::StoredVolume;
+
+use super::{backup, record};
+use crate::cluster::Cluster;
+use crate::context::{Context, clock};
+use crate::error::Error;
+use crate::{moves, observe, store, volume_copy};
+
+/// Returns the snapshots, copies and volumes that still exist: those of the unit, or those under the name `from`.
+pub async fn read(cluster: &Cluster, unit: &Unit, from: Option<&str>) -> Result<Catalog, Error> {
+    let mut catalog = Catalog::new(moves::site(cluster, unit).await?, unit, from);
+    for point in core::mem::take(&mut catalog.local) {
+        // A move leaves the snapshots of upgrades behind, and a person may delete them.
+        let holder = point
+            .volumes
+            .iter()
+            .find_map(|source| point.holder(source, &catalog.site.volumes));
+        if let Some(holder) = holder.filter(|_| point.kind == PointKind::Upgrade)
+            && lacks_snapshot(cluster, &catalog.site, &point, holder).await?
+        {
+            continue;
+        }
+        catalog.local.push(point);
+    }
+    Ok(catalog)
+}
+
+/// Opens the repository, if the unit has one.
+pub async fn add_backups(context: &Context, catalog: &mut Catalog) -> Result<(), Error> {
+    if catalog.site.fleet.backup(&catalog.unit).is_some() {
+        catalog.add_backups(Box::pin(backup::list(context, &catalog.site, &catalog.unit)).await?);
+    }
+    Ok(())
+}
+
+/// Whether `holder` is known to have lost the snapshot of `point`.
+pub(super) async fn lacks_snapshot(
+    cluster: &Cluster,
+    site: &Site,
+    point: &Point,
+    holder: &StoredVolume,
+) -> Result<bool, Error> {
+    match point
+        .snapshot
+        .as_ref()
+        .filter(|_| site.is_reachable(&holder.member))
+    {
+        Some(name) => Ok(
+            !volume_copy::snapshots(cluster, volume_copy::location(holder))
+                .await?
+                .contains(name),
+        ),
+        None => Ok(false),
+    }
+}
+
+/// Removes the copies from the records whose volumes are gone, so that the agent makes new ones.
+pub(crate) async fn forget_lost_copies(context: &Context) -> Result<(), Error> {
+    let cluster = &context.cluster;
+    let fleet = store::read_fleet(cluster).await?;
+    let volumes = observe::stored::read(cluster).await?;
+    for (unit, ids) in fleet.lost_copies(&cluster.project, &volumes) {
+        record::update(context, &unit, |record| {
+            record.forget_copies(&ids, fleet.revision_of(&unit), clock::now())
+        })
+        .await?;
+    }
+    Ok(())
+}

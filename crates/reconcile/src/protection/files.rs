@@ -1,0 +1,134 @@
+//! Gives a person access to the files of a point, while the unit runs.
+
+use domain::app::spec::Extension;
+use domain::moves::{Site, Unit};
+use domain::protection::scratch::{Purpose, Scratch};
+use domain::protection::{Point, snapshot};
+use domain::volume_copy::{Role, Source, StoredVolume, VolumeCopy};
+use incus::SftpStream;
+use incus::storage::volume;
+
+use super::restic::Container;
+pub use super::restic::Restic;
+use super::scratch;
+use crate::app::volume::sftp_location;
+use crate::cluster::Cluster;
+use crate::context::fence::Fence;
+use crate::context::{Context, clock};
+use crate::error::Error;
+use crate::volume_copy;
+
+/// Runs `read` with a restic that can open the unit's repository.
+pub async fn with_restic<T, E: From<Error>>(
+    context: &Context,
+    site: &Site,
+    unit: &Unit,
+    read: impl AsyncFnOnce(&Restic<'_>) -> Result<T, E>,
+) -> Result<T, E> {
+    let (fence, id) = (&Fence::new(context), clock::unique().0.to_string());
+    let work = async {
+        read(
+            &Container::new(fence, site, unit, (Scratch::KEY, id.clone()))
+                .start()
+                .await?,
+        )
+        .await
+    };
+    scratch::with(context, unit, Purpose::Files, &id, work).await
+}
+
+/// Runs `read` with an SFTP connection to the data that a point in the cluster has of `source`.
+pub async fn with_volume<T, E: From<Error>>(
+    context: &Context,
+    (site, unit): (&Site, &Unit),
+    point: &Point,
+    source: &Source,
+    read: impl AsyncFnOnce(SftpStream) -> Result<T, E>,
+) -> Result<T, E> {
+    let (cluster, holder) = (
+        &context.cluster,
+        holder(site, point, source).map_err(Error::refused)?,
+    );
+    let read = async |stream| {
+        context
+            .deadline
+            .wait_for(unit.name(), "being read", read(stream))
+            .await?
+    };
+    let Some(name) = &point.snapshot else {
+        return read(connect(cluster, holder).await?).await;
+    };
+    // Incus serves no files of a snapshot, so this reads a clone.
+    for space in crate::volume_space::of_copies(
+        cluster,
+        site,
+        core::slice::from_ref(holder),
+        &holder.member,
+        false,
+    )
+    .await
+    {
+        if space.data > 0 {
+            snapshot::check_space(&space, &holder.member, 0).map_err(Error::refused)?;
+        }
+    }
+    let job = VolumeCopy {
+        id: clock::unique().0.to_string(),
+        owner: unit.key(),
+        from: holder.member.clone(),
+        to: holder.member.clone(),
+        volumes: vec![source.clone()],
+        rounds: 0,
+    };
+    let work = async {
+        volume_copy::clone_in_place(
+            &Fence::new(context),
+            &job,
+            (Role::Scratch, 0),
+            holder,
+            Some(name),
+        )
+        .await?;
+        let clone = StoredVolume {
+            name: job.name(Role::Scratch, 0),
+            ..holder.clone()
+        };
+        read(connect(cluster, &clone).await?).await
+    };
+    scratch::with(context, unit, Purpose::Files, &job.id, work).await
+}
+
+fn holder<'a>(site: &'a Site, point: &Point, source: &Source) -> Result<&'a StoredVolume, String> {
+    let (needed, server) = (Extension::VOLUME_SFTP, &site.facts.server);
+    if !server.extensions.contains(needed.name) {
+        return Err(format!(
+            "reading the files of a volume needs Incus {} or later, and the server runs {}",
+            needed.since, server.version
+        ));
+    }
+    match point.holder(source, &site.volumes) {
+        Some(holder) if site.is_reachable(&holder.member) => Ok(holder),
+        Some(holder) => Err(format!(
+            "member {}, which has {point}, is offline",
+            holder.member
+        )),
+        None => Err(format!(
+            "the data of volume {} in {point} is gone",
+            source.name
+        )),
+    }
+}
+
+async fn connect(cluster: &Cluster, volume: &StoredVolume) -> Result<SftpStream, Error> {
+    let StoredVolume { name, member, .. } = volume;
+    let at = sftp_location(cluster, volume_copy::location(volume)).await?;
+    let at = at.ok_or_else(|| {
+        Error::refused(format!(
+            "several members have a volume {name}. Connect to {member} with --endpoint"
+        ))
+    })?;
+    Ok(cluster
+        .client
+        .sftp(at.aim(volume::sftp(&cluster.project, at.pool, at.name)))
+        .await?)
+}

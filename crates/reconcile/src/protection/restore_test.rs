@@ -1,0 +1,166 @@
+//! Runs a restore test for a person or as the agent, and records its result.
+
+mod apps;
+
+use domain::moves::{RestoreOptions, RestoreRequest, Site, Unit};
+use domain::protection::Point;
+use domain::protection::report::last_backup;
+use domain::protection::restore_test::{Sandbox, TestPlan, TestRecord};
+use domain::protection::scratch::{Purpose, Scratch};
+use domain::volume_copy::Role;
+use futures_util::FutureExt as _;
+
+use super::{fetch, scratch};
+use crate::context::fence::Fence;
+use crate::context::retry::retry_transient;
+use crate::context::{Context, clock};
+use crate::error::Error;
+use crate::moves::{self, Activity, OnProgress};
+use crate::service::bridge;
+use crate::store::{self, note};
+
+/// Plans a test, and changes nothing.
+pub async fn plan(
+    context: &Context,
+    unit: &Unit,
+    point: &Point,
+    options: &RestoreOptions,
+) -> Result<(Site, TestPlan), Error> {
+    let site = moves::site(&context.cluster, unit).await?;
+    let request = RestoreRequest {
+        unit: unit.clone(),
+        point: point.clone(),
+        options: options.clone(),
+        outage: None,
+        is_failover: false,
+    };
+    let mut plan = TestPlan::new(&request, &site, clock::unique())
+        .map_err(|reasons| Error::refused(reasons.join("; ")))?;
+    let volumes = plan
+        .restore
+        .new_volumes(&site, unit, &plan.copy, Role::Scratch)
+        .map_err(Error::refused)?;
+    let command = request.command() + " --test";
+    fetch::check(
+        &context.cluster,
+        &site,
+        (options, &command),
+        &mut plan.restore,
+        &volumes,
+    )
+    .await?;
+    Ok((site, plan))
+}
+
+/// Runs a test, and deletes all that it has created. Records the result if the point was the unit's newest backup.
+pub async fn run(
+    context: &Context,
+    site: &Site,
+    plan: &TestPlan,
+    on_progress: OnProgress<'_>,
+) -> Result<(), Error> {
+    let (unit, point) = (&plan.unit, &plan.restore.point);
+    let test = async {
+        let result = execute(context, Sandbox { plan, site }, on_progress)
+            .boxed()
+            .await;
+        on_progress(Activity::new("Deleting the copy"));
+        result
+    };
+    let result = scratch::with(context, unit, Purpose::RestoreTest, &plan.copy.id, test).await;
+    if plan.is_recorded {
+        record(context, unit, point, result).await
+    } else {
+        result
+    }
+}
+
+/// Tests the unit's last backup as the agent.
+pub(super) async fn run_scheduled(context: &Context, unit: &Unit) -> Result<(), Error> {
+    let fleet = retry_transient(|| store::read_fleet(&context.cluster)).await?;
+    let Some(point) = last_backup(&fleet, unit) else {
+        return Ok(());
+    };
+    match plan(context, unit, point, &RestoreOptions::default()).await {
+        Ok((site, plan)) => run(context, &site, &plan, &moves::log).await,
+        Err(error) => record(context, unit, point, Err(error)).await,
+    }
+}
+
+async fn execute(
+    context: &Context,
+    sandbox: Sandbox<'_>,
+    on_progress: OnProgress<'_>,
+) -> Result<(), Error> {
+    let (
+        fence,
+        site,
+        TestPlan {
+            unit,
+            copy,
+            restore,
+            ..
+        },
+    ) = (&Fence::new(context), sandbox.site, sandbox.plan);
+    on_progress(Activity::new(&format!(
+        "Restoring {} into temporary volumes",
+        restore.point
+    )));
+    // The bridge comes first, so that a refusal wastes no download.
+    bridge::create(
+        &context.cluster,
+        &Scratch::profile_name(&copy.id),
+        &sandbox.bridge_config(),
+        &site.members,
+    )
+    .await?;
+    let volumes = restore
+        .new_volumes(site, unit, copy, Role::Scratch)
+        .map_err(Error::refused)?;
+    fetch::volumes(
+        fence,
+        (site, unit),
+        &restore.point,
+        &volumes,
+        &copy.to,
+        (Scratch::KEY, copy.id.clone()),
+    )
+    .await?;
+    on_progress(Activity::new(&format!(
+        "Starting the copy of {unit}, and checking its health"
+    )));
+    apps::start_and_check(fence, &sandbox).await
+}
+
+/// Stores `result` and returns it. A test that was stopped or disturbed says nothing about the backup.
+async fn record(
+    context: &Context,
+    unit: &Unit,
+    point: &Point,
+    result: Result<(), Error>,
+) -> Result<(), Error> {
+    let (cluster, error) = (&context.cluster, result.as_ref().err());
+    if error.is_some_and(|error| {
+        matches!(error, Error::Stopped { .. }) || error.is_transient() || error.is_overtaken()
+    }) {
+        return result;
+    }
+    let site = moves::site(cluster, unit).await?;
+    if error.is_none() || TestPlan::obstacles(&site, unit).is_empty() {
+        let (name, mut record) = (
+            TestRecord::profile_name(unit),
+            site.fleet
+                .restore_tests
+                .get(unit)
+                .cloned()
+                .unwrap_or_default(),
+        );
+        record.set_result(
+            &point.id,
+            error.map(Error::describe).as_deref(),
+            clock::now(),
+        );
+        retry_transient(|| note::write(cluster, &name, TestRecord::KEY, &record)).await?;
+    }
+    result
+}

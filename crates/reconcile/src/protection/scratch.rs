@@ -1,0 +1,95 @@
+//! Records a scratch space before anything is created in it, and deletes it afterwards.
+
+use core::time::Duration;
+
+use domain::moves::Unit;
+use domain::protection::scratch::{Purpose, Scratch};
+use domain::volume_copy::Role;
+
+use super::snapshot::log_leftover;
+use crate::app::rollout::execute;
+use crate::context::fence::Fence;
+use crate::context::retry::retry_transient;
+use crate::context::{Context, clock};
+use crate::error::Error;
+use crate::service::bridge;
+use crate::store::{self, note, run};
+use crate::{observe, volume_copy};
+
+/// Runs `work`, which may create things with this `id`. If the process is killed, the agent deletes them.
+pub(super) async fn with<T, E: From<Error>>(
+    context: &Context,
+    unit: &Unit,
+    purpose: Purpose,
+    id: &str,
+    work: impl Future<Output = Result<T, E>>,
+) -> Result<T, E> {
+    let (cluster, name) = (&context.cluster, Scratch::profile_name(id));
+    let scratch = Scratch {
+        unit: unit.clone(),
+        project: cluster.project.clone(),
+        purpose,
+        run: context.agent().is_none().then(|| cluster.run.id.clone()),
+        since: clock::now(),
+    };
+    log_leftover(
+        unit,
+        delete_where(context, |other| other.is_expired(scratch.since)).await,
+    );
+    Fence::new(context).check_role().await?;
+    retry_transient(|| note::write(cluster, &name, Scratch::KEY, &scratch)).await?;
+    let guarded = Box::pin(async {
+        let result = work.await;
+        log_leftover(unit, retry_transient(|| delete(context, id)).await);
+        result
+    });
+    match scratch.run {
+        Some(_) => run::with_heartbeat(cluster, guarded).await,
+        None => guarded.await,
+    }
+}
+
+pub(super) async fn delete_where(
+    context: &Context,
+    is_chosen: impl Fn(&Scratch) -> bool,
+) -> Result<(), Error> {
+    for (id, scratch) in &store::known_fleet(&context.cluster).await?.scratch {
+        if scratch.project == context.cluster.project && is_chosen(scratch) {
+            Box::pin(delete(context, id)).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Deletes the instances, the volumes and the bridge with this id, and then its record.
+pub(super) async fn delete(context: &Context, id: &str) -> Result<(), Error> {
+    let (cluster, fence, name) = (
+        &context.cluster,
+        &Fence::new(context),
+        Scratch::profile_name(id),
+    );
+    for instance in &observe::list(cluster).await?.instances {
+        if instance
+            .config
+            .as_ref()
+            .and_then(|config| config.get(Scratch::KEY))
+            .is_some_and(|own| own == id)
+        {
+            execute::delete(fence, &instance.name, Duration::ZERO).await?;
+        }
+    }
+    for volume in &observe::stored::read(cluster).await? {
+        if Role::Scratch.set_of(volume) == Some(id) {
+            volume_copy::delete(fence, volume).await?;
+        }
+    }
+    if store::read_fleet(cluster)
+        .await?
+        .scratch
+        .get(id)
+        .is_none_or(|one| one.purpose == Purpose::RestoreTest)
+    {
+        bridge::try_delete(cluster, &name).await?;
+    }
+    note::delete(cluster, &name).await
+}

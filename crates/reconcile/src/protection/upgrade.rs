@@ -1,0 +1,84 @@
+//! Takes the snapshot before an upgrade, and keeps the one before a failed upgrade.
+
+use domain::app::spec::AppSpec;
+use domain::moves::Unit;
+use domain::protection::failed_upgrade::FailedUpgrades;
+use domain::protection::{PointKind, upgrade};
+use domain::store::{AppRecord, Fleet};
+
+use super::record;
+use super::snapshot::{self, Subject, log_leftover};
+use crate::cluster::Cluster;
+use crate::context::Context;
+use crate::context::retry::retry_transient;
+use crate::error::Error;
+use crate::store::note;
+
+/// Protects the data before `spec` replaces the revision of `before`. The apps of a stack share a snapshot in one `run`.
+pub(crate) async fn prepare(
+    context: &Context,
+    spec: &AppSpec,
+    before: &AppRecord,
+    fleet: &Fleet,
+    run: &str,
+) -> Result<(), Error> {
+    keep_failed(&context.cluster, &spec.name, fleet).await?;
+    let (unit, is_declared) = (Unit::of(spec), upgrade::is_upgrade(spec, before, fleet));
+    if !is_declared && !upgrade::is_unattended(spec, before, fleet) {
+        return Ok(());
+    }
+    match Box::pin(take_snapshot(context, &unit, run)).await {
+        Err(error) if !is_declared => {
+            tracing::warn!(
+                "the upgrade goes on without a snapshot: {}",
+                error.describe()
+            );
+            Ok(())
+        }
+        result => result,
+    }
+}
+
+/// Records the snapshot before the app's current upgrade, if that has not succeeded. The next revision hides the failure.
+pub(crate) async fn keep_failed(cluster: &Cluster, app: &str, fleet: &Fleet) -> Result<(), Error> {
+    let name = FailedUpgrades::profile_name(app);
+    match FailedUpgrades::next(fleet, app) {
+        None => Ok(()),
+        Some(record) if record == FailedUpgrades::default() => {
+            retry_transient(|| note::delete(cluster, &name)).await
+        }
+        Some(record) => {
+            retry_transient(|| note::write(cluster, &name, FailedUpgrades::KEY, &record)).await
+        }
+    }
+}
+
+async fn take_snapshot(context: &Context, unit: &Unit, run: &str) -> Result<(), Error> {
+    let subject = Subject::read(context, unit).await?;
+    if subject.volumes.is_empty() || subject.record.upgrade_run.as_deref() == Some(run) {
+        return Ok(());
+    }
+    let point = subject.point(unit, PointKind::Upgrade);
+    record::update(context, unit, |record| {
+        record.pending.extend(
+            point
+                .snapshot
+                .clone()
+                .map(|name| (PointKind::Upgrade, name)),
+        )
+    })
+    .await?;
+    let taken = subject.take(context, unit, &point).await;
+    record::update(context, unit, |record| match taken {
+        Ok(()) => record.add_upgrade(point.clone(), run, &subject.site.fleet, unit),
+        Err(_) => drop(record.pending.remove(&PointKind::Upgrade)),
+    })
+    .await?;
+    log_leftover(unit, snapshot::prune(context, unit, &subject.volumes).await);
+    taken.map_err(|error| {
+        Error::refused(format!(
+            "the snapshot of {unit} before the upgrade has failed, so nothing was changed: {}",
+            error.describe()
+        ))
+    })
+}

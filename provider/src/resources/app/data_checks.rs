@@ -1,0 +1,82 @@
+//! Warns in a plan if an app would start without its data, or with an image that a restore has left.
+
+use domain::app::spec::AppSpec;
+use domain::image::Track;
+use domain::protection::renames::Layout;
+use domain::protection::{lost, upgrade};
+use tfplugin::{Diagnostics, Value};
+
+use crate::diagnose;
+use crate::image_cache::LookupResult;
+use crate::resources::protection::look;
+use crate::session::Session;
+
+/// Reads the object directly, because other values of a declaration are often unknown. `None` if one of these is.
+pub(super) fn layout(object: &Value) -> Option<Layout> {
+    let text = |value: &Value| (!value.is_unknown()).then(|| value.as_str().map(str::to_owned));
+    let volumes = Some(object.attr("volumes")).filter(|volumes| !volumes.is_unknown())?;
+    let volume = |(key, volume): (&String, &Value)| {
+        Some((
+            key.clone(),
+            (
+                text(volume.attr("path"))??,
+                text(volume.attr("from_stack"))?,
+            ),
+        ))
+    };
+    Some(Layout {
+        app: text(object.attr("name"))??,
+        stack: text(object.attr("stack"))?,
+        has_one_replica: object
+            .attr("replicas")
+            .as_str()
+            .is_none_or(|count| count == "1"),
+        volumes: volumes
+            .as_map()
+            .into_iter()
+            .flatten()
+            .map(volume)
+            .collect::<Option<_>>()?,
+    })
+}
+
+/// Uses the read of the refresh, so it sends no request for most apps.
+pub(super) async fn check(
+    session: &Session,
+    spec: Option<&AppSpec>,
+    config: &Value,
+    prior: &Value,
+) -> Diagnostics {
+    let Some(before) =
+        layout(prior).filter(|before| !before.volumes.is_empty() || before.stack.is_some())
+    else {
+        return Diagnostics::new();
+    };
+    let seen = look(session).await;
+    let stored = seen
+        .as_ref()
+        .map_or(&[][..], |(_, look)| &look.stored_volumes);
+    let changed = layout(config).filter(|new| new.leaves_data(&before));
+    let mut issues = changed
+        .map(|new| new.warnings(&before, stored))
+        .unwrap_or_default();
+    if let Some((cluster, look)) = &seen {
+        let (fleet, unit) = (&look.fleet, look.fleet.unit_of(&before.app));
+        issues.extend(lost::warnings(fleet, &unit, Some(&before.app), stored));
+        if let Some(spec) = spec
+            && fleet
+                .data_of(&unit)
+                .is_some_and(|record| record.refused_images.contains_key(&spec.name))
+            && fleet.app(&spec.name).spec().is_some_and(|running| {
+                !running.names_same_image(spec) || spec.image.track == Track::Follow
+            })
+            && let LookupResult::Digest(digest) = session.names.look_up(cluster, spec).await
+        {
+            let mut planned = spec.clone();
+            planned.image.digest = Some(digest);
+            // An error would also stop `tofu destroy`, which begins with a normal plan.
+            issues.extend(upgrade::check_image(&planned, fleet));
+        }
+    }
+    diagnose::warnings(&issues)
+}

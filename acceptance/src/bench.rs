@@ -3,6 +3,7 @@
 #![allow(clippy::print_stdout, reason = "the results go to stdout")]
 
 mod agent;
+mod backups;
 mod copies;
 mod devices;
 mod domain;
@@ -72,6 +73,7 @@ const BENCHMARKS: &[(&str, Benchmark)] = &[
     ("upgrade", upgrade::run),
     ("moves", moves::run),
     ("copies", copies::run),
+    ("backups", backups::run),
     ("plan", |context| on_one_server(context, plan::run)),
     ("tunnel", tunnel::run),
     ("devices", devices::run),

@@ -23,6 +23,7 @@ mod open;
 mod peer;
 mod record;
 mod registry;
+mod repositories;
 mod s3;
 mod sites;
 mod teardown;
@@ -56,6 +57,7 @@ pub use oci::Kind;
 pub use peer::Peer;
 pub use record::Record;
 pub use registry::{Login, Registry};
+pub use repositories::Repository;
 pub use s3::S3;
 pub use sites::Sites;
 pub use tunnel::{Keypair, Tunnel};
@@ -193,6 +195,14 @@ impl Lab {
             serde_json::json!({ "devices": { "eth0": { "type": "nic", "network": NETWORK } } });
         self.observer()
             .request("PATCH", "/1.0/profiles/default", Some(&card))
+            .map(drop)
+    }
+
+    /// Enables NAT on [`NETWORK`], so that workloads reach the lab's LAN. Members have no route beyond it.
+    pub fn enable_nat(&self) -> Result<()> {
+        let nat = serde_json::json!({ "config": { "ipv4.nat": "true" } });
+        self.observer()
+            .request("PATCH", &format!("/1.0/networks/{NETWORK}"), Some(&nat))
             .map(drop)
     }
 

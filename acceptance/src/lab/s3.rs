@@ -11,7 +11,7 @@ use serde_json::json;
 
 use super::mirror::{Server, images};
 use super::registry::ADDRESS;
-use super::{Lab, NETWORK, enter};
+use super::{Lab, enter};
 use crate::process::{Missing, run, run_with_input, tool, wait_until};
 use crate::tofu::repository;
 
@@ -125,13 +125,11 @@ impl S3 {
 }
 
 impl Lab {
-    /// Starts the server with the data in `folder`, in the namespace of the lab's helper servers. Enables NAT on
-    /// [`NETWORK`], so that workloads reach it.
+    /// Starts the server with the data in `folder`, in the namespace of the lab's helper servers. Enables NAT,
+    /// so that workloads reach it.
     pub fn s3(&self, folder: &Path) -> Result<S3> {
         S3::check()?;
-        let nat = json!({ "config": { "ipv4.nat": "true" } });
-        self.observer()
-            .request("PATCH", &format!("/1.0/networks/{NETWORK}"), Some(&nat))?;
+        self.enable_nat()?;
         let identity = json!({
             "name": "lab",
             "credentials": [{ "accessKey": S3::KEY_ID, "secretKey": S3::SECRET_KEY }],

@@ -24,14 +24,21 @@ pub struct Machines {
 }
 
 impl Machines {
-    /// Builds the image if necessary, and starts no machine.
-    pub fn new() -> Result<Machines> {
-        run(&mut tool(&script().to_string_lossy(), &["build"]))
-            .context("building the image of the emulated machines")?;
+    /// Builds the image `stock` or `zfs` if necessary, and starts no machine.
+    pub fn new(image: &str) -> Result<Machines> {
+        run(&mut tool(
+            &script().with_file_name("vm-image").to_string_lossy(),
+            &[image],
+        ))
+        .context("building the image of the emulated machines")?;
         let folder = tempfile::Builder::new()
             .prefix("validate-vm-")
             .tempdir()?
             .keep();
+        std::os::unix::fs::symlink(
+            repository().join("target/vm").join(image),
+            folder.join("image"),
+        )?;
         let guard = Command::new(script())
             .arg(&folder)
             .arg("guard")
@@ -64,22 +71,52 @@ impl Machines {
         })
     }
 
-    /// Connects a running machine to the LAN of a lab, also after its next boot. It then pulls from the lab's mirror.
-    pub fn join_lan(&self, machine: u8, lab: &Lab, address: &str) -> Result<()> {
+    /// Connects the switch of the machines to the LAN of a lab.
+    pub fn connect(&self, lab: &Lab) -> Result<()> {
         let (own, hub) = (self.namespace(), &lab.record.hub);
         ip(&[
             "-n", &own, "link", "add", "lab", "master", "br0", "up", "type", "veth", "peer",
             "name", "machines", "netns", hub,
         ])?;
         ip(&["-n", hub, "link", "set", "machines", "master", "hub", "up"])?;
-        let hosts = std::fs::read_to_string(lab.public("hosts"))?;
+        Ok(())
+    }
+
+    /// Lets a running machine pull from the lab's mirror.
+    pub fn use_mirror(&self, machine: u8, lab: &Lab) -> Result<()> {
+        let (hosts, authority) = (
+            std::fs::read_to_string(lab.public("hosts"))?,
+            lab.authority()?,
+        );
+        let script =
+            format!("echo '{hosts}' >>/etc/hosts; echo '{authority}' >/etc/ssl/certs/lab.crt");
+        self.shell(machine, &script).map(drop)
+    }
+
+    /// Connects a running machine to the LAN of a lab, also after its next boot. It then pulls from the lab's mirror.
+    pub fn join_lan(&self, machine: u8, lab: &Lab, address: &str) -> Result<()> {
+        self.connect(lab)?;
+        self.use_mirror(machine, lab)?;
         // Rootless Podman needs a default route. Nothing answers at this gateway.
         let script = format!(
             "printf 'Address={address}/24\\nGateway=10.99.0.1\\n' >>/etc/systemd/network/50-m{machine}.network
-             echo '{hosts}' >>/etc/hosts; echo '{}' >/etc/ssl/certs/lab.crt; networkctl reload",
-            lab.authority()?
+             networkctl reload"
         );
         self.shell(machine, &script).map(drop)
+    }
+
+    /// Forms a cluster of m1 and m2, with the test images. m1 is the only voter, so the cluster survives m2.
+    pub fn form_cluster(&self) -> Result<Observer> {
+        self.shell(
+            1,
+            "incus config set core.https_address 10.98.0.1:8443 && incus cluster enable m1",
+        )?;
+        let observer = self.observer(1)?;
+        super::give_images(&observer, self.folder())?;
+        let token = self.shell(1, "incus cluster add m2 --quiet")?;
+        let preseed = serde_json::json!({ "cluster": { "enabled": true, "server_address": "10.98.0.2:8443", "cluster_token": token.trim() } });
+        self.shell(2, &format!("echo '{preseed}' | incus admin init --preseed"))?;
+        Ok(observer)
     }
 
     /// Runs a shell command as root, and returns its output.

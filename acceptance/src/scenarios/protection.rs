@@ -3,9 +3,12 @@
 mod backups;
 mod copies;
 mod failover;
+mod rename;
 mod restic;
+mod restore_test;
 pub(crate) mod site;
 mod upgrade;
+mod zfs;
 
 use crate::scenario::{Need, Scenario, Tier};
 
@@ -33,6 +36,36 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 90,
         tier: Tier::Smoke,
         run: restic::changes_and_retention,
+    },
+    Scenario {
+        name: "a_renamed_app_gets_its_data_from_its_volume_and_over_sftp",
+        proves: "The plan of a rename names `restore --from`, which brings the old volume or a backup along. `files` \
+                 lists and fetches from a backup on an SFTP server, and from a rescue volume.",
+        group: "data",
+        needs: WITH_COPIES,
+        seconds: 70,
+        tier: Tier::Test,
+        run: rename::run,
+    },
+    Scenario {
+        name: "a_restore_test_finds_a_damaged_database_and_disturbs_nothing",
+        proves: "`restore --test` passes for Miniflux with PostgreSQL on a REST server, and fails for a damaged \
+                 database. The copy sends no packet to the LAN, and the live stack answers every request.",
+        group: "data",
+        needs: WITH_COPIES,
+        seconds: 100,
+        tier: Tier::Test,
+        run: restore_test::run,
+    },
+    Scenario {
+        name: "copies_backups_and_moves_work_on_encrypted_zfs",
+        proves: "On ZFS, only the first copy sends all data, also with a backup, an upgrade and a larger size between \
+                 the rounds. The app moves, moves back and is restored from a copy. A destroy leaves no dataset.",
+        group: "zfs",
+        needs: &[Need::Images],
+        seconds: 1800,
+        tier: Tier::Soak,
+        run: zfs::run,
     },
     Scenario {
         name: "a_failover_keeps_the_later_inserts_and_never_fails_back",

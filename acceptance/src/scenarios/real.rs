@@ -2,7 +2,7 @@
 //! and checks it through the program's own API.
 
 mod examples;
-mod feeds;
+pub(crate) mod feeds;
 pub(crate) mod miniflux;
 mod prometheus;
 pub(crate) mod proxy;

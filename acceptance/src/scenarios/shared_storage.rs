@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result, ensure};
 
 use super::agent::site::agent;
 use super::{App, endpoint};
-use crate::lab::{self, Machines, VERSION_1};
+use crate::lab::{Machines, VERSION_1};
 use crate::observer::Observer;
 use crate::process::{combined_output, tool, wait_until};
 use crate::scenario::{Context, Need, Scenario, Tier};
@@ -30,7 +30,7 @@ const LEASE_TIME: Duration = Duration::from_secs(180);
 fn run(context: &Context) -> Result<()> {
     context.programs.agent()?;
     let homelabctl = context.programs.homelabctl()?;
-    let machines = Machines::new()?;
+    let machines = Machines::new("stock")?;
     let observer = form_cluster(&machines)?;
     let ctl = |command: &str| -> Result<String> {
         Ok(combined_output(
@@ -118,7 +118,7 @@ fn run(context: &Context) -> Result<()> {
     Ok(())
 }
 
-/// Forms a cluster of two with a local and a shared pool. m1 is the only voter, so the cluster survives m2.
+/// Forms a cluster of two with a local and a shared pool.
 fn form_cluster(machines: &Machines) -> Result<Observer> {
     machines.control("start 1")?;
     machines.control("start 2")?;
@@ -127,15 +127,7 @@ fn form_cluster(machines: &Machines) -> Result<Observer> {
         let lvm = format!("global {{ use_lvmlockd = 1 }}\\nlocal {{ host_id = {machine} }}\\n");
         machines.shell(machine, &format!("printf '{lvm}' >/etc/lvm/lvmlocal.conf && systemctl start wdmd sanlock lvmlockd && systemctl start --no-block incus"))?;
     }
-    machines.shell(
-        1,
-        "incus config set core.https_address 10.98.0.1:8443 && incus cluster enable m1",
-    )?;
-    let observer = machines.observer(1)?;
-    lab::give_images(&observer, machines.folder())?;
-    let token = machines.shell(1, "incus cluster add m2 --quiet")?;
-    let preseed = serde_json::json!({ "cluster": { "enabled": true, "server_address": "10.98.0.2:8443", "cluster_token": token.trim() } });
-    machines.shell(2, &format!("echo '{preseed}' | incus admin init --preseed"))?;
+    let observer = machines.form_cluster()?;
     machines.shell(
         1,
         "set -e; for member in m1 m2; do

@@ -118,7 +118,7 @@ impl Guide {
 }
 
 pub(super) fn run(context: &Context) -> Result<()> {
-    let machines = Machines::new()?;
+    let machines = Machines::new("stock")?;
     machines.control("start 1")?;
     let mut guide = Guide::up(context, "dev-guide", Incus::V7)?;
     guide.site.workspace.set_timeout(TIMEOUT);

@@ -1,14 +1,13 @@
 //! Tests what we rely on in restic: which files it reads, which backups it keeps, and its locks.
 
 use anyhow::{Context as _, Result, ensure};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::site::{self, PASSWORD};
-use crate::lab::{Incus, Lab, S3, VERSION_1};
+use crate::lab::S3;
 use crate::process::{run, tool};
 use crate::scenario::Context;
-use crate::scenarios::agent::site::{Site, quick_agent};
-use crate::scenarios::{App, exec_in};
+use crate::scenarios::exec_in;
 
 /// Changes a file, and keeps its size and mtime.
 const HIDDEN_CHANGE: &str =
@@ -28,20 +27,12 @@ sha256sum "$0" | cut -c -64
 
 fn hcl(keep: &str) -> String {
     let backup = site::backup("24h", PASSWORD, 1).replace("last = 2", keep);
-    let db = App {
-        more: backup + "volumes = { data = { path = \"/data\", pool = \"data\" } }\n",
-        ..App::new("db", 1, VERSION_1)
-    };
-    quick_agent() + &db.exclusive_hcl()
+    site::small_app("db", &backup)
 }
 
 pub(super) fn changes_and_retention(context: &Context) -> Result<()> {
-    let lab = Lab::up_with("restic", 1, Incus::V7)?;
-    lab.connect_default_profile()?;
-    lab.add_pool("data", "btrfs", &json!({ "size": "2GiB" }))?;
-    let (_mirror, s3) = (lab.mirror()?, lab.s3(&context.file("restic.s3"))?);
-    let mut site = Site::empty(context, lab)?;
-    site.workspace.enter(&site.lab);
+    let (site, _mirror) = site::one_server(context, "restic")?;
+    let s3 = site.lab.s3(&context.file("restic.s3"))?;
     site.deploy(&hcl("daily = 1"))?;
     let exec = |script| exec_in(&site.observer, "db-g0", script);
     let restic = |line: &str| s3.restic(PASSWORD, &Vec::from_iter(line.split(' ')));

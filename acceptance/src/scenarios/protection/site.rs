@@ -5,10 +5,13 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use serde::{Deserialize, Deserializer, de};
+use serde_json::json;
 
-use crate::lab::{Incus, S3};
+use crate::lab::{Incus, Lab, Mirror, S3, VERSION_1};
 use crate::process::{run, tool};
 use crate::scenario::Context;
+use crate::scenarios::App;
+use crate::scenarios::agent::site::{Site, quick_agent};
 use crate::scenarios::moves::database::{Database, now};
 
 /// The database's first member. It isn't m1, because the scenarios watch the cluster through m1.
@@ -26,6 +29,27 @@ pub(crate) fn up(context: &Context, name: &str, driver: &str) -> Result<Database
     db.site.observer = db.site.lab.observer();
     db.site.lab.connect_default_profile()?;
     Ok(db)
+}
+
+/// Starts one server with the btrfs pool `data`, whose workloads reach the LAN. Applies nothing.
+pub(crate) fn one_server(context: &Context, name: &str) -> Result<(Site, Mirror)> {
+    let lab = Lab::up_with(name, 1, Incus::V7)?;
+    lab.connect_default_profile()?;
+    lab.enable_nat()?;
+    lab.add_pool("data", "btrfs", &json!({ "size": "2GiB" }))?;
+    let mirror = lab.mirror()?;
+    let mut site = Site::empty(context, lab)?;
+    site.workspace.enter(&site.lab);
+    Ok((site, mirror))
+}
+
+/// Returns the HCL of the agent and of a small app with a volume at `/data`, for [`one_server`].
+pub(crate) fn small_app(name: &str, more: &str) -> String {
+    let app = App {
+        more: format!("{more}volumes = {{ data = {{ path = \"/data\", pool = \"data\" }} }}\n"),
+        ..App::new(name, 1, VERSION_1)
+    };
+    quick_agent() + &app.exclusive_hcl()
 }
 
 /// Returns the HCL of the agent and of PostgreSQL on [`HOME`], with further attributes.

@@ -12,20 +12,20 @@ use crate::lab::Incus;
 use crate::process;
 use crate::scenario::Context;
 
-const VARIABLES: &str = r#"
+pub(crate) const VARIABLES: &str = r#"
 variable "password" { ephemeral = true }
 variable "admin_password" { ephemeral = true }
 "#;
 
 const DATABASE_PASSWORD: &str = "correct-horse";
 
-/// Returns the HCL of a stack with Miniflux and its database. `member` is the stack's `member` attribute, or empty.
-fn stack(name: &str, port: u16, member: &str) -> String {
+/// Returns the HCL of a stack with Miniflux and its database. `more` has further attributes of the stack.
+pub(crate) fn stack(name: &str, port: u16, more: &str) -> String {
     format!(
         r#"
 resource "homelab_stack" "{name}" {{
   name = "{name}"
-  {member}
+  {more}
 }}
 
 resource "homelab_app" "{name}_db" {{

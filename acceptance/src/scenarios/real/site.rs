@@ -3,9 +3,8 @@
 use std::fs;
 
 use anyhow::{Context as _, Result, ensure};
-use serde_json::json;
 
-use crate::lab::{Incus, Lab, Mirror, NETWORK};
+use crate::lab::{Incus, Lab, Mirror};
 use crate::scenarios::endpoint;
 use crate::scenarios::service::client::Client;
 use crate::tofu::Programs;
@@ -30,10 +29,7 @@ impl Site {
     ) -> Result<Site> {
         let lab = Lab::up_with(name, members, incus)?;
         lab.connect_default_profile()?;
-        // Enable NAT, so that workloads reach the lab's LAN. They get no further: members have no default route.
-        let nat = json!({ "config": { "ipv4.nat": "true" } });
-        let network = format!("/1.0/networks/{NETWORK}");
-        lab.observer().request("PATCH", &network, Some(&nat))?;
+        lab.enable_nat()?;
         let mut workspace = Workspace::new(programs, name)?;
         workspace.enter(&lab);
         // On one server, the provider finds the socket by itself.

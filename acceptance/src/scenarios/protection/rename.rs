@@ -1,0 +1,77 @@
+//! Tests that a renamed app gets its data back, and that single files can be fetched. The backups are on an SFTP server.
+
+use std::fs;
+
+use anyhow::{Context as _, Result, ensure};
+
+use super::site;
+use crate::scenario::Context;
+use crate::scenarios::agent::site::Site;
+use crate::scenarios::exec_in;
+
+pub(super) fn run(context: &Context) -> Result<()> {
+    let (site, _mirror) = site::one_server(context, "rename")?;
+    let server = site.lab.sftp_server()?;
+    let hcl = site::small_app("db", &server.hcl(""));
+    let exec = |app, script| {
+        exec_in(
+            &site.observer,
+            &site.observer.only_workload(app)?.name,
+            script,
+        )
+    };
+    site.deploy(&hcl)?;
+    exec(
+        "db",
+        "mkdir /data/sub && echo saved >/data/sub/note && ln -s note /data/sub/link",
+    )?;
+    site.ctl("backup db")?;
+    exec("db", "echo later >/data/sub/note")?;
+    let backup = newest(&site, "snapshots db", "backup")?;
+    expect_files(context, &site, &format!("db {backup}"), "saved")?;
+
+    site.deploy(&hcl.replace("= \"db\"", "= \"notes\""))?
+        .says("--from db")?;
+    site.until("status notes the volume", || {
+        Ok(site
+            .ctl("status")?
+            .contains("No app uses the volume data/db-data"))
+    })?;
+    site.ctl("restore notes --from db --yes")?;
+    exec("notes", "grep -x later /data/sub/note")?;
+
+    site.ctl(&format!(
+        "restore notes {backup} --from db --keep-image --yes"
+    ))?;
+    exec("notes", "grep -x saved /data/sub/note")?;
+    let rescue = newest(&site, "snapshots notes --local", "rescue")?;
+    expect_files(context, &site, &format!("notes {rescue}"), "later")?;
+    site.ctl("backup notes")?;
+    site.workspace.expect_empty_plan().map(drop)
+}
+
+/// Returns the id of the first point of a kind that `command` lists.
+fn newest(site: &Site, command: &str, kind: &str) -> Result<String> {
+    let points = site.ctl_json(command)?;
+    let point = points
+        .as_array()
+        .into_iter()
+        .flatten()
+        .find(|point| point["kind"] == kind);
+    let id = point.and_then(|point| point["id"].as_str());
+    id.map(str::to_owned)
+        .with_context(|| format!("{points} has no {kind}"))
+}
+
+/// Lists and fetches the folder `sub` of a point. Its file must have this text.
+fn expect_files(context: &Context, site: &Site, point: &str, text: &str) -> Result<()> {
+    let listed = site.ctl(&format!("files {point} /data/sub"))?;
+    ensure!(listed.contains("link"), "{listed}");
+    let printed = site.ctl(&format!("files {point} /data/sub/note"))?;
+    ensure!(printed.starts_with(text), "{printed}");
+    let folder = context.file(&format!("rename.{text}"));
+    site.ctl(&format!("files {point} /data/sub -o {}", folder.display()))?;
+    let fetched = fs::read_to_string(folder.join("link"))?;
+    ensure!(fetched.trim() == text, "{point} has {fetched:?}");
+    Ok(())
+}

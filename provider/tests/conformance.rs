@@ -174,7 +174,7 @@ fn stack(run: Conformance) -> Conformance {
     let name = "homelab_stack";
     let durations = ["30s", "0.5m", "1m", "60s"];
     run.walk(name, Walk::ValidateAndPlan)
-        .hint(name, "name", ["media", "feeds"])
+        .hint(name, "name", ["media", "feeds", "wiki", "photos", "mail"])
         .hint(name, "member", ["node-a", "node-b"])
         .keys(name, "volumes", ["library", "uploads"])
         .hint(name, "volumes.*.class", ["local"])

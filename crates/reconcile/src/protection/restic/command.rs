@@ -23,12 +23,8 @@ const QUOTED_LINES: usize = 3;
 impl Restic<'_> {
     /// Runs restic, and returns its output.
     pub(crate) async fn run(&self, words: restic::Command) -> Result<String, Error> {
-        let (
-            Cluster {
-                client, project, ..
-            },
-            command,
-        ) = (self.fence.cluster(), self.with_secrets(words));
+        let (cluster, command) = (self.fence.cluster(), self.with_secrets(words));
+        let (client, project) = (&cluster.client, &cluster.project);
         self.finish(
             &command,
             exec_recorded_up_to(client, project, &self.name, &command, MAX_OUTPUT),
@@ -38,12 +34,8 @@ impl Restic<'_> {
 
     /// Like [`run`](Self::run), for output of any length.
     pub async fn stream(&self, words: restic::Command, output: Sender<Bytes>) -> Result<(), Error> {
-        let (
-            Cluster {
-                client, project, ..
-            },
-            command,
-        ) = (self.fence.cluster(), self.with_secrets(words));
+        let (cluster, command) = (self.fence.cluster(), self.with_secrets(words));
+        let (client, project) = (&cluster.client, &cluster.project);
         self.finish(
             &command,
             exec_streamed(client, project, &self.name, &command, output),

@@ -215,7 +215,8 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
         ),
         Error::Rollout(RolloutError::RolloutFailed { failure, .. }) => match &failure.serving {
             Some(serving) => format!(
-                "The provider deleted the new workload. The previous generation, {serving}, still runs the app. Correct the image, the \
+                "The provider deleted the new workload. The app is on its previous generation, {serving}, and `homelabctl status` \
+                 shows whether that is healthy. Correct the image, the \
                  workload or the health check and apply again, or undo your change. The next apply looks up the image again."
             ),
             None => "The provider deleted the new workload, and there is no previous generation to go back to. Correct the image, \

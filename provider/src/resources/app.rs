@@ -25,6 +25,7 @@ use tfplugin::{
     Plan, ReadRequest, ReadState, Resource, Schema, UpdateRequest, Value,
 };
 
+use super::deposed::Deposed;
 use crate::diagnose;
 use crate::first_plan;
 use crate::session::{NoCluster, Session};
@@ -33,6 +34,7 @@ pub(crate) struct App {
     session: Arc<Session>,
     services: service::ServiceCheck,
     planned: planned::PlannedApps,
+    deposed: Deposed,
     changes: takeover::Changes,
     reachability: reachability::Reachability,
 }
@@ -43,6 +45,7 @@ impl App {
             session,
             services: service::ServiceCheck::default(),
             planned: planned::PlannedApps::default(),
+            deposed: Deposed::default(),
             changes: takeover::Changes::default(),
             reachability: reachability::Reachability::default(),
         }
@@ -64,6 +67,7 @@ impl Resource for App {
         let moved = self.planned.record(plan);
         plan.diagnostics.extend(moved);
         plan.diagnostics.extend(self.planned.check_rename(plan));
+        self.deposed.record(plan);
         plan::plan(plan);
         plan.diagnostics
             .extend(self.session.stacks.add_app(plan.config));
@@ -164,7 +168,7 @@ impl Resource for App {
         {
             Ok(cluster) => {
                 self.session.about_to_write().await;
-                change::delete(&self.changes, &cluster, request, call).await
+                change::delete(&self.changes, &self.deposed, &cluster, request, call).await
             }
             Err(none) => Applied::failed(request.prior, none.diagnostic()).private(request.private),
         }

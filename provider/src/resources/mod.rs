@@ -2,6 +2,7 @@
 
 mod app;
 mod cluster_member;
+mod deposed;
 mod devices;
 mod instance;
 mod network;

@@ -20,6 +20,7 @@ use tfplugin::{
     Plan, ReadRequest, ReadState, Resource, Schema, Severity, UpdateRequest, Value,
 };
 
+use super::deposed::Deposed;
 use crate::diagnose;
 use crate::session::{NoCluster, Session};
 use model::{Private, name_of};
@@ -27,11 +28,15 @@ pub(crate) use planned::PlannedStacks;
 
 pub(crate) struct Stack {
     session: Arc<Session>,
+    deposed: Deposed,
 }
 
 impl Stack {
     pub(crate) fn new(session: Arc<Session>) -> Self {
-        Self { session }
+        Self {
+            session,
+            deposed: Deposed::default(),
+        }
     }
 
     /// Returns the stack's cluster and disables the snapshot cache, in preparation for a change.
@@ -77,21 +82,30 @@ impl Resource for Stack {
 
     fn plan(&self, plan: &mut Plan<'_>) {
         self.session.stacks.add_stack(plan.config);
+        self.deposed.record(plan);
         plan::plan(plan);
     }
 
     async fn check_plan(&self, config: &Value, prior: &Value, _call: &Call) -> Diagnostics {
         let before = model::declared(prior).spec().ok();
-        let mut lost = Vec::new();
-        if let Some(before) = before.as_ref().filter(|before| !before.volumes.is_empty())
+        let mut warnings = Vec::new();
+        let is_renamed = config
+            .attr("name")
+            .as_str()
+            .is_some_and(|name| name != name_of(prior));
+        if let Some(before) = before
+            .as_ref()
+            .filter(|before| is_renamed || !before.volumes.is_empty())
             && let Some((_, look)) = super::protection::look(&self.session).await
         {
-            lost = lost::warnings(
+            warnings = lost::warnings(
                 &look.fleet,
                 &Unit::Stack(before.name.clone()),
                 None,
                 &look.stored_volumes,
             );
+            warnings
+                .extend(admit::rename_warning(&before.name, &look.fleet).filter(|_| is_renamed));
         }
         let mut diagnostics = match model::declared(config).spec() {
             Ok(spec) if before.is_none_or(|before| before.protection != spec.protection) => {
@@ -110,7 +124,7 @@ impl Resource for Stack {
             }
             _ => Diagnostics::new(),
         };
-        diagnostics.extend(diagnose::warnings(&lost));
+        diagnostics.extend(diagnose::warnings(&warnings));
         diagnostics
     }
 
@@ -166,7 +180,7 @@ impl Resource for Stack {
 
     async fn delete(&self, request: DeleteRequest, call: &Call) -> Applied {
         match self.cluster_to_write(&request.private).await {
-            Ok(cluster) => change::delete(&cluster, request, call).await,
+            Ok(cluster) => change::delete(&self.deposed, &cluster, request, call).await,
             Err(diagnostic) => Applied::failed(request.prior, diagnostic).private(request.private),
         }
     }

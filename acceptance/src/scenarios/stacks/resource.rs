@@ -97,6 +97,22 @@ pub(super) fn life(context: &Context) -> Result<()> {
         volumes(&observer, "shelf")? == before,
         "the replacement has deleted {before:#?}"
     );
+    let overlapping = shelf(
+        "30MiB",
+        "on_destroy = { delete_volumes = true }\nlifecycle { create_before_destroy = true }",
+    );
+    workspace.deploy(&overlapping.replace("= \"shelf\"", "= \"rack\""))?;
+    ensure!(
+        volumes(&observer, "shelf")? == before,
+        "the rename has deleted {before:#?}"
+    );
+    // A destroy still deletes volumes with `create_before_destroy`.
+    workspace.destroy()?.succeeded()?;
+    ensure!(
+        volumes(&observer, "rack")?.is_empty(),
+        "rack has left a volume"
+    );
+    workspace.deploy(&overlapping)?;
     workspace.destroy()?.succeeded()?;
     let left = volumes(&observer, "shelf")?;
     ensure!(left.is_empty(), "{left:#?}");

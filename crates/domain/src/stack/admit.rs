@@ -8,7 +8,7 @@ use super::StackSpec;
 use super::observed::ObservedStack;
 use crate::store::Fleet;
 use crate::store::entry::Entry;
-use crate::value::issue::Issue;
+use crate::value::issue::{Issue, attribute};
 
 pub use member::{check_move, choose_member};
 pub use volumes::{conflicts, with_pools};
@@ -117,6 +117,20 @@ pub fn check_change(
     issues
 }
 
+const RENAME_ADVICE: &str = "To rename a stack with apps, add `lifecycle { create_before_destroy = true }` to it for that apply, and set `member` to its present member.";
+
+/// Returns the warning of a plan that renames this stack. A provider can't see the `lifecycle` block.
+pub fn rename_warning(name: &str, fleet: &Fleet) -> Option<Issue> {
+    fleet.apps_of(name).next()?;
+    Some(Issue::new(
+        attribute("name"),
+        format!("The rename of stack {name} needs `create_before_destroy`"),
+        format!(
+            "{RENAME_ADVICE} Without that block, the apply fails and leaves the stack as it is."
+        ),
+    ))
+}
+
 /// Returns the issue that blocks a destroy while the stack still has apps.
 pub fn check_no_apps(name: &str, fleet: &Fleet) -> Option<Issue> {
     let apps: Vec<&str> = fleet.apps_of(name).map(|(app, _)| app).collect();
@@ -126,7 +140,7 @@ pub fn check_no_apps(name: &str, fleet: &Fleet) -> Option<Issue> {
             format!("Stack {name} still has apps"),
             format!(
                 "The stack contains these apps: {}. Nothing was changed. Destroy the apps first, or remove their `stack` attribute and apply. If the apps are in \
-                 this configuration, write `stack = homelab_stack.NAME.name`, so that OpenTofu destroys them before the stack.",
+                 this configuration, write `stack = homelab_stack.NAME.name`, so that OpenTofu destroys them before the stack.\n\n{RENAME_ADVICE}",
                 apps.join(", ")
             ),
         )

@@ -19,6 +19,7 @@ use tfplugin::{
 
 use super::private::Private;
 use super::takeover::Changes;
+use crate::resources::deposed::Deposed;
 use crate::{diagnose, owner};
 
 /// The timeout for a create, update or destroy if `timeouts` doesn't set one.
@@ -127,13 +128,17 @@ async fn way_back(cluster: &Cluster, failed: &ApplyError) -> Option<String> {
 
 pub(super) async fn delete(
     changes: &Changes,
+    deposed: &Deposed,
     cluster: &Cluster,
     request: DeleteRequest,
     call: &Call,
 ) -> Applied {
     let name = name_of(&request.prior);
     let ends = ends(call, Timeouts::from(request.prior.attr("timeouts")).delete);
-    let noted = Private::read(&request.private);
+    let noted = Private::read(&request.private).map(|noted| Private {
+        replaced: noted.replaced || deposed.contains(&request.prior),
+        ..noted
+    });
     let destroy = wanted::for_destroy(&name, &request.prior, noted.as_ref());
     let kept = noted.filter(|noted| !noted.replaced && destroy.volumes.is_none());
     let kept = kept.map_or_else(Vec::new, |noted| noted.observation.volumes);

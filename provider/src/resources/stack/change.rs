@@ -14,6 +14,7 @@ use tfplugin::{
 };
 
 use super::model::{self, Private, name_of};
+use crate::resources::deposed::Deposed;
 use crate::{diagnose, owner};
 
 /// The timeout for a create, update or destroy if `timeouts` doesn't set one.
@@ -64,7 +65,12 @@ pub(super) async fn update(cluster: &Cluster, request: UpdateRequest, call: &Cal
     }
 }
 
-pub(super) async fn delete(cluster: &Cluster, request: DeleteRequest, call: &Call) -> Applied {
+pub(super) async fn delete(
+    deposed: &Deposed,
+    cluster: &Cluster,
+    request: DeleteRequest,
+    call: &Call,
+) -> Applied {
     let (prior, noted) = (&request.prior, Private::read(&request.private));
     let name = name_of(prior);
     let destroy = Destroy {
@@ -73,7 +79,8 @@ pub(super) async fn delete(cluster: &Cluster, request: DeleteRequest, call: &Cal
         // Never delete volumes during a replacement. If the private state is lost, assume that this is a replacement.
         deletes_volumes: model::deletes_volumes(prior)
             && !request.private.is_empty()
-            && noted.successor.is_none(),
+            && noted.successor.is_none()
+            && !deposed.contains(prior),
         keeps_unfinished: noted.successor.as_deref() == Some(name),
     };
     let ends = ends(call, Timeouts::from(prior.attr("timeouts")).delete);

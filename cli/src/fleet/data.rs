@@ -129,6 +129,9 @@ pub(super) fn find_unit(
 
 pub(super) async fn add_backups(context: &Context, catalog: &mut Catalog) -> Result<()> {
     let listed = catalog::add_backups(context, catalog).await;
+    if let Err(reconcile::error::Error::Stopped { .. }) = listed {
+        return Err("the command was stopped. Nothing was changed".into());
+    }
     Ok(listed.map_err(|error| {
         format!(
             "can't list the backups: {}. `homelabctl snapshots {} --local` lists the rest",
@@ -176,6 +179,9 @@ pub(super) async fn snapshots(args: Snapshots) -> Result<String> {
         let images =
             Vec::from_iter(point.images.values().map(|image| image.reference.as_str())).join(", ");
         let time = clock::rfc3339(Moment(point.at.0 / 1000 * 1000));
+        if point.is_left_behind() {
+            return [&point.id, "unused", "", "", &point.member, ""].map(str::to_owned);
+        }
         [
             point.id.clone(),
             point.kind.as_str().to_owned(),
@@ -230,7 +236,7 @@ async fn take_over(context: &Context, unit: &Unit, has_yes: bool) -> Result<Stri
     };
     text::print([
         format!("Other fleets have made {} of the backups of {unit}, and the newest is {} old.", ids.len(), in_seconds(clock::now(), newest.at)),
-        "This fleet will delete those of the current data as `backup.keep` says. Continue only if no other fleet still needs them.".to_owned(),
+        "After this command, they expire like the backups of this fleet. Continue only if no other fleet still needs them.".to_owned(),
     ])?;
     text::confirm(unit.name(), has_yes)?;
     backup::take_over(&context.cluster, unit, ids).await?;

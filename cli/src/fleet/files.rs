@@ -107,13 +107,9 @@ pub(super) async fn run(args: Files) -> Result<ExitCode> {
         }
         Some((source, path)) => {
             files::with_volume(&context, (site, &unit), point, source, async |stream| {
-                args.show(
-                    &volume::Volume::open(stream).await?,
-                    point,
-                    &path,
-                    destination,
-                )
-                .await
+                let volume = volume::Volume::open(stream).await?;
+                args.show(&volume, point, &path, destination).await?;
+                volume.check_complete()
             })
             .await?
         }

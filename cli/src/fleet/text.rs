@@ -69,6 +69,7 @@ pub(super) fn confirm(name: &str, has_yes: bool) -> Result<()> {
     match answer.trim() {
         typed if typed == name => Ok(()),
         "" if !io::stdin().is_terminal() => {
+            writeln!(io::stderr())?;
             Err("nothing was changed. In a script, pass --yes".into())
         }
         typed => Err(format!(

@@ -9,10 +9,14 @@ use crate::scenario::Context;
 use crate::scenarios::agent::site::Site;
 use crate::scenarios::exec_in;
 
+/// A rename must keep the old volume even with these settings.
+const RISKY: &str =
+    "on_destroy = { delete_volumes = true }\nlifecycle { create_before_destroy = true }\n";
+
 pub(super) fn run(context: &Context) -> Result<()> {
     let (site, _mirror) = site::one_server(context, "rename")?;
     let server = site.lab.sftp_server()?;
-    let hcl = site::small_app("db", &server.hcl(""));
+    let hcl = site::small_app("db", &(server.hcl("") + RISKY));
     let exec = |app, script| {
         exec_in(
             &site.observer,
@@ -26,7 +30,10 @@ pub(super) fn run(context: &Context) -> Result<()> {
         "mkdir /data/sub && echo saved >/data/sub/note && ln -s note /data/sub/link",
     )?;
     site.ctl("backup db")?;
-    exec("db", "echo later >/data/sub/note")?;
+    exec(
+        "db",
+        r"echo later >/data/sub/note && echo >/data/$(printf 'caf\351')",
+    )?;
     let backup = newest(&site, "snapshots db", "backup")?;
     expect_files(context, &site, &format!("db {backup}"), "saved")?;
 
@@ -46,6 +53,15 @@ pub(super) fn run(context: &Context) -> Result<()> {
     exec("notes", "grep -x saved /data/sub/note")?;
     let rescue = newest(&site, "snapshots notes --local", "rescue")?;
     expect_files(context, &site, &format!("notes {rescue}"), "later")?;
+    let folder = context.file("rename.all");
+    let (is_complete, printed) = site.try_ctl(&format!(
+        "files notes {rescue} /data -o {}",
+        folder.display()
+    ))?;
+    ensure!(
+        !is_complete && printed.contains("UTF-8") && folder.join("sub/note").exists(),
+        "{printed}"
+    );
     site.ctl("backup notes")?;
     site.workspace.expect_empty_plan().map(drop)
 }

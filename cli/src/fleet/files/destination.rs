@@ -32,8 +32,15 @@ impl Destination {
             .into());
         }
         let folder = path.parent().unwrap_or(Path::new("."));
-        let unfinished = TempDir::with_prefix_in(".homelabctl-", folder)
-            .map_err(|error| format!("can't create {}: {}", path.display(), error.kind()))?;
+        let unfinished = TempDir::with_prefix_in(".homelabctl-", folder).map_err(|error| {
+            match error.kind() {
+                io::ErrorKind::NotFound => format!(
+                    "the folder {} doesn't exist. Create it first",
+                    folder.display()
+                ),
+                kind => format!("can't create {}: {kind}", path.display()),
+            }
+        })?;
         Ok(Self::Path {
             path: path.to_owned(),
             unfinished,

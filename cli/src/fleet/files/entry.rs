@@ -56,7 +56,11 @@ pub(super) fn print(mut entries: Vec<Entry>, is_json: bool) -> Result<()> {
                 format!("{}:{}", one.uid, one.gid),
                 size,
                 time(one),
-                format!("{}{mark}", one.name),
+                if one.name.contains(char::is_control) {
+                    format!("{:?}{mark}", one.name)
+                } else {
+                    format!("{}{mark}", one.name)
+                },
             ]
         };
         let head = ["MODE", "OWNER", "BYTES", "MODIFIED", "NAME"].map(str::to_owned);

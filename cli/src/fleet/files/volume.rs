@@ -10,6 +10,7 @@ use russh_sftp::client::{Config, SftpSession};
 use russh_sftp::protocol::{FileAttributes, StatusCode};
 use tar::{Builder, EntryType, Header};
 use tokio::io::AsyncReadExt as _;
+use tokio::sync::Mutex;
 use tokio::sync::mpsc::Sender;
 
 use super::{Entry, FileType, Tree};
@@ -20,7 +21,11 @@ const CHUNK: u32 = 32 << 10;
 const TIMEOUT_SECONDS: u64 = 120;
 const TAR_BLOCK: u64 = 512;
 
-pub(super) struct Volume(SftpSession);
+pub(super) struct Volume {
+    session: SftpSession,
+    /// The paths that an archive lacks. The SFTP client can't name a file whose name isn't UTF-8.
+    skipped: Mutex<Vec<String>>,
+}
 
 impl Volume {
     pub(super) async fn open(stream: SftpStream) -> Result<Self> {
@@ -28,12 +33,24 @@ impl Volume {
             request_timeout_secs: TIMEOUT_SECONDS,
             ..Config::default()
         };
-        Ok(Self(SftpSession::new_with_config(stream, config).await?))
+        Ok(Self {
+            session: SftpSession::new_with_config(stream, config).await?,
+            skipped: Mutex::default(),
+        })
+    }
+
+    /// Fails if an archive has left out a file.
+    pub(super) fn check_complete(self) -> Result<()> {
+        let skipped = self.skipped.into_inner();
+        let Some(first) = skipped.first() else {
+            return Ok(());
+        };
+        Err(format!("the result lacks the entries whose names aren't UTF-8: {} in all, such as {first:?}. It has all other files. Fetch the folder from a backup to get them too", skipped.len()).into())
     }
 
     async fn entries(&self, folder: &str) -> Result<Vec<Entry>> {
         let listed = self
-            .0
+            .session
             .read_dir(folder)
             .await
             .map_err(|error| format!("listing {folder:?}: {error}"))?;
@@ -45,7 +62,7 @@ impl Volume {
     /// Returns the number of bytes.
     async fn copy(&self, path: &str, output: &Sender<Bytes>) -> Result<u64> {
         let mut file = self
-            .0
+            .session
             .open(path)
             .await
             .map_err(|error| format!("opening {path:?}: {error}"))?;
@@ -82,7 +99,7 @@ impl Volume {
         });
         match entry.r#type {
             FileType::Link => {
-                builder.append_link(&mut header, name, self.0.read_link(path).await?)?
+                builder.append_link(&mut header, name, self.session.read_link(path).await?)?
             }
             // The builder can't wait for the content, so it writes only the header.
             _ => builder.append_data(&mut header, name, io::empty())?,
@@ -105,8 +122,11 @@ impl Volume {
 
 impl Tree for Volume {
     async fn list(&self, path: &str) -> Result<Option<(Entry, Vec<Entry>)>> {
-        let own = match self.0.symlink_metadata(path).await {
-            Err(Error::Status(status)) if status.status_code == StatusCode::NoSuchFile => {
+        let own = match self.session.symlink_metadata(path).await {
+            Err(Error::Status(status))
+                if status.status_code == StatusCode::NoSuchFile
+                    || status.error_message.ends_with("not a directory") =>
+            {
                 return Ok(None);
             }
             found => entry(
@@ -130,8 +150,14 @@ impl Tree for Volume {
         while let Some(folder) = folders.pop() {
             for entry in self.entries(&format!("{top}/{folder}")).await? {
                 let name = format!("{folder}{}", entry.name);
-                self.archive(&format!("{top}/{name}"), &name, &entry, &output)
-                    .await?;
+                let path = format!("{top}/{name}");
+                if entry.name.contains(char::REPLACEMENT_CHARACTER)
+                    && self.session.symlink_metadata(&path).await.is_err()
+                {
+                    self.skipped.lock().await.push(name);
+                    continue;
+                }
+                self.archive(&path, &name, &entry, &output).await?;
                 folders.extend((entry.r#type == FileType::Folder).then(|| name + "/"));
             }
         }

@@ -9,6 +9,7 @@ use crate::instance::{Address, Counters};
 use crate::lenient::{null_as_empty, texts};
 use crate::request::{Request, path};
 
+pub mod acl;
 pub mod forward;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]

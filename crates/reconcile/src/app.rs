@@ -28,6 +28,7 @@ use domain::app::rollout::policy::Scope;
 use domain::app::spec::AppSpec;
 use domain::app::spec::secret::SecretMap;
 use domain::app::spec::secret::Secrets;
+use domain::protection::lost::OnLoss;
 use domain::store::Progress;
 use domain::store::entry::{Applied, Entry, Kind, RevisionName};
 use serde_json::Value as Json;
@@ -138,6 +139,7 @@ struct Published {
     spec: AppSpec,
     secrets: Secrets,
     record: AppRecord,
+    on_loss: OnLoss,
 }
 
 /// Rolls out a published revision.
@@ -157,6 +159,7 @@ async fn converge(context: &Context, published: &Published, scope: Scope) -> Res
         stack,
         secrets: published.secrets.clone(),
         scope,
+        on_loss: published.on_loss,
         ..Rollout::new(context, &spec, &published.record)
     };
     let Converged {

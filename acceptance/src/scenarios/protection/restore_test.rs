@@ -92,7 +92,12 @@ fn test_under_load(site: &Site, client: &Client) -> Result<(bool, String)> {
 
 fn objects(site: &Site) -> Result<Vec<serde_json::Value>> {
     let mut all = Vec::new();
-    for kind in ["instances", "networks", "storage-pools/data/volumes/custom"] {
+    for kind in [
+        "instances",
+        "networks",
+        "network-acls",
+        "storage-pools/data/volumes/custom",
+    ] {
         all.extend(site.observer.list(&format!("/1.0/{kind}"))?);
     }
     Ok(all)

@@ -71,6 +71,17 @@ impl RestoreRequest {
         (pairs.into_iter().map(with_keys).collect(), restore)
     }
 
+    fn is_chosen(&self, new: &Source) -> bool {
+        let into = self.options.into.as_ref();
+        into.is_none()
+            || [
+                Some(&new.name),
+                new.keys.get(key::VOLUME),
+                new.keys.get(key::APP),
+            ]
+            .contains(&into)
+    }
+
     fn pairs(&self, site: &Site, needs_all: bool) -> Vec<Pair<'_>> {
         let Self {
             unit,
@@ -79,14 +90,7 @@ impl RestoreRequest {
             ..
         } = self;
         let wanted = site.wanted_volumes(unit);
-        let is_chosen = |new: &Source| {
-            let names = [
-                Some(&new.name),
-                new.keys.get(key::VOLUME),
-                new.keys.get(key::APP),
-            ];
-            options.into.is_none() || names.contains(&options.into.as_ref())
-        };
+        let is_chosen = |new: &Source| self.is_chosen(new);
         let (chosen, others): (Vec<Source>, Vec<Source>) =
             wanted.iter().map(Source::from).partition(is_chosen);
         let certainty = match options.from {
@@ -133,6 +137,11 @@ impl RestoreRequest {
                 [] => format!(
                     "{unit} has no volume for the data of {point}. Declare one, and run `tofu apply`"
                 ),
+                _ if !pairs.iter().any(|(one, _)| self.is_chosen(one)) => format!(
+                    "{unit} has no volume {:?}. Give --into one of {}",
+                    self.options.into.as_deref().unwrap_or_default(),
+                    new.join(", ")
+                ),
                 _ => format!(
                     "it is unclear where the data of {} belongs, because {unit} has {}. Name one of each with `--from OLD_VOLUME --into VOLUME`",
                     old.join(", "),
@@ -169,7 +178,13 @@ impl RestoreRequest {
                 then.get((*origin)?.keys.get(key::APP)?)?.clone(),
             ))
         }));
-        images.retain(|app, _| current.contains_key(app));
+        // An older program must not run on the newer data of a volume that --into leaves alone.
+        let mut kept = site.wanted_volumes(&self.unit);
+        kept.retain(|one| !self.is_chosen(&one.into()));
+        images.retain(|app, _| {
+            current.contains_key(app)
+                && kept.iter().all(|one| one.config.get(key::APP) != Some(app))
+        });
         for (app, image) in &mut images {
             // These know their OCI configuration, and how the user has spelled them. A backup doesn't.
             let recorded = site

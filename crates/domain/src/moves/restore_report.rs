@@ -2,7 +2,7 @@
 
 use super::{MoveRecord, Restore, Site};
 use crate::agent::report::in_seconds;
-use crate::volume_copy::Source;
+use crate::volume_copy::{Source, StoredVolume};
 
 impl MoveRecord {
     /// Describes a planned restore, one sentence per line.
@@ -40,12 +40,9 @@ impl MoveRecord {
                 image.digest.as_deref().unwrap_or_default()
             ));
         }
-        lines.extend(restore.describe_volumes(&self.copy.volumes));
-        let kept = site
-            .wanted_volumes(unit)
-            .into_iter()
-            .filter(|one| self.copy.volumes.iter().all(|new| new.name != one.name));
-        lines.extend(kept.map(|one| format!("Volume {} keeps its current data.", one.name)));
+        let mut kept = site.wanted_volumes(unit);
+        kept.retain(|one| self.copy.volumes.iter().all(|new| new.name != one.name));
+        lines.extend(restore.describe_volumes(&self.copy.volumes, &kept));
         lines.extend(replaced.iter().map(|source| {
             format!(
                 "The current data of {} stays as a rescue volume.",
@@ -62,18 +59,22 @@ impl MoveRecord {
 }
 
 impl Restore {
-    /// Describes how the `new` volumes differ from those of the point.
-    pub(crate) fn describe_volumes(&self, new: &[Source]) -> Vec<String> {
+    /// Describes how the `new` and the `kept` volumes differ from those of the point.
+    pub(crate) fn describe_volumes(&self, new: &[Source], kept: &[StoredVolume]) -> Vec<String> {
         let point = &self.point;
         let changed = self.origins.iter().map(|(new, old)| match old {
             Some(old) => format!("Volume {new} gets the data of {old}."),
-            None => format!("Volume {new} starts empty, because {point} lacks it."),
+            None => format!("Volume {new} starts empty, because it gets no data of {point}."),
         });
         let unused = point
             .volumes
             .iter()
+            .filter(|old| kept.iter().all(|one| one.name != old.name))
             .filter(|old| new.iter().all(|one| self.origin(&one.name) != Some(old)));
         let unused = unused.map(|Source { name, .. }| format!("No volume gets the data of {name}. A restore with `--from {name} --into VOLUME` would choose one."));
-        changed.chain(unused).collect()
+        let kept = kept
+            .iter()
+            .map(|one| format!("Volume {} keeps its current data.", one.name));
+        changed.chain(unused).chain(kept).collect()
     }
 }

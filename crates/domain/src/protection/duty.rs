@@ -83,6 +83,29 @@ pub(crate) fn blocker(view: &FleetView<'_>, unit: &Unit, activity: Activity) -> 
     operation::blocker(view.fleet, kind, &Vec::from_iter(targets), view.now)
 }
 
+/// Describes the operation that may have made a copy or a backup fail, for example by stopping a workload in its freeze.
+pub fn disturbance(
+    before: &Fleet,
+    after: &Fleet,
+    unit: &Unit,
+    activity: Activity,
+    now: Moment,
+) -> Option<String> {
+    let kind = match activity {
+        Activity::Copy => Kind::Copy,
+        Activity::Backup => Kind::Backup,
+        Activity::Maintenance | Activity::Failover => return None,
+    };
+    let is_changed = |app: &String| before.app(app).revision() != after.app(app).revision();
+    let running = operation::check(after, kind, &[Target::Unit(unit)], now).err();
+    running.or_else(|| {
+        unit.apps(before)
+            .iter()
+            .any(is_changed)
+            .then(|| format!("{unit} has changed meanwhile"))
+    })
+}
+
 fn may_begin(view: &FleetView<'_>, unit: &Unit, activity: Activity) -> bool {
     !unit.apps(view.fleet).is_empty()
         && failover::home(view, unit).is_none_or(|home| !is_offline(view, home))

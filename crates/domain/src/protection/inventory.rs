@@ -42,12 +42,11 @@ impl Inventory {
             }
         }
         let mut inventory = Self::default();
-        for unit in units {
-            let problem =
-                lost::problem(fleet, &unit, by_owner.get(&unit).map_or(&[], Vec::as_slice));
+        for unit in &units {
+            let problem = lost::problem(fleet, unit, by_owner.get(unit).map_or(&[], Vec::as_slice));
             inventory
                 .lost
-                .extend(problem.map(|problem| (unit, problem)));
+                .extend(problem.map(|problem| (unit.clone(), problem)));
         }
         for (unit, volume) in by_owner
             .iter()
@@ -61,9 +60,13 @@ impl Inventory {
                 let pause = fleet
                     .backup(&unit)
                     .map_or("", |_| " Until then, the agent deletes no old backups.");
-                let help = format!(
-                    "It holds data that is no longer in use; see `homelabctl snapshots {}`. When you no longer need it, run {delete}.{pause}",
+                let arguments = if units.contains(&unit) {
                     unit.argument()
+                } else {
+                    format!("APP --from {}", unit.name())
+                };
+                let help = format!(
+                    "It holds data that is no longer in use; see `homelabctl snapshots {arguments}`. When you no longer need it, run {delete}.{pause}"
                 );
                 let problem =
                     Finding::new(format!("The {unit} has a rescue volume, {place}"), help)

@@ -29,11 +29,19 @@ fn has_had_data(fleet: &Fleet, app: &str, volume: &str) -> bool {
         .is_some_and(has)
 }
 
-/// Returns why the agent must not create this volume of an app. Only an apply may, because its plan has said so.
-pub fn check_agent_may_create(fleet: &Fleet, app: &str, volume: &str) -> Result<(), String> {
-    if has_had_data(fleet, app, volume) {
+/// What a rollout does about a volume that has had data, and is gone.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OnLoss {
+    Refuse,
+    /// For an apply that has begun after the loss, because its plan has said so.
+    CreateEmpty,
+}
+
+/// Fails if this volume, which is about to be created, would replace a lost one.
+pub fn check_is_new(fleet: &Fleet, spec: &AppSpec, volume: &str) -> Result<(), String> {
+    if spec.replicas == Replicas::Count(1) && has_had_data(fleet, &spec.name, volume) {
         return Err(format!(
-            "its volume {volume} is gone, and the agent starts no app empty that has had data"
+            "its volume {volume} is gone, so it would start empty. `homelabctl status` says how to get the data back"
         ));
     }
     Ok(())
@@ -97,7 +105,7 @@ pub(super) fn problem(fleet: &Fleet, unit: &Unit, stored: &[StoredVolume]) -> Op
         return recreated(fleet, unit, stored);
     };
     let gone = format!("Volume {name} of {unit} is gone");
-    let finding = match best_point(fleet, unit, stored) {
+    let mut finding = match best_point(fleet, unit, stored) {
         Some(copy) if copy.kind == PointKind::Copy => Finding::new(
             format!("{gone}, but {} has a copy", copy.member),
             restore_advice(unit, copy),
@@ -114,6 +122,19 @@ pub(super) fn problem(fleet: &Fleet, unit: &Unit, stored: &[StoredVolume]) -> Op
             ),
         ),
     };
+    let has_others = fleet
+        .declared_volumes(unit, "")
+        .iter()
+        .any(|other| stored.iter().any(|one| other.has_name(&one.name)));
+    let partial = report::last_backup(fleet, unit)
+        .filter(|backup| has_others && backup.volumes.iter().any(|old| old.name == name));
+    finding.help.extend(partial.map(|backup| {
+        format!(
+            " To keep the other volumes as they are, run `homelabctl restore {} {} --into {name}`.",
+            unit.argument(),
+            backup.id
+        )
+    }));
     Some(finding.about(Object::Data(unit.clone(), Activity::Copy)))
 }
 

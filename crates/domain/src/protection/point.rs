@@ -132,7 +132,10 @@ impl fmt::Display for Point {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.is_left_behind() {
             let names = Vec::from_iter(self.volumes.iter().map(|source| source.name.as_str()));
-            return write!(formatter, "volume {}", names.join(" and "));
+            return match &names[..] {
+                [name] => write!(formatter, "volume {name}"),
+                _ => write!(formatter, "the volumes of {}", self.id),
+            };
         }
         write!(formatter, "{} {}", self.kind.as_str(), self.id)
     }

@@ -185,7 +185,11 @@ impl DataRecord {
             revision,
         };
         self.failures.insert(activity, failure);
-        // A round that has failed no longer keeps others from deleting snapshots.
+        self.abandon(activity);
+    }
+
+    /// Notes that an activity has ended without a result. Its round no longer keeps others from deleting snapshots.
+    pub fn abandon(&mut self, activity: Activity) {
         self.pending
             .retain(|kind, _| activity != Activity::Copy || *kind != PointKind::Copy);
     }

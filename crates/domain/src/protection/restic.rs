@@ -10,6 +10,7 @@ use crate::moves::{Site, Unit};
 
 /// The exit code of restic if the repository doesn't exist.
 pub const NO_REPOSITORY: i64 = 10;
+pub const WRONG_PASSWORD: i64 = 12;
 /// restic would retry an unreachable server for 15 minutes.
 const OPEN_TIMEOUT_SECONDS: &str = "60";
 /// The folder of restic's cache in its container.

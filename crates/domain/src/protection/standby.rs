@@ -280,21 +280,16 @@ pub fn check_no_copy(name: &str, volumes: &[StoredVolume]) -> Result<(), String>
                 .get(crate::volume_copy::ORIGIN)
                 .is_some_and(|origin| origin == name)
     };
-    match volumes.iter().find(is_copy) {
-        None => Ok(()),
-        Some(StoredVolume {
-            pool,
-            name: copy,
-            member,
-            config,
-            ..
-        }) => Err(format!(
-            "volume {name} is gone, but {member} has a copy of it. `homelabctl restore {}` brings the data back. To start empty \
-             instead, run `incus storage volume delete {pool} {copy} --target {member}`",
-            config
-                .get(DATA_OF)
-                .and_then(|key| Unit::parse(key))
-                .map_or("NAME".to_owned(), |unit| unit.argument())
-        )),
-    }
+    let copies = Vec::from_iter(volumes.iter().filter(is_copy));
+    // The name of a copy has the time at which its set began.
+    let Some(newest) = copies.iter().max_by_key(|copy| &copy.name) else {
+        return Ok(());
+    };
+    let unit = newest.config.get(DATA_OF).and_then(|key| Unit::parse(key));
+    Err(format!(
+        "volume {name} is gone, but {} has a copy of it. `homelabctl restore {}` brings the data back. To start empty instead, run {}",
+        newest.member,
+        unit.map_or("NAME".to_owned(), |unit| unit.argument()),
+        Vec::from_iter(copies.iter().map(|copy| copy.delete_command())).join(" and ")
+    ))
 }

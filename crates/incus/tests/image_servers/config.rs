@@ -112,3 +112,17 @@ async fn a_document_that_is_wrong_or_too_large_is_refused() {
         assert!(error.contains(expected), "{error}");
     }
 }
+
+#[tokio::test]
+async fn a_new_build_for_one_architecture_leaves_the_others_equal() {
+    let indexes = [index_of("old"), index_of("new")];
+    let [old, new] = indexes.each_ref().map(|index| digest_of(index));
+    let server = Server::start(move |question, _| serve(question, &[&indexes[0], &indexes[1]]));
+    let mut repository = Repository::new(&server.url, "db");
+    for (architecture, is_equal) in [("aarch64", true), ("x86_64", false)] {
+        let wanted = [architecture.to_owned()].into();
+        let before = repository.builds(&old, &wanted).await.expect("the builds");
+        let after = repository.builds(&new, &wanted).await.expect("the builds");
+        assert_eq!(before == after, is_equal, "{architecture}");
+    }
+}

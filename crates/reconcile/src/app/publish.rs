@@ -16,6 +16,7 @@ use domain::app::spec::secret::{self, PreviousRevision, ResolvedSecrets, Secrets
 use domain::app::spec::{AppSpec, AppType, Check, agent, file};
 use domain::image::ImageConfig;
 use domain::moves::Unit;
+use domain::protection::lost::OnLoss;
 use domain::protection::upgrade;
 use domain::store::entry::{self, Entry, Executor, Kind, ResumeInfo};
 use futures_util::future::BoxFuture;
@@ -51,6 +52,7 @@ struct Prepared {
     relocations: Relocations,
     /// Whether the agent runs the rollout.
     is_for_agent: bool,
+    on_loss: OnLoss,
     /// The config and the members of the bridge that the app gets with this revision.
     bridge: Option<(BridgeConfig, Vec<Member>)>,
 }
@@ -93,6 +95,7 @@ fn prepare_and_move<'a>(
 ) -> BoxFuture<'a, Result<Box<Prepared>, Error>> {
     Box::pin(async move {
         let (cluster, app) = (&context.cluster, &wanted.spec.name);
+        let mut has_waited = false;
         loop {
             let data = Box::pin(moves::of_data(cluster, wanted)).await?;
             // Check the new declaration before the move stops anything.
@@ -102,7 +105,7 @@ fn prepare_and_move<'a>(
                     ..wanted.clone()
                 })
             });
-            let prepared = prepare_in_time(context, staying.as_deref().unwrap_or(wanted)).await;
+            let mut prepared = prepare_in_time(context, staying.as_deref().unwrap_or(wanted)).await;
             if let Err(Error::Store(
                 StoreError::Refused {
                     refusal: entry::Refusal::Moving,
@@ -115,11 +118,16 @@ fn prepare_and_move<'a>(
                 for unit in units(&*store::known_fleet(cluster).await?, &wanted.spec) {
                     Box::pin(operation::before_apply(context, &unit)).await?;
                 }
+                has_waited = true;
                 continue;
             }
             if let (Ok(_), Some((request, _))) = (&prepared, &data) {
                 Box::pin(crate::moves::run(context, request, &crate::moves::log)).await?;
-                return prepare_in_time(context, wanted).await;
+                (prepared, has_waited) = (prepare_in_time(context, wanted).await, true);
+            }
+            // The plan knew nothing of a loss during the wait.
+            if let (Ok(prepared), true) = (&mut prepared, has_waited) {
+                prepared.on_loss = OnLoss::Refuse;
             }
             return prepared;
         }
@@ -226,11 +234,12 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
         (relocations, issues) = Box::pin(moves::relocations(cluster, &spec, fleet)).await?;
     }
     refuse(&spec, issues)?;
-    let is_for_agent = !wanted.waits
-        && can_leave_to_agent(cluster, &snapshot, &spec)
-        && !lifecycle::has_lost_volume(cluster, fleet, &spec).await?;
+    let on_loss = retry_transient(|| lifecycle::on_loss(cluster, fleet, &spec.name)).await?;
+    let is_for_agent =
+        !wanted.waits && can_leave_to_agent(cluster, &snapshot, &spec) && on_loss == OnLoss::Refuse;
     Ok(Prepared {
         is_for_agent,
+        on_loss,
         relocations,
         bridge: bridge.map(|config| (config, snapshot.listing.members.clone())),
         fleet: snapshot.fleet,
@@ -376,6 +385,7 @@ async fn write(
         revision,
         bridge,
         relocations,
+        on_loss,
     } = prepared;
     if let Some((config, members)) = bridge {
         let created =
@@ -452,6 +462,7 @@ async fn write(
             spec,
             secrets,
             record,
+            on_loss,
         },
     ))
 }

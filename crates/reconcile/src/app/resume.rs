@@ -3,6 +3,7 @@
 use domain::app::rollout::policy::Scope;
 use domain::app::spec::AppSpec;
 use domain::app::spec::secret::Secrets;
+use domain::protection::lost::OnLoss;
 use domain::store::Progress;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
@@ -66,6 +67,7 @@ pub(crate) async fn resume_within(
     );
     let published = Published {
         spec: pinned?,
+        on_loss: OnLoss::Refuse,
         secrets,
         record: AppRecord {
             work,

@@ -20,6 +20,7 @@ use domain::app::rollout::{self, removal};
 use domain::app::spec::secret::Secrets;
 use domain::app::spec::{AppSpec, AppType};
 use domain::image::is_damaged;
+use domain::protection::lost::OnLoss;
 use domain::stack::StackSpec;
 use domain::store::rollout_record::RolloutRecord;
 use futures_util::stream::{self, StreamExt as _};
@@ -66,6 +67,7 @@ pub(crate) struct Rollout<'a> {
     /// The app's stored state when the rollout began.
     pub(crate) found: &'a AppRecord,
     pub(crate) scope: Scope,
+    pub(crate) on_loss: OnLoss,
 }
 
 /// The inputs that a rollout reads only once, before its first pass.
@@ -115,6 +117,7 @@ impl<'a> Rollout<'a> {
             work_revision: found.work_revision,
             found,
             scope: Scope::Declared,
+            on_loss: OnLoss::Refuse,
         }
     }
 

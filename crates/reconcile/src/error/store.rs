@@ -32,6 +32,9 @@ pub enum StoreError {
     /// Another operation must end first, and nothing was changed.
     #[error("{}", .0.refusal())]
     Busy(domain::operation::Operation),
+    /// Another operation has begun during a copy or a backup, which the agent repeats.
+    #[error("{0}")]
+    Disturbed(String),
     /// A document in the fleet project cannot be read.
     #[error("reading {profile} of the fleet project")]
     Unreadable {

@@ -150,19 +150,27 @@ async fn end_backups(context: &Context, unit: &Unit) -> Result<(), Error> {
     note::delete(cluster, &BackupSecrets::profile_name(unit)).await
 }
 
-/// Whether the rollout of `spec` must create a volume again, which the agent doesn't do.
-pub(crate) async fn has_lost_volume(
+/// Returns what an apply of `app` that begins now does about a lost volume.
+pub(crate) async fn on_loss(
     cluster: &Cluster,
     fleet: &Fleet,
-    spec: &AppSpec,
-) -> Result<bool, Error> {
-    Ok(!spec.volumes.is_empty()
+    app: &str,
+) -> Result<lost::OnLoss, Error> {
+    let is_lost = fleet
+        .app(app)
+        .last_good()
+        .is_some_and(|spec| !spec.volumes.is_empty())
         && !lost::volumes(
             fleet,
-            &Unit::of(spec),
+            &fleet.unit_of(app),
             &observe::stored::read(cluster).await?,
         )
-        .is_empty())
+        .is_empty();
+    Ok(if is_lost {
+        lost::OnLoss::CreateEmpty
+    } else {
+        lost::OnLoss::Refuse
+    })
 }
 
 /// Fails if a standby or an unfinished move has the data of the live volume `name`, which is about to be created empty.

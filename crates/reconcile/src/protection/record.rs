@@ -1,14 +1,14 @@
 //! Changes the `DataRecord` of a unit.
 
 use domain::moves::Unit;
-use domain::protection::{Activity, DataRecord};
+use domain::protection::{Activity, DataRecord, duty};
 use domain::store::entry::Kind;
 use domain::store::history::EventKind;
 use futures_util::future::BoxFuture;
 
 use crate::context::retry::retry_transient;
 use crate::context::{Context, clock};
-use crate::error::Error;
+use crate::error::{Error, StoreError};
 use crate::store::{self, history, task};
 
 /// Copies, backups, applies and people all write the record, each for a moment.
@@ -48,6 +48,8 @@ pub(crate) async fn update<T>(
 }
 
 /// Runs `work`, and records whether it has failed. The history gets the first failure in a row, and its end.
+///
+/// A copy or a backup that another operation has disturbed returns [`StoreError::Disturbed`], and stays due.
 pub(super) async fn attempt(
     context: &Context,
     unit: &Unit,
@@ -58,7 +60,16 @@ pub(super) async fn attempt(
     let has_failed = fleet
         .data_of(unit)
         .is_some_and(|record| record.failures.contains_key(&activity));
-    let result = work.await;
+    let mut result = work.await;
+    if result
+        .as_ref()
+        .is_err_and(|error| !matches!(error, Error::Stopped { .. }))
+    {
+        let after = retry_transient(|| store::read_fleet(&context.cluster)).await?;
+        if let Some(cause) = duty::disturbance(&fleet, &after, unit, activity, clock::now()) {
+            result = Err(StoreError::Disturbed(cause).into());
+        }
+    }
     let event = |kind, text| {
         context.author().event(
             kind,
@@ -68,6 +79,10 @@ pub(super) async fn attempt(
     };
     let event = match &result {
         Err(Error::Stopped { .. }) => None,
+        Err(Error::Store(StoreError::Disturbed(_))) => {
+            update(context, unit, |record| record.abandon(activity)).await?;
+            None
+        }
         Err(error) => {
             let text = error.describe();
             update(context, unit, |record| {

@@ -107,10 +107,11 @@ async fn execute(
         restore.point
     )));
     // The bridge comes first, so that a refusal wastes no download.
-    bridge::create(
+    bridge::isolated::create(
         &context.cluster,
         &Scratch::profile_name(&copy.id),
         &sandbox.bridge_config(),
+        &sandbox.peers(),
         &site.members,
     )
     .await?;

@@ -89,7 +89,7 @@ pub(super) async fn delete(context: &Context, id: &str) -> Result<(), Error> {
         .get(id)
         .is_none_or(|one| one.purpose == Purpose::RestoreTest)
     {
-        bridge::try_delete(cluster, &name).await?;
+        bridge::isolated::delete(cluster, &name).await?;
     }
     note::delete(cluster, &name).await
 }

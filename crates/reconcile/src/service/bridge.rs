@@ -1,6 +1,7 @@
 //! Creates and deletes the bridge of an app (see `domain::service::bridge`).
 
 mod create;
+pub(crate) mod isolated;
 
 use std::collections::BTreeMap;
 
@@ -129,7 +130,7 @@ pub(crate) async fn delete(cluster: &Cluster, app: &str) {
 }
 
 /// Deletes the bridge of `app`. Treats 404 as success.
-pub(crate) async fn try_delete(cluster: &Cluster, app: &str) -> Result<(), Error> {
+async fn try_delete(cluster: &Cluster, app: &str) -> Result<(), Error> {
     match cluster
         .client
         .send(network::delete(PROJECT, &name(cluster, app)))

@@ -63,7 +63,8 @@ pub(crate) async fn after_success(cluster: &Cluster, fleet: &Fleet, app: &str) {
 /// Returns the current user as `user@host`.
 pub fn person() -> String {
     let first = |names: &[&str]| names.iter().find_map(|name| std::env::var(name).ok());
-    let user = first(&["SUDO_USER", "USER", "USERNAME"]).unwrap_or_else(|| "a user".to_owned());
+    let user =
+        first(&["SUDO_USER", "USER", "USERNAME", "LOGNAME"]).unwrap_or_else(|| "user".to_owned());
     let host = std::fs::read_to_string("/proc/sys/kernel/hostname").ok();
     match host.or_else(|| first(&["COMPUTERNAME", "HOSTNAME"])) {
         Some(host) => format!("{user}@{}", host.trim()),

@@ -1,5 +1,6 @@
 //! Lets a test fail members, crash instances and send requests as an administrator.
 
+mod repository;
 pub(super) mod truth;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -65,11 +66,6 @@ impl Control {
     /// Claims the support for OCI containers that backups need, which Incus 6.0.4 lacks.
     pub fn allow_restic(&self) {
         self.0.state().later_extensions = vec!["instance_oci_entrypoint"];
-    }
-
-    /// Sets whether restic reaches its repository.
-    pub fn set_repository_reachable(&self, is_reachable: bool) {
-        self.0.state().repository.is_unreachable = !is_reachable;
     }
 
     /// Creates or replaces a profile that no instance uses. No request can come in between, and no event is sent.

@@ -45,10 +45,11 @@ pub(super) fn create(incus: &Incus, call: &Call) -> HandlerResult {
     let post: Value = call.json()?;
     let name = post["name"].as_str().unwrap_or_default();
     if call.target().is_none() {
-        if post["config"]["ipv4.routing"] != "false" {
+        let acl = post["config"]["security.acls"].as_str().unwrap_or_default();
+        if !incus.state().acls.contains(acl) {
             return Err(ApiError::new(
                 400,
-                "The simulator creates only bridges without an uplink",
+                "The simulator creates only bridges with an ACL",
             ));
         }
         incus.state().networks.insert(name.to_owned());
@@ -73,4 +74,17 @@ pub(super) fn find(name: &str) -> Result<(), ApiError> {
     } else {
         Err(ApiError::new(404, "Network not found"))
     }
+}
+
+pub(super) fn create_acl(incus: &Incus, call: &Call) -> HandlerResult {
+    let post: Value = call.json()?;
+    let name = post["name"].as_str().unwrap_or_default();
+    incus.state().acls.insert(name.to_owned());
+    Ok(Answer::created(format!("/1.0/network-acls/{name}")))
+}
+
+pub(super) fn delete_acl(incus: &Incus, name: &str) -> HandlerResult {
+    let deleted = incus.state().acls.take(name);
+    deleted.ok_or_else(|| ApiError::new(404, "Network ACL not found"))?;
+    Ok(Answer::done())
 }

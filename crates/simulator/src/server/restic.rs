@@ -1,4 +1,4 @@
-//! Simulates restic with one repository outside the cluster. It has no locks and no passwords.
+//! Simulates restic with one repository outside the cluster. It has no passwords, and only stale locks.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -23,6 +23,8 @@ const OPEN: Duration = Duration::from_millis(300);
 pub(super) struct Repository {
     exists: bool,
     pub(super) is_unreachable: bool,
+    pub(super) has_stale_lock: bool,
+    pub(super) prunes: usize,
     /// Oldest first.
     pub(super) backups: Vec<StoredBackup>,
     last_id: u32,
@@ -80,13 +82,21 @@ pub(super) async fn run(incus: &Incus, of: &Key, arguments: &[String]) -> Result
         _ if !repository.exists => {
             return Err(Exit::failure(10, "Fatal: repository does not exist"));
         }
+        "unlock" => repository.has_stale_lock = false,
+        _ if repository.has_stale_lock && !arguments.iter().any(|word| word == "--no-lock") => {
+            return Err(Exit::failure(
+                11,
+                "repository is already locked exclusively",
+            ));
+        }
         "snapshots" => return Ok(repository.list(arguments).to_string()),
         "backup" => return back_up(state, of, arguments),
         "restore" => restore(state, of, arguments)?,
         "forget" => repository
             .backups
             .retain(|backup| !arguments.contains(&backup.id)),
-        "unlock" | "check" | "prune" => {}
+        "prune" => repository.prunes += 1,
+        "check" => {}
         _ => return Err(fatal("unknown command")),
     }
     Ok(String::new())

@@ -64,6 +64,11 @@ async fn dispatch(incus: &Arc<Incus>, call: &Call) -> HandlerResult {
             _ => Err(unknown(call)),
         },
         "networks" => networks(incus, call, below).await,
+        "network-acls" => match (call.method.as_str(), below) {
+            ("POST", []) => network::create_acl(incus, call),
+            ("DELETE", [name]) => network::delete_acl(incus, name),
+            _ => Err(unknown(call)),
+        },
         _ => Err(unknown(call)),
     }
 }

@@ -57,6 +57,7 @@ pub(super) struct State {
     /// The id of the newest volume or snapshot.
     pub(super) last_storage_id: u64,
     pub(super) networks: BTreeSet<String>,
+    pub(super) acls: BTreeSet<String>,
     pub(super) forwards: Vec<Forward>,
     pub(super) instances: BTreeMap<Key, Instance>,
     /// A member whose instances will be missing from the next response that lists instances.

@@ -10,6 +10,7 @@ mod problems;
 mod records;
 mod restore;
 mod stuck;
+mod upgrades;
 
 use std::collections::BTreeSet;
 

@@ -279,7 +279,7 @@ impl App<'_> {
                 {
                     found.push(Finding::new(
                         format!("App {} has no workload for {place}", self.name),
-                        self.help("The agent creates one. If a member has shut down, the agent first gives it ten minutes to reboot."),
+                        self.help("The agent creates one, unless its data is gone. If a member has shut down, the agent first gives it ten minutes to reboot."),
                     ));
                 }
                 _ => {}

@@ -86,7 +86,7 @@ impl TestPlan {
         );
         [first]
             .into_iter()
-            .chain(self.restore.describe_volumes(&self.copy.volumes))
+            .chain(self.restore.describe_volumes(&self.copy.volumes, &[]))
             .collect()
     }
 }

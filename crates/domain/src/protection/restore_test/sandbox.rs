@@ -90,6 +90,11 @@ impl Sandbox<'_> {
         ))
     }
 
+    /// Returns the range of addresses that the bridge's ACL lets a copy reach. It leaves out the member.
+    pub fn peers(&self) -> String {
+        format!("{}-{}", self.address(2), self.address(254))
+    }
+
     pub fn bridge_config(&self) -> Config {
         config([
             ("ipv4.address", &format!("{}/24", self.address(1))),
@@ -97,8 +102,7 @@ impl Sandbox<'_> {
                 "ipv4.dhcp.ranges",
                 &format!("{}-{}", self.address(240), self.address(250)),
             ),
-            // Nothing has this address. Through the real gateway, a copy would reach the services on its member.
-            ("ipv4.dhcp.gateway", &self.address(254).to_string()),
+            ("security.acls", &self.bridge()),
             ("ipv4.nat", "false"),
             ("ipv4.routing", "false"),
             // With `br_netfilter`, the rule of Incus against routing would also reject the packets between the copies.

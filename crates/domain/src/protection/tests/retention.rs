@@ -49,10 +49,40 @@ fn the_last_two_days_stay_unless_the_user_shortens_that() {
     assert_eq!(expired(&short, &own(), &all), ["3/3", "1/3"]);
 }
 
+/// The expected ids are from `restic forget --dry-run` of restic 0.18. The 4th is a Sunday.
 #[test]
-fn a_week_ends_on_sunday() {
-    let all = [at(3, 0), at(4, 23), at(5, 0), at(11, 23), at(20, 0)];
-    assert_eq!(expired(&keep("weekly", 3), &own(), &all), ["5/0", "3/0"]);
+fn the_counts_mean_what_they_mean_to_restic() {
+    let all = [
+        (1, 3),
+        (1, 9),
+        (4, 23),
+        (5, 0),
+        (5, 1),
+        (11, 23),
+        (12, 0),
+        (19, 6),
+        (20, 5),
+        (20, 6),
+    ]
+    .map(|(day, hour)| at(day, hour));
+    for (rule, count, expected) in [
+        ("hourly", 3, "12/0 11/23 5/1 5/0 4/23 1/9 1/3"),
+        ("daily", 3, "20/5 11/23 5/1 5/0 4/23 1/9 1/3"),
+        ("daily", 9, "20/5 5/0"),
+        ("weekly", 3, "20/5 19/6 5/1 5/0 4/23 1/9 1/3"),
+        ("monthly", 2, "20/5 19/6 12/0 11/23 5/1 5/0 4/23 1/9"),
+        ("yearly", 1, "20/5 19/6 12/0 11/23 5/1 5/0 4/23 1/9 1/3"),
+    ] {
+        let declared = Backup {
+            keep_within_seconds: Some(0),
+            ..keep(rule, count)
+        };
+        assert_eq!(
+            expired(&declared, &own(), &all).join(" "),
+            expected,
+            "{rule} {count}"
+        );
+    }
 }
 
 #[test]

@@ -17,7 +17,7 @@ use domain::app::rollout::step::{AttachedVolume, Step, StepOutput, without_volum
 use domain::app::spec::place::Place;
 use domain::app::spec::secret::redact;
 use domain::app::spec::{AppSpec, AppType, Strategy, Volume, VolumeClass, key};
-use domain::protection::lost;
+use domain::protection::lost::{self, OnLoss};
 use domain::service::Nic;
 use domain::volume_config;
 use incus::Request;
@@ -32,7 +32,6 @@ use crate::context::fence::Fence;
 use crate::error::Error;
 use crate::{agent, service, stack, store};
 
-pub(crate) use container::prepare as prepare_container;
 pub(crate) use files::write as write_files;
 use owners::Owners;
 pub(crate) use power::{delete, start, stop};
@@ -49,6 +48,7 @@ pub(crate) struct Template<'a> {
     /// Maps a member to the image that replaces `fingerprint` there, because its CPU architecture differs.
     pub(crate) member_fingerprints: &'a BTreeMap<String, String>,
     pub(crate) render: &'a RenderContext,
+    pub(crate) on_loss: OnLoss,
 }
 
 /// Executes one step. Returns what the next pass can't observe in Incus, such as a workload's console output.
@@ -75,14 +75,7 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
             fence.finish(request).await?;
             // If the workload was created stopped, write its files and then start it.
             if !starts {
-                files::write(fence, name, &files).await?;
-                Box::pin(container::prepare(
-                    fence,
-                    template.spec,
-                    &template.render.target,
-                    name,
-                ))
-                .await?;
+                provision(fence, template.spec, template.render, name, &files).await?;
                 template.start(name, volumes).await?;
             }
         }
@@ -162,14 +155,7 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
             }
             if *with_files {
                 let (_, files) = template.post(place, *generation, name, &[], None);
-                files::write(fence, name, &files).await?;
-                Box::pin(container::prepare(
-                    fence,
-                    template.spec,
-                    &template.render.target,
-                    name,
-                ))
-                .await?;
+                provision(fence, template.spec, template.render, name, &files).await?;
             }
             template.start(name, volumes).await?;
         }
@@ -259,6 +245,18 @@ fn on<T>(request: Request<T>, member: Option<&str>) -> Request<T> {
     }
 }
 
+/// Gives a new, stopped workload all that it needs before its first start.
+pub(crate) async fn provision(
+    fence: &Fence<'_>,
+    spec: &AppSpec,
+    render: &RenderContext,
+    name: &str,
+    files: &Files,
+) -> Result<(), Error> {
+    files::write(fence, name, files).await?;
+    Box::pin(container::prepare(fence, spec, &render.target, name)).await
+}
+
 impl Template<'_> {
     /// Starts a workload. Before that, sets the owners of its volumes and, for an app in a stack, calls `before_start`.
     async fn start(&self, name: &str, volumes: &[AttachedVolume]) -> Result<(), Error> {
@@ -291,13 +289,9 @@ impl Template<'_> {
         ))
         .await?;
         let cluster = self.fence.cluster();
-        if self.fence.context.agent().is_some() {
-            lost::check_agent_may_create(
-                &*store::read_fleet(cluster).await?,
-                &self.spec.name,
-                volume,
-            )
-            .map_err(Error::refused)?;
+        if self.on_loss == OnLoss::Refuse {
+            lost::check_is_new(&*store::read_fleet(cluster).await?, self.spec, volume)
+                .map_err(Error::refused)?;
         }
         let mut config =
             volume_config::of_app(self.spec, place, volume, declared, &cluster.project);

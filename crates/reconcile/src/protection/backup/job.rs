@@ -3,6 +3,7 @@
 use core::time::Duration;
 
 use domain::moves::Unit;
+use domain::operation::{self, Kind, Target};
 use domain::protection::repository::Ownership;
 use domain::protection::stored::{ResticSummary, short_id};
 use domain::protection::upload::Upload;
@@ -16,7 +17,7 @@ use crate::app::rollout::execute;
 use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
 use crate::context::{Context, clock};
-use crate::error::{Error, RolloutError};
+use crate::error::{Error, RolloutError, StoreError};
 use crate::protection::record;
 use crate::protection::restic::{Container, Device, Restic, disk, interrupt};
 use crate::protection::snapshot::{self, Subject, log_leftover};
@@ -67,9 +68,12 @@ pub(crate) async fn run(context: &Context, unit: &Unit) -> Result<(), Error> {
     )
     .await;
     log_leftover(unit, job.clean_up().await);
-    if !matches!(result, Err(Error::Stopped { .. })) {
-        job.fence.check_role().await?;
-        retry_transient(|| note::delete(&context.cluster, &profile)).await?;
+    if matches!(result, Err(Error::Stopped { .. })) {
+        return result;
+    }
+    job.fence.check_role().await?;
+    retry_transient(|| note::delete(&context.cluster, &profile)).await?;
+    if !matches!(result, Err(Error::Store(StoreError::Disturbed(_)))) {
         record::update(context, unit, |record| {
             record.backup_mut(&backup.repository).answered = state.request
         })
@@ -122,6 +126,14 @@ impl Job<'_> {
     ) -> Result<StoredBackup, Error> {
         let Self { context, unit, .. } = *self;
         let mut subject = Subject::read(context, unit).await?;
+        // A restore or a rollout may have begun while the container started.
+        operation::check(
+            &subject.site.fleet,
+            Kind::Backup,
+            &[Target::Unit(unit)],
+            clock::now(),
+        )
+        .map_err(StoreError::Disturbed)?;
         subject.site.check_complete(unit).map_err(Error::refused)?;
         let excluded = subject.site.excluded_volumes(unit);
         subject

@@ -153,7 +153,9 @@ fn quote(code: i64, stderr: &str) -> String {
     if lines.len() > QUOTED_LINES {
         lines.drain(1..=lines.len() - QUOTED_LINES);
     }
-    if lines.is_empty() && code > 128 {
+    if code == restic::WRONG_PASSWORD {
+        "wrong password or no key found. Correct RESTIC_PASSWORD, raise `backup_secrets_wo_version`, and run `tofu apply`".to_owned()
+    } else if lines.is_empty() && code > 128 {
         format!("signal {} has killed it", code - 128)
     } else if lines.is_empty() {
         "no output. The image needs the programs restic, sleep and timeout".to_owned()

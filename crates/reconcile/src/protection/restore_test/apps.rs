@@ -112,8 +112,7 @@ async fn create(fence: &Fence<'_>, sandbox: &Sandbox<'_>, app: &TestApp) -> Resu
             &sandbox.plan.copy.to,
         ))
         .await?;
-    execute::write_files(fence, name, &rendered.files).await?;
-    execute::prepare_container(fence, &app.spec, &app.context.target, name).await?;
+    execute::provision(fence, &app.spec, &app.context, name, &rendered.files).await?;
     if let Some(path) = app.hosts_path {
         hosts::update(fence, name, path, &sandbox.names()).await?;
     }

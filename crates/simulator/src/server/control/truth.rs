@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::super::StoredBackup;
 use super::super::instance::Power;
 use super::super::state::{is_on, key};
 use super::Control;
@@ -68,10 +67,5 @@ impl Control {
     pub fn runs_restic(&self, instance: &str) -> bool {
         let end = self.0.state().repository.busy_until.get(instance).copied();
         end > Some(tokio::time::Instant::now())
-    }
-
-    /// Returns the backups in restic's repository.
-    pub fn backups(&self) -> Vec<StoredBackup> {
-        self.0.state().repository.backups.clone()
     }
 }

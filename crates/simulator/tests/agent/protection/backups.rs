@@ -2,8 +2,10 @@
 
 use domain::app::spec::AppSpec;
 use domain::image::{Image, ImageReference};
-use domain::protection::Backup;
-use reconcile::protection::backup;
+use domain::moves::RestoreOptions;
+use domain::protection::{Backup, Point};
+use reconcile::error::Error;
+use reconcile::protection::{backup, catalog, files, restore_test};
 use simulator::server::Driver;
 use tokio::time::sleep;
 
@@ -38,21 +40,30 @@ async fn up(spec: &AppSpec) -> Site {
     site
 }
 
+async fn back_up(site: &Site) -> Point {
+    backup::request(&site.person(), &db(), true)
+        .await
+        .expect("a backup")
+}
+
+/// Makes enough backups to displace all earlier ones. Returns how many the repository then has.
+async fn displace(site: &Site) -> usize {
+    back_up(site).await;
+    back_up(site).await;
+    site.control.backups().len()
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_backup_from_before_the_rename_of_a_volume_stays_and_restores() {
     let mut spec = declare(None);
     let site = up(&spec).await;
-    let back_up = async || {
-        backup::request(&site.person(), &db(), true)
-            .await
-            .expect("a backup")
-    };
-    let old = back_up().await;
+
+    let old = back_up(&site).await;
     let volume = spec.volumes.remove("data").expect("a volume");
     spec.volumes.insert("files".to_owned(), volume);
     site.apply(&spec).await.expect("a rename");
     for _ in 0..4 {
-        back_up().await;
+        back_up(&site).await;
     }
     restore(&site, &old).await.expect("a restore");
     assert_eq!(site.records(), [1]);
@@ -62,9 +73,7 @@ async fn a_backup_from_before_the_rename_of_a_volume_stays_and_restores() {
 async fn the_agent_tests_a_backup_beside_the_app_and_leaves_nothing() {
     let site = up(&declare(Some(3600))).await;
     let running = site.running_db();
-    backup::request(&site.person(), &db(), false)
-        .await
-        .expect("a backup");
+    back_up(&site).await;
     sleep(seconds(300)).await;
     let fleet = reconcile::store::read_fleet(&site.cluster)
         .await
@@ -77,4 +86,116 @@ async fn the_agent_tests_a_backup_beside_the_app_and_leaves_nothing() {
         site.volumes_like("homelab."),
         site.volumes_like("homelab.cache.")
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_test_of_one_volume_says_nothing_about_the_backup() {
+    let site = up(&declare(None)).await;
+    let (point, person) = (back_up(&site).await, site.person());
+    for (into, results) in [(Some("data".to_owned()), 0), (None, 1)] {
+        let options = RestoreOptions {
+            into,
+            ..RestoreOptions::default()
+        };
+        let (seen, plan) = Box::pin(restore_test::plan(&person, &db(), &point, &options))
+            .await
+            .expect("a plan");
+        Box::pin(restore_test::run(&person, &seen, &plan, &|_| {}))
+            .await
+            .expect("a test");
+        assert_eq!(site.fleet().await.restore_tests.len(), results);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_backup_of_another_fleet_stays_until_it_is_taken_over() {
+    let site = up(&declare(None)).await;
+    back_up(&site).await;
+    site.control
+        .add_foreign_backup(site.control.backups().remove(0), seconds(3600));
+    assert_eq!(displace(&site).await, 3);
+    site.expect_in_status("--take-over").await;
+
+    let mut catalog = catalog::read(&site.cluster, &db(), None)
+        .await
+        .expect("the points");
+    catalog::add_backups(&site.person(), &mut catalog)
+        .await
+        .expect("the backups");
+    let ids = catalog
+        .foreign_backups()
+        .map(|point| point.id.clone())
+        .collect();
+    backup::take_over(&site.cluster, &db(), ids)
+        .await
+        .expect("a takeover");
+    assert_eq!(displace(&site).await, 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn backups_without_a_fleet_expire_only_if_this_fleet_has_made_them() {
+    for (is_own, expected) in [(true, 2), (false, 3)] {
+        let site = up(&declare(None)).await;
+        back_up(&site).await;
+        let before = site.control.backups();
+        if !is_own {
+            let mut later = before[before.len() - 1].clone();
+            later.time += seconds(1);
+            site.control.add_foreign_backup(later, seconds(0));
+        }
+        site.control.untag_backups();
+        // With a second fleet, only the backup on record is known to be ours.
+        let doubtful = if is_own { 0 } else { before.len() - 1 };
+        assert_eq!(displace(&site).await, expected + doubtful);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stale_lock_blocks_no_backup() {
+    let site = up(&declare(None)).await;
+    back_up(&site).await;
+    site.control.leave_stale_lock();
+    assert_eq!(displace(&site).await, 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_prune_waits_for_readers_and_runs_once_a_week() {
+    let site = up(&declare(None)).await;
+    back_up(&site).await;
+    let seen = catalog::read(&site.cluster, &db(), None)
+        .await
+        .expect("the points")
+        .site;
+    Box::pin(files::with_restic(
+        &site.person(),
+        &seen,
+        &db(),
+        async |_| Ok::<_, Error>(displace(&site).await),
+    ))
+    .await
+    .expect("a read");
+    assert_eq!(site.control.prunes(), 0);
+    displace(&site).await;
+    assert_eq!(site.control.prunes(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_backup_waits_for_a_rollout_that_begins_while_restic_starts() {
+    let mut spec = declare(None);
+    let site = up(&spec).await;
+    back_up(&site).await;
+    spec.image = crate::site::spec("db", "v2").image;
+    let upgrade = async {
+        while site
+            .control
+            .instances_with("user.homelab-ops.backup-of", "app-db")
+            .is_empty()
+        {
+            sleep(seconds(1) / 100).await;
+        }
+        site.apply(&spec).await.expect("an upgrade");
+    };
+    let (point, ()) = tokio::join!(back_up(&site), upgrade);
+    assert_eq!(point.images["db"].reference.as_str(), "v2");
+    assert!(!site.history().await.contains("has failed"));
 }

@@ -94,3 +94,31 @@ async fn a_restore_of_one_volume_never_empties_another() {
         "{error}"
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_restore_of_one_volume_keeps_the_image_of_the_others_and_names_a_typo() {
+    let site = with_copy(Driver::Zfs).await;
+    site.apply(&with_log()).await.expect("a second volume");
+    let upgraded = AppSpec {
+        image: protected("v2").image,
+        ..with_log()
+    };
+    site.apply(&upgraded).await.expect("an upgrade");
+    let point = site.points(&db(), PointKind::Upgrade).await.remove(0);
+    let plan = async |into: &str| {
+        let options = RestoreOptions {
+            into: Some(into.to_owned()),
+            ..RestoreOptions::default()
+        };
+        match Box::pin(restore::plan(&site.person(), &db(), &point, &options)).await {
+            Ok((seen, plan)) => plan.describe_restore(&seen).concat(),
+            Err(error) => error.describe(),
+        }
+    };
+    let text = plan("log").await;
+    assert!(
+        text.contains("db-data keeps") && !text.contains("image") && !text.contains("--from"),
+        "{text}"
+    );
+    assert!(plan("lgo").await.contains("has no volume \"lgo\""));
+}

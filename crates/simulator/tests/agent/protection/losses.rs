@@ -7,7 +7,7 @@ use tokio::time::sleep;
 
 use super::restore::restore;
 use super::{db, with_copy};
-use crate::site::{Site, seconds};
+use crate::site::{Site, seconds, spec};
 
 async fn delete_volumes(site: &Site, member: &str) {
     for volume in site
@@ -51,4 +51,26 @@ async fn a_deleted_copy_is_not_offered_and_is_made_again() {
         .await
         .expect("a restore");
     assert_eq!(site.records(), [1]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_an_apply_that_begins_after_the_loss_creates_an_empty_volume() {
+    let site = Site::on_driver(3, Driver::Zfs).await;
+    site.deploy("db", "v1").await;
+    let mut slow = spec("db", "v2");
+    slow.health.min_healthy_time = seconds(60);
+    let (member, apply) = (site.member_of("db"), site.apply(&slow));
+    let lose = async {
+        sleep(seconds(20)).await;
+        site.control.power_off(&member);
+        site.ask(
+            &format!("DELETE /1.0/cluster/members/{member}?force=1"),
+            Value::Null,
+        )
+        .await;
+    };
+    let (result, ()) = tokio::join!(apply, lose);
+    assert_eq!(site.volumes_like("db-data"), [], "{result:?}");
+    site.apply(&slow).await.expect("an empty app");
+    assert_eq!(site.volumes_like("db-data").len(), 1);
 }

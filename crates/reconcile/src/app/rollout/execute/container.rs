@@ -18,7 +18,7 @@ pub(super) fn needs_preparation(spec: &AppSpec, target: &Target) -> bool {
     hosts::is_managed(spec, target) || spec.workload.process.user_name().is_some()
 }
 
-pub(crate) async fn prepare(
+pub(super) async fn prepare(
     fence: &Fence<'_>,
     spec: &AppSpec,
     target: &Target,

@@ -80,6 +80,7 @@ impl Passes<'_, '_> {
             fingerprint: &create.fingerprint,
             member_fingerprints: &create.member_fingerprints,
             render: &create.render,
+            on_loss: rollout.on_loss,
         };
         let run = |lane: Vec<Step>| async move {
             let mut results = Vec::with_capacity(lane.len());

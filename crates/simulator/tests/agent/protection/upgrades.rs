@@ -1,0 +1,64 @@
+//! Tests which snapshots and images an upgrade leaves for the way back.
+
+use domain::protection::PointKind;
+use domain::sync::{Pending, PendingState, SyncRecord};
+use reconcile::context::clock;
+use reconcile::store::sync;
+use simulator::server::Driver;
+use tokio::time::sleep;
+
+use super::restore::restore;
+use super::{db, protected, with_copy};
+use crate::site::{Site, seconds};
+
+#[tokio::test(start_paused = true)]
+async fn a_sync_takes_a_snapshot_although_none_is_declared() {
+    let site = Site::with(&["db"]).await;
+    site.deploy("db", "v2").await;
+    assert_eq!(site.points(&db(), PointKind::Upgrade).await, []);
+    let pending = Pending {
+        commit: "1a2b".to_owned(),
+        state: PendingState::Applying,
+        reason: String::new(),
+        since: clock::now(),
+        planned_at: clock::now(),
+    };
+    let record = SyncRecord {
+        pending: Some(pending),
+        ..SyncRecord::default()
+    };
+    sync::write(&site.cluster, "home", &record)
+        .await
+        .expect("a record");
+    site.deploy("db", "v1").await;
+    assert_eq!(site.points(&db(), PointKind::Upgrade).await.len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn later_changes_never_displace_the_snapshot_before_a_failed_upgrade() {
+    let site = with_copy(Driver::Zfs).await;
+    site.apply(&protected("ends")).await.expect_err("a failure");
+    site.write(2);
+    for number in 0..5 {
+        let mut spec = protected("v1");
+        spec.workload
+            .config
+            .insert("environment.NUMBER".to_owned(), number.to_string());
+        site.apply(&spec).await.expect("a change");
+    }
+    let oldest = site.points(&db(), PointKind::Upgrade).await.pop();
+    restore(&site, &oldest.expect("a snapshot"))
+        .await
+        .expect("a restore");
+    assert_eq!(site.records(), [1]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_standby_gets_each_new_image_once() {
+    let site = with_copy(Driver::Zfs).await;
+    site.apply(&protected("v2")).await.expect("an upgrade");
+    sleep(seconds(200)).await;
+    let mut creates = site.changes();
+    creates.retain(|(_, line)| line.starts_with("DELETE /1.0/instances/homelab-preload-"));
+    assert_eq!(creates.len(), 2, "{creates:?}");
+}

@@ -70,6 +70,8 @@ impl World {
                 self.last_for(time).await;
                 self.control.set_repository_reachable(true);
             }
+            Fault::StaleLock => self.control.leave_stale_lock(),
+            Fault::ForeignBackups => self.add_foreign_backups(),
             Fault::OperatorClock { ahead } => self.traffic.clocks().set(None, ahead * 1000),
             Fault::MemberClock { of, ahead } => {
                 let member = self.member(of);
@@ -79,6 +81,7 @@ impl World {
             Fault::Protect(app) => self.set_protection(app, true).await,
             Fault::DeleteClone => self.delete_last("homelab.clone.").await,
             Fault::DeleteCache => self.delete_last("homelab.cache.").await,
+            Fault::DeleteCopy => self.delete_copy().await,
             Fault::DeleteSnapshots => self.delete_snapshots().await,
             Fault::NewerRecord(app, time) => self.write_newer_record(app, time).await,
         }
@@ -127,7 +130,7 @@ impl World {
         end.cancel();
     }
 
-    /// Removes a dead member by force, if the two others answer and have the data of each app.
+    /// Removes a dead member by force, if the two others answer, and they or a backup have the data of each app.
     async fn remove(&self, member: &str) {
         // This waits for an election, so that nothing happens between the checks and the removal.
         self.control.ask("GET /1.0/cluster", &Value::Null).await;
@@ -186,7 +189,9 @@ impl World {
             && self.newest_copy().is_some_and(|point| {
                 point.member != member && self.content(&point, &names[0], &volumes).is_some()
             });
-        !(is_committed || is_live_elsewhere || has_copy)
+        // A command that has read nothing yet can't tell this loss from one that its plan has announced.
+        let has_backup = app == App::Db && self.commands().is_empty();
+        !(is_committed || is_live_elsewhere || has_copy || has_backup)
     }
 
     pub(crate) fn replace_members(&self) {

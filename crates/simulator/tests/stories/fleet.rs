@@ -8,6 +8,7 @@ use domain::protection::{Backup, Protection, Standby};
 use crate::fixtures::{declare, stacks};
 use crate::seconds;
 use crate::story::{App, Image, Setup};
+use crate::world::World;
 
 pub(crate) const STACK: &str = "feeds";
 pub(crate) const AGENT: &str = "agent";
@@ -75,7 +76,7 @@ impl Setup {
         }
     }
 
-    pub(crate) fn spec(self, app: App, image: Image) -> AppSpec {
+    fn spec(self, app: App, image: Image) -> AppSpec {
         let (name, alias) = (app.name(), image.alias(app));
         let mut spec = match app {
             App::Web => declare(name, AppType::GenericStateless, Replicas::Count(1), alias),
@@ -119,6 +120,21 @@ impl Setup {
                 ..spec.volumes["data"].clone()
             };
             spec.volumes.insert("log".to_owned(), log);
+        }
+        spec
+    }
+}
+
+impl World {
+    /// Returns what the user's configuration declares now. The judge doesn't know the further volume.
+    pub(crate) fn spec(&self, app: App) -> AppSpec {
+        let mut spec = self.setup.spec(app, self.declared.borrow()[&app]);
+        if let (App::Db, Some(number)) = (app, self.further_volume.get()) {
+            let volume = Volume {
+                path: "/files".to_owned(),
+                ..spec.volumes["data"].clone()
+            };
+            spec.volumes.insert(format!("files{number}"), volume);
         }
         spec
     }

@@ -1,5 +1,7 @@
 //! Draws a story from a seed. An episode begins an operation, and aims faults and other operations at moments inside it.
 
+mod data;
+
 use domain::protection::PointKind;
 
 use crate::random::Random;
@@ -46,6 +48,9 @@ pub(crate) fn story(seed: u64) -> Story {
     }
     if generator.random.below(6) == 0 {
         generator.test_restore();
+    }
+    if generator.random.below(4) == 0 {
+        generator.endanger_data();
     }
     Story {
         setup,
@@ -252,20 +257,6 @@ impl Generator {
             .pick(&["switching", "committed", "committed", "starting"]);
         let cue = Cue::Phase(phase.to_owned(), self.random.below(40));
         self.fault(cue, Fault::Resume);
-    }
-
-    /// Begins a restore test, and aims a fault or another operation at it.
-    fn test_restore(&mut self) {
-        if self.random.below(3) == 0 {
-            self.fault(Cue::Seconds(0), Fault::DeleteCache);
-        }
-        self.command(Cue::Seconds(10), Command::TestRestore);
-        let cue = Cue::Change("scratch.".to_owned(), self.random.below(40));
-        if self.random.below(2) == 0 {
-            self.begin(cue);
-        } else {
-            self.disturb(cue);
-        }
     }
 
     fn disturb(&mut self, cue: Cue) {

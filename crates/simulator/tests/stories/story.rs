@@ -49,6 +49,8 @@ pub(crate) enum Event {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Command {
     Apply(App, Image),
+    /// Adds, renames or removes a further volume of `db`, and applies that. The key of the volume ends with this number.
+    DeclareVolume(Option<u8>),
     /// Points the app's tag at another image, so that the agent updates the app.
     Push(App, Image),
     Move(App, Member),
@@ -82,12 +84,16 @@ pub(crate) enum Fault {
     DelayRequest(u64),
     PowerCut(Member, u64),
     PullCable(Member, u64),
-    /// The member dies, and the user removes it by force after this time, unless it has an app's only disk.
+    /// The member dies, and the user removes it by force after this time, unless only it has an app's data.
     Remove(Member, u64),
     /// An empty machine joins under the name of the removed member.
     Replace,
     FillPool(Member, u64),
     RepositoryDown(u64),
+    /// A killed prune has left its lock in the repository.
+    StaleLock,
+    /// Another fleet has backed up the data of `db` several times on one day of last week.
+    ForeignBackups,
     OperatorClock {
         ahead: i64,
     },
@@ -101,6 +107,8 @@ pub(crate) enum Fault {
     DeleteClone,
     /// The user deletes the volume with restic's cache.
     DeleteCache,
+    /// The user deletes the volumes of the standby of `db`, unless they are in use.
+    DeleteCopy,
     /// The user deletes the snapshots from which the standby of `db` is refreshed.
     DeleteSnapshots,
     /// A newer release writes the record of the app's move, or else of its data. It is unreadable for this time.

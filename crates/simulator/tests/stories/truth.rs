@@ -93,6 +93,16 @@ impl World {
             .rfind(|point| point.kind == PointKind::Copy)
     }
 
+    /// Whether the cluster has lost the live data of `db` and its copies.
+    pub(crate) fn has_only_backups(&self) -> bool {
+        let is_left = |volume: &StoredVolume| {
+            volume.name == "db-data" || volume.name.starts_with("homelab.standby.")
+        };
+        self.moving(App::Db).is_none()
+            && !self.control.backups().is_empty()
+            && !self.control.stored_volumes().iter().any(is_left)
+    }
+
     /// Returns what a point holds of the live volume `name`. `None` if that is missing or torn.
     pub(crate) fn content(
         &self,

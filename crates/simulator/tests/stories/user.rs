@@ -67,7 +67,11 @@ impl User {
         match command {
             Command::Apply(app, image) => {
                 world.declared.borrow_mut().insert(app, image);
-                self.apply(world.setup.spec(app, image)).boxed_local()
+                self.apply(world.spec(app)).boxed_local()
+            }
+            Command::DeclareVolume(number) => {
+                world.further_volume.set(number);
+                self.apply(world.spec(App::Db)).boxed_local()
             }
             Command::Push(app, image) => self.push(app, image).boxed_local(),
             Command::Move(app, to) => self.move_to(app, world.member(to)).boxed_local(),
@@ -85,6 +89,11 @@ impl User {
     }
 
     async fn apply(&self, spec: AppSpec) -> Outcome {
+        if spec.name == App::Db.name() && self.world.has_only_backups() {
+            return Err(Printed(
+                "the user declines the plan, which warns about a lost volume".to_owned(),
+            ));
+        }
         let record = store::read_fleet(&self.context.cluster)
             .await?
             .app(&spec.name);

@@ -41,6 +41,8 @@ pub(crate) struct World {
     pub(crate) failure: tokio::sync::SetOnce<Failure>,
     /// The image of each app in the user's configuration.
     pub(crate) declared: RefCell<BTreeMap<App, Image>>,
+    /// The number of the further volume that `db` declares.
+    pub(crate) further_volume: Cell<Option<u8>>,
     pub(crate) outages: RefCell<BTreeMap<String, Outage>>,
     /// Whether any member's clock has been wrong, so that the ages of copies and backups may be wrong too.
     pub(crate) had_wrong_clock: Cell<bool>,
@@ -77,6 +79,7 @@ impl World {
             checks: RefCell::default(),
             failure: tokio::sync::SetOnce::new(),
             declared: RefCell::new(App::ALL.map(|app| (app, Image::Tag)).into()),
+            further_volume: Cell::new(None),
             outages: RefCell::default(),
             had_wrong_clock: Cell::new(false),
             calm: CancellationToken::new(),

@@ -8,6 +8,7 @@ use judge::{Judge, Values};
 use simulator::server::StoredVolume;
 
 use super::{Failure, fail};
+use crate::story::App;
 use crate::world::{START, World};
 
 #[derive(Default)]
@@ -44,13 +45,16 @@ impl Copies {
             }
             fail("a copy or a backup lacks earlier values", id)
         };
-        for backup in world
-            .control
-            .backups()
+        let (backups, judged) = (world.control.backups(), world.setup.volumes(App::Db));
+        for backup in backups
             .iter()
             .filter(|backup| self.backups.insert(backup.id.clone()))
         {
-            let contents = BTreeSet::from_iter(backup.paths.values());
+            let contents = BTreeSet::from_iter(
+                judged
+                    .iter()
+                    .map(|name| backup.paths.get(&format!("/data/{name}"))),
+            );
             if !backup.is_complete || contents.len() != 1 {
                 return fail("a backup is torn", &backup.id);
             }
@@ -59,6 +63,10 @@ impl Copies {
                 Moment(backup.time.as_millisecond()),
                 &backup.paths["/data/db-data"],
             )?;
+        }
+        // Each backup is younger than two days, or belongs to another fleet.
+        if backups.len() < self.backups.len() {
+            return fail("a backup is deleted", "");
         }
         let Some(mut points) = world.points() else {
             return Ok(());
@@ -72,7 +80,11 @@ impl Copies {
         });
         let mut has_copy = false;
         for point in &points {
-            for source in &point.volumes {
+            for source in point
+                .volumes
+                .iter()
+                .filter(|source| judged.contains(&source.name))
+            {
                 let content = match world.content(point, &source.name, volumes) {
                     Some(content) => content,
                     // The user may have deleted the rescue volume, or the snapshot that the copy followed.

@@ -1,4 +1,4 @@
-//! The changes that a person makes with `incus`, and the records that a newer release writes.
+//! The changes that a person makes with `incus`, and what a newer release or another fleet writes.
 
 use domain::moves::MoveRecord;
 use domain::protection::DataRecord;
@@ -7,6 +7,7 @@ use simulator::server::StoredVolume;
 
 use crate::checks::fail;
 use crate::fleet::FLEET_PROJECT;
+use crate::seconds;
 use crate::story::{App, Member};
 use crate::truth::store;
 use crate::world::World;
@@ -52,6 +53,32 @@ impl World {
         if let Some(last) = volumes.rfind(|volume| volume.name.starts_with(prefix)) {
             self.delete_volume(&last.name, &last.member).await;
         }
+    }
+
+    pub(super) async fn delete_copy(&self) {
+        let is_refreshing = self
+            .data()
+            .and_then(|record| record.standby)
+            .is_none_or(|state| state.is_refreshing);
+        if is_refreshing || self.reachable(App::Db).is_empty() || self.moving(App::Db).is_some() {
+            return;
+        }
+        let ids = self.points().into_iter().flatten().map(|point| point.id);
+        self.checks.borrow_mut().copies.destroy(ids);
+        for volume in self.control.stored_volumes() {
+            if volume.name.starts_with("homelab.standby.") {
+                self.delete_volume(&volume.name, &volume.member).await;
+            }
+        }
+    }
+
+    pub(super) fn add_foreign_backups(&self) {
+        let first = self.control.backups().remove(0);
+        for minutes in 0..3 {
+            self.control
+                .add_foreign_backup(first.clone(), seconds(7 * 86_400 + 60 * minutes));
+        }
+        self.require(self.check_stores());
     }
 
     pub(super) async fn delete_snapshots(&self) {

@@ -135,10 +135,7 @@ impl User {
 
     /// Applies an app after its stack, as OpenTofu does.
     async fn apply_declared(&self, app: App) -> Outcome {
-        let spec = self
-            .world
-            .setup
-            .spec(app, self.world.declared.borrow()[&app]);
+        let spec = self.world.spec(app);
         if spec.stack.is_some() {
             self.apply_stack().await?;
         }

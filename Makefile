@@ -87,7 +87,7 @@ earlier-scenarios: prerequisites ## Run the scenarios of an earlier release agai
 	@./acceptance/earlier-scenarios $(or $(RELEASE),$(error Name a commit or a tag, such as RELEASE=052d7a3)) $(ARGS)
 
 # It covers an app's create, rollout, in-place upgrade, scaling and destroy, and a member's bootstrap, join and removal.
-soak: prerequisites ## Run the kill sweeps and the scenarios that `make test` leaves out; slow [ARGS="roll join"] [ARGS=chaos]
+soak: prerequisites ## Run the kill sweeps and the scenarios that `make test` leaves out; slow [ARGS="roll join"] [ARGS=chaos|zfs]
 	@$(ACCEPTANCE) soak $(ARGS)
 
 bench: prerequisites ## Run the benchmarks of docs/performance.md [ARGS="plan create"]

@@ -29,7 +29,10 @@ pub(super) fn run(context: &Context) -> Result<()> {
     let peer = serde_json::json!({
         "name": "peer", "start": true, "source": { "type": "image", "fingerprint": image["fingerprint"] },
         "config": { "oci.entrypoint": "sleep 3600" },
-        "devices": { "data": { "type": "disk", "path": "/data", "pool": "data", "source": "db-data" } },
+        "devices": {
+            "root": { "type": "disk", "path": "/", "pool": "local" },
+            "data": { "type": "disk", "path": "/data", "pool": "data", "source": "db-data" },
+        },
     });
     let start = time(|| site.observer.post("/1.0/instances", &peer))?;
     let restic = |line: &str| {

@@ -83,6 +83,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
         workspace.apply()?.succeeded().map(drop)
     };
     let backup = server.hcl("");
+    site.log("the cluster is ready");
 
     deploy(VERSION_1, "40MiB", "")?;
     let first = site.round(1, || site.exec(FILL))?;
@@ -118,6 +119,8 @@ pub(super) fn run(context: &Context) -> Result<()> {
     site.ctl(&format!("restore db {copy} --yes"))?;
     site.exec("grep -x 7 /data/round")?;
     site.log("the copy is restored");
+    // Only a person deletes a rescue volume.
+    site.machines.shell(1, "incus storage volume delete data $(incus storage volume list data -f csv -c n | grep -x 'homelab.rescue[.0-9]*')")?;
 
     workspace.main(&provider(&[endpoint(site.observer.socket())], "homelab"))?;
     workspace.apply()?.succeeded()?;
@@ -208,7 +211,7 @@ impl Site {
     fn next_copy(&self) -> Result<String> {
         let (since, mut found) = (now(), None);
         wait_until("a new copy is good", TIMEOUT, || {
-            thread::sleep(Duration::from_secs(5));
+            thread::sleep(Duration::from_secs(10));
             let points: Vec<Point> =
                 serde_json::from_str(&self.ctl("snapshots db --local --json")?)?;
             found = points

@@ -1,6 +1,8 @@
 //! Decides when an upgrade gets a snapshot, which of them stay, and which image a restore has ruled out.
 
-use super::{DataRecord, Point};
+use std::collections::BTreeSet;
+
+use super::{DataRecord, Point, PointKind};
 use crate::app::spec::{AppSpec, Replicas};
 use crate::moves::Unit;
 use crate::store::{AppRecord, Fleet, Progress};
@@ -30,6 +32,27 @@ impl DataRecord {
             &Vec::from_iter(failed.chain(&before_upgrade)),
         );
     }
+}
+
+/// Returns the units of an app before and after the apply of `spec`. They differ if it joins or leaves a stack.
+pub fn units(spec: &AppSpec, fleet: &Fleet) -> BTreeSet<Unit> {
+    [fleet.unit_of(&spec.name), Unit::of(spec)].into()
+}
+
+/// Whether a volume of `unit` has this snapshot from an upgrade in its earlier unit. It stays until `unit` has replaced it.
+pub fn is_inherited(fleet: &Fleet, unit: &Unit, snapshot: &str) -> bool {
+    let mut all = fleet
+        .data
+        .values()
+        .flat_map(|(_, record)| record.newest(PointKind::Upgrade));
+    all.find(|point| point.snapshot.as_deref() == Some(snapshot))
+        .is_some_and(|point| {
+            let own = fleet
+                .data_of(unit)
+                .into_iter()
+                .flat_map(|record| record.newest(PointKind::Upgrade));
+            own.filter(|later| later.at > point.at).count() < KEPT_UPGRADES
+        })
 }
 
 /// Whether an apply must take a snapshot before it publishes `spec`.

@@ -3,7 +3,7 @@
 //! All reads and checks come first, so a failed check changes nothing. Then come the writes: the app's
 //! bridge and its secrets, and last the revision that refers to them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use domain::app::adoption;
@@ -115,7 +115,7 @@ fn prepare_and_move<'a>(
             )) = prepared
             {
                 context.deadline.check(app, PHASE)?;
-                for unit in units(&*store::known_fleet(cluster).await?, &wanted.spec) {
+                for unit in upgrade::units(&wanted.spec, &*store::known_fleet(cluster).await?) {
                     Box::pin(operation::before_apply(context, &unit)).await?;
                 }
                 has_waited = true;
@@ -132,11 +132,6 @@ fn prepare_and_move<'a>(
             return prepared;
         }
     })
-}
-
-/// Returns the units of the app before and after the apply. They differ if it joins or leaves a stack.
-fn units(fleet: &Fleet, spec: &AppSpec) -> BTreeSet<Unit> {
-    [fleet.unit_of(&spec.name), Unit::of(spec)].into()
 }
 
 fn prepare_in_time<'a>(
@@ -170,7 +165,7 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
         spec.adopts = adoption::pending(highest, Some(owner), wanted.imported.clone());
         admission::change(cluster, &before, listing, &spec, owner)?
     };
-    for unit in units(fleet, &spec) {
+    for unit in upgrade::units(&spec, fleet) {
         operation::check(fleet, domain::operation::Kind::Apply, &unit)?;
     }
     // For a create, ignore stored revisions: another configuration's unfinished create may have left them behind.

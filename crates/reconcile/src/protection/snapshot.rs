@@ -1,7 +1,7 @@
 //! Takes a snapshot of all volumes of a unit at one moment, and deletes the snapshots that are no longer needed.
 
 use domain::moves::{Site, Unit};
-use domain::protection::{DataRecord, Point, PointKind, snapshot};
+use domain::protection::{DataRecord, Point, PointKind, snapshot, upgrade};
 use domain::volume_copy::{DATA_ID, StoredVolume};
 use futures_util::FutureExt as _;
 use futures_util::future::{join_all, try_join_all};
@@ -187,7 +187,7 @@ pub(super) async fn prune(
     };
     for (volume, names) in volumes.iter().zip(&lists) {
         for name in names {
-            if record.is_obsolete(name) {
+            if record.is_obsolete(name) && !upgrade::is_inherited(&fleet, unit, name) {
                 volume_copy::delete_snapshot(fence, location(volume), name).await?;
             }
         }

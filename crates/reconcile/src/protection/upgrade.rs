@@ -23,20 +23,22 @@ pub(crate) async fn prepare(
     run: &str,
 ) -> Result<(), Error> {
     keep_failed(&context.cluster, &spec.name, fleet).await?;
-    let (unit, is_declared) = (Unit::of(spec), upgrade::is_upgrade(spec, before, fleet));
+    let is_declared = upgrade::is_upgrade(spec, before, fleet);
     if !is_declared && !upgrade::is_unattended(spec, before, fleet) {
         return Ok(());
     }
-    match Box::pin(take_snapshot(context, &unit, run)).await {
-        Err(error) if !is_declared => {
-            tracing::warn!(
-                "the upgrade goes on without a snapshot: {}",
-                error.describe()
-            );
-            Ok(())
+    for unit in upgrade::units(spec, fleet) {
+        match Box::pin(take_snapshot(context, &unit, run)).await {
+            Err(error) if !is_declared => {
+                tracing::warn!(
+                    "the upgrade goes on without a snapshot: {}",
+                    error.describe()
+                );
+            }
+            result => result?,
         }
-        result => result,
     }
+    Ok(())
 }
 
 /// Records the snapshot before the app's current upgrade, if that has not succeeded. The next revision hides the failure.

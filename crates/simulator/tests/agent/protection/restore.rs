@@ -13,7 +13,7 @@ use super::db;
 use crate::fixtures::stacks::{app, apply_protected_stack};
 use crate::site::{ApplyOptions, Site, seconds, spec};
 
-fn snapshots() -> Protection {
+pub(super) fn snapshots() -> Protection {
     Protection {
         snapshot_before_upgrade: true,
         ..Protection::default()

@@ -1,5 +1,7 @@
 //! Tests which snapshots and images an upgrade leaves for the way back.
 
+use domain::app::spec::AppType::GenericExclusive;
+use domain::moves::Unit;
 use domain::protection::PointKind;
 use domain::sync::{Pending, PendingState, SyncRecord};
 use reconcile::context::clock;
@@ -7,8 +9,9 @@ use reconcile::store::sync;
 use simulator::server::Driver;
 use tokio::time::sleep;
 
-use super::restore::restore;
+use super::restore::{restore, snapshots};
 use super::{db, protected, with_copy};
+use crate::fixtures::stacks::{app, apply_protected_stack};
 use crate::site::{Site, seconds};
 
 #[tokio::test(start_paused = true)]
@@ -61,4 +64,30 @@ async fn the_standby_gets_each_new_image_once() {
     let mut creates = site.changes();
     creates.retain(|(_, line)| line.starts_with("DELETE /1.0/instances/homelab-preload-"));
     assert_eq!(creates.len(), 2, "{creates:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_app_that_joins_a_stack_gets_a_snapshot_that_expires_like_the_others() {
+    let site = Site::on_driver(1, Driver::Zfs).await;
+    site.deploy("db", "v1").await;
+    apply_protected_stack(&site.cluster, "feeds", snapshots())
+        .await
+        .expect("a stack");
+    let mut counts = Vec::new();
+    for image in ["v2", "v1", "v2", "v1"] {
+        let next_run = site.provider(None);
+        Site::apply_in(
+            next_run,
+            app("db", GenericExclusive, image),
+            Default::default(),
+        )
+        .await
+        .expect("an upgrade");
+        let mut points = site
+            .points(&Unit::Stack("feeds".to_owned()), PointKind::Upgrade)
+            .await;
+        points.retain(|point| point.volumes.iter().any(|one| one.name == "db-data"));
+        counts.push(points.len());
+    }
+    assert_eq!(counts, [1, 2, 2, 3]);
 }

@@ -9,7 +9,7 @@ ACCEPTANCE = $(BUILD) && $${CARGO_TARGET_DIR:-target}/debug/acceptance
 # Builds Incus 7.0 and the OCI images of real programs.
 IMAGES = ./acceptance/rootfs-7.0 && ./acceptance/images/build
 
-.PHONY: check fuzz sim stories docs install release help
+.PHONY: check fuzz sim stories docs install device release help
 .PHONY: test smoke demo scenarios earlier-scenarios soak bench lab-up lab-down prerequisites lab-prerequisites
 
 ##@ These need no root, no Incus and, once cargo has the dependencies, no network
@@ -49,8 +49,11 @@ docs: ## Regenerate the reference pages in docs/ from the schemas, the examples 
 	@UPDATE_DOCS=1 cargo test --workspace --bin homelabctl --quiet reference::
 	@UPDATE_DOCS=1 cargo test --workspace --bin terraform-provider-homelab --quiet docs::tests
 
-install: ## Install the provider and homelabctl [PLUGINS=~/.terraform.d/plugins] [BIN=~/.local/bin]
-	@PLUGINS="$(PLUGINS)" BIN="$(BIN)" PREBUILT="$(PREBUILT)" ./packaging/install
+install: ## Install the provider, homelabctl and the modules [PLUGINS=~/.terraform.d/plugins] [BIN=~/.local/bin] [PROFILE=release]
+	@PLUGINS="$(PLUGINS)" BIN="$(BIN)" PREBUILT="$(PREBUILT)" PROFILE="$(PROFILE)" ./packaging/install
+
+device: ## Build the package for a Raspberry Pi or another device into dist/ [TARGET=linux_arm64|linux_amd64]
+	@TARGET="$(TARGET)" ./packaging/device
 
 # docs/releasing.md has all steps of a release.
 release: ## Build the archives and the module repositories into dist/ [TARGETS="linux_amd64 ..."] [SIGNING_KEY=ID] [PUBLISHED=URL]

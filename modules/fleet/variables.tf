@@ -110,7 +110,7 @@ variable "encrypt_to" {
 }
 
 variable "applications" {
-  description = "The applications that IncusOS installs at its first start; `[\"incus\"]` if unset."
+  description = "The applications that IncusOS installs at its first start; `[\"incus\"]` if unset. Choose `[\"incus-lts-7.0\"]` for a new cluster."
   type        = list(string)
   default     = null
 }

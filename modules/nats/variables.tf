@@ -73,7 +73,7 @@ variable "name" {
 variable "image" {
   description = "The image of NATS, 2.10 or newer. It must have `wget`, as the Alpine variant does."
   type        = string
-  default     = "nats:2.10-alpine"
+  default     = "nats:2.14-alpine"
   nullable    = false
 }
 
@@ -100,4 +100,24 @@ variable "on_destroy" {
   description = "`{ delete_volumes = true }` deletes the server's data with the app."
   type        = object({ delete_volumes = bool })
   default     = null
+}
+
+variable "backup" {
+  description = "The backups of the volume, as `backup` of homelab_app."
+  type        = any
+  default     = null
+}
+
+variable "backup_secrets" {
+  description = "The secrets of the backups, as `backup_secrets_wo` of homelab_app."
+  type        = map(string)
+  default     = null
+  ephemeral   = true
+}
+
+variable "backup_secrets_version" {
+  description = "Raise this number whenever you change `backup_secrets`."
+  type        = number
+  default     = 1
+  nullable    = false
 }

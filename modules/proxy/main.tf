@@ -41,4 +41,8 @@ resource "homelab_app" "this" {
   # Caddy keeps its certificates and its ACME account here.
   volumes    = { data = { path = "/data" } }
   on_destroy = var.on_destroy
+
+  backup                    = var.backup
+  backup_secrets_wo         = var.backup_secrets
+  backup_secrets_wo_version = var.backup == null ? null : var.backup_secrets_version
 }

@@ -110,3 +110,23 @@ variable "on_destroy" {
   type        = object({ delete_volumes = optional(bool) })
   default     = null
 }
+
+variable "backup" {
+  description = "The backups of the volume, as `backup` of homelab_app."
+  type        = any
+  default     = null
+}
+
+variable "backup_secrets" {
+  description = "The secrets of the backups, as `backup_secrets_wo` of homelab_app."
+  type        = map(string)
+  default     = null
+  ephemeral   = true
+}
+
+variable "backup_secrets_version" {
+  description = "Raise this number whenever you change `backup_secrets`."
+  type        = number
+  default     = 1
+  nullable    = false
+}

@@ -16,6 +16,7 @@ module "fleet" {
     c = { mac = "52:54:00:00:00:0c", disk = { bus = "nvme", sort_order = "smallest" } }
   }
 
+  applications            = ["incus-lts-7.0"]
   break_glass_certificate = file("${path.root}/break-glass.crt")
   joiner_certificate      = file("${path.root}/joiner.crt")
 

@@ -8,8 +8,8 @@ BEGIN {
     tag = "v" version
 }
 
-# The source of a module: `../..` for this one, `../../../NAME` for another, or a folder of the provider's repository.
-/^ *source *= "(\.\.\/\.\.(\/\.\.\/[a-z]+)?|git::[^"]*\/\/modules\/[a-z]+)"$/ {
+# The source of a module: `../..` for this one, `../../../NAME` for another, or a copy in the user's project.
+/^ *source *= "(\.\.\/\.\.(\/\.\.\/[a-z]+)?|\.\/modules\/[a-z]+)"$/ {
     name = $3
     gsub(/.*\/|"/, "", name)
     indent = substr($0, 1, index($0, "source") - 1)
@@ -22,7 +22,7 @@ BEGIN {
 }
 
 FILENAME ~ /\.md$/ {
-    sub(/To stay on one release, add its tag to `source`, such as `[^`]*`\./, "`version` keeps you on one release.")
+    sub(/`homelabctl init --module [a-z]+` copies this module into your project\./, "`version` keeps you on one release.")
     done = ""
     while (match($0, /\]\([^)]*\)/)) {
         done = done substr($0, 1, RSTART + 1) absolute(substr($0, RSTART + 2, RLENGTH - 3)) ")"

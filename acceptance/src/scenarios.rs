@@ -11,14 +11,17 @@ pub(crate) mod convert_compose;
 mod convert_fleet;
 mod ctl;
 mod default_pool;
+mod defaults;
 pub(crate) mod devices;
 mod docs;
+mod doctor;
 mod drift;
 mod exclusive;
 mod functions;
 mod health;
 mod https;
 mod images;
+mod init;
 pub(crate) mod joins;
 mod kills;
 mod lab;
@@ -119,6 +122,9 @@ pub fn all() -> Vec<Scenario> {
         service::SCENARIOS,
         stacks::SCENARIOS,
         newcomer::SCENARIOS,
+        init::SCENARIOS,
+        doctor::SCENARIOS,
+        defaults::SCENARIOS,
         program::SCENARIOS,
         health::SCENARIOS,
         drift::SCENARIOS,

@@ -50,7 +50,7 @@ impl Config {
         Client::new(self.sockets.iter().cloned().map(Endpoint::Unix).collect())
     }
 
-    fn cluster(&self) -> Cluster {
+    pub fn cluster(&self) -> Cluster {
         Cluster::new(self.client(), self.settings.clone()).with_permits(APPS_AT_A_TIME)
     }
 }

@@ -7,9 +7,11 @@ use std::process::ExitCode;
 
 use domain::address::HAND_OVER;
 use domain::app::spec::agent::{INSTANCE_VARIABLE, OWN_SOCKETS, VERSION};
+use domain::member::raft::REMOVE_RAFT_NODE;
 use domain::notify::NOTIFY_TEST;
 use homelab_agent::{Config, STATUS_PAGE};
 use reconcile::cluster::Settings;
+use reconcile::member::raft;
 use rustix::process::Signal;
 use tokio::signal::unix::{SignalKind, signal};
 use tracing_subscriber::filter::{LevelFilter, Targets};
@@ -43,7 +45,12 @@ async fn main() -> io::Result<ExitCode> {
         settings: Settings::read(variable),
     };
     if Path::new(NOTIFY_TEST).ends_with(&program) {
-        return Ok(notify_test(&config).await);
+        return Ok(exit_code(homelab_agent::send_test(&config).await));
+    }
+    if Path::new(REMOVE_RAFT_NODE).ends_with(&program) {
+        let removed =
+            raft::remove_node(&config.cluster(), &arguments.next().unwrap_or_default()).await;
+        return Ok(exit_code(removed.map_err(|error| error.describe())));
     }
     tracing::info!("homelab-agent {VERSION} has started in {}", config.instance);
     // `incus stop` sends SIGPWR.
@@ -59,9 +66,9 @@ async fn main() -> io::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// The command `notify-test`. `homelabctl` shows what it prints.
-async fn notify_test(config: &Config) -> ExitCode {
-    match homelab_agent::send_test(config).await {
+/// Prints the error of a command, which its caller shows.
+fn exit_code(result: Result<(), String>) -> ExitCode {
+    match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("{error}");

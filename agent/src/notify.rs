@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use domain::agent::report::Report;
 use domain::agent::{FleetView, RESYNC_INTERVAL};
-use domain::notify::{Message, News, NotifyRecord, Receiver, Tracker};
+use domain::notify::{Backoff, Message, News, NotifyRecord, Receiver, Tracker};
 use reconcile::agent::Nic;
 use reconcile::cluster::Cluster;
 use reconcile::context::clock;
@@ -18,9 +18,6 @@ use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 use crate::Config;
 
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(60);
-
-/// The pause after a message was not delivered.
-const RETRY_PAUSE: Duration = Duration::from_secs(20);
 
 const STORE_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -90,7 +87,7 @@ struct Channel {
     /// The last record of this agent, which the fleet project may not have yet.
     record: Option<NotifyRecord>,
     started_at: Instant,
-    paused_until: Instant,
+    backoff: Backoff,
 }
 
 impl Channel {
@@ -99,7 +96,7 @@ impl Channel {
             tracker,
             record: None,
             started_at: Instant::now(),
-            paused_until: Instant::now(),
+            backoff: Backoff::default(),
         }
     }
 
@@ -123,20 +120,27 @@ impl Channel {
             let Some(message) = message else {
                 return self.record.insert(next);
             };
-            if Instant::now() < self.paused_until {
+            if self
+                .backoff
+                .is_paused(observed.version, self.started_at.elapsed())
+            {
                 return self.record.insert(record);
             }
             nic.wait_for_dns().await;
             if let Err(error) = notify::send(&observed.receiver, &message).await {
-                let failed = record.clone().with_failure(&error, clock::now());
+                let failed = record.clone().with_failure(&error.reason, clock::now());
                 if failed != record {
-                    tracing::warn!("could not send a notification, retrying: {error}");
+                    tracing::warn!("could not send a notification, retrying: {}", error.reason);
                 }
-                self.paused_until = Instant::now() + RETRY_PAUSE;
+                self.backoff.record_failure(
+                    observed.version,
+                    error.is_refusal,
+                    self.started_at.elapsed(),
+                );
                 return self.record.insert(failed);
             }
             tracing::info!("sent the notification {:?}", message.title);
-            record = next;
+            (record, self.backoff) = (next, Backoff::default());
         }
     }
 }
@@ -238,5 +242,7 @@ pub async fn send_test(config: &Config) -> Result<(), String> {
         .agent_settings()
         .and_then(|settings| settings.receiver())
         .ok_or("the fleet has no receiver")?;
-    notify::send(receiver, &Message::test(&config.instance)).await
+    notify::send(receiver, &Message::test(&config.instance))
+        .await
+        .map_err(|error| error.reason)
 }

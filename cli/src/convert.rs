@@ -1,17 +1,17 @@
 //! `homelabctl convert`: chooses the converter, writes its files, and prints its report.
 
 mod report;
-mod write;
 
 use std::error::Error;
 use std::io::{self, Write as _};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::Args;
 use convert::{Conversion, Report, compose, fleet};
 
 use crate::output::Palette;
+use crate::{new_files, project};
 
 #[derive(Args)]
 pub(crate) struct Convert {
@@ -19,7 +19,8 @@ pub(crate) struct Convert {
     path: PathBuf,
     /// Compose files that change the first one. By default, the `compose.override.yaml` next to a `compose.yaml`
     overrides: Vec<PathBuf>,
-    /// Write the HCL and copies of the config files into this folder, instead of printing the HCL
+    /// Write the HCL and copies of the config files into this folder, instead of printing the HCL. In a project of
+    /// `init`, a Compose project becomes one file with its name
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     /// Also convert the services of this Compose profile; repeatable
@@ -49,10 +50,29 @@ pub(crate) fn run(arguments: Convert) -> Result<ExitCode, Box<dyn Error>> {
     };
     let summary = match out {
         Some(folder) => {
-            let count = write::all(&conversion, &folder)?;
+            // A project of `init` has its own `versions.tf`.
+            let hcl = conversion
+                .files
+                .iter()
+                .filter(|file| file.name != "versions.tf" || !project::exists(&folder))
+                .map(|file| (folder.join(&file.name), file.text.as_bytes()));
+            let copies = conversion
+                .copies
+                .iter()
+                .map(|copy| (folder.join(&copy.path), copy.content.as_slice()));
+            let files = Vec::from_iter(hcl.chain(copies));
+            new_files::write(&files)?;
+            let written = match &conversion.files[..] {
+                [only] if files.len() == 1 => only.name.clone(),
+                _ => format!("{} files", files.len()),
+            };
             format!(
-                "Wrote {count} files to {}. Run `tofu init` and `tofu plan` there.\n",
-                folder.display()
+                "Wrote {written} to {}. Run `tofu init` and `tofu plan` there.\n",
+                if folder == Path::new(".") {
+                    "this folder".into()
+                } else {
+                    folder.to_string_lossy()
+                }
             )
         }
         None => {
@@ -103,6 +123,11 @@ fn convert(arguments: Convert) -> Result<Result<Conversion, Report>, String> {
         environment,
         profiles,
         skip,
+        layout: if out.as_deref().is_some_and(project::exists) {
+            compose::Layout::Shared
+        } else {
+            compose::Layout::Alone
+        },
         out,
     }))
 }

@@ -4,16 +4,19 @@ mod connection;
 mod data;
 #[cfg(target_os = "linux")]
 mod device;
+mod doctor;
 mod exec;
 mod failure;
 mod files;
 mod history;
+mod init;
 mod logs;
 mod moves;
 #[cfg(target_os = "linux")]
 mod nats_server;
 mod notify;
 mod reboot;
+mod recovery_keys;
 mod replica;
 mod restore;
 mod stack;
@@ -22,6 +25,7 @@ mod steps;
 mod sync;
 mod terminal;
 mod text;
+mod uninstall;
 
 use std::error::Error;
 use std::io::{self, Write as _};
@@ -45,6 +49,17 @@ type Result<T, E = Box<dyn Error>> = std::result::Result<T, E>;
 
 #[derive(Subcommand)]
 pub(crate) enum Command {
+    /// Write a project into this folder: the provider block, the agent, the encryption of the state and modules
+    ///
+    /// Without a flag or a variable, the command takes the default remote of your Incus client, or else the Incus of this
+    /// machine. It overwrites no file, and changes nothing in Incus. Other commands that you run in this folder find the
+    /// cluster in `homelab.json`; flags and variables win.
+    Init(init::Init),
+    /// Check for faults that would fail later (exit code 2), and print a remedy for each
+    ///
+    /// The command checks versions, pools and their space, bridges, the firewall, clocks, certificates, backups and the
+    /// recovery keys of IncusOS. It changes nothing.
+    Doctor(doctor::Doctor),
     /// Show whether all apps run as declared (exit code 0), or list the problems (exit code 2)
     ///
     /// On Linux it also lists the devices, if HOMELAB_NATS_URL is set.
@@ -52,8 +67,8 @@ pub(crate) enum Command {
     /// Print the console output of an app
     ///
     /// Incus buffers up to 128 KiB for a running container, and clears the buffer on every read. So a second `logs`
-    /// shows only newer lines, and two concurrent readers each see only some lines. A stopped workload shows its whole
-    /// log each time.
+    /// shows only newer lines, and two concurrent readers each see only some lines. A stopped workload shows the lines
+    /// that were unread at its stop.
     Logs(logs::Logs),
     /// Run a command in an app as the app's user, and exit with the command's exit code
     ///
@@ -113,6 +128,11 @@ pub(crate) enum Command {
     /// Before each reboot, all members must be online and all apps healthy. The command moves the addresses of apps off
     /// the member first. The first failure stops it. On other systems than IncusOS it waits while you reboot the member.
     Reboot(reboot::Reboot),
+    /// Save the recovery keys of each IncusOS member's disks, encrypted with age
+    ///
+    /// A machine asks for its key after a firmware reset, and in a new board. Run the command again after you add or
+    /// reinstall a machine, or add a pool. It never replaces an earlier file.
+    RecoveryKeys(recovery_keys::RecoveryKeys),
     /// Follow a git branch of HCL: fetch it, plan each new commit, and apply the plan if it is routine
     ///
     /// A routine plan changes only the image tag, environment, files or replicas of apps that are not on hold, and not
@@ -121,6 +141,10 @@ pub(crate) enum Command {
     Sync(sync::SyncArgs),
     /// Let the acting agent send one message to the receiver in `notify_wo`
     NotifyTest(Connection),
+    /// Delete what `tofu destroy` leaves in Incus: the fleet project, images, bridges and caches
+    ///
+    /// The command refuses while the fleet has an app or a stack. It first prints what it will delete.
+    Uninstall(uninstall::Uninstall),
     /// Manage the agents
     #[command(subcommand)]
     Agent(Agent),
@@ -182,6 +206,10 @@ pub(crate) fn run(command: Command) -> Result<ExitCode> {
                 Some(stack) => stack::end_holds(&connection.cluster()?, stack).await?,
                 None => end_hold(&connection.cluster()?, target.app.as_deref()).await?,
             },
+            Command::Init(args) => Box::pin(init::run(args)).await?,
+            Command::Doctor(args) => return Box::pin(doctor::run(args)).await,
+            Command::RecoveryKeys(args) => Box::pin(recovery_keys::run(args)).await?,
+            Command::Uninstall(args) => Box::pin(uninstall::run(args)).await?,
             Command::History(args) => history::run(args).await?,
             Command::Move(args) => Box::pin(moves::run(args)).await?,
             Command::Reboot(args) => Box::pin(reboot::run(args)).await?,

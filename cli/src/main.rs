@@ -5,8 +5,10 @@ mod cert;
 mod convert;
 mod fleet;
 mod image;
+mod new_files;
 mod output;
 mod progress;
+mod project;
 #[cfg(test)]
 mod reference;
 mod shutdown;

@@ -85,7 +85,7 @@ fn exit_codes() -> String {
         "\n## Exit codes\n\n| Code | Meaning |\n|---|---|\n\
          | 0 | The command succeeded. For `status` without `--watch`: everything is as declared. |\n\
          | 1 | The command failed, and printed the error to stderr. |\n\
-         | 2 | `status` found something that is not as declared, or the commit of `sync --once` waits for a person. |\n\
+         | 2 | `status` found something that is not as declared, `doctor` found a problem, or the commit of `sync --once` waits for a person. |\n\
          | {USAGE_ERROR} | The command line is invalid. |\n\n\
          `exec` and `device exec` exit with the code of the program that they ran, or with 127 if the program doesn't exist. \
          `device exec` exits with 124 after its time limit.\n"

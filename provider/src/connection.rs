@@ -131,6 +131,7 @@ impl Connection {
         let (logins, _) = registries::read(&self.registries);
         Ok(Cluster::new(client, self.settings.clone())
             .with_logins(logins)
+            .with_image_cache(image::cache_folder())
             .with_agent_images(image::agent_images()))
     }
 

@@ -135,13 +135,8 @@ impl Session {
         let new = enabled
             .into_iter()
             .filter(|(setting, _)| self.first_time(setting.key));
-        new.map(|(setting, value)| {
-        Diagnostic::warning(format!("The cluster's {} is {value}", setting.key)).detail(format!(
-            "With this setting Incus {}, which conflicts with your configuration. Turn it off: `incus config set {} 0`.",
-            setting.effect, setting.key
-        ))
-    })
-    .collect()
+        new.map(|(setting, value)| diagnose::warning(setting.warning(value)))
+            .collect()
     }
 
     /// Returns a warning for each project that gives root to a restricted certificate, only once.

@@ -162,6 +162,52 @@ impl Member {
         )?)
     }
 
+    /// Like [`Member::stage_update`], for an image after which the machine boots the old one again.
+    pub fn stage_failing_update(&self) -> Result<()> {
+        fs::write(self.directory().with_extension(api::UPDATE_FAILS), "")?;
+        self.stage_update()
+    }
+
+    /// Waits until IncusOS is asked to restart Incus, and does that in place of the stand-in.
+    pub fn serve_restart(&self) -> Result<()> {
+        let request = self
+            .directory()
+            .with_extension("os")
+            .join(api::RESTART_REQUESTED);
+        wait_until(
+            "IncusOS is asked to restart Incus",
+            Duration::from_secs(180),
+            || Ok(request.exists()),
+        )?;
+        fs::remove_file(request)?;
+        // IncusOS waits this long, so that its answer arrives.
+        thread::sleep(Duration::from_secs(1));
+        self.stop()?;
+        self.start()
+    }
+
+    /// Switches the machine off, and erases its disk.
+    pub fn wipe(&self) -> Result<()> {
+        self.power_off()?;
+        // The network namespace outlasts the power cut, but a new system has no bridges of Incus.
+        for network in fs::read_dir(self.directory().join("networks"))
+            .into_iter()
+            .flatten()
+        {
+            let _ = run_ip(
+                self.place(),
+                &[&format!("link delete {}", network?.file_name().display())],
+            );
+        }
+        let _ = process::in_network(&self.network(), || {
+            process::run(&mut tool("nft", &["delete table inet incus"]))
+        });
+        for file in api::KEPT {
+            let _ = fs::remove_file(self.directory().with_extension(file));
+        }
+        super::remove_folder(self.directory())
+    }
+
     /// Whether IncusOS was asked to reboot. The stand-in can't do that itself, so the caller runs [`Member::reboot`].
     pub fn wants_reboot(&self) -> bool {
         self.directory()

@@ -90,8 +90,7 @@ impl Member {
 
     /// Simulates a reinstall: deletes all data of the member and starts a fresh daemon.
     pub fn reinstall(&self) -> Result<()> {
-        self.power_off()?;
-        super::remove_folder(&self.place.directory)?;
+        self.wipe()?;
         self.start()
     }
 

@@ -235,10 +235,12 @@ fn expect_valid(workspace: &Workspace, text: &str, what: &str) -> Result<()> {
     Ok(())
 }
 
-/// Rewrites module sources from the public repository to this checkout.
+/// Rewrites module sources from the copies of `homelabctl init` to this checkout.
 pub(super) fn with_local_modules(text: &str) -> String {
-    let public = "git::https://github.com/homelab-ops/terraform-provider-homelab.git//modules";
-    text.replace(public, &repository().join("modules").to_string_lossy())
+    text.replace(
+        "\"./modules/",
+        &format!("\"{}/modules/", repository().display()),
+    )
 }
 
 /// Returns all folders at or below `root` that hold `.tf` files.

@@ -49,6 +49,15 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         tier: Tier::Soak,
         run: killed,
     },
+    Scenario {
+        name: "a_machine_joins_although_the_database_has_its_old_node",
+        proves: "The database has a node without a member, as after a broken join. The agent removes it, and the reset machine joins.",
+        group: "later",
+        needs: &[Need::Incus7],
+        seconds: 90,
+        tier: Tier::Scenarios,
+        run: stale_node,
+    },
 ];
 
 fn start_later(context: &Context) -> Result<()> {
@@ -172,4 +181,19 @@ fn killed(context: &Context) -> Result<()> {
         })?;
     }
     later.expect_joined(&["m1", "m2", "m3", "m4", "m5", "m6"])
+}
+
+fn stale_node(context: &Context) -> Result<()> {
+    let later = Later::up(context, "stale-node", 2, Incus::Os, "")?;
+    let (site, m2) = (&later.site, later.site.lab.member("m2")?);
+    m2.start()?;
+    site.ctl("hold --all")?;
+    site.lab.join_as(m2, "broken")?;
+    m2.wipe()?;
+    let query = serde_json::json!({ "database": "global", "query": "DELETE FROM nodes WHERE name = 'broken'" });
+    site.observer
+        .request("POST", "/internal/sql", Some(&query))?;
+    site.ctl("unhold --all")?;
+    later.switch_on("m2")?;
+    later.expect_joined(&["m1", "m2"])
 }

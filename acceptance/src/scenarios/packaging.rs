@@ -1,9 +1,9 @@
 //! Tests that OpenTofu and the provider registries accept the output of `make install` and `make release`. The tests
 //! pass a prebuilt provider to both commands, so nothing is compiled here.
 
+pub(super) mod installed;
 mod modules;
 mod refusals;
-pub(super) mod released;
 
 use std::fs;
 use std::path::{Path, PathBuf};

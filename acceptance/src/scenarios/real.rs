@@ -3,7 +3,9 @@
 
 mod examples;
 pub(crate) mod feeds;
+mod getting_started;
 pub(crate) mod miniflux;
+mod page;
 mod prometheus;
 pub(crate) mod proxy;
 mod readme;
@@ -42,7 +44,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "real",
         needs: &[Need::Images],
         seconds: 140,
-        tier: Tier::Test,
+        tier: Tier::Scenarios,
         run: readme::run,
     },
     Scenario {
@@ -61,7 +63,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         proves: "The files and commands of \"Three mini PCs\" give a cluster with agents, and Miniflux behind HTTPS, in two applies. \
                  They run in an empty folder, with the archives and the module repositories of a release.",
         group: "real",
-        needs: &[Need::Images],
+        needs: &[Need::Images, Need::OpenTofu],
         seconds: 120,
         tier: Tier::Scenarios,
         run: tutorial::run,
@@ -84,5 +86,24 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 180,
         tier: Tier::Soak,
         run: stops::upgrade_move_and_reboot,
+    },
+    Scenario {
+        name: "getting_started_leads_to_https_and_the_uninstall_leaves_nothing",
+        proves: "`init`, `convert` and one apply serve a Compose file over verified HTTPS. The uninstall keeps the data until \
+                 its last step, after which Incus has the same objects as before.",
+        group: "real",
+        needs: &[Need::Images, Need::OpenTofu],
+        seconds: 150,
+        tier: Tier::Test,
+        run: getting_started::run,
+    },
+    Scenario {
+        name: "a_new_cluster_replaces_one_that_has_lost_two_machines",
+        proves: "The app on the last machine keeps answering. The guide's commands bring its data to a new cluster.",
+        group: "real",
+        needs: &[Need::Images, Need::OpenTofu],
+        seconds: 500,
+        tier: Tier::Soak,
+        run: tutorial::rebuild,
     },
 ];

@@ -42,6 +42,15 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         tier: Tier::Soak,
         run: power_cut,
     },
+    Scenario {
+        name: "a_rolling_reboot_stops_at_an_update_that_does_not_boot",
+        proves: "A member falls back to its old image. No further member reboots, and `doctor` names the member.",
+        group: "reboots",
+        needs: &[Need::Incus7],
+        seconds: 80,
+        tier: Tier::Scenarios,
+        run: failed_update,
+    },
 ];
 
 /// Runs `change` under load, and reboots each member that asks for it. Returns the rebooted members in their order.
@@ -99,7 +108,9 @@ resource "homelab_cluster_member" "m2" {{
         lab.member("m2")?.address()
     );
     let site = Site::empty(context, lab)?;
-    site.deploy(&member)?.says_not("not complete")?;
+    let apply = site.declare(&member)?.start_apply()?;
+    site.lab.member("m2")?.serve_restart()?;
+    apply.wait()?.succeeded()?.says_not("not complete")?;
     settings(&site)?;
     site.deploy(&(quick_agent() + &app("web", 2, VERSION_1, WEB) + &member))?;
     site.wait_until_settled()?;
@@ -111,7 +122,38 @@ resource "homelab_cluster_member" "m2" {{
     ensure!(rebooted == ["m1", "m2", "m3"], "rebooted: {rebooted:?}");
     let history = site.ctl("history")?;
     ensure!(history.matches("has rebooted").count() == 3, "{history}");
-    site.workspace.expect_empty_plan().map(drop)
+    site.workspace.expect_empty_plan()?;
+    site.workspace
+        .run(&["plan", "-no-color", "-destroy"])?
+        .says("The removal of member m2 locks you out")
+        .map(drop)
+}
+
+fn failed_update(context: &Context) -> Result<()> {
+    let lab = Lab::up_with("failed-update", 3, Incus::Os)?.through_first();
+    let site = Site::new(
+        context,
+        lab,
+        &(quick_agent() + &app("web", 2, VERSION_1, WEB)),
+    )?;
+    site.lab
+        .members()
+        .iter()
+        .try_for_each(|member| member.stage_failing_update())?;
+    let rebooted = rebooting(&site, Duration::from_secs(3), || {
+        for command in ["reboot m2 m3 --yes", "doctor"] {
+            let (has_succeeded, printed) = site.try_ctl(command)?;
+            ensure!(
+                !has_succeeded
+                    && printed.contains("m2 could not boot IncusOS")
+                    && !printed.contains("m3 could not"),
+                "{printed}"
+            );
+        }
+        Ok(())
+    })?;
+    ensure!(rebooted == ["m2"], "rebooted: {rebooted:?}");
+    Ok(())
 }
 
 fn settings(site: &Site) -> Result<()> {

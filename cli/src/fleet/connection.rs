@@ -1,7 +1,7 @@
-//! The flags that select the cluster. Flags override the provider's `HOMELAB_…` variables. The default is the local
-//! Incus socket.
+//! The flags that select the cluster. Flags override the provider's `HOMELAB_…` variables, and those override the
+//! project's file. The default is the local Incus socket.
 
-use std::env;
+use std::{env, fs};
 
 use clap::Args;
 use incus::{Client, ClientPaths, Endpoint, Fingerprint, Identity, Limits, Trust};
@@ -9,6 +9,7 @@ use reconcile::cluster::{Cluster, Settings};
 use reconcile::image;
 
 use super::Result;
+use crate::project::ClusterConfig;
 
 #[derive(Args, Clone)]
 #[command(next_help_heading = "Connection")]
@@ -29,47 +30,82 @@ pub(crate) struct Connection {
 }
 
 impl Connection {
-    /// Builds the cluster client from the flags and the environment, without sending a request.
+    /// Builds the cluster client, without sending a request.
     pub(super) fn cluster(self) -> Result<Cluster> {
-        let (remote, written) = match (self.remote, self.endpoint) {
+        connect(self.config()?)
+    }
+
+    /// Merges the flags, the variables and the project's file.
+    pub(super) fn config(self) -> Result<ClusterConfig> {
+        let (remote, endpoints) = match (self.remote, self.endpoint) {
             (None, written) if written.is_empty() => (variable("remote"), list("endpoints")),
             flags => flags,
         };
-        let mut trust = Trust {
-            identity: Identity::from_pem(
-                variable("client_certificate").as_deref(),
-                variable("client_key").as_deref(),
-            )?,
-            ..Trust::default()
+        let given = ClusterConfig {
+            remote,
+            endpoints,
+            server_fingerprints: list("server_fingerprints"),
+            project: self.project.or_else(|| variable("project")),
+            fleet_project: self.fleet_project.or_else(|| variable("fleet_project")),
+            ..ClusterConfig::default()
         };
-        let environment = |name: &str| env::var_os(name);
-        let endpoints = match (remote, written.is_empty()) {
-            (Some(_), false) => {
-                return Err(
-                    "HOMELAB_REMOTE and HOMELAB_ENDPOINTS are both set. Unset one of them".into(),
-                );
-            }
-            (Some(name), true) => {
-                let folders = ClientPaths::of(environment).ok_or("the configuration of your Incus client was not found. Set INCUS_CONF, or use --endpoint")?;
-                let remote = folders.remote(&name, trust.identity)?;
-                trust = remote.trust;
-                remote.endpoints
-            }
-            (None, true) => Endpoint::of_this_machine(environment),
-            (None, false) => written
-                .iter()
-                .map(|text| Ok(Endpoint::parse(text)?))
-                .collect::<Result<_>>()?,
-        };
-        for text in list("server_fingerprints") {
-            trust.server_fingerprints.push(Fingerprint::parse(&text)?);
-        }
-        let mut settings = Settings::read(variable);
-        settings.project = self.project.unwrap_or(settings.project);
-        settings.fleet_project = self.fleet_project.unwrap_or(settings.fleet_project);
-        let client = Client::with_trust(endpoints, Limits::default(), trust);
-        Ok(Cluster::new(client, settings).with_agent_images(image::agent_images()))
+        Ok(given.or(ClusterConfig::read()?))
     }
+}
+
+/// Returns the client's certificate and its key, each from its variable or else from its file.
+pub(super) fn credentials(config: &ClusterConfig) -> Result<[Option<String>; 2]> {
+    let read = |attribute: &str, file: &Option<String>| match (variable(attribute), file) {
+        (None, Some(file)) if config.endpoints.iter().any(|one| !one.starts_with("unix:")) => {
+            fs::read_to_string(file).map(Some).map_err(|error| {
+                format!(
+                    "can't read {file}: {error}. Copy it into this folder, or set HOMELAB_{}",
+                    attribute.to_uppercase()
+                )
+            })
+        }
+        (given, _) => Ok(given),
+    };
+    Ok([
+        read("client_certificate", &config.client_certificate_file)?,
+        read("client_key", &config.client_key_file)?,
+    ])
+}
+
+pub(super) fn connect(config: ClusterConfig) -> Result<Cluster> {
+    let [certificate, key] = credentials(&config)?;
+    let mut trust = Trust {
+        identity: Identity::from_pem(certificate.as_deref(), key.as_deref())?,
+        ..Trust::default()
+    };
+    let environment = |name: &str| env::var_os(name);
+    let endpoints = match (config.remote, config.endpoints.is_empty()) {
+        (Some(_), false) => {
+            return Err(
+                "HOMELAB_REMOTE and HOMELAB_ENDPOINTS are both set. Unset one of them".into(),
+            );
+        }
+        (Some(name), true) => {
+            let folders = ClientPaths::of(environment).ok_or("the configuration of your Incus client was not found. Set INCUS_CONF, or use --endpoint")?;
+            let remote = folders.remote(&name, trust.identity)?;
+            trust = remote.trust;
+            remote.endpoints
+        }
+        (None, true) => Endpoint::of_this_machine(environment),
+        (None, false) => config
+            .endpoints
+            .iter()
+            .map(|text| Ok(Endpoint::parse(text)?))
+            .collect::<Result<_>>()?,
+    };
+    for text in config.server_fingerprints {
+        trust.server_fingerprints.push(Fingerprint::parse(&text)?);
+    }
+    let mut settings = Settings::read(variable);
+    settings.project = config.project.unwrap_or(settings.project);
+    settings.fleet_project = config.fleet_project.unwrap_or(settings.fleet_project);
+    let client = Client::with_trust(endpoints, Limits::default(), trust);
+    Ok(Cluster::new(client, settings).with_agent_images(image::agent_images()))
 }
 
 /// Reads the `HOMELAB_…` variable for an attribute of the provider block. An empty variable counts as unset.

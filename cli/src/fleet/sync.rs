@@ -22,7 +22,7 @@ use reconcile::store::{self, hold};
 use tokio::time::sleep;
 
 use super::Result;
-use super::connection::Connection;
+use super::connection::{Connection, connect, credentials};
 use super::status::interval;
 use crate::shutdown::Shutdown;
 use git::{Repository, Signers};
@@ -113,10 +113,17 @@ pub(super) async fn run(args: SyncArgs) -> Result<ExitCode> {
     };
     let repository = Repository::new(&folder, &source, args.branch.as_deref(), signers);
     let shutdown = Shutdown::listen()?;
+    let config = args.connection.config()?;
+    let [_, client_key] = credentials(&config)?;
     let syncer = Syncer {
-        tofu: Tofu::new(&args.tofu, repository.work_tree().join(args.path), &source)?,
+        tofu: Tofu::new(
+            &args.tofu,
+            repository.work_tree().join(args.path),
+            &source,
+            client_key,
+        )?,
         repository,
-        journal: Journal::new(args.connection.cluster()?, name, settings),
+        journal: Journal::new(connect(config)?, name, settings),
         approval: if args.auto_approve {
             Approval::All
         } else {

@@ -59,6 +59,18 @@ pub struct Options {
     /// The folder that gets the result and copies of the config files. If unset, the HCL reads the original files, by
     /// paths that start at the working folder.
     pub out: Option<PathBuf>,
+    pub layout: Layout,
+}
+
+/// What the output folder holds besides the result.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Layout {
+    /// Nothing: the result is a whole configuration.
+    #[default]
+    Alone,
+    /// A project of `homelabctl init`, perhaps with other conversions. The result is one file, and its names begin with the
+    /// name of the Compose project.
+    Shared,
 }
 
 /// Converts a project. Fails with all errors at once.
@@ -70,15 +82,25 @@ pub fn convert(options: &Options) -> Result<Conversion, Report> {
         mut report,
         variables,
         copies,
+        namespace,
         ..
     } = context;
     let variables = variables.into_blocks(&mut report);
     if report.has_errors() {
         return Err(report);
     }
-    let mut files = vec![hcl::versions()];
-    files.extend((!variables.is_empty()).then(|| hcl::file("variables.tf", &variables)));
-    files.push(hcl::file("main.tf", &blocks));
+    let files = match namespace {
+        Some(name) => {
+            let blocks = Vec::from_iter(variables.into_iter().chain(blocks));
+            vec![hcl::file(&format!("{name}.tf"), &blocks)]
+        }
+        None => {
+            let mut files = vec![hcl::versions()];
+            files.extend((!variables.is_empty()).then(|| hcl::file("variables.tf", &variables)));
+            files.push(hcl::file("main.tf", &blocks));
+            files
+        }
+    };
     let copies = copies
         .into_iter()
         .map(|(path, content)| crate::FileCopy { path, content })

@@ -10,6 +10,7 @@ use std::collections::HashMap;
 
 pub(crate) use names::{Names, identifier};
 pub(crate) use write::file;
+pub use write::quote;
 
 use crate::TfFile;
 use crate::report::Location;
@@ -141,8 +142,9 @@ impl Object {
     }
 
     /// Returns a copy that has the attributes in the order of `keys`. Other attributes come last.
-    pub(crate) fn ordered(&self, keys: &[&str]) -> Self {
+    pub(crate) fn ordered(&self, keys: &[&str], omitted: &[&str]) -> Self {
         let mut named = Vec::from_iter(&self.positions);
+        named.retain(|(key, _)| !omitted.contains(&key.as_str()));
         named.sort_by_key(|(key, position)| {
             (
                 keys.iter()

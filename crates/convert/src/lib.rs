@@ -10,6 +10,7 @@ mod yaml;
 
 use std::path::PathBuf;
 
+pub use hcl::quote;
 pub use report::{Diagnostic, Location, Report, Severity};
 
 /// A configuration, and what the user must know about it.
@@ -26,7 +27,7 @@ pub struct Conversion {
 /// A file with HCL.
 #[derive(Debug, PartialEq, Eq)]
 pub struct TfFile {
-    pub name: &'static str,
+    pub name: String,
     pub text: String,
 }
 

@@ -23,11 +23,14 @@ pub mod claim;
 pub mod document;
 pub mod os;
 pub mod pending;
+pub mod raft;
 
 #[cfg(test)]
 mod fixtures;
 #[cfg(test)]
 mod tests;
+
+use crate::value::issue::Issue;
 
 /// A member's part in the quorum of the cluster database.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -61,6 +64,19 @@ pub struct ConflictingSetting {
     pub key: &'static str,
     /// What the setting makes Incus do, such as "moves instances between members by itself".
     pub effect: &'static str,
+}
+
+impl ConflictingSetting {
+    pub fn warning(&self, value: &str) -> Issue {
+        let Self { key, effect } = self;
+        Issue::new(
+            Vec::new(),
+            format!("The cluster's {key} is {value}"),
+            format!(
+                "With this setting Incus {effect}, which conflicts with your configuration. Turn it off: `incus config set {key} 0`."
+            ),
+        )
+    }
 }
 
 const CONFLICTING_SETTINGS: [ConflictingSetting; 2] = [

@@ -1,5 +1,6 @@
 //! Decides which notifications the agent sends, and words them.
 
+mod backoff;
 mod message;
 mod receiver;
 mod record;
@@ -7,6 +8,7 @@ mod record;
 mod tests;
 mod tracker;
 
+pub use backoff::Backoff;
 pub use message::{Message, MessageKind, Payload};
 pub use receiver::{DeclaredReceiver, Format, Receiver};
 pub use record::NotifyRecord;

@@ -32,7 +32,7 @@ pub mod standby;
 pub mod stored;
 #[cfg(test)]
 mod tests;
-mod unused;
+pub(crate) mod unused;
 pub mod upgrade;
 pub mod upload;
 pub mod volumes;

@@ -3,6 +3,7 @@
 //! `homelabctl reboot` or the agent runs the round. Its [`RebootRecord`] lets the other one continue.
 
 mod conditions;
+mod os_update;
 mod owner;
 pub mod window;
 
@@ -10,6 +11,7 @@ use core::time::Duration;
 
 use conditions::is_allowed;
 pub use conditions::{blocker, may_begin_by_itself, obstacles};
+pub use os_update::{OsUpdate, due_members};
 pub use owner::Claim;
 use serde::{Deserialize, Serialize};
 
@@ -74,8 +76,7 @@ pub struct Sighting {
     pub was_down: bool,
     /// Whether this process has sent the reboot, or has asked the person for it.
     pub is_requested: bool,
-    /// Whether IncusOS has an update that waits for a reboot.
-    pub needs_reboot: bool,
+    pub update: OsUpdate,
     /// How long the fleet has had no [`obstacles`].
     pub healthy_for: Duration,
 }
@@ -150,7 +151,12 @@ impl RebootRecord {
             (None, None) => seen.was_down,
         };
         if seen.answers && has_booted {
-            let phase = if self.is_scheduled && seen.needs_reboot {
+            let phase = if let Some(version) = seen.update.failed_version() {
+                Phase::Failed(format!(
+                    "member {member} could not boot IncusOS {version}, and runs {} again",
+                    seen.update.running
+                ))
+            } else if self.is_scheduled && seen.update.needs_reboot {
                 Phase::Failed(format!(
                     "member {member} still needs a reboot after its reboot"
                 ))

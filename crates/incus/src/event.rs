@@ -71,9 +71,14 @@ pub struct Requestor {
 
 impl fmt::Display for Requestor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.address.as_str() {
-            "" | "@" => f.write_str(&self.username),
-            address => write!(f, "{} from {address}", self.username),
+        match crate::Fingerprint::parse(&self.username) {
+            // `incus config trust list` shows as many digits.
+            Ok(fingerprint) => write!(f, "certificate {:.12}", fingerprint.to_string())?,
+            Err(_) => f.write_str(&self.username)?,
+        }
+        match self.address.parse::<std::net::SocketAddr>() {
+            Ok(address) => write!(f, " from {}", address.ip()),
+            Err(_) => Ok(()),
         }
     }
 }
@@ -247,5 +252,21 @@ mod tests {
         for nonsense in ["", "[]", "{}", r#"{"type":"lifecycle","metadata":3}"#] {
             assert!(parse(nonsense).is_err(), "{nonsense}");
         }
+    }
+
+    #[test]
+    fn a_requestor_has_a_short_fingerprint_and_no_port() {
+        let shown = |username: &str, address: &str| {
+            Requestor {
+                username: username.to_owned(),
+                address: address.to_owned(),
+            }
+            .to_string()
+        };
+        assert_eq!(
+            shown(&"fa25".repeat(16), "10.0.0.5:40112"),
+            "certificate fa25fa25fa25 from 10.0.0.5"
+        );
+        assert_eq!(shown("root", "@"), "root");
     }
 }

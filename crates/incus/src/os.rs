@@ -17,6 +17,8 @@ pub struct Environment {
     /// Always `IncusOS`.
     pub os_name: String,
     pub os_version: String,
+    /// The newest installed image.
+    pub os_version_next: String,
     /// Whether the system has finished starting.
     pub system_is_ready: bool,
     /// The seconds since the machine has booted.
@@ -153,8 +155,8 @@ pub fn interfaces() -> Request<Option<Vec<Interface>>> {
     })
 }
 
-/// Reads a section such as `update`, with its `config` and `state`; `None` if the system is not IncusOS. The section
-/// `network` has private keys and passwords.
+/// Reads a section such as `update`, with its `config` and `state`; `None` if the system is not IncusOS. The sections
+/// `network` and `security` have private keys and passwords.
 pub fn system(section: &str) -> Request<Option<serde_json::Value>> {
     get(
         &format!("/system/{}", escape(section)),
@@ -181,6 +183,24 @@ pub fn reboot() -> Request<()> {
     Request::post(
         "/os/1.0/system/:reboot".to_owned(),
         "rebooting IncusOS",
+        envelope::nothing,
+    )
+}
+
+/// Restarts an application. IncusOS answers at once, and restarts it a second later. Instances keep running.
+pub fn restart_application(name: &str) -> Request<()> {
+    Request::post(
+        format!("/os/1.0/applications/{}/:restart", escape(name)),
+        format!("restarting application {name} of IncusOS"),
+        envelope::nothing,
+    )
+}
+
+/// Tells IncusOS that its recovery keys are saved. It forgets that when it makes a new key.
+pub fn confirm_recovery_keys() -> Request<()> {
+    Request::post(
+        "/os/1.0/system/security/:retrieved".to_owned(),
+        "confirming the recovery keys of IncusOS",
         envelope::nothing,
     )
 }

@@ -115,6 +115,8 @@ pub enum RemoteError {
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 struct File {
+    #[serde(rename = "default-remote")]
+    default_remote: String,
     remotes: BTreeMap<String, RemoteConfig>,
 }
 
@@ -166,6 +168,12 @@ impl ClientPaths {
             global: set("INCUS_GLOBAL_CONF").unwrap_or_else(|| PathBuf::from("/etc/incus")),
             socket: set("INCUS_SOCKET").unwrap_or_else(|| folder.join("unix.socket")),
         })
+    }
+
+    /// Returns the remote that `incus` uses by default, unless that is the server on this machine.
+    pub fn default_remote(&self) -> Result<Option<String>, RemoteError> {
+        Ok(Some(read_config(&self.user)?.default_remote)
+            .filter(|name| !name.is_empty() && name != LOCAL))
     }
 
     /// Looks up a remote by name. `given` is a client certificate to use instead of the one that `incus` has stored.

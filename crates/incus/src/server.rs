@@ -36,6 +36,8 @@ pub struct Environment {
     pub server_version: String,
     /// The member name in a cluster, or else the host name.
     pub server_name: String,
+    /// The process id of the daemon.
+    pub server_pid: u64,
     /// Whether the server is a cluster member.
     pub server_clustered: bool,
     /// The addresses on which the server listens.
@@ -58,6 +60,19 @@ pub struct Environment {
 pub fn get() -> Request<Server> {
     let doing = "reading the server's description";
     Request::get("/1.0".to_owned(), doing, envelope::metadata)
+}
+
+/// Reads the server's clock, in whole seconds. A member passes on the header of the member that a request targets.
+pub fn time() -> Request<Option<jiff::Timestamp>> {
+    Request::get("/1.0".to_owned(), "reading the server's clock", |reply| {
+        envelope::nothing(reply)?;
+        let date = reply.headers.get(http::header::DATE);
+        Ok(date.and_then(|date| {
+            jiff::fmt::rfc2822::DateTimeParser::new()
+                .parse_timestamp(date)
+                .ok()
+        }))
+    })
 }
 
 /// Sets the given config keys of the server and keeps the others. An empty value removes a key.

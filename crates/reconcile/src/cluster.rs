@@ -75,6 +75,7 @@ pub struct Cluster {
     pub(crate) logins: Logins,
     /// The folder with the images of the agent that ship with this program.
     pub(crate) agent_images: Option<PathBuf>,
+    pub(crate) image_cache: Option<PathBuf>,
     /// The client and caches for joining, updating and removing members. This client ignores standalone servers, so it
     /// may connect to a different server than `client` does and can't share its caches.
     for_members: (Client, Arc<Shared>),
@@ -176,6 +177,7 @@ impl Cluster {
             shared_pool: settings.shared_pool,
             logins: Logins::default(),
             agent_images: None,
+            image_cache: None,
             reservations: Arc::default(),
             permits: Arc::new(Semaphore::new(APPS_AT_A_TIME)),
             pulls: Arc::default(),
@@ -190,6 +192,13 @@ impl Cluster {
     #[must_use]
     pub fn with_agent_images(mut self, folder: Option<PathBuf>) -> Self {
         self.agent_images = folder;
+        self
+    }
+
+    /// Sets the folder that keeps the configurations of OCI images.
+    #[must_use]
+    pub fn with_image_cache(mut self, folder: Option<PathBuf>) -> Self {
+        self.image_cache = folder;
         self
     }
 

@@ -132,3 +132,11 @@ impl Error {
         busy || cause.is_interrupted() || cause.is_unreachable()
     }
 }
+
+/// Treats 404 as success.
+pub(crate) fn ignore_not_found<T>(result: Result<T, impl Into<Error>>) -> Result<(), Error> {
+    match result.map_err(Into::into) {
+        Err(Error::Incus(error)) if error.is_not_found() => Ok(()),
+        result => result.map(drop),
+    }
+}

@@ -27,6 +27,7 @@ use crate::observe;
 pub(crate) use builds::{Builds, known_equivalent};
 pub(crate) use config::Configs;
 pub use config::config;
+pub use config::disk::folder as cache_folder;
 pub(crate) use keep::{PullContext, ensure};
 pub(crate) use locks::{InUse, Pulls};
 pub use login::changed_login;
@@ -34,7 +35,7 @@ pub(crate) use login::check_login;
 pub(crate) use preload::preload;
 pub use shipped::folder as agent_images;
 pub(crate) use shipped::of_members;
-pub(crate) use sweep::{discard, sweep, sweep_after_rollout};
+pub(crate) use sweep::{discard, pulled, sweep, sweep_after_rollout};
 
 /// The feature of Incus that OCI images need.
 const OCI_EXTENSION: &str = "instance_oci";

@@ -13,6 +13,7 @@ mod os;
 pub mod pass;
 pub(crate) mod pending;
 mod queue;
+pub mod raft;
 mod search;
 mod settle;
 mod wait;

@@ -20,9 +20,20 @@ const TEST_TIMEOUT: Duration = Duration::from_secs(90);
 /// The exit code of Incus for a program that doesn't exist.
 const NOT_FOUND: i64 = 127;
 
-/// Sends a message. The error is a sentence that contains no secret.
-pub async fn send(receiver: &Receiver, message: &Message) -> Result<(), String> {
-    let url = receiver.url.as_ref().ok_or("`notify_wo` has no `url`")?;
+/// Why a message was not delivered.
+#[derive(Debug)]
+pub struct SendError {
+    /// A sentence that contains no secret.
+    pub reason: String,
+    /// Whether the receiver has answered with a 4xx status.
+    pub is_refusal: bool,
+}
+
+pub async fn send(receiver: &Receiver, message: &Message) -> Result<(), SendError> {
+    let url = receiver.url.as_ref().ok_or_else(|| SendError {
+        reason: "`notify_wo` has no `url`".to_owned(),
+        is_refusal: false,
+    })?;
     let Payload { mut headers, body } = message.payload(receiver.format);
     headers.extend(
         receiver
@@ -30,9 +41,7 @@ pub async fn send(receiver: &Receiver, message: &Message) -> Result<(), String> 
             .iter()
             .map(|token| ("authorization", format!("Bearer {}", token.expose()))),
     );
-    Box::pin(webhook::post(url.expose(), &headers, body))
-        .await
-        .map_err(|error| describe(&error))
+    Box::pin(webhook::post(url.expose(), &headers, body)).await.map_err(|error| SendError { reason: describe(&error), is_refusal: matches!(error, webhook::Error::Refused(status) if status.is_client_error()) })
 }
 
 pub async fn heartbeat(url: &Secret) -> Result<(), String> {

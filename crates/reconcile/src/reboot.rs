@@ -3,7 +3,7 @@
 mod round;
 
 use domain::operation::{self, Operation};
-use domain::reboot::{Phase, RebootRecord, blocker, obstacles};
+use domain::reboot::{OsUpdate, Phase, RebootRecord, blocker, due_members, obstacles};
 use domain::store::entry::Kind;
 use incus::os;
 use round::Round;
@@ -62,12 +62,12 @@ pub async fn run(
 /// Stores the record of a round for the members whose IncusOS has installed an update.
 pub(crate) async fn begin_where_needed(context: &Context) -> Result<(), Error> {
     let snapshot = snapshot::read_basic(&context.cluster).await?;
-    let mut members = Vec::new();
+    let mut updates = Vec::new();
     for member in snapshot.listing.machine_names() {
-        if needs_reboot(&context.cluster, &snapshot, &member).await? {
-            members.push(member);
-        }
+        let os = read_os(&context.cluster, &snapshot, &member).await?;
+        updates.extend(os.map(|(_, update)| (member, update)));
     }
+    let members = due_members(&updates);
     if members.is_empty() || snapshot.fleet.reboot.is_some() {
         return Ok(());
     }
@@ -105,19 +105,27 @@ async fn begin(context: &Context, snapshot: &Snapshot, members: Vec<String>) -> 
     .await
 }
 
-async fn needs_reboot(cluster: &Cluster, snapshot: &Snapshot, member: &str) -> Result<bool, Error> {
+/// Returns `None` if the member doesn't run IncusOS.
+pub(crate) async fn read_os(
+    cluster: &Cluster,
+    snapshot: &Snapshot,
+    member: &str,
+) -> Result<Option<(os::Environment, OsUpdate)>, Error> {
+    let Some(environment) = cluster
+        .client
+        .send(snapshot.aim(os::environment(), member))
+        .await?
+    else {
+        return Ok(None);
+    };
     let update = cluster
         .client
-        .send(aim(os::system("update"), snapshot, member))
+        .send(snapshot.aim(os::system("update"), member))
         .await?;
-    Ok(update.is_some_and(|update| update["state"]["needs_reboot"] == true))
-}
-
-/// Sends a request to `member`, unless it is a server without a cluster.
-fn aim<T>(request: incus::Request<T>, snapshot: &Snapshot, member: &str) -> incus::Request<T> {
-    if snapshot.listing.standalone.is_some() {
-        request
-    } else {
-        request.target(member)
-    }
+    let update = OsUpdate {
+        running: environment.os_version.clone(),
+        newest: environment.os_version_next.clone(),
+        needs_reboot: update.is_some_and(|update| update["state"]["needs_reboot"] == true),
+    };
+    Ok(Some((environment, update)))
 }

@@ -29,7 +29,7 @@ use crate::health::dialer::Dialer;
 
 pub use check::Survey;
 pub use connections::has_open_connections;
-pub use endpoints::{SilentEndpoint, silent_endpoints};
+pub use endpoints::silent_endpoints;
 pub(crate) use handover::hand_over;
 pub(crate) use host::own_subnet;
 pub use host::{LanInterface, lan_interface};

@@ -26,6 +26,12 @@ pub trait Resource: Send + Sync + 'static {
         Diagnostics::new()
     }
 
+    /// Like [`Resource::check_plan`], for an object that the plan leaves unchanged. It can warn about write-only values,
+    /// which never cause a change.
+    async fn check_unchanged(&self, _config: &Value, _prior: &Value, _call: &Call) -> Diagnostics {
+        Diagnostics::new()
+    }
+
     /// Creates the object.
     async fn create(&self, request: CreateRequest, call: &Call) -> Applied;
 

@@ -60,7 +60,7 @@ impl From<&Value> for Timeouts {
 pub struct ParseDurationError;
 
 /// The unit names and their lengths in nanoseconds.
-const UNITS: [(&str, u64); 8] = [
+const UNITS: [(&str, u64); 9] = [
     ("ns", 1),
     ("us", 1_000),
     ("\u{b5}s", 1_000),
@@ -69,9 +69,10 @@ const UNITS: [(&str, u64); 8] = [
     ("s", 1_000_000_000),
     ("m", 60 * 1_000_000_000),
     ("h", 3_600 * 1_000_000_000),
+    ("d", 86_400 * 1_000_000_000),
 ];
 
-/// Parses a duration like Go's `time.ParseDuration`, but rejects negative durations.
+/// Parses a duration like Go's `time.ParseDuration`, but rejects negative durations, and takes `d` for 24 hours.
 pub fn parse_duration(text: &str) -> Result<Duration, ParseDurationError> {
     if text == "0" {
         return Ok(Duration::ZERO);
@@ -110,7 +111,7 @@ fn parse_part(text: &str) -> Option<(u64, &str)> {
     } else {
         whole.parse().ok()?
     };
-    // Keep only nine decimal places. The dropped digits are worth under 4 microseconds, even if the unit is hours.
+    // Keep only nine decimal places. The dropped digits are worth under 0.1 ms, even if the unit is days.
     let fraction = &fraction[..fraction.len().min(9)];
     let fraction_value: u64 = if fraction.is_empty() {
         0
@@ -171,7 +172,7 @@ pub fn validate_duration(value: &Value) -> Result<(), Diagnostic> {
     let text = value.as_str().unwrap_or_default();
     parse_duration(text).map(|_| ()).map_err(|_| {
         Diagnostic::error(format!("{text:?} is not a duration")).detail(
-            "Expected numbers with units, such as \"30s\", \"1h30m\" or \"1.5h\". The units are ns, us, ms, s, m and h.",
+            "Expected numbers with units, such as \"30s\", \"1h30m\" or \"1.5h\". The units are ns, us, ms, s, m, h and d.",
         )
     })
 }
@@ -210,7 +211,7 @@ mod tests {
             "s",
             "-1s",
             "1 s",
-            "1d",
+            "1w",
             "1.2.3s",
             ".s",
             "1h-3m",

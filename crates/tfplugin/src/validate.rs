@@ -149,7 +149,7 @@ mod tests {
             ),
             (
                 "checks",
-                Value::Map([("a b".to_owned(), Value::object([("every", "1d".into())]))].into()),
+                Value::Map([("a b".to_owned(), Value::object([("every", "1w".into())]))].into()),
             ),
             (
                 "steps",

@@ -39,6 +39,7 @@ resource "homelab_instance" "node" {
 resource "homelab_seed" "node" {
   for_each                = homelab_instance.node
   machine                 = each.value
+  applications            = ["incus-lts-7.0"]
   break_glass_certificate = var.certificates.break_glass
   joiner_certificate      = each.value.role == "join" ? var.certificates.joiner : null
 

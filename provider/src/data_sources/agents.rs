@@ -1,4 +1,4 @@
-//! The `homelab_agents` data source: lists the fleet's agents, the active agent and the current problems. It reuses the
+//! The `homelab_agents` data source: lists the fleet's agents, the acting agent and the current problems. It reuses the
 //! snapshot that app refreshes share, so it adds no request to a plan.
 
 use std::sync::Arc;
@@ -51,7 +51,7 @@ impl DataSource for AgentsSource {
                 .describe("The agents, one per member. Empty if the fleet has no agent app."),
             text(
                 "acting",
-                "The member of the active agent, which is the only one that changes the cluster. Null if no agent is \
+                "The member of the acting agent, which is the only one that changes the cluster. Null if no agent is \
                  active.",
             ),
             Attribute::list("problems", Type::String)

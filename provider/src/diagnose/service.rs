@@ -2,10 +2,10 @@
 
 use domain::agent::report::Finding;
 use domain::app::spec::AppSpec;
-use domain::service::bridge::FIREWALL_ADVICE;
+
+use domain::doctor::SilentEndpoint;
 use domain::service::check::Outage;
 use domain::value::duration;
-use reconcile::service::SilentEndpoint;
 use reconcile::service::netfilter::NoNetfilter;
 use tfplugin::Diagnostic;
 
@@ -94,15 +94,9 @@ pub(crate) fn unannounced_address(
 
 /// Warns that this computer reaches the members, but not these endpoints.
 pub(crate) fn silent_endpoints(app: &str, silent: &[SilentEndpoint]) -> Option<Diagnostic> {
-    let cause = if silent.first()?.is_refused {
-        "The connection was refused. Check that the program listens on the ports of `service`, and not only on 127.0.0.1. \
-         A firewall on the member can also reject forwarded packets."
-    } else {
-        "The member answers, but the connection gets no answer. A firewall on the member probably drops forwarded packets."
-    };
     let endpoints: Vec<String> = silent.iter().map(|one| one.endpoint.to_string()).collect();
     let summary = format!("App {app} doesn't answer at {}", endpoints.join(", "));
-    Some(Diagnostic::warning(summary).detail(format!("{cause} {FIREWALL_ADVICE}")))
+    Some(Diagnostic::warning(summary).detail(silent.first()?.advice()))
 }
 
 /// Warns that the agents have found workloads of an app unhealthy.

@@ -1,10 +1,50 @@
-//! Generates a guide that repeats the pages of the ephemeral resources, because OpenTofu's registry doesn't show those
-//! pages.
+//! Orders the guides, and generates one that repeats the pages of the ephemeral resources, because OpenTofu's registry
+//! doesn't show those pages.
 
 use super::files::is_generated;
 use super::page::{GUIDES, front_matter, with_final_newline};
 
 pub(super) const PATH: &str = "docs/guides/ephemeral-resources.md";
+
+/// The guides in the order in which a user needs them.
+pub(super) const ORDER: &[&str] = &[
+    "getting-started",
+    "three-mini-pcs",
+    "provider-blocks",
+    "convert-compose-files",
+    "convert-a-fleet-repository",
+    "official-images",
+    "stacks",
+    "reach-your-app",
+    "images-and-registries",
+    "operating-apps",
+    "differences-from-docker",
+    "protect-your-data",
+    "failures",
+    "safe-state",
+    "keep-it-running",
+    "monitoring",
+    "deploy-from-git",
+    "moving-apps",
+    "overlapping-operations",
+    "upgrading",
+    "troubleshooting",
+    "uninstall",
+    "incusos",
+    "install-media",
+    "members",
+    "remote-sites",
+    "raspberry-pi",
+    "ephemeral-resources",
+];
+
+/// Returns the place of a guide in the index. A guide that [`ORDER`] lacks comes last.
+pub(super) fn position(path: &str) -> usize {
+    ORDER
+        .iter()
+        .position(|name| path == format!("{GUIDES}{name}.md"))
+        .unwrap_or(ORDER.len())
+}
 
 /// Whether `path` is a guide that is not generated.
 pub(super) fn is_written(path: &str) -> bool {

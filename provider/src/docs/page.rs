@@ -75,11 +75,21 @@ fn list(guides: &BTreeMap<String, String>) -> String {
         let description = front_matter_value(text, "description").unwrap_or_default();
         format!("- [{title}]({target}): {description}\n")
     };
-    let links: String = guides.iter().map(link).collect();
-    if links.is_empty() {
-        String::new()
+    let mut sorted = Vec::from_iter(guides);
+    sorted.sort_by_key(|(path, _)| super::guide::position(path));
+    let (mut page, mut heading) = (String::new(), "");
+    for guide in sorted {
+        let category = front_matter_value(guide.1, "subcategory").unwrap_or_default();
+        if !category.is_empty() && category != heading {
+            page += &format!("\n### {category}\n\n");
+            heading = category;
+        }
+        page += &link(guide);
+    }
+    if page.is_empty() {
+        page
     } else {
-        format!("## Guides\n\n{links}\n")
+        format!("## Guides\n\n{}\n", page.trim_start())
     }
 }
 

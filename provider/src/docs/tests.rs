@@ -39,6 +39,10 @@ fn guides_have_front_matter() {
     assert!(!guides.is_empty(), "there are no guides");
     for path in guides {
         let text = files.text(path).unwrap_or_default();
+        assert!(
+            guide::position(path) < guide::ORDER.len(),
+            "add {path} to guide::ORDER"
+        );
         let head = text.split("\n---\n").next().unwrap_or_default();
         for key in ["page_title: \"", "subcategory: \"", "description: |-\n  "] {
             assert!(head.contains(key), "{path} has no {key}");

@@ -4,6 +4,7 @@
 mod agent;
 mod change;
 mod data_checks;
+mod defaults;
 mod import;
 pub(super) mod model;
 mod plan;
@@ -13,10 +14,12 @@ mod private;
 mod reachability;
 mod refresh;
 pub(super) mod schema;
+mod secret_check;
 mod service;
 mod state;
 mod takeover;
 
+use std::mem;
 use std::sync::Arc;
 
 use async_trait::async_trait;
@@ -59,21 +62,37 @@ impl Resource for App {
     }
 
     fn validate(&self, config: &Value, diagnostics: &mut Diagnostics) {
+        let config = &defaults::fill(config, &Value::Null);
+        diagnostics.extend(defaults::check(config));
         diagnostics.extend(diagnose::issues(&model::declared(config).check()));
         diagnostics.extend(diagnose::plain_http(config.attr("image")));
     }
 
     fn plan(&self, plan: &mut Plan<'_>) {
-        let moved = self.planned.record(plan);
-        plan.diagnostics.extend(moved);
-        plan.diagnostics.extend(self.planned.check_rename(plan));
-        self.deposed.record(plan);
-        plan::plan(plan);
-        plan.diagnostics
-            .extend(self.session.stacks.add_app(plan.config));
+        let config = &defaults::fill(plan.config, plan.prior);
+        let mut filled = Plan {
+            config,
+            prior: plan.prior,
+            planned: mem::replace(&mut plan.planned, Value::Null),
+            private: mem::take(&mut plan.private),
+            requires_replace: Vec::new(),
+            diagnostics: Diagnostics::new(),
+        };
+        for name in defaults::ATTRIBUTES {
+            filled.set(name, config.attr(name).clone());
+        }
+        self.plan_filled(&mut filled);
+        (plan.planned, plan.private) = (filled.planned, filled.private);
+        plan.requires_replace.extend(filled.requires_replace);
+        plan.diagnostics.extend(filled.diagnostics);
+    }
+
+    async fn check_unchanged(&self, config: &Value, prior: &Value, _call: &Call) -> Diagnostics {
+        secret_check::check(&self.session, &defaults::fill(config, prior), prior).await
     }
 
     async fn check_plan(&self, config: &Value, prior: &Value, call: &Call) -> Diagnostics {
+        let config = &defaults::fill(config, prior);
         let spec = model::declared(config).spec().ok();
         let of_new_app = async {
             if prior.is_null() {
@@ -96,9 +115,11 @@ impl Resource for App {
             model::declared(prior).spec().ok(),
         );
         let of_volumes = data_checks::check(&self.session, spec.as_ref(), config, prior);
+        let of_secrets = secret_check::check(&self.session, config, prior);
         let all = async {
-            <[Diagnostics; 7]>::from(tokio::join!(
-                of_new_app, of_service, of_bridge, of_change, of_stack, of_data, of_volumes
+            <[Diagnostics; 8]>::from(tokio::join!(
+                of_new_app, of_service, of_bridge, of_change, of_stack, of_data, of_volumes,
+                of_secrets
             ))
         };
         tokio::select! {
@@ -107,7 +128,8 @@ impl Resource for App {
         }
     }
 
-    async fn create(&self, request: CreateRequest, call: &Call) -> Applied {
+    async fn create(&self, mut request: CreateRequest, call: &Call) -> Applied {
+        request.config = defaults::fill(&request.config, &Value::Null);
         match self.session.cluster() {
             Ok(cluster) => {
                 self.session.about_to_write().await;
@@ -133,7 +155,8 @@ impl Resource for App {
         self.refresh(request).await
     }
 
-    async fn update(&self, request: UpdateRequest, call: &Call) -> Applied {
+    async fn update(&self, mut request: UpdateRequest, call: &Call) -> Applied {
+        request.config = defaults::fill(&request.config, &request.prior);
         // If `revision` is known in the plan, the update (of `timeouts`, say) changes nothing in the cluster.
         if !request.planned.attr("revision").is_unknown() {
             return Applied::new(request.planned).private(request.private);
@@ -191,6 +214,17 @@ impl Resource for App {
 }
 
 impl App {
+    /// Plans a configuration that has its defaults.
+    fn plan_filled(&self, plan: &mut Plan<'_>) {
+        let moved = self.planned.record(plan);
+        plan.diagnostics.extend(moved);
+        plan.diagnostics.extend(self.planned.check_rename(plan));
+        self.deposed.record(plan);
+        plan::plan(plan);
+        plan.diagnostics
+            .extend(self.session.stacks.add_app(plan.config));
+    }
+
     /// Returns the state for an import ID.
     async fn import_entry(&self, id: &str) -> Result<Value, Diagnostic> {
         let cluster = self.session.cluster().map_err(NoCluster::diagnostic)?;

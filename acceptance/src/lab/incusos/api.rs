@@ -15,6 +15,21 @@ use super::{BRIDGE, hwaddr};
 pub(super) const UPDATE_STAGED: &str = "update-staged";
 pub(super) const REBOOT_REQUESTED: &str = "reboot-requested";
 
+pub(super) const RESTART_REQUESTED: &str = "restart-requested";
+
+/// Files next to the socket's folder. Only a new installation removes them.
+pub(super) const UPDATE_FAILS: &str = "update-fails";
+const KEYS_RETRIEVED: &str = "keys-retrieved";
+pub(super) const KEPT: [&str; 5] = [
+    UPDATE_FAILS,
+    KEYS_RETRIEVED,
+    "logging.json",
+    "network.json",
+    "update.json",
+];
+
+const VERSIONS: [&str; 2] = ["202608220000", "202608290000"];
+
 struct Api<'a> {
     folder: &'a Path,
     address: &'a str,
@@ -73,10 +88,16 @@ impl Api<'_> {
     }
 
     fn handle(&self, method: &str, path: &str, body: &[u8]) -> Option<Value> {
+        let mark = |file: PathBuf| fs::write(file, "").ok().map(|()| json!({}));
         match (method, path.strip_prefix("/1.0/system/")) {
-            ("POST", Some(":reboot")) => fs::write(self.folder.join(REBOOT_REQUESTED), "")
-                .ok()
-                .map(|()| json!({})),
+            ("POST", Some(":reboot")) => mark(self.folder.join(REBOOT_REQUESTED)),
+            ("POST", Some("security/:retrieved")) => {
+                mark(self.folder.with_extension(KEYS_RETRIEVED))
+            }
+            ("POST", Some("update/:check")) => Some(json!({})),
+            ("POST", None) if path == "/1.0/applications/incus-lts-7.0/:restart" => {
+                mark(self.folder.join(RESTART_REQUESTED))
+            }
             ("GET", Some(section)) => self.section(section),
             ("PUT", Some(section)) => {
                 let document: Value = serde_json::from_slice(body)
@@ -92,13 +113,16 @@ impl Api<'_> {
     }
 
     fn root(&self, path: &str) -> Option<Value> {
+        let has_newer = self.folder.join(UPDATE_STAGED).exists()
+            || self.folder.with_extension(UPDATE_FAILS).exists();
         Some(match path {
             "/1.0" => json!({ "environment": {
-                "hostname": "lab", "os_name": "IncusOS", "os_version": "202608220000", "system_is_ready": true,
+                "hostname": "lab", "os_name": "IncusOS", "os_version": VERSIONS[0], "os_version_next": VERSIONS[usize::from(has_newer)],
+                "system_is_ready": true,
                 "uptime": self.booted_at.elapsed().as_secs(),
             } }),
-            "/1.0/applications" => json!(["/os/1.0/applications/incus"]),
-            "/1.0/applications/incus" => {
+            "/1.0/applications" => json!(["/os/1.0/applications/incus-lts-7.0"]),
+            "/1.0/applications/incus-lts-7.0" => {
                 json!({ "config": {}, "state": { "initialized": true, "version": "7.0" } })
             }
             _ => return None,
@@ -111,6 +135,13 @@ impl Api<'_> {
             "logging" => {
                 json!({ "config": { "syslog": { "address": "", "protocol": "", "log_format": "" } }, "state": {} })
             }
+            "security" => json!({
+                "config": { "encryption_recovery_keys": [format!("disk-key-of-{address}")] },
+                "state": {
+                    "encryption_recovery_keys_retrieved": self.folder.with_extension(KEYS_RETRIEVED).exists(),
+                    "pool_recovery_keys": { "local": format!("pool-key-of-{address}") },
+                },
+            }),
             "update" => json!({
                 "config": { "auto_reboot": false, "channel": "stable", "check_frequency": "6h" },
                 "state": { "needs_reboot": self.folder.join(UPDATE_STAGED).exists() },

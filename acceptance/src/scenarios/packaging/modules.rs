@@ -204,7 +204,7 @@ fn name(module: &str) -> String {
 }
 
 /// Returns the `source` of this version of a module, from the repositories in `written`.
-pub(super) fn git_url(written: &Path, module: &str) -> Result<String> {
+fn git_url(written: &Path, module: &str) -> Result<String> {
     let folder = written.join(name(module));
     let folder = folder.to_str().context("the path is not UTF-8")?;
     Ok(format!("git::file://{folder}?ref=v{}", source_version()?))

@@ -59,6 +59,11 @@ pub(super) fn lookups(context: &Context) -> Result<()> {
     let passed = proxy.take_requests();
     let lookup = format!("HEAD http://{host}/v2/app/manifests/stable");
     ensure!(passed.contains(&lookup), "{passed:?}");
+    // Docker Hub counts each download of a manifest, so only the first plan may make one.
+    site.workspace.forget("homelab_app.web")?.succeeded()?;
+    site.workspace.expect_changes()?;
+    let passed = proxy.take_requests();
+    ensure!(passed == [lookup], "{passed:?}");
     drop((proxy, registry));
     site.lab.down()
 }

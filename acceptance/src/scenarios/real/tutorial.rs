@@ -1,83 +1,158 @@
-//! Follows the tutorial on three new members like IncusOS. It changes only the addresses, the pool's driver and the
-//! source of the modules, and applies each seed's Incus settings instead of booting it. The provider, `homelabctl` and
-//! the modules come from a release.
+//! Follows the tutorial on three new members like IncusOS, and then the guide for the loss of two of them. It changes only
+//! the addresses and the pool's driver, and applies each seed's Incus settings instead of booting it. The provider and
+//! `homelabctl` come from a release.
 
-use std::fs;
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 
-use crate::lab::{Incus, Lab, Member};
+use super::getting_started::objects;
+use super::page::{blocks, exports};
+use crate::lab::{Incus, Lab, Member, Mirror};
 use crate::scenario::Context;
-use crate::scenarios::packaging::released::Released;
-use crate::tofu::repository;
-use crate::workspace::Workspace;
+use crate::scenarios::packaging::installed::Installed;
+use crate::workspace::{Run, Workspace};
 
 pub(super) const PAGE: &str = "docs/guides/three-mini-pcs.md";
 
-pub(super) fn run(context: &Context) -> Result<()> {
-    let mut workspace = context.workspace("tutorial")?;
-    let released = Released::install(context, &workspace)?;
-    let lab = Lab::up_bare("tutorial", 3, Incus::Os)?;
-    let _mirror = lab.mirror()?;
-    let mut page = released.with_modules(&fs::read_to_string(repository().join(PAGE))?)?;
-    for (member, number) in lab.members().iter().zip(211..) {
-        page = page.replace(&format!("192.168.1.{number}"), member.address());
-        member.power_off()?;
-        member.set_env("LAB_HOSTNAME", Some(member.name()));
-    }
-    let range = format!("{}-10.99.0.99", lab.first().address());
-    let page = page
-        .replace("192.168.1.210-192.168.1.219", &range)
-        .replace("192.168.1.1\"", "10.99.0.253\"")
-        .replace("192.168.1.", "10.99.0.");
-    let blocks = |kind: &str| {
-        let start = format!("```{kind}\n");
-        Vec::from_iter(
-            page.split(&start)
-                .skip(1)
-                .filter_map(|rest| rest.split("```").next()),
-        )
-    };
-    let ([main, apps], [keys, first_apply, rest @ ..]) =
-        (&blocks("terraform")[..], &blocks("sh")[..])
-    else {
-        anyhow::bail!("{PAGE} has other code blocks than this scenario expects");
-    };
+struct Tutorial {
+    workspace: Workspace,
+    installed: Installed,
+    exports: String,
+    _mirror: Mirror,
+    lab: Lab,
+}
 
-    workspace.enter(&lab);
-    workspace.write("main.tf", main)?;
-    workspace.write("apps.tf", apps)?;
-    workspace.write(
-        "lab_override.tf",
-        "module \"cluster\" {\n  storage = { pool = \"local\", driver = \"dir\" }\n}\n",
+pub(super) fn run(context: &Context) -> Result<()> {
+    Tutorial::follow(context, "tutorial").map(drop)
+}
+
+pub(super) fn rebuild(context: &Context) -> Result<()> {
+    let tutorial = Tutorial::follow(context, "rebuild")?;
+    let (lab, sql) = (
+        &tutorial.lab,
+        "homelabctl exec feeds-db -- psql -U postgres -c",
+    );
+    let repository = lab.rest_server()?;
+    tutorial.workspace.write(
+        "backup_override.tf",
+        &format!(
+            "resource \"homelab_stack\" \"feeds\" {{\n{}}}\n",
+            repository.hcl("")
+        ),
     )?;
-    let shell = |script: &str| released.shell(&workspace, script)?.succeeded();
-    shell(&format!("{keys}{first_apply}"))?.says_all(&[
-        "Installed homelab-ops/homelab",
-        "terraform-homelab-cluster?ref=v",
-        "terraform-homelab-fleet?ref=v",
-        "terraform-homelab-proxy?ref=v",
-    ])?;
+    tutorial.shell(&format!(
+        "{sql} 'create table kept as select 4711'; tofu apply; homelabctl backup --stack feeds"
+    ))?;
+    tutorial
+        .shell("homelabctl doctor || true")?
+        .says("app proxy has no backup")?
+        .says_not("feeds has no backup")?;
+
+    let survivor = lab.observer().only_workload("feeds-db")?.location;
     lab.members()
         .iter()
-        .try_for_each(|member| install(&workspace, member))?;
-    let password = first_apply.lines().next().unwrap_or_default();
-    shell(&format!(
-        "{password}\n{}tofu plan -detailed-exitcode",
-        rest.concat()
-    ))?
-    .says_all(&[
-        "Everything is as declared",
-        "OK",
-        "Without m1, the cluster keeps its quorum",
-        "has joined at",
-    ])?;
+        .filter(|member| member.name() != survivor)
+        .try_for_each(Member::power_off)?;
+    let [forget, restore] = blocks("docs/guides/incusos.md", "sh")?;
+    tutorial
+        .shell("homelabctl status || echo no quorum; curl --fail 10.99.0.221:8080/healthcheck")?
+        .says_all(&["no quorum", "OK"])?;
+    tutorial.shell(&forget)?;
+    lab.members().iter().try_for_each(Member::wipe)?;
+    tutorial.install()?;
+    tutorial
+        .shell(&format!(
+            "{restore}{sql} 'table kept'; tofu plan -detailed-exitcode"
+        ))?
+        .says("4711")?;
+
+    tutorial.shell("tofu destroy -exclude=module.cluster; homelabctl uninstall --yes; homelabctl uninstall --delete-data --yes")?;
+    let mut left = objects(&lab.observer())?;
+    left.retain(|url| {
+        [
+            "homelab",
+            "/images/",
+            "/instances/",
+            "/volumes/",
+            "/forwards/",
+        ]
+        .iter()
+        .any(|part| url.contains(part))
+    });
     ensure!(
-        lab.observer().workloads("agent")?.len() == 3,
-        "not every member has an agent"
+        left.is_empty() && lab.observer().list("/1.0/cluster/members")?.len() == 3,
+        "left: {left:?}"
     );
     Ok(())
+}
+
+impl Tutorial {
+    fn follow(context: &Context, name: &str) -> Result<Tutorial> {
+        let mut workspace = context.workspace(name)?;
+        let installed = Installed::from_release(context, &workspace)?;
+        let lab = Lab::up_bare(name, 3, Incus::Os)?;
+        // IncusOS appends the `dns.domain` of a seed to the host name.
+        for (member, host) in lab.members().iter().zip(["m1", "m2", "m3.home.arpa"]) {
+            member.power_off()?;
+            member.set_env("LAB_HOSTNAME", Some(host));
+        }
+        workspace.enter(&lab);
+        workspace.set_timeout(Duration::from_secs(900));
+        let steps = blocks(PAGE, "sh")?;
+        let ([machines, feeds, proxy], [keys, init, seeds, cluster, apps]) =
+            (blocks(PAGE, "hcl")?, &steps);
+        let this = Tutorial {
+            workspace,
+            installed,
+            exports: exports(&steps),
+            _mirror: lab.mirror()?,
+            lab,
+        };
+
+        this.shell(&format!("{keys}{init}"))?;
+        this.workspace.write("machines.tf", &machines)?;
+        this.workspace.write(
+            "lab_override.tf",
+            "module \"cluster\" {\n  storage = { pool = \"local\", driver = \"dir\" }\n}\n",
+        )?;
+        this.shell(seeds)?.says("Installed homelab-ops/homelab")?;
+        this.install()?;
+        this.shell(&format!(
+            "{cluster}age -d -i keys/media.txt recovery-keys/m2-*"
+        ))?
+        .says("disk-key-of-10.99.0.12")?;
+        this.workspace.write("feeds.tf", &feeds)?;
+        this.workspace.write("proxy.tf", &proxy)?;
+        this.shell(&format!(
+            "{apps}homelabctl history; tofu fmt -check; tofu plan -detailed-exitcode"
+        ))?
+        .says_all(&[
+            "Everything is as declared",
+            "OK",
+            "Without m1, the cluster keeps its quorum",
+            "has joined at",
+        ])?;
+        ensure!(
+            this.lab.observer().workloads("agent")?.len() == 3,
+            "not every member has an agent"
+        );
+        Ok(this)
+    }
+
+    fn shell(&self, script: &str) -> Result<Run> {
+        self.installed
+            .shell(&self.workspace, &format!("{}{script}", self.exports))?
+            .succeeded()
+    }
+
+    fn install(&self) -> Result<()> {
+        self.lab
+            .members()
+            .iter()
+            .try_for_each(|member| install(&self.workspace, member))
+    }
 }
 
 /// Starts a machine as IncusOS does after its installation from the machine's seed file.

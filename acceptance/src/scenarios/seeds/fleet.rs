@@ -225,7 +225,7 @@ resource "homelab_seed" "wrong" {
     hub     = { endpoint = "hub.example.net", public_key = "c2hvcnQ=" }
   }
   applications = ["incus", "nextcloud"]
-  update       = { check_frequency = "1d" }
+  update       = { check_frequency = "1w" }
   extra_files  = { kernel = jsonencode({ consoles = [] }) }
   output       = { path = "seeds/", format = "zip" }
   # OpenTofu itself would show a secret that is written here.
@@ -244,7 +244,7 @@ resource "homelab_seed" "wrong" {
         "hub.example.net",
         "32 bytes",
         "nextcloud",
-        "1d",
+        "1w",
         "consoles",
         "seeds/",
         "zip",

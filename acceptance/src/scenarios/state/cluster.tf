@@ -5,7 +5,7 @@ provider "homelab" {
 }
 
 module "cluster" {
-  source               = "git::https://github.com/homelab-ops/terraform-provider-homelab.git//modules/cluster"
+  source               = "./modules/cluster"
   machines             = module.fleet.machines
   metrics_certificates = module.fleet.metrics_certificates
 }

@@ -15,7 +15,7 @@ variable "pins" {
 }
 
 module "fleet" {
-  source    = "git::https://github.com/homelab-ops/terraform-provider-homelab.git//modules/fleet"
+  source    = "./modules/fleet"
   providers = { homelab = homelab.offline }
 
   network = {

@@ -40,7 +40,10 @@ pub(super) fn run(context: &Context) -> Result<()> {
         .says_all(&["state lock", "The sync tries again"])?;
     drop(state);
     expect_serving(observer, "web", 1, VERSION_1)?;
-    repository.sync_once("--branch main")?.succeeded()?;
+    repository
+        .sync_once("--branch main")?
+        .succeeded()?
+        .says_not("state lock")?;
     expect_serving(observer, "web", 1, VERSION_2)?;
 
     let failed = format!(

@@ -20,6 +20,13 @@ const ROOT_SOCKET: &str = "/run/podman/podman.sock";
 const UPDATER: &str = "homelab-device-updater.service";
 const TRIGGER: &str = "homelab-device-updater.path";
 
+/// Moves Podman's own DNS server off port 53, which an app such as Pi-hole needs on all addresses.
+const DNS_SETTINGS: (&str, &str) = (
+    "/etc/containers/containers.conf.d/homelab-device.conf",
+    include_str!("../../../../packaging/containers.conf"),
+);
+const DNS_SERVER_PID: &str = "/run/containers/networks/aardvark-dns/aardvark.pid";
+
 /// The units. `@USER@` and `@PODMAN@` stand for the agent's user and for the unit that provides its Podman.
 const UNITS: [(&str, &str); 3] = [
     (
@@ -86,6 +93,7 @@ impl Account {
             self.user()
         ))?;
         if self == Self::Root {
+            free_dns_port()?;
             return run("systemctl enable --now podman.socket").map(|_| ROOT_SOCKET.into());
         }
         let uid = uid()?;
@@ -142,6 +150,17 @@ pub(super) fn start(account: Account, config: &Config, password: &str) -> Result
     // Users often unplug a device right after its installation, so the files must reach the disk now.
     rustix::fs::sync();
     Ok(())
+}
+
+fn free_dns_port() -> Result<()> {
+    let (path, text) = (Path::new(DNS_SETTINGS.0), DNS_SETTINGS.1);
+    if !path.exists() && Path::new(DNS_SERVER_PID).exists() {
+        writeln!(
+            io::stdout(),
+            "Podman's DNS server gets another port. Reboot this machine afterwards, or new containers resolve no names."
+        )?;
+    }
+    write(path, text)
 }
 
 fn uid() -> Result<String> {

@@ -36,6 +36,8 @@ struct State {
     record: Option<SyncRecord>,
     /// Whether the record has changes that Incus doesn't have.
     is_unsaved: bool,
+    /// Whether the record still has the result of an earlier plan, which a user would take for the new one.
+    is_muted: bool,
     /// The last lines that were printed.
     printed: Vec<String>,
 }
@@ -82,7 +84,7 @@ impl Journal {
         let result = change(record, now);
         record.heartbeat = now;
         let lines = self.lines(record, now);
-        if lines != state.printed {
+        if !state.is_muted && lines != state.printed {
             for line in &lines {
                 // A closed log must not stop an apply.
                 let _ = writeln!(io::stdout(), "{}", plain(line));
@@ -93,6 +95,10 @@ impl Journal {
         store::sync::write(&self.cluster, &self.name, record).await?;
         state.is_unsaved = false;
         Ok(result)
+    }
+
+    pub(super) async fn set_muted(&self, is_muted: bool) {
+        self.state.lock().await.is_muted = is_muted;
     }
 
     /// Writes a heartbeat after each `interval`. It runs beside a round, which reports any error of Incus.

@@ -22,10 +22,12 @@ impl Syncer<'_> {
     /// A shutdown cancels every step except the apply. Returns whether the round has reached a result for a commit.
     pub(super) async fn round(&self, must_plan: bool) -> Result<bool> {
         let journal = &self.journal;
+        journal.set_muted(must_plan).await;
         journal.load().await?;
         let head = match self.shutdown.cancels(self.repository.fetch()).await {
             Some(Ok(head)) => head,
             Some(Err(reason)) => {
+                journal.set_muted(false).await;
                 journal
                     .update(|record, now| record.record_fetch_failure(&reason, now))
                     .await?;
@@ -44,7 +46,9 @@ impl Syncer<'_> {
             self.repository.check_out(&head).await?;
             self.tofu.plan().await
         };
-        match self.shutdown.cancels(plan).await {
+        let planned = self.shutdown.cancels(plan).await;
+        journal.set_muted(false).await;
+        match planned {
             Some(Ok(Some(saved))) => self.apply(&head, saved).await?,
             Some(Ok(None)) => self.finish(&head, "its plan is empty").await?,
             Some(Err(reason)) => drop(

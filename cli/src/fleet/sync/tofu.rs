@@ -26,6 +26,8 @@ pub(super) struct Tofu<'a> {
     program: PathBuf,
     root_module: PathBuf,
     source: &'a Source,
+    /// The key with which the sync reaches Incus. The clone lacks its file, because git ignores that.
+    client_key: Option<String>,
 }
 
 /// A plan with changes. Dropping it deletes its file.
@@ -48,6 +50,7 @@ impl<'a> Tofu<'a> {
         program: &Path,
         root_module: PathBuf,
         source: &'a Source,
+        client_key: Option<String>,
     ) -> io::Result<Self> {
         // OpenTofu runs in another folder. A name without a folder is looked up in the PATH.
         let program = match program.components().count() {
@@ -58,6 +61,7 @@ impl<'a> Tofu<'a> {
             program,
             root_module,
             source,
+            client_key,
         })
     }
 
@@ -133,7 +137,12 @@ impl<'a> Tofu<'a> {
             .arg("-no-color")
             .args(&arguments[1..])
             .current_dir(&self.root_module)
-            .env("TF_IN_AUTOMATION", "1");
+            .env("TF_IN_AUTOMATION", "1")
+            .envs(
+                self.client_key
+                    .iter()
+                    .map(|key| ("HOMELAB_CLIENT_KEY", key)),
+            );
         process::run(&format!("tofu {}", arguments[0]), &mut command, limit).await
     }
 

@@ -9,9 +9,8 @@ use crate::report::{Diagnostic, Location};
 use crate::yaml::{Fields, Node};
 
 /// The order of the attributes in the result.
-const ORDER: [&str; 16] = [
+const ORDER: [&str; 14] = [
     "name",
-    "type",
     "replicas",
     "stack",
     "aliases",
@@ -23,7 +22,6 @@ const ORDER: [&str; 16] = [
     "mounts",
     "files",
     "secrets_wo",
-    "secrets_wo_version",
     "health",
     "depends_on",
 ];
@@ -33,8 +31,9 @@ pub(super) struct App<'a> {
     pub(super) service: &'a str,
     pub(super) node: &'a Node,
     pub(super) fields: Fields<'a>,
-    /// The name of the resource.
+    /// The service as a name of HCL.
     pub(super) label: String,
+    resource: String,
     pub(super) name: String,
     pub(super) body: Object,
     /// Variables with more secrets, which `secrets_wo` overrides.
@@ -53,6 +52,7 @@ impl<'a> App<'a> {
         node: &'a Node,
         label: String,
         name: String,
+        context: &Context<'_>,
     ) -> Result<Self> {
         let body = Object::default()
             .with("name", name.as_str())
@@ -66,6 +66,7 @@ impl<'a> App<'a> {
             service,
             node,
             fields: Fields::of(node)?,
+            resource: context.qualify(&label),
             label,
             name,
             body,
@@ -137,7 +138,7 @@ impl<'a> App<'a> {
     }
 
     pub(super) fn address(&self) -> String {
-        format!("homelab_app.{}", self.label)
+        format!("homelab_app.{}", self.resource)
     }
 
     /// Reports the unknown keys and what the provider would refuse, and returns the resource.
@@ -159,10 +160,13 @@ impl<'a> App<'a> {
             self.body.set("secrets_wo", secrets);
         }
         self.fields.finish(&mut context.report);
+        // The validation above needs these values, and the result leaves them to the defaults.
+        let mut defaults = vec!["type", "secrets_wo_version"];
+        defaults.extend(self.body.get("stack").map(|_| "replicas"));
         Block::new(
             "resource",
-            &["homelab_app", &self.label],
-            self.body.ordered(&ORDER),
+            &["homelab_app", &self.resource],
+            self.body.ordered(&ORDER, &defaults),
         )
     }
 }

@@ -27,6 +27,8 @@ pub(super) struct Context<'a> {
     pub(super) report: Report,
     /// The config files for the output folder, by their path in it.
     pub(super) copies: BTreeMap<PathBuf, Vec<u8>>,
+    /// The name of the project, if the result shares its folder with other HCL.
+    pub(super) namespace: Option<String>,
     expansion: usize,
 }
 
@@ -45,6 +47,7 @@ impl<'a> Context<'a> {
             variables: Variables::default(),
             report: Report::default(),
             copies: BTreeMap::new(),
+            namespace: None,
             expansion: 0,
         };
         let default =
@@ -62,6 +65,14 @@ impl<'a> Context<'a> {
             }
         }
         Ok(context)
+    }
+
+    /// Returns a name of HCL that no other conversion in the folder has.
+    pub(super) fn qualify(&self, name: &str) -> String {
+        match &self.namespace {
+            Some(namespace) => format!("{}_{name}", crate::hcl::identifier(namespace)),
+            None => name.to_owned(),
+        }
     }
 
     /// Counts bytes against [`MAX_EXPANSION`].

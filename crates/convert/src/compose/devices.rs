@@ -130,6 +130,9 @@ pub(super) fn add(
             .with("type", r#type)
             .with("mode", if is_read_only { "0444" } else { "0666" })
     };
+    if path.starts_with("/dev/dri") {
+        context.report.todo(location, "On IncusOS, a GPU needs the firmware of the application `gpu-support`. See the guide \"IncusOS\".");
+    }
     let whole = [
         ("/dev/dri", "gpu", "GPUs"),
         ("/dev/bus/usb", "usb", "USB devices"),

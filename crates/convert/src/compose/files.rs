@@ -63,7 +63,7 @@ pub(super) fn from_path(
     let has_secret = has_secret_name(name) || has_secret(text.unwrap_or_default());
     let mut file = match (has_secret, text.is_some()) {
         (true, true) => {
-            context.report.todo(location, "The file has a secret, so OpenTofu reads the original and stores nothing of it. Keep it there, and raise `secrets_wo_version` after each change.");
+            context.report.todo(location, "The file has a secret, so OpenTofu reads the original and stores nothing of it. Keep it there, and set a higher `secrets_wo_version` after each change.");
             Object::default().with(
                 "secret",
                 add_secret(
@@ -130,7 +130,7 @@ fn read(
 fn missing(source: &Text, location: &Location, context: &mut Context<'_>) -> Expr {
     let shown = context.variables.describe_unknown(source);
     let description = format!(
-        "It is the path of {shown}, which is missing here. Raise `secrets_wo_version` after each change of that file."
+        "It is the path of {shown}, which is missing here. Set a higher `secrets_wo_version` after each change of that file."
     );
     let path = context.variables.ask(
         &format!("{} path", shown.trim_start_matches(['.', '/'])),
@@ -160,10 +160,11 @@ fn copy(path: &Path, bytes: Vec<u8>, context: &mut Context<'_>) -> Expr {
         .out
         .as_ref()
         .is_some_and(|out| !absolute(path).starts_with(absolute(out)));
-    let Some(copy) = inside
-        .filter(|_| needs_copy)
-        .map(|inside| Path::new("files").join(inside))
-    else {
+    let Some(copy) = inside.filter(|_| needs_copy).map(|inside| {
+        Path::new("files")
+            .join(context.namespace.as_deref().unwrap_or_default())
+            .join(inside)
+    }) else {
         return original(path, context);
     };
     let expr = in_module(&copy);

@@ -4,8 +4,8 @@ use super::app::{App, host_label};
 use super::context::Context;
 use super::variables::VariableKind;
 use super::{
-    Result, dependencies, devices, limits, network, ports, privileges, process, routes, select,
-    settings, storage,
+    Layout, Result, dependencies, devices, limits, network, ports, privileges, process, routes,
+    select, settings, storage,
 };
 use crate::hcl::{Block, Expr, Names, Object, identifier};
 use crate::report::Location;
@@ -30,6 +30,10 @@ pub(super) fn convert(document: &Node, context: &mut Context<'_>) -> Result<Vec<
         );
     }
     let name = project_name(fields.take("name"), context)?;
+    if context.options.layout == Layout::Shared {
+        context.namespace = Some(name.clone());
+        context.variables.set_prefix(context.qualify(""));
+    }
     let selection = select::select(services, context)?;
     let mut apps = name_apps(&name, &selection.services, context);
 
@@ -75,7 +79,9 @@ pub(super) fn convert(document: &Node, context: &mut Context<'_>) -> Result<Vec<
             .unwrap_or_default(),
     );
     let file = Location::of_file(&context.options.file);
-    context.report.todo(&file, "Add a `provider \"homelab\"` block, unless Incus runs on this machine. Deploy the agent, which restarts apps.");
+    if context.options.layout == Layout::Alone {
+        context.report.todo(&file, "Run `homelabctl init` in the folder of the HCL. It adds the provider block, and the agent, which restarts apps.");
+    }
     context.report.todo(&file, "Compose also keeps the data in each VOLUME of an image, but the converter reads no images. Add a volume for each path that `tofu plan` warns of.");
     Ok(blocks)
 }
@@ -125,12 +131,14 @@ fn name_apps<'a>(
         } else {
             host_label(&format!("{project}-{own}"), "app")
         };
-        context.report.ok(App::new(
+        let app = App::new(
             service,
             node,
             labels.claim(&identifier(service), '_'),
             names.claim(&name, '-'),
-        ))
+            context,
+        );
+        context.report.ok(app)
     };
     services.iter().filter_map(app).collect()
 }

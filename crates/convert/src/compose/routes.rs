@@ -118,16 +118,17 @@ impl Routes {
         };
         let mut locals = Object::default();
         if !self.sites.is_empty() {
+            let name = context.qualify("proxy_sites");
             let task = format!(
-                "Give the module `proxy` the inputs `sites = local.proxy_sites` and `member = {stack}.member`."
+                "Give the module `proxy` the inputs `sites = local.{name}` and `member = {stack}.member`."
             );
             context.report.todo(&location, &task);
-            locals.set("proxy_sites", self.sites).comment(task);
+            locals.set(&name, self.sites).comment(task);
         }
         if !self.restricted.is_empty() {
             let advice = "The old proxy restricted these routes, and the module `proxy` can't. Serve one only if everyone may reach it.";
             locals
-                .set("restricted_sites", self.restricted)
+                .set(&context.qualify("restricted_sites"), self.restricted)
                 .comment(advice);
         }
         let mut block = Block::new("locals", &[], locals);

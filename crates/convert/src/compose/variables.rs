@@ -40,6 +40,7 @@ pub(super) enum VariableKind {
 pub(super) struct Variables {
     all: Vec<Variable>,
     names: Names,
+    prefix: String,
     /// A name has several variables if it has different defaults, as in `${A:-1}` and `${A:-2}`.
     by_input: HashMap<(String, Option<String>), VariableId>,
     by_question: HashMap<String, VariableId>,
@@ -47,6 +48,14 @@ pub(super) struct Variables {
 }
 
 impl Variables {
+    /// Puts `prefix` before all names. Call this before the result refers to a variable.
+    pub(super) fn set_prefix(&mut self, prefix: String) {
+        for variable in &mut self.all {
+            variable.name.insert_str(0, &prefix);
+        }
+        self.prefix = prefix;
+    }
+
     /// Returns the text of `${name}`.
     pub(super) fn input(&mut self, name: &str, value: Option<&str>, origin: &Location) -> Text {
         let key = (name.to_owned(), value.map(str::to_owned));
@@ -189,7 +198,7 @@ impl Variables {
         origin: &Location,
         kind: VariableKind,
     ) -> VariableId {
-        let name = self.names.claim(&identifier(name), '_');
+        let name = self.prefix.clone() + &self.names.claim(&identifier(name), '_');
         let is_secret = matches!(kind, VariableKind::SecretMap(_));
         self.all.push(Variable {
             name,

@@ -8,9 +8,17 @@ const INLINE_WIDTH: usize = 90;
 
 const COMMENT_WIDTH: usize = 110;
 
-pub(crate) fn file(name: &'static str, blocks: &[Block]) -> TfFile {
+pub(crate) fn file(name: &str, blocks: &[Block]) -> TfFile {
     let text = Vec::from_iter(blocks.iter().map(|one| block(one, ""))).join("\n");
-    TfFile { name, text }
+    TfFile {
+        name: name.to_owned(),
+        text,
+    }
+}
+
+/// Returns `text` as a string of HCL, in which nothing is interpolated.
+pub fn quote(text: &str) -> String {
+    format!("\"{}\"", escape(text))
 }
 
 fn block(one: &Block, indent: &str) -> String {

@@ -219,7 +219,7 @@ impl Facts {
     }
 
     /// Returns the pool of a volume; `None` for a replicated volume if no shared pool is configured.
-    fn pool_of<'a>(&'a self, volume: &'a Volume) -> Option<&'a String> {
+    pub(crate) fn pool_of<'a>(&'a self, volume: &'a Volume) -> Option<&'a String> {
         let default = match volume.class {
             VolumeClass::Local => Some(&self.storage_pool),
             VolumeClass::Replicated => self.shared_pool.as_ref(),

@@ -4,6 +4,8 @@ use super::observation::Version;
 use super::spec::Address;
 use super::step::Step;
 
+pub const RESET_ADVICE: &str = "For IncusOS, see \"Reset a machine\" in the guide \"IncusOS\"";
+
 /// The next action for one member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Decision {
@@ -60,7 +62,7 @@ pub enum Waiting {
     Initializing,
     /// The machine and a member differ in their Incus minor version or API extension count. An update can fix that.
     #[error(
-        "the machine has Incus {machine}, and member {member} has {theirs}: update the older version"
+        "the machine has Incus {machine}, and member {member} has {theirs}: update the older version. IncusOS looks for updates every six hours, and at once after `incus query -X POST '/os/1.0/system/update/:check?target={member}'`"
     )]
     Version {
         machine: Version,
@@ -116,7 +118,7 @@ pub enum Refusal {
     Fingerprint { seen: String, pinned: String },
     /// The machine still doesn't trust the provider after the grace period, so the user has to add the certificate.
     #[error(
-        "the machine at {address} answers, but does not trust the provider's client certificate. On {name}, run `incus config trust add-certificate client.crt` with that certificate, then apply again. IncusOS reads its trusted certificates from the seed: check that the machine was installed from the seed of {name}"
+        "the machine at {address} answers, but does not trust the provider's client certificate. On {name}, run `incus config trust add-certificate client.crt` with that certificate, then apply again. IncusOS reads its trusted certificates from the seed: check that the machine was installed from the seed of {name}. A member that was removed trusts no certificate until you reset it. {RESET_ADVICE}"
     )]
     Distrusted { name: String, address: Address },
     /// The major versions differ, which automatic updates won't fix.
@@ -130,19 +132,19 @@ pub enum Refusal {
     },
     /// The machine is a member of a different cluster.
     #[error(
-        "the machine is already a member of another cluster, where it is called {seen:?}. Reset it, then apply again"
+        "the machine is already a member of another cluster, where it is called {seen:?}. Reset it, then apply again. {RESET_ADVICE}"
     )]
     OtherCluster { seen: String },
     /// The machine presents this cluster's certificate, but the cluster does not list it.
     #[error(
-        "the machine behaves like a member of this cluster, but the cluster does not list it: it was removed while it was offline, or an earlier join stopped half-way. It may still read and write the cluster's database. Switch it off and reset it, then apply again"
+        "the machine behaves like a member of this cluster, but the cluster does not list it: it was removed while it was offline, or an earlier join stopped half-way. It may still read and write the cluster's database. Switch it off and reset it, then apply again. {RESET_ADVICE}"
     )]
     RemovedAlive,
     /// This process has just asked the machine to join. The machine acts as a member, but the cluster doesn't list it.
     #[error(
         "the join stopped half-way: the machine behaves like a member, but the cluster does not list it. Reset the \
-         machine. The database may still have its address: run `incus admin cluster remove-raft-node {address}` on a \
-         member, which answers \"No raft node\" if it doesn't. Then apply again"
+         machine, and apply again. {RESET_ADVICE}. The database may still have the address, which the agent removes \
+         before the next join. Without an agent, run `incus admin cluster remove-raft-node {address}` on the database leader"
     )]
     HalfJoined { address: Address },
     /// The cluster lists a member with this name and address, but the machine there presents another certificate.

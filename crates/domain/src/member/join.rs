@@ -9,6 +9,7 @@ use super::observation::{
 };
 use super::spec::{MemberSpec, Storage};
 use super::step::{Join, MemberSetting, Step};
+use crate::value::name::first_label;
 
 pub(super) fn decide(
     spec: &MemberSpec,
@@ -76,7 +77,7 @@ fn check_preconditions(
             return Some(Decision::Wait(Waiting::Initializing));
         }
         // On IncusOS the seed sets the hostname, so it must match. On other systems the user may choose any hostname.
-        System::IncusOs { initialized: true } if server.name != spec.name => {
+        System::IncusOs { initialized: true } if first_label(&server.name) != spec.name => {
             return Some(Decision::Refuse(Refusal::OtherMachine {
                 seen: server.name.clone(),
             }));

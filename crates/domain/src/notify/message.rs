@@ -164,7 +164,12 @@ impl Message {
             body: body.to_string(),
         };
         match format {
-            Format::Json => as_json(json!(self)),
+            Format::Json => {
+                let mut body = json!(self);
+                // Gotify requires this field, and some receivers show only one.
+                body["message"] = format!("{}\n{}", self.title, self.text).into();
+                as_json(body)
+            }
             Format::Slack => as_json(
                 json!({ "text": format!("*{}*\n{}", escape_for_chat(&self.title), escape_for_chat(&self.text)) }),
             ),

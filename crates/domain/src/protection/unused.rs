@@ -10,7 +10,7 @@ use crate::store::Fleet;
 use crate::volume_copy::{Source, StoredVolume};
 
 /// Whether an app or a stack has created this volume, and nothing declares or mounts it any more.
-pub(super) fn is_unused(fleet: &Fleet, volume: &StoredVolume) -> bool {
+pub(crate) fn is_unused(fleet: &Fleet, volume: &StoredVolume) -> bool {
     let value = |key: &str| volume.config.get(key);
     let Some(name) = value(key::VOLUME).filter(|_| volume.users.is_empty()) else {
         return false;

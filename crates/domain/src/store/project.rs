@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use crate::app::preflight::is_true;
 use crate::value::issue::Issue;
 
+pub const DESCRIPTION: &str = "Desired state of the fleet, kept by homelab.";
+
 /// Returns the config of a new fleet project. It has its own profiles, and shares everything else with `default`.
 pub fn config(holds_workloads: bool) -> BTreeMap<String, String> {
     let shared = [

@@ -11,6 +11,7 @@ use x509_cert::ext::pkix::SubjectAltName;
 use x509_cert::ext::pkix::name::GeneralName;
 
 use crate::install::seed::secret;
+use crate::value::moment::Moment;
 
 const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
 const END: &str = "-----END CERTIFICATE-----";
@@ -90,6 +91,20 @@ pub fn tls_server_name(text: &str, address: Ipv4Addr) -> Option<String> {
         GeneralName::DnsName(name) => Some(name.as_str().replace("*.", "any.")),
         _ => None,
     })
+}
+
+/// Returns the end of the validity of the first certificate in `text`.
+pub(crate) fn expiry(text: &str) -> Option<Moment> {
+    let certificate = Certificate::from_der(parse_all(text).ok()?.first()?).ok()?;
+    Some(
+        Moment(0).plus(
+            certificate
+                .tbs_certificate()
+                .validity()
+                .not_after
+                .to_unix_duration(),
+        ),
+    )
 }
 
 /// Encodes a DER certificate as PEM, with lines of 64 characters.

@@ -1,4 +1,5 @@
-//! Parses and formats durations in Go's syntax: `30s`, `1h30m`, `1.5h`, `100ms`. Negative durations are refused.
+//! Parses and formats durations in Go's syntax: `30s`, `1h30m`, `1.5h`, `100ms`. The parser also takes `d` for 24
+//! hours, which Go lacks. Negative durations are refused.
 
 use core::fmt::Write as _;
 use core::time::Duration;
@@ -34,7 +35,10 @@ const UNITS: [(&str, u64); 6] = [
     ("ns", 1),
 ];
 
-/// The number of fraction digits that are parsed. Later digits are worth less than a nanosecond, even for hours.
+/// [`format`] never writes this unit, so that Go programs can read its output.
+const DAY: (&str, u64) = ("d", 86_400_000_000_000);
+
+/// The number of fraction digits that are parsed. Later digits are worth less than a nanosecond, even for days.
 const FRACTION_DIGITS: usize = 18;
 
 /// Parses one or more pairs of number and unit, and rounds down to nanoseconds.
@@ -55,7 +59,7 @@ pub fn parse(text: &str) -> Result<Duration, Error> {
         total = total.checked_add(nanoseconds).ok_or(Error::TooLong)?;
         rest = behind;
     }
-    // Go stores durations in an `i64`. With the same limit, Go can parse every duration that we accept.
+    // Go stores durations in an `i64`.
     if total > i64::MAX.unsigned_abs() {
         return Err(Error::TooLong);
     }
@@ -101,6 +105,7 @@ fn unit_length(unit: &str) -> Option<u64> {
     };
     UNITS
         .iter()
+        .chain([&DAY])
         .find(|(name, _)| *name == unit)
         .map(|(_, length)| *length)
 }
@@ -157,6 +162,14 @@ pub fn format(duration: Duration) -> String {
     text
 }
 
+/// Writes the days of a duration as hours, for a Go program. Returns any other text unchanged.
+pub fn for_go(text: &str) -> String {
+    match parse(text) {
+        Ok(duration) if text.contains(DAY.0) => format(duration),
+        _ => text.to_owned(),
+    }
+}
+
 /// Whether both texts denote the same duration. Compares invalid durations as strings.
 pub fn is_same(left: &str, right: &str) -> bool {
     left == right || matches!((parse(left), parse(right)), (Ok(left), Ok(right)) if left == right)
@@ -167,7 +180,7 @@ pub fn parse_at(path: impl Into<Vec<Step>>, text: &str) -> Result<Duration, Issu
     parse(text).map_err(|error| {
         let detail = format!(
             "The duration {text:?} {error}. Expected one or more numbers, each with a unit of \
-             h, m, s, ms, us or ns, such as \"30s\", \"1h30m\" or \"1.5h\"."
+             d, h, m, s, ms, us or ns, such as \"30s\", \"1h30m\" or \"7d\"."
         );
         Issue::new(path, "A duration is not valid", detail)
     })
@@ -220,7 +233,7 @@ mod tests {
             ("1.5.5s", "has the number 1.5 without a unit"),
             ("5 s", "has the unknown unit \" s\""),
             ("5s ", "has the unknown unit \"s \""),
-            ("3d", "has the unknown unit \"d\""),
+            ("3w", "has the unknown unit \"w\""),
             ("5S", "has the unknown unit \"S\""),
             ("9223372036854775808ns", "is longer than 292 years"),
             ("99999999999999999999h", "is longer than 292 years"),
@@ -266,5 +279,14 @@ mod tests {
         fn parsing_never_panics(text in "\\PC*|[0-9.hmsunµ+-]{0,40}") {
             let _ = parse(&text);
         }
+    }
+
+    #[test]
+    fn a_day_has_24_hours_and_go_gets_hours() {
+        assert_eq!(parse("7d"), parse("168h"));
+        assert_eq!(
+            ["1d12h", "0.5d", "90m", "never"].map(for_go),
+            ["36h", "12h", "90m", "never"]
+        );
     }
 }

@@ -91,6 +91,11 @@ pub fn issue(path: impl Into<Vec<Step>>, bearer: &str, text: &str) -> Option<Iss
     ))
 }
 
+/// Returns a host name without its domain. IncusOS appends `dns.domain` to the name in its seed.
+pub fn first_label(host: &str) -> &str {
+    host.split('.').next().unwrap_or(host)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -146,7 +146,7 @@ fn updates_that_would_not_happen_are_refused() {
     invalid(smallest(), "update.channel", "Stable", "channel");
     invalid(smallest(), "update.channel", "", "channel");
     let frequency = "update.check_frequency";
-    for text in ["1d", "3h 30m", "", "0", "0s", "-6h", "6", "Never", "always"] {
+    for text in ["1w", "3h 30m", "", "0", "0s", "-6h", "6", "Never", "always"] {
         invalid(smallest(), frequency, text, "check frequency");
     }
     for text in ["never", "6h", "3h30m", "1.5h", "90s"] {

@@ -116,6 +116,18 @@ pub fn parse_removal_blockers(refusal: &str) -> Option<RemovalBlockers> {
     })
 }
 
+/// Removes an address from the nodes of the database. Only the unix socket of the leader accepts this.
+pub fn remove_raft_node(address: &str) -> Request<()> {
+    Request::delete(
+        format!(
+            "/internal/cluster/raft-node/{}",
+            crate::request::escape(address)
+        ),
+        format!("removing the database node {address}"),
+        envelope::nothing,
+    )
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -206,7 +206,7 @@ async fn groups(cluster: &Cluster) -> Result<Option<BTreeSet<String>>, Error> {
 }
 
 /// Lists the project's networks. Returns an empty list if the project is missing, which a separate check reports.
-async fn networks(cluster: &Cluster) -> Result<Vec<network::Network>, Error> {
+pub(crate) async fn networks(cluster: &Cluster) -> Result<Vec<network::Network>, Error> {
     match cluster.client.send(network::list(&cluster.project)).await {
         Err(error) if error.is_not_found() => Ok(Vec::new()),
         networks => Ok(networks?),

@@ -27,7 +27,10 @@ pub(super) async fn http(
         Ok(address) => address,
         Err(why) => return Some(Probe::Unhealthy(why)),
     };
-    let request = format!("GET http://{address}{path} of {}", target.name);
+    let request = format!(
+        "GET http://{address}{path} of {}",
+        describe_target(target, address, port)
+    );
     Some(match dialer.get(address, path, limit).await {
         Ok(answer) => judge(&request, &answer, secrets),
         Err(error) => failure(dialer, &request, &error),
@@ -69,7 +72,10 @@ pub(super) async fn tcp(
     Some(match dialer.connect_via(address, via, limit).await {
         Ok(()) => Probe::Healthy,
         Err(error) => {
-            let request = format!("connecting to {address} of {}", target.name);
+            let request = format!(
+                "connecting to {address} of {}",
+                describe_target(target, address, port)
+            );
             failure(dialer, &request, &error)
         }
     })
@@ -100,6 +106,15 @@ pub(super) async fn address(
             format!("{name} has no address yet on a network card that Incus gave it")
         }),
     )
+}
+
+/// Names the workload, and the check's port if a forward or a proxy device hides it.
+fn describe_target(target: &ProbeTarget, address: SocketAddr, port: u16) -> String {
+    if address.port() == port {
+        target.name.clone()
+    } else {
+        format!("{} (its port {port}, from `health.check`)", target.name)
+    }
 }
 
 fn failure(dialer: Dialer<'_>, request: &str, error: &TransportError) -> Probe {

@@ -1,7 +1,9 @@
 //! The configuration of OCI images, read from their registries.
 //!
 //! Docker Hub counts each download of a manifest as a pull, so a process reads each image once, however many apps use
-//! it.
+//! it. The provider also keeps them on disk.
+
+pub(super) mod disk;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -57,17 +59,32 @@ pub async fn config(
         return Ok(None);
     };
     let key = format!("{}/{}@{digest}", registry.url, name.repository);
-    let slot = cluster.image_configs.slot(key);
+    let slot = cluster.image_configs.slot(key.clone());
     let mut slot = slot.lock().await;
     let answer = match slot.take().filter(Answer::is_valid) {
         Some(answer) => answer,
         None => {
             let architecture = architecture(cluster).await?;
             let mut repository = login::repository(cluster, registry, &name.repository);
-            let result = repository.config(digest, &architecture).await;
+            let entry = cluster
+                .image_cache
+                .as_ref()
+                .map(|folder| disk::Entry::new(folder, &key, &architecture));
+            let result = match entry.as_ref().and_then(disk::Entry::read) {
+                Some(config) => Ok(config),
+                None => repository
+                    .config(digest, &architecture)
+                    .await
+                    .map(convert)
+                    .inspect(|config| {
+                        if let Some(entry) = entry {
+                            entry.write(config);
+                        }
+                    }),
+            };
             Answer {
                 at: Instant::now(),
-                result: result.map(convert).map_err(Arc::new),
+                result: result.map_err(Arc::new),
             }
         }
     };

@@ -98,7 +98,7 @@ async fn delete(cluster: &Cluster, fingerprint: &str) -> Result<(), Error> {
 }
 
 /// Returns the fingerprint and digest of each image that homelab has pulled, unless a user has given it an alias.
-fn pulled(images: &[image::Image]) -> Vec<(String, String)> {
+pub(crate) fn pulled(images: &[image::Image]) -> Vec<(String, String)> {
     let unnamed = images.iter().filter(|image| image.aliases.is_empty());
     unnamed
         .filter_map(|image| Some((image.fingerprint.clone(), Mark::digest_on(image)?)))

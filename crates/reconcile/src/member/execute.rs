@@ -18,7 +18,7 @@ use super::{join, observe};
 use crate::app::rollout::execute::{delete, unguarded};
 use crate::context::Context;
 use crate::context::fence::Fence;
-use crate::error::{Error, StepError};
+use crate::error::{Error, StepError, ignore_not_found};
 
 type Done = Result<(), Error>;
 
@@ -212,14 +212,6 @@ async fn trust(incus: Fence<'_>, name: &str, pem: &str) -> Done {
 fn ignore_already_restored(done: Done) -> Done {
     match done {
         Err(error) if error.to_string().contains("already restored") => Ok(()),
-        done => done,
-    }
-}
-
-/// Treats 404 as success.
-fn ignore_not_found(done: Done) -> Done {
-    match done {
-        Err(Error::Incus(error)) if error.is_not_found() => Ok(()),
         done => done,
     }
 }

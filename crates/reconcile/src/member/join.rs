@@ -63,6 +63,7 @@ pub(super) async fn join(context: &Context, step: &Join) -> Result<(), Error> {
     let machine = observe::machine(cluster, &step.address, pinned)?;
     // Check the certificate before creating a token, because another machine may have taken this address.
     machine.send(server::get()).await.map_err(not_begun)?;
+    super::raft::request_removal(cluster, &step.address).await;
     let incus = &cluster.client;
     let server = incus.send(server::get()).await.map_err(not_begun)?;
     let certificate = server.environment.certificate;

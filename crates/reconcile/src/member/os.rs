@@ -1,14 +1,21 @@
 //! Reads and changes the IncusOS settings of a member.
 
+use core::time::Duration;
 use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use domain::member::observation::Member;
-use domain::member::os::{OsSettings, Section};
-use incus::os;
+use domain::member::os::{INCUS_APPLICATIONS, OsSettings, Section, needs_restart};
+use incus::{os, server};
+use tokio::time::{sleep, timeout};
 
 use crate::cluster::Cluster;
 use crate::context::fence::Fence;
+use crate::context::retry::retry_transient;
 use crate::error::Error;
+
+/// Incus waits up to five minutes for its running operations before it stops.
+const RESTART_TIMEOUT: Duration = Duration::from_secs(7 * 60);
 
 /// Adds the settings in `sections` to `member`.
 pub(super) async fn observe(
@@ -43,13 +50,52 @@ pub(super) async fn write(
         // IncusOS creates its interfaces again.
         crate::service::hand_over(cluster, Some(member), None).await;
     }
+    let must_restart = AtomicBool::new(false);
     let build = || async {
         let document = cluster.client.send(os::system(name).target(member)).await?;
-        Ok(document.map(|mut document| {
-            let mut config = document["config"].take();
+        Ok(document.map(|document| {
+            let mut config = document["config"].clone();
             settings.write(section, &mut config);
+            must_restart.fetch_or(
+                needs_restart(&document["config"], &config),
+                Ordering::Relaxed,
+            );
             os::replace_system(name, &config).target(member)
         }))
     };
-    fence.send_built(build).await.map(drop)
+    let written = fence.send_built(build).await.map(drop);
+    // The change of the network can lose the response. The next pass would then see no difference.
+    if must_restart.into_inner() && written.as_ref().err().is_none_or(Error::is_interrupted) {
+        retry_transient(|| restart_incus(&fence, member)).await?;
+    }
+    written
+}
+
+/// Waits until Incus is back, so that the cluster misses only one member at a time.
+async fn restart_incus(fence: &Fence<'_>, member: &str) -> Result<(), Error> {
+    let client = &fence.cluster().client;
+    let pid = || async {
+        client
+            .send(server::get().target(member))
+            .await
+            .map(|server| server.environment.server_pid)
+    };
+    let applications = client.send(os::applications().target(member)).await?;
+    let Some(incus) = applications
+        .into_iter()
+        .flatten()
+        .find(|name| INCUS_APPLICATIONS.contains(&name.as_str()))
+    else {
+        return Ok(());
+    };
+    let before = pid().await?;
+    fence
+        .send(os::restart_application(&incus).target(member))
+        .await?;
+    let restarted = async {
+        while !pid().await.is_ok_and(|pid| pid != before) {
+            sleep(super::pass::PAUSE).await;
+        }
+    };
+    timeout(RESTART_TIMEOUT, restarted).await.map_err(|_| Error::refused(format!("Incus on {member} has not restarted with its new proxy setting. Run `homelabctl reboot {member}`")))
 }

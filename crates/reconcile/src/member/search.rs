@@ -5,6 +5,7 @@ use std::net::Ipv4Addr;
 
 use domain::member::pending::search_range;
 use domain::member::spec::{Address, MemberSpec};
+use domain::value::name::first_label;
 use futures_util::{StreamExt as _, stream};
 use incus::server;
 use incus::service::{self, Via};
@@ -46,7 +47,8 @@ pub(super) async fn find(cluster: &Cluster, spec: &MemberSpec) -> Result<Option<
             .send(server::get())
             .await
             .ok()?;
-        (server.environment.server_name == spec.name && !server.environment.server_clustered)
+        (first_label(&server.environment.server_name) == spec.name
+            && !server.environment.server_clustered)
             .then_some(host)
     };
     let answers: Vec<_> = stream::iter(search_range(own))

@@ -156,6 +156,15 @@ impl Snapshot {
         Ok(snapshot)
     }
 
+    /// Sends a request to `member`, unless it is a server without a cluster.
+    pub fn aim<T>(&self, request: incus::Request<T>, member: &str) -> incus::Request<T> {
+        if self.listing.standalone.is_some() {
+            request
+        } else {
+            request.target(member)
+        }
+    }
+
     pub fn inventory(&self, project: &str) -> Inventory {
         Inventory::of(&self.fleet, project, &self.stored_volumes)
     }

@@ -8,7 +8,7 @@ use domain::store::history::{Author, EventKind, of_member};
 use incus::os;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{RebootError, aim, needs_reboot};
+use super::{RebootError, read_os};
 use crate::app::rollout::execute::unguarded;
 use crate::context::fence::Fence;
 use crate::context::{Context, clock};
@@ -146,13 +146,9 @@ impl<'a> Round<'a> {
             let ask = async {
                 cluster
                     .client
-                    .send(aim(incus::server::get(), snapshot, member))
+                    .send(snapshot.aim(incus::server::get(), member))
                     .await?;
-                let environment = cluster
-                    .client
-                    .send(aim(os::environment(), snapshot, member))
-                    .await?;
-                Ok::<_, Error>((environment, needs_reboot(cluster, snapshot, member).await?))
+                read_os(cluster, snapshot, member).await
             };
             let is_offline = snapshot.listing.outages.contains_key(member);
             let answer = timeout(ANSWER_TIME, ask)
@@ -162,11 +158,9 @@ impl<'a> Round<'a> {
                 .filter(|_| !is_offline);
             self.seen.answers = answer.is_some();
             self.seen.was_down |= answer.is_none();
-            let (environment, needs_reboot) = answer.unwrap_or_default();
-            self.seen.uptime = environment
-                .and_then(|one| one.uptime)
-                .map(Duration::from_secs);
-            self.seen.needs_reboot = needs_reboot;
+            let (environment, update) = answer.flatten().unwrap_or_default();
+            self.seen.uptime = environment.uptime.map(Duration::from_secs);
+            self.seen.update = update;
         }
     }
 
@@ -185,12 +179,12 @@ impl<'a> Round<'a> {
         Box::pin(unguarded::restart_all(&fence, member)).await?;
         if cluster
             .client
-            .send(aim(os::environment(), snapshot, member))
+            .send(snapshot.aim(os::environment(), member))
             .await?
             .is_some()
         {
             self.say(format!("Rebooting {member}"));
-            fence.send(aim(os::reboot(), snapshot, member)).await?;
+            fence.send(snapshot.aim(os::reboot(), member)).await?;
         } else {
             self.say(format!("Member {member} doesn't run IncusOS. Reboot it now, for example with `systemctl reboot`"));
         }

@@ -16,7 +16,7 @@ use super::{netfilter, owner};
 use crate::cluster::Cluster;
 use crate::context::fence::Fence;
 use crate::devices;
-use crate::error::Error;
+use crate::error::{Error, ignore_not_found};
 use crate::observe::Listing;
 
 pub(super) use create::UnfinishedBridges;
@@ -131,12 +131,10 @@ pub(crate) async fn delete(cluster: &Cluster, app: &str) {
 
 /// Deletes the bridge of `app`. Treats 404 as success.
 async fn try_delete(cluster: &Cluster, app: &str) -> Result<(), Error> {
-    match cluster
-        .client
-        .send(network::delete(PROJECT, &name(cluster, app)))
-        .await
-    {
-        Err(error) if !error.is_not_found() => Err(error.into()),
-        _ => Ok(()),
-    }
+    ignore_not_found(
+        cluster
+            .client
+            .send(network::delete(PROJECT, &name(cluster, app)))
+            .await,
+    )
 }

@@ -4,6 +4,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddrV4};
 
+use domain::doctor::SilentEndpoint;
 use domain::service::{ServiceState, Transport};
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
@@ -19,15 +20,6 @@ const PAUSE: Duration = Duration::from_millis(500);
 
 /// The default port of the Incus API. A member's firewall rarely drops it.
 const API_PORT: u16 = 8443;
-
-/// An address at which no TCP port of an app accepts a connection.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct SilentEndpoint {
-    /// The address with the first port.
-    pub endpoint: SocketAddrV4,
-    /// Whether a machine has refused the connection, as opposed to dropping it.
-    pub is_refused: bool,
-}
 
 /// Returns the silent endpoints of an app. Leaves out those of members to which this computer has no route.
 pub async fn silent_endpoints(state: &ServiceState) -> Vec<SilentEndpoint> {

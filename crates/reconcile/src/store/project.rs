@@ -1,6 +1,6 @@
 //! Creates the fleet project, and checks the projects of a restricted certificate.
 
-use domain::store::project::{check_restricted, config};
+use domain::store::project::{DESCRIPTION, check_restricted, config};
 use domain::value::issue::Issue;
 use incus::project::{self, Project};
 
@@ -9,11 +9,11 @@ use crate::error::Error;
 
 pub(super) async fn create(cluster: &Cluster) -> Result<(), Error> {
     let config = config(cluster.project == cluster.fleet_project);
-    let description = "Desired state of the fleet, kept by homelab.";
+
     let name = &cluster.fleet_project;
     match cluster
         .client
-        .send(project::create(name, description, &config))
+        .send(project::create(name, DESCRIPTION, &config))
         .await
     {
         Ok(()) => Ok(()),

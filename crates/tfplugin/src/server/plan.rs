@@ -1,4 +1,4 @@
-//! The PlanResourceChange RPC: computes the plan, then runs the resource's `check_plan` for a create or update.
+//! The PlanResourceChange RPC: computes the plan, then runs the resource's `check_plan` or `check_unchanged`.
 
 use super::{Server, failed};
 use crate::wire::tfplugin6 as message;
@@ -18,9 +18,12 @@ impl Server {
             let before = before.filter(|_| !request.prior.is_null());
             let (config, prior) = (request.config.clone(), request.prior.clone());
             let mut planned = planning::plan(&*kind.handler, kind.schema(), request);
-            let changes = !planned.state.is_null() && planned.state != prior;
-            if changes && !planned.diagnostics.has_errors() {
-                let found = kind.handler.check_plan(&config, &prior, &call).await;
+            if !planned.state.is_null() && !planned.diagnostics.has_errors() {
+                let found = if planned.state == prior {
+                    kind.handler.check_unchanged(&config, &prior, &call).await
+                } else {
+                    kind.handler.check_plan(&config, &prior, &call).await
+                };
                 planned
                     .diagnostics
                     .extend(redact::redact_credentials(&config, found));

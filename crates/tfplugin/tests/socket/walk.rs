@@ -167,7 +167,7 @@ async fn validation_errors_point_to_their_attributes() {
             "lid",
             Value::object([("kind", "flap".into()), ("period", "often".into())]),
         ),
-        ("timeouts", Value::object([("create", "1d".into())])),
+        ("timeouts", Value::object([("create", "1w".into())])),
     ]);
     let said = toy
         .client()

@@ -4,6 +4,7 @@ mod agent;
 mod container;
 mod type_specific;
 
+use domain::app::spec::AppType;
 use domain::image::{ImageServer, Protocol};
 use tfplugin::{Attribute, Schema, Type, Value, same_duration, timeouts_attribute};
 
@@ -15,7 +16,7 @@ pub(super) fn schema() -> Schema {
         "Manages an app: one or more Incus instances (workloads) that run the same image, with health-checked \
          upgrades.\n\nChanging the image, the workload, the files or the health check starts a rollout, which creates \
          a new generation of workloads. So does a change of `volumes`, `mounts`, `placement.group`, `live_migration`, \
-         `stack`, `alloy`, `primary` or a secrets version. The new generation is promoted once it has been healthy for \
+         `stack`, `alloy`, `primary`, `socket` or a secrets version. The new generation is promoted once it has been healthy for \
          `min_healthy_time` without interruption. If it fails, the app stays on the old generation. `tofu plan` lists \
          the steps in `rollout_steps`.\n\nIf larger volumes are your only change, the provider resizes them and \
          the workloads keep running, without a new generation or a restart.",
@@ -28,17 +29,17 @@ fn inputs() -> Vec<Attribute> {
         Attribute::string("name").required().replace().describe(
             "The name of the app. It must be unique in the fleet and a valid hostname label of at most 48 characters.",
         ),
-        Attribute::string("type").required().replace_from_known().describe(
+        Attribute::string("type").optional_computed().default(AppType::GenericExclusive.name()).replace_from_known().describe(
             "The type of the app, which decides how new workloads replace the old ones. `generic-stateless` is for \
              apps without data of their own: the new generation starts while the old one still runs. \
-             `generic-exclusive` is for apps with a volume, a host port or a fixed address: the provider stops the old \
+             `generic-exclusive` behaves like Compose, and is for apps with a volume, a host port or a fixed address: the provider stops the old \
              generation first, and starts it again if the new one isn't healthy. `alloy` runs Grafana Alloy on each \
              machine to send its logs and metrics. `agent` runs the fleet's agent, which keeps all apps running \
              between applies; a fleet has at most one agent app.",
         ),
-        Attribute::string("replicas").required().describe(
+        Attribute::string("replicas").optional_computed().describe(
             "The number of workloads: a whole number from 1 to 999, or `per-node` for one on each machine of the \
-             cluster, including machines that join later. There is no default.",
+             cluster, including machines that join later. Required, except in a `stack`, where it is always 1.",
         ),
         image(),
         workload(),

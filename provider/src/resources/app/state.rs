@@ -32,10 +32,11 @@ pub(super) fn declaration(object: &Value) -> Json {
     attributes_json(object, &names)
 }
 
-/// Returns the attributes that are neither computed nor write-only.
+/// Returns the attributes that a user can set, except the write-only ones.
 fn declared(schema: &Schema) -> impl Iterator<Item = &Attribute> {
     let attributes = schema.attributes.iter();
-    attributes.filter(|attribute| !attribute.computed && !attribute.write_only)
+    attributes
+        .filter(|attribute| (attribute.required || attribute.optional) && !attribute.write_only)
 }
 
 /// Rebuilds a state from the stored JSON of [`declaration`]. Ignores stored attributes that this schema lacks. An

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use domain::member::decision::RESET_ADVICE;
 use tfplugin::{Diagnostic, Plan};
 
 use super::model::name;
@@ -64,6 +65,12 @@ impl MemberPlanTracker {
         } else if plan.is_destroy() {
             known.removed.insert(name(plan.prior).to_owned());
         }
+        // OpenTofu doesn't tell a provider about `-replace`. Incus can't remove the last member.
+        let is_removed =
+            (plan.is_destroy() || !plan.requires_replace.is_empty()) && known.members.len() > 1;
+        if is_removed && private::runs_incusos(&plan.private, name(plan.prior)) {
+            warnings.push(lockout_warning(name(plan.prior)));
+        }
         if !plan.is_update() && known.leaves_two() {
             warnings.extend(known.once("two", || two_members_warning(&change(plan))));
         }
@@ -107,6 +114,13 @@ fn waiting_warning(plan: &Plan<'_>) -> Diagnostic {
          apply -exclude=homelab_cluster_member.NAME\n  tofu apply",
         name(&plan.planned)
     ))
+}
+
+fn lockout_warning(member: &str) -> Diagnostic {
+    Diagnostic::warning(format!("The removal of member {member} locks you out of that machine")).detail(format!(
+        "Incus forgets all trusted certificates when it leaves a cluster, and IncusOS has no shell. The machine can join again \
+         only after a reset, which erases it. {RESET_ADVICE}."
+))
 }
 
 fn parallelism_warning() -> Diagnostic {

@@ -15,6 +15,9 @@ struct Private {
     cluster_host: Option<String>,
     #[serde(default)]
     members: Vec<String>,
+    /// The members that run IncusOS.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    incusos: Vec<String>,
     #[serde(default)]
     unsettled: bool,
     /// The agent's record, if it has found the machine at another address than the declared one.
@@ -40,6 +43,10 @@ pub(super) fn members(bytes: &[u8]) -> Vec<String> {
     read(bytes).members
 }
 
+pub(super) fn runs_incusos(bytes: &[u8], member: &str) -> bool {
+    read(bytes).incusos.iter().any(|name| name == member)
+}
+
 /// Whether the last refresh found that this configuration had left a change or removal of the member unfinished.
 pub(super) fn is_unsettled(bytes: &[u8]) -> bool {
     read(bytes).unsettled
@@ -60,6 +67,13 @@ pub(super) fn encode(
         cluster: view.fingerprint.map(|cluster| cluster.to_string()),
         cluster_host: view.host.clone(),
         members: view.members.keys().cloned().collect(),
+        incusos: view
+            .seen
+            .members
+            .iter()
+            .filter(|one| one.server.as_ref().is_some_and(|server| server.incusos))
+            .map(|one| one.name.clone())
+            .collect(),
         unsettled,
         found: join.filter(|record| record.found.is_some()).cloned(),
     };

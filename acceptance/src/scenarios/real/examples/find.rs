@@ -6,6 +6,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Result;
 
+use crate::scenarios::real::{getting_started, tutorial};
+
 /// An example puts this text in a comment, in or above a resource, to exclude that resource from these tests.
 pub(super) const UNTESTED: &str = "Not tested with a real image";
 
@@ -19,8 +21,10 @@ pub(super) fn all(root: &Path) -> Result<BTreeMap<String, Vec<String>>> {
     for path in paths {
         let name = path.strip_prefix(root)?.display().to_string();
         let (folder, file) = name.rsplit_once('/').unwrap_or_default();
-        // The tutorial needs new machines, and has a scenario of its own.
-        if name.ends_with(".md") && name != crate::scenarios::real::tutorial::PAGE {
+        // These two pages need `homelabctl init`, and have scenarios of their own.
+        if name.ends_with(".md")
+            && ![getting_started::PAGE, tutorial::PAGE].contains(&name.as_str())
+        {
             pages.push((name, fs::read_to_string(&path)?));
         } else if file.ends_with(".tf") && !file.starts_with("import") && name.contains("examples/")
         {

@@ -157,7 +157,7 @@ fn causes(spec: &AppSpec, volumes: &BTreeSet<String>, facts: &Facts) -> BTreeMap
 }
 
 /// Whether Incus mounts a tmpfs on each VOLUME that has no disk at exactly its path. No API extension shows this.
-fn mounts_tmpfs(server: &ServerInfo) -> bool {
+pub(crate) fn mounts_tmpfs(server: &ServerInfo) -> bool {
     let version = server.version_numbers();
     ([6, 4, 0]..[7, 0, 2]).contains(&version) || ([7, 1, 0]..[7, 4, 0]).contains(&version)
 }

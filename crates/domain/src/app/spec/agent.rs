@@ -79,7 +79,7 @@ pub fn check_only_agent<'a>(
 }
 
 /// Returns the version in the alias of an image that ships with the provider.
-pub(crate) fn shipped_version(alias: &str) -> Option<&str> {
+pub fn shipped_version(alias: &str) -> Option<&str> {
     alias.strip_prefix(PREFIX)
 }
 

@@ -4,6 +4,7 @@
 
 mod redact;
 mod resolve;
+mod unapplied;
 
 use core::fmt;
 use std::collections::BTreeMap;
@@ -14,6 +15,7 @@ use crate::app::spec::place::Place;
 
 pub use redact::redact;
 pub use resolve::{PreviousRevision, ResolvedSecrets, check_new_names, resolve, to_prune};
+pub use unapplied::unapplied;
 
 /// A value that is never printed.
 #[derive(Clone, PartialEq, Eq)]

@@ -140,7 +140,7 @@ fn each_fault_is_refused_at_its_attribute() {
             "metrics_certificate",
         ),
         (
-            with(|member| member.timeouts.create = known("1d")),
+            with(|member| member.timeouts.create = known("1w")),
             "timeouts.create",
         ),
         (

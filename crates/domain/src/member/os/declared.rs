@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use super::OsSettings;
 use crate::install::seed::{self, DeclaredProxy, DeclaredTime, DeclaredUpdate};
+use crate::value::duration;
 use crate::value::given::Given;
 use crate::value::issue::{Issue, Step};
 
@@ -77,7 +78,12 @@ impl DeclaredOs {
                 "update.auto_reboot",
                 update.auto_reboot.optional(|flag| Some(json!(flag)))?,
             );
-            set("update.check_frequency", text(&update.check_frequency)?);
+            set(
+                "update.check_frequency",
+                update
+                    .check_frequency
+                    .optional(|text| Some(json!(duration::for_go(text))))?,
+            );
             set(
                 "update.maintenance_windows",
                 update

@@ -1,5 +1,7 @@
 //! Connects to an image server, directly or through a proxy, and sends one request.
 
+use std::io;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -10,7 +12,7 @@ use hyper::body::Incoming;
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
+use tokio::net::{TcpStream, lookup_host};
 use tokio::task::JoinSet;
 
 use super::proxy::Proxy;
@@ -21,6 +23,9 @@ use crate::timeout::timeout;
 
 /// The timeout of each step of connecting. A live server needs only milliseconds.
 const CONNECT_LIMIT: Duration = Duration::from_secs(5);
+
+/// glibc waits five seconds for each of up to three DNS servers.
+const LOOKUP_LIMIT: Duration = Duration::from_secs(16);
 
 pub(super) trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}
 
@@ -50,7 +55,7 @@ pub(super) async fn open(url: &str, target: &Uri, proxy: Option<&Proxy>) -> Resu
         cause,
     };
     let stream = match proxy {
-        None => with_timeout(connect(target)).await.map_err(unreachable)?,
+        None => connect(target).await.map_err(unreachable)?,
         Some(proxy) => connect_via_proxy(proxy, target)
             .await
             .map_err(|cause| Error::proxy(url, cause))?,
@@ -68,8 +73,27 @@ async fn with_timeout<T>(
 }
 
 async fn connect(uri: &Uri) -> Result<Stream, TransportError> {
-    let stream = TcpStream::connect((host(uri), port(uri))).await;
-    Ok(Box::new(stream.map_err(TransportError::Connect)?))
+    let lookup = lookup_host((host(uri), port(uri)));
+    Ok(Box::new(connect_to_any(lookup, TcpStream::connect).await?))
+}
+
+/// Tries the addresses in turn. The lookup and each address have a time limit of their own.
+async fn connect_to_any<S, F: Future<Output = io::Result<S>>>(
+    lookup: impl Future<Output = io::Result<impl IntoIterator<Item = SocketAddr>>>,
+    dial: impl Fn(SocketAddr) -> F,
+) -> Result<S, TransportError> {
+    let late = Err(io::Error::other("no DNS server has answered"));
+    let addresses = timeout(LOOKUP_LIMIT, lookup).await.unwrap_or(late);
+    let mut result = Err(TransportError::Connect(io::Error::other(
+        "the name has no address",
+    )));
+    for address in addresses.map_err(TransportError::Connect)? {
+        result = with_timeout(async { dial(address).await.map_err(TransportError::Connect) }).await;
+        if result.is_ok() {
+            break;
+        }
+    }
+    result
 }
 
 /// Performs the TLS handshake if `uri` is an HTTPS address.
@@ -88,8 +112,10 @@ async fn connect_via_proxy(proxy: &Proxy, target: &Uri) -> Result<Stream, ProxyE
         variable: proxy.variable.clone(),
         cause,
     };
-    let connecting = async { secure(&proxy.uri, connect(&proxy.uri).await?).await };
-    let stream = with_timeout(connecting).await.map_err(unreachable)?;
+    let stream = connect(&proxy.uri).await.map_err(unreachable)?;
+    let stream = with_timeout(secure(&proxy.uri, stream))
+        .await
+        .map_err(unreachable)?;
     if !is_https(target) {
         return Ok(stream);
     }
@@ -126,4 +152,25 @@ pub(super) async fn send(
     driver.spawn(connection.with_upgrades());
     let response = sender.send_request(request).await;
     Ok((response.map_err(TransportError::Broken)?, driver))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_silent_dns_server_and_a_silent_address_only_delay_the_connection() {
+        let [silent, alive] = [1, 2].map(|host| SocketAddr::from(([192, 0, 2, host], 443)));
+        let lookup = async {
+            tokio::time::sleep(Duration::from_secs(10)).await;
+            Ok([silent, alive])
+        };
+        let dial = |address| async move {
+            if address == silent {
+                std::future::pending::<()>().await;
+            }
+            Ok(address)
+        };
+        assert_eq!(connect_to_any(lookup, dial).await.ok(), Some(alive));
+    }
 }

@@ -5,6 +5,7 @@ use crate::cluster::Cluster;
 use crate::error::{Error, StepError};
 use core::time::Duration;
 use domain::member::observation::{Candidate, Server as Machine, System};
+use domain::member::os::INCUS_APPLICATIONS;
 use domain::member::spec::Address;
 use futures_util::future::try_join_all;
 use incus::operation::{self, Progress};
@@ -19,9 +20,6 @@ const LIMITS: Limits = Limits {
     wait_slice: Duration::from_secs(30),
     event_silence: Duration::from_secs(35),
 };
-
-/// The names of the IncusOS applications that provide Incus.
-const APPLICATIONS: [&str; 2] = ["incus", "incus-lts-7.0"];
 
 /// Returns a client for the machine at `address`. If `server` is set, the machine's certificate must match it.
 pub(in super::super) fn machine(
@@ -138,7 +136,7 @@ async fn system(client: &Client, server: &Server) -> Result<System, incus::Error
 /// Whether IncusOS has finished applying the Incus seed. `None` if it lists no Incus application, or the system is not
 /// IncusOS.
 pub(super) async fn initialized(client: &Client) -> Result<Option<bool>, incus::Error> {
-    for name in APPLICATIONS {
+    for name in INCUS_APPLICATIONS {
         if let Some(application) = client.send(os::application(name)).await? {
             return Ok(Some(application.initialized));
         }

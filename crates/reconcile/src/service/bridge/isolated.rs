@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use domain::app::observation::Member;
-use incus::network::acl;
+use incus::network::{self, acl};
 
 use super::{PROJECT, name};
 use crate::cluster::Cluster;
-use crate::error::Error;
+use crate::error::{Error, ignore_not_found};
 
 /// Creates a bridge whose instances reach only `peers`. `config` must name the ACL, and `owner` must be new.
 pub(crate) async fn create(
@@ -29,13 +29,10 @@ pub(crate) async fn create(
 
 /// Treats 404 as success.
 pub(crate) async fn delete(cluster: &Cluster, owner: &str) -> Result<(), Error> {
-    super::try_delete(cluster, owner).await?;
-    match cluster
-        .client
-        .send(acl::delete(PROJECT, &name(cluster, owner)))
-        .await
-    {
-        Err(error) if !error.is_not_found() => Err(error.into()),
-        _ => Ok(()),
-    }
+    delete_named(cluster, &name(cluster, owner)).await
+}
+
+pub(crate) async fn delete_named(cluster: &Cluster, name: &str) -> Result<(), Error> {
+    ignore_not_found(cluster.client.send(network::delete(PROJECT, name)).await)?;
+    ignore_not_found(cluster.client.send(acl::delete(PROJECT, name)).await)
 }

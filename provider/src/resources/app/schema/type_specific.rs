@@ -50,9 +50,9 @@ pub(super) fn secrets() -> [Attribute; 4] {
              variable that is not `ephemeral`. Anyone who can read the fleet project or the workload in Incus can read \
              them.",
         ),
-        Attribute::number("secrets_wo_version").optional().validate(validate_whole).describe(
-            "Raise this number whenever you change `secrets_wo`. Raising it starts a rollout. Until you raise it, \
-             the workloads keep the old secrets.",
+        Attribute::number("secrets_wo_version").optional_computed().validate(validate_whole).describe(
+            "Set a higher number whenever you change `secrets_wo`. That starts a rollout. Until then the workloads keep the \
+             old secrets, and the plan names those that differ. If unset, it keeps its value, which begins at 0.",
         ),
         Attribute::map("node_secrets_wo", Type::map(Type::String)).optional().write_only().validate(validate_no_nulls).describe(
             "Per-machine secrets, keyed by machine and then by name. Only for `per-node` apps. They override \
@@ -102,7 +102,7 @@ pub(super) fn builtin_type_attributes() -> [Attribute; 4] {
             .optional()
             .describe(
                 "Lets only the agent on the named machine change the cluster. Only for type `agent`. If unset, \
-                 another agent takes over when the active agent's machine fails.",
+                 another agent takes over when the acting agent's machine fails.",
             ),
         Attribute::string("socket").optional().describe(
             "The path of the Incus socket on the members, if it is neither `/var/lib/incus/unix.socket` nor \

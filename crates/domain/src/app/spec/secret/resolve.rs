@@ -118,7 +118,7 @@ fn new_names<'a>(
             attribute(version),
             "A new secret needs a new version",
             format!(
-                "`{secrets}` has {names}. The provider didn't store these new secrets, as the version is unchanged. Raise \
+                "`{secrets}` has {names}. The provider didn't store these new secrets, as the version is unchanged. Set or raise \
                  `{version}`, so that the workloads get them. Nothing was changed."
             ),
         )

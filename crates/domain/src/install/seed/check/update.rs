@@ -42,7 +42,7 @@ pub(super) fn check(update: &DeclaredUpdate, issues: &mut Vec<Issue>) {
     }
 }
 
-/// Accepts "never" or a Go duration. The IncusOS documentation also lists "1d" and "3h 30m", but those don't work.
+/// Accepts "never" or a duration. The IncusOS documentation also lists "3h 30m", but that doesn't work.
 fn check_frequency(text: &str, issues: &mut Vec<Issue>) {
     let reason = match duration::parse(text) {
         _ if text == "never" => return,
@@ -54,7 +54,7 @@ fn check_frequency(text: &str, issues: &mut Vec<Issue>) {
         attribute_path(&["update", "check_frequency"]),
         "The check frequency of the updates is not valid",
         format!(
-            "The text is {}: it {reason}. Expected \"never\" or a duration such as \"6h\" or \"3h30m\"; a day is \"24h\".",
+            "The text is {}: it {reason}. Expected \"never\" or a duration such as \"6h\" or \"1d\".",
             quoted(text)
         ),
     ));

@@ -4,6 +4,7 @@ use serde::Serialize;
 
 use super::{VERSION, if_known, to_json};
 use crate::install::seed::declared::{DeclaredUpdate, DeclaredWindow};
+use crate::value::duration;
 
 #[derive(Serialize)]
 struct File {
@@ -36,7 +37,7 @@ pub(super) fn render(update: &DeclaredUpdate) -> Option<String> {
         version: VERSION,
         auto_reboot: if_known(&update.auto_reboot)?.copied(),
         channel: if_known(&update.channel)?.cloned(),
-        check_frequency: if_known(&update.check_frequency)?.cloned(),
+        check_frequency: if_known(&update.check_frequency)?.map(|text| duration::for_go(text)),
         maintenance_windows: windows
             .into_iter()
             .flatten()

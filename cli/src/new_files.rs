@@ -1,14 +1,12 @@
-//! Writes the files of a conversion, all or none, and never over an existing file.
+//! Writes new files, all or none, and never over an existing file.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
-use std::path::{Path, PathBuf};
-
-use convert::Conversion;
+use std::path::PathBuf;
 
 #[derive(Debug, thiserror::Error)]
-pub(super) enum WriteError {
-    #[error("nothing was written, because these files exist: {}. Choose another folder with --out", .0.join(", "))]
+pub(crate) enum WriteError {
+    #[error("nothing was written, because these files exist: {}. Move them away, or choose another folder with --out", .0.join(", "))]
     Exists(Vec<String>),
     #[error("{} can't be written", path.display())]
     Unwritable {
@@ -18,20 +16,7 @@ pub(super) enum WriteError {
     },
 }
 
-/// Returns the number of files.
-pub(super) fn all(conversion: &Conversion, folder: &Path) -> Result<usize, WriteError> {
-    let hcl = conversion
-        .files
-        .iter()
-        .map(|file| (folder.join(file.name), file.text.as_bytes()));
-    let files = Vec::from_iter(
-        hcl.chain(
-            conversion
-                .copies
-                .iter()
-                .map(|copy| (folder.join(&copy.path), copy.content.as_slice())),
-        ),
-    );
+pub(crate) fn write(files: &[(PathBuf, &[u8])]) -> Result<(), WriteError> {
     let existing = Vec::from_iter(
         files
             .iter()
@@ -42,7 +27,7 @@ pub(super) fn all(conversion: &Conversion, folder: &Path) -> Result<usize, Write
         return Err(WriteError::Exists(existing));
     }
     let mut created = Vec::new();
-    for (path, content) in &files {
+    for (path, content) in files {
         let file = path
             .parent()
             .map_or(Ok(()), fs::create_dir_all)
@@ -61,5 +46,5 @@ pub(super) fn all(conversion: &Conversion, folder: &Path) -> Result<usize, Write
             });
         }
     }
-    Ok(files.len())
+    Ok(())
 }

@@ -1,30 +1,26 @@
-//! Builds a release and installs it as "Getting started" says, for a scenario that must use nothing from the checkout.
+//! Installs the programs into the home folder of a workspace, for a scenario that must use nothing from the checkout.
 
 use std::fs;
 use std::path::PathBuf;
 
 use anyhow::Result;
 
-use super::{modules, packaging, platform, source_version};
+use super::{packaging, platform, source_version};
 use crate::process::{run, tool};
 use crate::scenario::Context;
 use crate::workspace::{Run, Workspace};
 
-/// The start of a module's `source` in the guides.
-const PUBLIC: &str = "git::https://github.com/homelab-ops/terraform-provider-homelab.git//modules/";
-
-pub(in crate::scenarios) struct Released {
+pub(in crate::scenarios) struct Installed {
     tofu: PathBuf,
-    dist: PathBuf,
     homelabctl: PathBuf,
 }
 
-impl Released {
+impl Installed {
     /// Makes `workspace` take the provider only from the release's archive.
-    pub(in crate::scenarios) fn install(
+    pub(in crate::scenarios) fn from_release(
         context: &Context,
         workspace: &Workspace,
-    ) -> Result<Released> {
+    ) -> Result<Installed> {
         context.programs.agent()?;
         context.programs.homelabctl()?;
         let (version, platform) = (source_version()?, platform()?);
@@ -47,30 +43,34 @@ impl Released {
         run(tool("unzip", &["-q", "-d"])
             .arg(home.join("homelab"))
             .arg(archive))?;
-        Ok(Released {
+        Ok(Installed {
             tofu: context.programs.tofu.clone(),
-            dist,
             homelabctl: home.join("homelab/homelabctl"),
         })
     }
 
-    /// Rewrites the module sources of a guide to the release's repositories.
-    pub(in crate::scenarios) fn with_modules(&self, page: &str) -> Result<String> {
-        let mut parts = page.split(PUBLIC);
-        let mut page = parts.next().unwrap_or_default().to_owned();
-        for part in parts {
-            let (module, rest) = part.split_at(part.find('"').unwrap_or_default());
-            page += &modules::git_url(&self.dist.join("modules"), module)?;
-            page += rest;
-        }
-        Ok(page)
+    /// Installs the programs under test with the script of `make install`.
+    pub(in crate::scenarios) fn make_install(
+        context: &Context,
+        workspace: &Workspace,
+    ) -> Result<Installed> {
+        context.programs.agent()?;
+        let home = workspace.folder().join("home");
+        run(packaging("install", context)
+            .env("HOME", &home)
+            .env("PREBUILT_HOMELABCTL", context.programs.homelabctl()?))?;
+        workspace.write("home/tofu.rc", "")?;
+        Ok(Installed {
+            tofu: context.programs.tofu.clone(),
+            homelabctl: home.join(".local/bin/homelabctl"),
+        })
     }
 
-    /// Like [`Workspace::shell`], but with the release's `homelabctl` and a real `tofu init`.
+    /// Like [`Workspace::shell`], but with the installed `homelabctl` and a real `tofu init`.
     pub(in crate::scenarios) fn shell(&self, workspace: &Workspace, script: &str) -> Result<Run> {
         workspace.shell(&format!(
             "homelabctl() {{ {} \"$@\"; }}\n\
-             tofu() {{ TF_CLI_ARGS=-no-color TF_CLI_ARGS_apply=-auto-approve {} \"$@\"; }}\n{script}",
+             tofu() {{ TF_CLI_ARGS=-no-color TF_CLI_ARGS_apply=-auto-approve TF_CLI_ARGS_destroy=-auto-approve {} \"$@\"; }}\n{script}",
             self.homelabctl.display(),
             self.tofu.display()
         ))

@@ -1,0 +1,101 @@
+//! `homelabctl init`: writes a project into the working folder, or adds modules to one.
+
+mod discover;
+mod modules;
+mod scaffold;
+
+use std::collections::BTreeSet;
+use std::env;
+use std::path::Path;
+
+use clap::Args;
+
+use super::Result;
+use super::connection::Connection;
+use crate::output::plain;
+use crate::{new_files, project};
+use modules::Module;
+use scaffold::{ENCRYPTION_FILE, Scaffold};
+
+const PASSPHRASE_VARIABLE: &str = "TF_VAR_state_key";
+
+/// The limit of OpenTofu.
+const MIN_PASSPHRASE_BYTES: usize = 16;
+
+#[derive(Args)]
+pub(crate) struct Init {
+    /// Write a project for machines that are not installed yet. Name the future address of each with --endpoint
+    #[arg(long, requires = "endpoint")]
+    new_cluster: bool,
+    /// Only copy this module to modules/NAME; repeatable
+    #[arg(long = "module", value_name = "NAME", conflicts_with_all = ["new_cluster", "Connection"])]
+    modules: Vec<Module>,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+pub(super) async fn run(args: Init) -> Result<String> {
+    let (mut scaffold, mut modules) = (Scaffold::default(), BTreeSet::from_iter(args.modules));
+    let mut advice = Vec::new();
+    if modules.is_empty() {
+        if project::exists(Path::new(".")) {
+            return Ok(format!(
+                "Nothing was written, because this folder has a project. To use another cluster, edit {} and the provider block. --module adds a module.",
+                project::FILE
+            ));
+        }
+        let config = args.connection.config()?;
+        let target = if args.new_cluster {
+            modules.extend([Module::Fleet, Module::Cluster]);
+            discover::new_cluster(config)?
+        } else {
+            discover::existing(config).await?
+        };
+        modules.insert(Module::Proxy);
+        scaffold.lines.push(plain(&target.description));
+        scaffold.add_project(&target)?;
+        if discover::uses_https(&target.config) && target.config.client_key_file.is_none() {
+            advice.push("The project has no client certificate. Keep HOMELAB_CLIENT_CERTIFICATE and HOMELAB_CLIENT_KEY set.".to_owned());
+        }
+        if scaffold
+            .files
+            .iter()
+            .any(|(name, _)| name == ENCRYPTION_FILE)
+        {
+            advice.push(passphrase_advice()?);
+        }
+        advice.push(
+            if args.new_cluster {
+                "Next, describe the machines, as the guide \"Three mini PCs\" shows."
+            } else {
+                "Next, run `homelabctl doctor`, `tofu init` and `tofu apply`."
+            }
+            .to_owned(),
+        );
+    }
+    modules
+        .into_iter()
+        .for_each(|module| scaffold.add_module(module));
+    new_files::write(&Vec::from_iter(
+        scaffold
+            .files
+            .iter()
+            .map(|(path, text)| (path.into(), text.as_bytes())),
+    ))?;
+    advice.insert(0, scaffold.lines.join("\n"));
+    Ok(advice.join("\n\n"))
+}
+
+/// Fails if the user has given a passphrase that OpenTofu would refuse.
+fn passphrase_advice() -> Result<String> {
+    let keep =
+        "Keep it in your password manager. No file has it, and nothing else opens the state.";
+    match env::var_os(PASSPHRASE_VARIABLE).map_or(0, |passphrase| passphrase.len()) {
+        0 => Ok(format!(
+            "Choose a passphrase of at least {MIN_PASSPHRASE_BYTES} characters for the state.\n{keep}\n\
+             Give it to OpenTofu in each shell: read -rs {PASSPHRASE_VARIABLE} && export {PASSPHRASE_VARIABLE}"
+        )),
+        1..MIN_PASSPHRASE_BYTES => Err(format!("nothing was written, because the passphrase in {PASSPHRASE_VARIABLE} is too short. Choose at least {MIN_PASSPHRASE_BYTES} characters").into()),
+        _ => Ok(format!("OpenTofu encrypts the state with the passphrase in {PASSPHRASE_VARIABLE}.\n{keep}")),
+    }
+}

@@ -1,0 +1,131 @@
+//! Finds the Incus of a new project, and reads what the project's files depend on.
+
+use std::env;
+use std::path::Path;
+
+use incus::{ClientPaths, Endpoint};
+use reconcile::app::preflight::server_info;
+use reconcile::observe::snapshot;
+
+use crate::fleet::Result;
+use crate::fleet::connection::{connect, variable};
+use crate::project::ClusterConfig;
+
+/// The files of `homelabctl cert new --output keys`.
+const BREAK_GLASS: [&str; 2] = ["keys/break-glass.crt", "keys/break-glass.key"];
+
+pub(super) struct Target {
+    pub(super) config: ClusterConfig,
+    pub(super) agent: Agent,
+    /// A sentence about the Incus.
+    pub(super) description: String,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Agent {
+    Needed,
+    /// The agent must wait until the module `cluster` has joined the machines.
+    AfterCluster,
+    /// The project can't declare an agent, for this reason.
+    Impossible(&'static str),
+}
+
+/// Describes machines that are not installed yet. It sends no request.
+pub(super) fn new_cluster(config: ClusterConfig) -> Result<Target> {
+    let config = with_break_glass(config);
+    if config.client_key_file.is_none() {
+        return Err("a new cluster needs https:// endpoints and the files keys/break-glass.crt and .key. Run `homelabctl cert new --name home --output keys`".into());
+    }
+    connect(config.clone())?;
+    let description = format!(
+        "The project is for a new cluster at {}.",
+        config.endpoints.join(", ")
+    );
+    Ok(Target {
+        config,
+        agent: Agent::AfterCluster,
+        description,
+    })
+}
+
+/// Without a flag or a variable, it takes the Incus that the `incus` command would use.
+pub(super) async fn existing(mut config: ClusterConfig) -> Result<Target> {
+    let environment = |name: &str| env::var_os(name);
+    if !config.names_server()
+        && let Some(paths) = ClientPaths::of(environment)
+    {
+        config.remote = paths.default_remote()?;
+    }
+    // A later shell may lack the variable.
+    if !config.names_server() && environment("INCUS_DIR").is_some() {
+        let is_there = |one: &Endpoint| matches!(one, Endpoint::Unix(path) if path.exists());
+        config.endpoints.extend(
+            Endpoint::of_this_machine(environment)
+                .into_iter()
+                .find(is_there)
+                .map(|one| one.to_string()),
+        );
+    }
+    if variable("client_certificate").is_none() {
+        config = with_break_glass(config);
+    }
+    let cluster = connect(config.clone())?;
+    let snapshot = snapshot::read_basic(&cluster).await.map_err(|error| {
+        format!(
+            "nothing was written, because no Incus has answered: {}\nFor the Incus of this machine, your user must be in the group incus-admin. \
+             For another one, pass --remote NAME or --endpoint URL. For machines without a system, see the guide \"Three mini PCs\"",
+            error.describe()
+        )
+    })?;
+    let urls = &snapshot.listing.urls;
+    // If this computer reaches one member at its cluster address, the others can stand in for it.
+    let parse = |url: &String| Endpoint::parse(url).ok();
+    let is_given = |url: &String| config.endpoints.iter().any(|one| parse(one) == parse(url));
+    if urls.values().any(is_given) {
+        let others = Vec::from_iter(urls.values().filter(|url| !is_given(url)).cloned());
+        config.endpoints.extend(others);
+    }
+    // A certificate from a CA changes with each renewal.
+    if uses_https(&config) && config.server_fingerprints.is_empty() {
+        config.server_fingerprints.extend(
+            snapshot
+                .cluster
+                .iter()
+                .filter(|known| known.host.is_none())
+                .map(|known| known.certificate.to_string()),
+        );
+    }
+    let server = server_info(&cluster).await?;
+    let agent = if snapshot.fleet.agent().is_some() {
+        Agent::Impossible("the fleet has an agent already")
+    } else if server.is_restricted {
+        Agent::Impossible("a restricted certificate can't run the agent")
+    } else {
+        Agent::Needed
+    };
+    let description = format!(
+        "Found Incus {} on {}.",
+        server.version,
+        snapshot.listing.machine_names().join(", ")
+    );
+    Ok(Target {
+        config,
+        agent,
+        description,
+    })
+}
+
+pub(super) fn uses_https(config: &ClusterConfig) -> bool {
+    config
+        .endpoints
+        .iter()
+        .any(|one| one.starts_with("https://"))
+}
+
+fn with_break_glass(mut config: ClusterConfig) -> ClusterConfig {
+    if uses_https(&config) && BREAK_GLASS.iter().all(|file| Path::new(file).is_file()) {
+        [config.client_certificate_file, config.client_key_file] =
+            BREAK_GLASS.map(|file| Some(file.to_owned()));
+    }
+    config
+}

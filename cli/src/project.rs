@@ -1,0 +1,100 @@
+//! The file in which `homelabctl init` records a project's cluster. Its fields mean the same as in the provider block.
+
+use std::path::Path;
+use std::{fs, io};
+
+use serde::{Deserialize, Serialize};
+
+pub(crate) const FILE: &str = "homelab.json";
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct ClusterConfig {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) remote: Option<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) endpoints: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) server_fingerprints: Vec<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) client_certificate_file: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) client_key_file: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) project: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) fleet_project: Option<String>,
+}
+
+pub(crate) fn exists(folder: &Path) -> bool {
+    folder.join(FILE).is_file()
+}
+
+impl ClusterConfig {
+    /// Reads the file of the working folder. Without one, nothing is set.
+    pub(crate) fn read() -> Result<Self, String> {
+        match fs::read_to_string(FILE) {
+            Ok(text) => serde_json::from_str(text.trim_start_matches('\u{feff}')).map_err(|error| format!("{FILE} is not valid: {error}. Correct it, or delete it and run `homelabctl init`")),
+            Err(error) if error.kind() == io::ErrorKind::NotFound || !exists(Path::new(".")) => Ok(Self::default()),
+            Err(error) => Err(format!("can't read {FILE}: {error}")),
+        }
+    }
+
+    pub(crate) fn names_server(&self) -> bool {
+        self.remote.is_some() || !self.endpoints.is_empty()
+    }
+
+    /// Returns these settings with `file` as their defaults.
+    pub(crate) fn or(self, mut file: Self) -> Self {
+        // The fingerprints of the file belong to its servers, and a remote has a client certificate of its own.
+        if self.remote.is_some() {
+            (file.client_certificate_file, file.client_key_file) = (None, None);
+        }
+        let is_elsewhere = self.remote.is_some()
+            || self
+                .endpoints
+                .iter()
+                .any(|one| !file.endpoints.contains(one));
+        if self.names_server() {
+            (file.remote, file.endpoints) = (self.remote, self.endpoints);
+        }
+        if is_elsewhere || !self.server_fingerprints.is_empty() {
+            file.server_fingerprints = self.server_fingerprints;
+        }
+        Self {
+            project: self.project.or(file.project),
+            fleet_project: self.fleet_project.or(file.fleet_project),
+            ..file
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn flags_and_variables_win_and_another_server_gets_no_fingerprint_of_the_file() {
+        let parse = |value| serde_json::from_value::<ClusterConfig>(value).expect("settings");
+        let file = json!({ "endpoints": ["a", "b"], "server_fingerprints": ["f"], "client_key_file": "k", "project": "p" });
+        for (given, expected) in [
+            (json!({}), file.clone()),
+            (
+                json!({ "remote": "r", "project": "q" }),
+                json!({ "remote": "r", "project": "q" }),
+            ),
+            (
+                json!({ "endpoints": ["b"] }),
+                json!({ "endpoints": ["b"], "server_fingerprints": ["f"], "client_key_file": "k", "project": "p" }),
+            ),
+            (
+                json!({ "endpoints": ["c"] }),
+                json!({ "endpoints": ["c"], "client_key_file": "k", "project": "p" }),
+            ),
+        ] {
+            assert_eq!(parse(given).or(parse(file.clone())), parse(expected));
+        }
+    }
+}

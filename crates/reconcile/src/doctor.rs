@@ -1,0 +1,172 @@
+//! Reads what `domain::doctor` checks. It changes nothing.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+
+use domain::agent::report::{self, Report};
+use domain::app::observation::Status;
+use domain::app::preflight::Facts;
+use domain::doctor::{
+    self, Certificate, CertificateKind, ClockReading, IncusOs, Machine, ManagedBridge, Observation,
+    SilentEndpoint, Usage,
+};
+use domain::member::conflicting_settings;
+use domain::value::moment::Moment;
+use futures_util::future::join_all;
+use futures_util::{StreamExt as _, stream};
+use incus::server::Server;
+use incus::storage::copy::pool_space;
+use incus::{certificate_store, os, server};
+use tokio::time::timeout;
+
+use crate::app::preflight;
+use crate::cluster::Cluster;
+use crate::context::clock;
+use crate::error::Error;
+use crate::observe::snapshot::{self, Snapshot};
+use crate::{reboot, service, store};
+
+/// A request to a member that is off hangs until Incus lists the member as offline.
+const MEMBER_TIMEOUT: Duration = Duration::from_secs(20);
+const APPS_AT_A_TIME: usize = 64;
+
+pub async fn report(cluster: &Cluster, tofu_version: Option<String>) -> Result<Report, Error> {
+    let snapshot = snapshot::read_for_status(cluster).await?;
+    let facts = preflight::facts(cluster).await?;
+    let status = report::complete(
+        &snapshot.view(&cluster.project),
+        &snapshot.inventory(&cluster.project),
+    );
+    let mut seen = Observation {
+        bridges: bridges(cluster).await?,
+        silent_endpoints: silent_endpoints(&snapshot).await,
+        certificates: certificates(cluster, &snapshot.server).await?,
+        warnings: store::project::check_certificate(cluster).await?,
+        current_problems: status.problems.len(),
+        tofu_version,
+        at: snapshot.at,
+        ..Observation::default()
+    };
+    let settings = conflicting_settings(|key| snapshot.server.config.get(key).map(String::as_str));
+    seen.warnings.extend(
+        settings
+            .into_iter()
+            .map(|(setting, value)| setting.warning(value)),
+    );
+
+    let names = if facts.server.is_restricted {
+        Vec::new()
+    } else {
+        snapshot.listing.machine_names()
+    };
+    let machines = join_all(
+        names
+            .iter()
+            .map(|name| timeout(MEMBER_TIMEOUT, machine(cluster, &snapshot, &facts, name))),
+    )
+    .await;
+    for (name, machine) in names.into_iter().zip(machines) {
+        match machine.unwrap_or_else(|_| Err(Error::refused("it doesn't answer".to_owned()))) {
+            Ok(machine) => seen.machines.push(machine),
+            Err(error) => seen.unreadable.extend([(name, error.describe())]),
+        }
+    }
+    Ok(doctor::report(&seen, &snapshot.fleet, &facts))
+}
+
+async fn machine(
+    cluster: &Cluster,
+    snapshot: &Snapshot,
+    facts: &Facts,
+    name: &str,
+) -> Result<Machine, Error> {
+    let client = &cluster.client;
+    let server = client.send(snapshot.aim(server::get(), name)).await?;
+    let sent = clock::now();
+    let shown = client.send(snapshot.aim(server::time(), name)).await?;
+    let mut machine = Machine {
+        name: name.to_owned(),
+        incus_version: server.environment.server_version,
+        clock: shown.map(|shown| ClockReading {
+            sent,
+            shown: Moment(0).plus(shown.as_duration().unsigned_abs()),
+            received: clock::now(),
+        }),
+        ..Machine::default()
+    };
+    for (pool, _) in facts.pools.iter().filter(|(_, pool)| pool.is_ready) {
+        let space = client.send(snapshot.aim(pool_space(pool), name)).await?;
+        let [used, total] = [space.used, space.total].map(|bytes| bytes.max(0).unsigned_abs());
+        machine.pools.insert(pool.clone(), Usage { used, total });
+    }
+    if let Some((_, update)) = reboot::read_os(cluster, snapshot, name).await? {
+        let security = client
+            .send(snapshot.aim(os::system("security"), name))
+            .await?;
+        let are_keys_saved = security.is_some_and(|security| {
+            security["state"]["encryption_recovery_keys_retrieved"] == true
+        });
+        machine.incusos = Some(IncusOs {
+            update,
+            are_keys_saved,
+        });
+    }
+    Ok(machine)
+}
+
+async fn bridges(cluster: &Cluster) -> Result<Vec<ManagedBridge>, Error> {
+    let all = preflight::networks(cluster).await?.into_iter();
+    let bridges = all.filter(|one| one.managed && one.r#type == "bridge");
+    Ok(bridges
+        .map(|one| ManagedBridge {
+            name: one.name,
+            status: one.status,
+            config: one.config,
+        })
+        .collect())
+}
+
+/// Leaves out the apps with a workload that doesn't run, which `status` reports.
+async fn silent_endpoints(snapshot: &Snapshot) -> BTreeMap<String, SilentEndpoint> {
+    let running = snapshot.service_states.iter().filter(|(app, _)| {
+        snapshot
+            .app(app)
+            .workloads
+            .iter()
+            .all(|one| one.status == Status::Running)
+    });
+    let checks = running.map(async |(app, state)| {
+        Some((
+            app.clone(),
+            *service::silent_endpoints(state).await.first()?,
+        ))
+    });
+    stream::iter(checks)
+        .buffer_unordered(APPS_AT_A_TIME)
+        .flat_map(stream::iter)
+        .collect()
+        .await
+}
+
+async fn certificates(cluster: &Cluster, server: &Server) -> Result<Vec<Certificate>, Error> {
+    let own = Certificate {
+        kind: if server.environment.server_clustered {
+            CertificateKind::Cluster
+        } else {
+            CertificateKind::Server
+        },
+        pem: server.environment.certificate.clone(),
+    };
+    let trusted = cluster.client.send(certificate_store::list()).await?;
+    let clients = trusted
+        .into_iter()
+        .filter(|one| one.r#type != "server")
+        .map(|one| Certificate {
+            kind: CertificateKind::Trusted {
+                name: one.name,
+                fingerprint: one.fingerprint,
+            },
+            pem: one.certificate,
+        });
+    Ok(clients.chain([own]).collect())
+}

@@ -1,0 +1,58 @@
+//! Removes the database node that a broken join has left. The agent on the leader does it, because IncusOS has no shell.
+
+use core::time::Duration;
+
+use domain::app::observation::Status;
+use domain::member::raft::{REMOVE_RAFT_NODE, is_stale};
+use domain::member::spec::Address;
+use incus::cluster::{member, members};
+use incus::exec::exec_recorded;
+use incus::instance::Command;
+use tokio::time::timeout;
+
+use crate::cluster::Cluster;
+use crate::error::Error;
+use crate::observe::snapshot::read_basic;
+use crate::store;
+
+const TIME_LIMIT: Duration = Duration::from_secs(20);
+
+/// Asks the agent before a join. Ignores a failure, because only few joins find such a node.
+pub(super) async fn request_removal(cluster: &Cluster, address: &Address) {
+    let _ = timeout(TIME_LIMIT, Box::pin(ask(cluster, address))).await;
+}
+
+async fn ask(cluster: &Cluster, address: &Address) -> Option<()> {
+    let fleet = store::known_fleet(cluster).await.ok()?;
+    let (app, _) = fleet.agent()?;
+    let members = cluster.client.send(members()).await.ok()?;
+    let leader = members
+        .iter()
+        .find(|one| one.roles.iter().any(|role| role == "database-leader"))?;
+    let agents = read_basic(cluster).await.ok()?.app(app).workloads;
+    let agent = agents.iter().find(|one| {
+        one.status == Status::Running && one.member.as_ref() == Some(&leader.server_name)
+    })?;
+    let command = Command {
+        command: vec![REMOVE_RAFT_NODE.to_owned(), address.to_string()],
+        ..Command::default()
+    };
+    exec_recorded(&cluster.client, &cluster.project, &agent.name, &command)
+        .await
+        .ok()
+        .map(drop)
+}
+
+/// Runs in the agent on the leader.
+pub async fn remove_node(cluster: &Cluster, address: &str) -> Result<(), Error> {
+    let members = cluster.client.send(members()).await?;
+    if !is_stale(address, members.iter().map(|one| one.url.as_str())) {
+        return Err(Error::refused(format!(
+            "expected an address that no member has, such as 192.168.1.212:8443, and got {address:?}"
+        )));
+    }
+    Ok(cluster
+        .client
+        .send(member::remove_raft_node(address))
+        .await?)
+}

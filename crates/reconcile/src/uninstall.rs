@@ -1,0 +1,127 @@
+//! Finds and deletes what a `tofu destroy` leaves in Incus. `domain::uninstall` decides what is ours.
+
+use core::time::Duration;
+
+use domain::app::observation::BASE_IMAGE;
+use domain::app::spec::agent::shipped_version;
+use domain::store::project::DESCRIPTION;
+use domain::uninstall::{self, Leftovers};
+use incus::instance::{self, Instance};
+use incus::{image, profile, project};
+
+use crate::app::preflight;
+use crate::cluster::Cluster;
+use crate::context::Context;
+use crate::context::fence::Fence;
+use crate::error::{Error, ignore_not_found};
+use crate::service::bridge;
+use crate::{observe, store, volume_copy};
+
+/// Fails while the fleet has an app or a stack.
+pub async fn find(cluster: &Cluster) -> Result<Leftovers, Error> {
+    let client = &cluster.client;
+    cluster.server().await?;
+    let everywhere = client.send(instance::list_everywhere()).await?;
+    let own = || {
+        everywhere
+            .iter()
+            .filter(|one| one.project == cluster.project)
+    };
+    let fleet = store::read_fleet(cluster).await?;
+    uninstall::check(
+        &fleet,
+        own().map(|one| (one.name.as_str(), one.config.as_ref())),
+    )
+    .map_err(Error::refused)?;
+
+    let bridges = preflight::networks(cluster).await?.into_iter();
+    let mut found = Leftovers {
+        instances: own()
+            .map(|one| one.name.clone())
+            .filter(|name| uninstall::is_helper(name))
+            .collect(),
+        images: images(cluster, &everywhere).await?,
+        bridges: bridges
+            .filter(|one| uninstall::is_our_bridge(&cluster.project, &one.name, &one.description))
+            .map(|one| one.name)
+            .collect(),
+        ..Leftovers::default()
+    };
+    for volume in observe::stored::read(cluster).await? {
+        found.add_volume(volume);
+    }
+    let projects = client.send(project::list()).await?.into_iter();
+    for project in
+        projects.filter(|one| [&cluster.project, &cluster.fleet_project].contains(&&one.name))
+    {
+        let profiles = client.send(profile::list(&project.name)).await?.into_iter();
+        let ours = profiles.filter(|one| uninstall::is_our_profile(&one.name, &one.config));
+        found
+            .profiles
+            .extend(ours.map(|one| (project.name.clone(), one.name)));
+        // A project that also held the workloads may have objects of the user.
+        if project.description == DESCRIPTION && project.name != cluster.project {
+            found.project = Some(project.name);
+        }
+    }
+    Ok(found)
+}
+
+/// Returns the images of the agent and those that we have pulled. Projects can share images, so a used one stays.
+async fn images(cluster: &Cluster, instances: &[Instance]) -> Result<Vec<String>, Error> {
+    let all = cluster.client.send(image::list(&cluster.project)).await?;
+    let agents = all.iter().filter(|one| {
+        one.aliases
+            .iter()
+            .any(|alias| shipped_version(&alias.name).is_some())
+    });
+    let pulled = crate::image::pulled(&all)
+        .into_iter()
+        .map(|(fingerprint, _)| fingerprint);
+    let staying = instances
+        .iter()
+        .filter(|one| !uninstall::is_helper(&one.name));
+    let used = Vec::from_iter(staying.filter_map(|one| one.config.as_ref()?.get(BASE_IMAGE)));
+    Ok(agents
+        .map(|one| one.fingerprint.clone())
+        .chain(pulled)
+        .filter(|one| !used.contains(&one))
+        .collect())
+}
+
+/// Deletes all of `leftovers`, also its data. After an error, a new [`find`] returns the rest.
+pub async fn delete(context: &Context, leftovers: &Leftovers) -> Result<(), Error> {
+    let (fence, project) = (Fence::new(context), &context.cluster.project);
+    for name in &leftovers.instances {
+        // The instance may be stopped already.
+        let _ = fence
+            .finish(instance::set_state(
+                project,
+                name,
+                instance::Action::Stop,
+                Duration::ZERO,
+                true,
+            ))
+            .await;
+        ignore_not_found(fence.finish(instance::delete(project, name)).await)?;
+    }
+    for volume in &leftovers.volumes {
+        volume_copy::delete(&fence, volume).await?;
+    }
+    for fingerprint in &leftovers.images {
+        ignore_not_found(fence.finish(image::delete(project, fingerprint)).await)?;
+    }
+    for name in &leftovers.bridges {
+        bridge::isolated::delete_named(&context.cluster, name).await?;
+    }
+    for (project, name) in &leftovers.profiles {
+        ignore_not_found(fence.send(profile::delete(project, name)).await)?;
+    }
+    if let Some(name) = &leftovers.project {
+        ignore_not_found(fence.send(project::delete(name)).await)?;
+    }
+    for volume in &leftovers.data {
+        volume_copy::delete(&fence, volume).await?;
+    }
+    Ok(())
+}

@@ -9,7 +9,7 @@ use anyhow::{Context as _, Result, anyhow, ensure};
 use serde_json::json;
 
 use super::ratio;
-use crate::lab::{Lab, POOL, VERSION_1};
+use crate::lab::{Incus, Lab, POOL, VERSION_1};
 use crate::observer::Observer;
 use crate::proxy::RecordedRequest;
 use crate::scenario::Context;
@@ -28,20 +28,28 @@ struct Bench<'a> {
 }
 
 pub(super) fn run(context: &Context) -> Result<()> {
+    for (incus, name) in [(Incus::V7, "7.0"), (Incus::V6, "6.0")] {
+        println!("Incus {name}");
+        run_on(context, incus)?;
+    }
+    Ok(())
+}
+
+fn run_on(context: &Context, incus: Incus) -> Result<()> {
     let workloads = match std::env::var("WORKLOADS") {
         Ok(number) => number.parse().context("WORKLOADS must be a number")?,
         Err(_) => WORKLOADS,
     };
-    let by_hand = on_a_new_lab(context, workloads, |bench| {
+    let by_hand = on_a_new_lab(context, incus, workloads, |bench| {
         bench.time_raw_creates(workloads)
     })?;
     let app = |name: &str, replicas| quick(App::new(name, replicas, VERSION_1));
     let each = (0..workloads).map(|number| app(&format!("many-{number}"), 1));
     for (what, apps, aim) in [
         ("one app", app("many", workloads), "1.6"),
-        ("an app each", each.collect(), "2"),
+        ("an app each", each.collect(), "1.5"),
     ] {
-        on_a_new_lab(context, workloads, |bench| {
+        on_a_new_lab(context, incus, workloads, |bench| {
             bench.measure(what, &apps, by_hand, aim)
         })?;
     }
@@ -51,10 +59,11 @@ pub(super) fn run(context: &Context) -> Result<()> {
 /// Runs `measure` on a new lab. Measurements can't share a lab, because each created instance slows Incus down.
 fn on_a_new_lab<T>(
     context: &Context,
+    incus: Incus,
     workloads: u32,
     measure: impl FnOnce(&Bench<'_>) -> Result<T>,
 ) -> Result<T> {
-    let lab = Lab::up("bench-many", MEMBERS)?;
+    let lab = Lab::up_with("bench-many", MEMBERS, incus)?;
     let bench = Bench {
         context,
         lab: &lab,

@@ -27,7 +27,7 @@ pub(super) fn run(context: &Context, lab: &Lab) -> Result<()> {
     );
     let block = provider(&[proxy.endpoint()], "bench-plan");
     let mut requests = Vec::new();
-    for count in [10, 100, 300] {
+    for count in [10, 60, 300] {
         apps.main(&format!("{block}{}", many_apps(count)))?;
         let made = apps.apply()?.succeeded()?;
         small.main(&many_built_in(count, "\"x\""))?;
@@ -75,7 +75,7 @@ pub(super) fn run(context: &Context, lab: &Lab) -> Result<()> {
         );
     }
     println!(
-        "requests             {} for 10 apps, {} for 100, {} for 300 (aim: the same)",
+        "requests             {} for 10 apps, {} for 60, {} for 300 (aim: the same)",
         requests[0], requests[1], requests[2]
     );
     Ok(())

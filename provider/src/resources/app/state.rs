@@ -23,11 +23,13 @@ pub(super) const WORKLOAD_ATTRIBUTES: [&str; 6] = [
     "addresses",
 ];
 
-/// Returns the configured attributes as JSON. The fleet project stores them for later imports.
+/// Returns the configured attributes as JSON. The fleet project stores them for later imports. Unset ones are left
+/// out, because Incus 6.0 reads all profiles for most requests.
 pub(super) fn declaration(object: &Value) -> Json {
     let schema = schema();
     let names: Vec<&str> = declared(&schema)
         .map(|attribute| attribute.name.as_str())
+        .filter(|name| !object.attr(name).is_null())
         .collect();
     attributes_json(object, &names)
 }

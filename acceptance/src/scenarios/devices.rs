@@ -1,6 +1,7 @@
 //! Tests devices with a real NATS server and real Podman.
 
 mod declared;
+mod dns_port;
 mod example;
 mod exec;
 pub(crate) mod fleet;
@@ -189,6 +190,15 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 1200,
         tier: Tier::Soak,
         run: guide::run,
+    },
+    Scenario {
+        name: "the_settings_of_a_rootful_device_free_port_53",
+        proves: "Podman publishes port 53 only with the settings of `device install`. Containers still resolve each other.",
+        group: "devices",
+        needs: &[Need::Registry],
+        seconds: 10,
+        tier: Tier::Scenarios,
+        run: dns_port::run,
     },
 ];
 

@@ -217,7 +217,8 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
             Some(serving) => format!(
                 "The provider deleted the new workload. The app is on its previous generation, {serving}, and `homelabctl status` \
                  shows whether that is healthy. Correct the image, the \
-                 workload or the health check and apply again, or undo your change. The next apply looks up the image again."
+                 workload or the health check and apply again, or undo your change. The next apply looks up the image again. \
+                 Corrected or earlier secrets need a higher `secrets_wo_version`."
             ),
             None => "The provider deleted the new workload, and there is no previous generation to go back to. Correct the image, \
                 the workload or the health check and apply again."

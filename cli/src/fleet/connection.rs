@@ -1,6 +1,7 @@
 //! The flags that select the cluster. Flags override the provider's `HOMELAB_…` variables, and those override the
 //! project's file. The default is the local Incus socket.
 
+use std::io::{self, Write as _};
 use std::{env, fs};
 
 use clap::Args;
@@ -32,7 +33,15 @@ pub(crate) struct Connection {
 impl Connection {
     /// Builds the cluster client, without sending a request.
     pub(super) fn cluster(self) -> Result<Cluster> {
-        connect(self.config()?)
+        let config = self.config()?;
+        // This is no error, because `status --watch` waits for a socket.
+        if !config.names_server() && local_socket().is_none() {
+            writeln!(
+                io::stderr(),
+                "This machine has no Incus that you can reach. Run the command in your project's folder, or pass --remote NAME."
+            )?;
+        }
+        connect(config)
     }
 
     /// Merges the flags, the variables and the project's file.
@@ -51,6 +60,11 @@ impl Connection {
         };
         Ok(given.or(ClusterConfig::read()?))
     }
+}
+
+pub(super) fn local_socket() -> Option<Endpoint> {
+    let mut sockets = Endpoint::of_this_machine(|name| env::var_os(name)).into_iter();
+    sockets.find(|one| matches!(one, Endpoint::Unix(path) if path.exists()))
 }
 
 /// Returns the client's certificate and its key, each from its variable or else from its file.

@@ -31,7 +31,8 @@ pub(crate) struct RecoveryKeys {
 pub(super) async fn run(args: RecoveryKeys) -> Result<String> {
     let shown = args.recipients.display();
     let recipients = fs::read_to_string(&args.recipients).map_err(|error| {
-        format!("can't read {shown}: {error}. Make a key with `age-keygen -o KEY`, write its public half with `age-keygen -y -o FILE KEY`, and pass --recipients FILE")
+        format!("can't read {shown}: {error}. Pass your public age key with --recipients FILE, or make one, and back up keys/media.txt:\n  \
+                 mkdir -p keys && age-keygen -o keys/media.txt && age-keygen -y -o keys/recipient.txt keys/media.txt")
     })?;
     let recipients = Recipient::parse_all(&recipients)
         .map_err(|error| format!("{shown} is not valid: {error}"))?;

@@ -18,7 +18,7 @@ pub(crate) fn newer_agent(published: &AppSpec) -> Diagnostic {
 /// Warns that the plan destroys the agent app.
 pub(crate) fn agent_destroyed() -> Diagnostic {
     Diagnostic::warning("Without the agent, nothing repairs the apps between two applies").detail(
-        "All apps keep running. But crashed and deleted workloads come back only with the next `tofu apply`, and nothing moves \
+        "The apps that you don't destroy keep running. But crashed and deleted workloads come back only with the next `tofu apply`, and nothing moves \
          the apps of a member that fails.",
     )
 }

@@ -67,7 +67,7 @@ pub(crate) fn moves_to_own_bridge(app: &str) -> Diagnostic {
     Diagnostic::warning(format!("The address moves app {app} to a bridge of its own"))
         .detail(
             "The members lack the kernel module br_netfilter, so only separate bridges let apps on one member reach each \
-             other's services. The move starts a new generation, which `rollout_steps` doesn't list. Virtual machines, \
+             other's services. The move starts a new generation, even if `rollout_steps` lists none. Virtual machines, \
              and workloads with a fixed address or a network ACL, stay on their bridge.",
         )
         .at("service")

@@ -14,7 +14,6 @@ mod private;
 mod reachability;
 mod refresh;
 pub(super) mod schema;
-mod secret_check;
 mod service;
 mod state;
 mod takeover;
@@ -29,6 +28,7 @@ use tfplugin::{
 };
 
 use super::deposed::Deposed;
+use super::secret_check;
 use crate::diagnose;
 use crate::first_plan;
 use crate::session::{NoCluster, Session};
@@ -88,7 +88,7 @@ impl Resource for App {
     }
 
     async fn check_unchanged(&self, config: &Value, prior: &Value, _call: &Call) -> Diagnostics {
-        secret_check::check(&self.session, &defaults::fill(config, prior), prior).await
+        secret_check::of_app(&self.session, &defaults::fill(config, prior), prior).await
     }
 
     async fn check_plan(&self, config: &Value, prior: &Value, call: &Call) -> Diagnostics {
@@ -115,7 +115,7 @@ impl Resource for App {
             model::declared(prior).spec().ok(),
         );
         let of_volumes = data_checks::check(&self.session, spec.as_ref(), config, prior);
-        let of_secrets = secret_check::check(&self.session, config, prior);
+        let of_secrets = secret_check::of_app(&self.session, config, prior);
         let all = async {
             <[Diagnostics; 8]>::from(tokio::join!(
                 of_new_app, of_service, of_bridge, of_change, of_stack, of_data, of_volumes,

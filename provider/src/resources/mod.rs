@@ -7,6 +7,7 @@ mod devices;
 mod instance;
 mod network;
 mod protection;
+mod secret_check;
 mod seed;
 mod stack;
 

@@ -21,6 +21,7 @@ use tfplugin::{
 };
 
 use super::deposed::Deposed;
+use super::secret_check;
 use crate::diagnose;
 use crate::session::{NoCluster, Session};
 use model::{Private, name_of};
@@ -86,6 +87,10 @@ impl Resource for Stack {
         plan::plan(plan);
     }
 
+    async fn check_unchanged(&self, config: &Value, prior: &Value, _call: &Call) -> Diagnostics {
+        secret_check::of_backup(&self.session, Unit::Stack, config, prior).await
+    }
+
     async fn check_plan(&self, config: &Value, prior: &Value, _call: &Call) -> Diagnostics {
         let before = model::declared(prior).spec().ok();
         let mut warnings = Vec::new();
@@ -125,6 +130,8 @@ impl Resource for Stack {
             _ => Diagnostics::new(),
         };
         diagnostics.extend(diagnose::warnings(&warnings));
+        diagnostics
+            .extend(secret_check::of_backup(&self.session, Unit::Stack, config, prior).await);
         diagnostics
     }
 

@@ -50,6 +50,8 @@ pub(super) fn rebuild(context: &Context) -> Result<()> {
         .says("app proxy has no backup")?
         .says_not("feeds has no backup")?;
 
+    tutorial.shell("sed -i.old s/password-of/typo-of/ backup_override.tf; tofu plan; mv backup_override.tf.old backup_override.tf")?.says("stack feeds has other secrets than the configuration: RESTIC_PASSWORD")?;
+
     let survivor = lab.observer().only_workload("feeds-db")?.location;
     lab.members()
         .iter()

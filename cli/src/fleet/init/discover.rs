@@ -8,7 +8,7 @@ use reconcile::app::preflight::server_info;
 use reconcile::observe::snapshot;
 
 use crate::fleet::Result;
-use crate::fleet::connection::{connect, variable};
+use crate::fleet::connection::{connect, local_socket, variable};
 use crate::project::ClusterConfig;
 
 /// The files of `homelabctl cert new --output keys`.
@@ -58,13 +58,9 @@ pub(super) async fn existing(mut config: ClusterConfig) -> Result<Target> {
     }
     // A later shell may lack the variable.
     if !config.names_server() && environment("INCUS_DIR").is_some() {
-        let is_there = |one: &Endpoint| matches!(one, Endpoint::Unix(path) if path.exists());
-        config.endpoints.extend(
-            Endpoint::of_this_machine(environment)
-                .into_iter()
-                .find(is_there)
-                .map(|one| one.to_string()),
-        );
+        config
+            .endpoints
+            .extend(local_socket().map(|one| one.to_string()));
     }
     if variable("client_certificate").is_none() {
         config = with_break_glass(config);

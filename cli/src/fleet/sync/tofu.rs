@@ -1,5 +1,7 @@
 //! Runs OpenTofu in the clone, and reads its machine-readable output.
 
+use std::collections::BTreeSet;
+use std::io::Write as _;
 use std::path::{self, Path, PathBuf};
 use std::process::Output;
 use std::time::Duration;
@@ -108,6 +110,13 @@ impl<'a> Tofu<'a> {
             .run(&["apply", "-json", "-input=false", &file], APPLY_TIME_LIMIT)
             .await
             .map_err(|reason| (PendingState::Failed, reason))?;
+        for line in json_lines(&output).filter(|line| line["diagnostic"]["severity"] == "warning") {
+            let summary = self
+                .source
+                .redact(line["diagnostic"]["summary"].as_str().unwrap_or_default());
+            // A closed log must not stop the sync.
+            let _ = writeln!(io::stdout(), "Warning: {}.", crate::output::plain(&summary));
+        }
         if output.status.success() {
             return Ok(());
         }
@@ -150,6 +159,8 @@ impl<'a> Tofu<'a> {
         let mut errors = Vec::from_iter(
             json_lines(output).filter_map(|line| describe_error(&line["diagnostic"])),
         );
+        let mut seen = BTreeSet::new();
+        errors.retain(|error| seen.insert(error.clone()));
         if errors.is_empty() {
             errors.push(String::from_utf8_lossy(&output.stderr).into_owned());
         }
@@ -186,7 +197,11 @@ fn describe_error(diagnostic: &Value) -> Option<String> {
     let place = range["filename"]
         .as_str()
         .map(|file| format!("{file}:{}: ", range["start"]["line"]));
-    let detail = diagnostic["detail"].as_str().unwrap_or_default();
+    // The sync passes no such argument.
+    let detail = diagnostic["detail"].as_str().unwrap_or_default().replace(
+        "a -var or -var-file command line argument",
+        "TF_VAR_NAME in the sync's environment",
+    );
     Some(
         format!("{}{summary}\n{detail}", place.unwrap_or_default())
             .trim_end()

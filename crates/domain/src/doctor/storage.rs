@@ -76,6 +76,11 @@ fn check_backup(fleet: &Fleet, unit: &Unit, report: &mut Report) {
         ));
     } else if fleet.agent().is_none() {
         report.problems.push(Finding::new(summary, "Only the agent makes backups. Add a `homelab_app` with `type = \"agent\"` and `replicas = \"per-node\"`."));
+    } else if fleet
+        .data_of(unit)
+        .is_none_or(|record| record.backup.last.is_none())
+    {
+        report.problems.push(Finding::new(format!("{summary} yet"), format!("Run `homelabctl backup {}`, which shows whether the repository and its password work.", unit.argument())));
     }
 }
 

@@ -114,6 +114,9 @@ impl Plan {
                         format!("the plan would change {} of {address}", others.join(", "))
                     })
                 }
+                (_, "create", _) if resource.is_in(fleet) => Some(format!(
+                    "the plan would create {address}, which exists. The sync's clone lacks your state: commit a `backend` block"
+                )),
                 _ => Some(format!("the plan would {verb} {address}")),
             }
         };
@@ -132,6 +135,15 @@ impl Plan {
 }
 
 impl ResourceChange {
+    /// Whether the planned resource is an app that an apply has created already.
+    fn is_in(&self, fleet: &Fleet) -> bool {
+        let name = self.change.after["name"]
+            .as_str()
+            .filter(|_| self.r#type == APP);
+        name.and_then(|name| fleet.apps.get(name)?.entry.as_ref())
+            .is_some_and(|entry| entry.created.is_some() && entry.deleted.is_none())
+    }
+
     fn verb(&self) -> Option<&str> {
         match self.change.actions.as_slice() {
             [_, _, ..] | [] => Some("replace"),

@@ -4,6 +4,9 @@ use std::collections::BTreeSet;
 
 use super::{PreviousRevision, SecretMap, Secrets};
 use crate::app::spec::declared::Declared;
+use crate::moves::Unit;
+use crate::store::Fleet;
+use crate::value::given::Given;
 use crate::value::issue::{Issue, attribute};
 
 /// Returns a warning for `secrets_wo` and one for `node_secrets_wo`. They have names, and never a value.
@@ -18,24 +21,48 @@ pub fn unapplied(declared: &Declared, given: &Secrets, stored: PreviousRevision<
         .machines
         .iter()
         .filter_map(|(machine, given)| Some(differing(given, secrets.machines.get(machine)?)));
-    [
-        ("secrets_wo", BTreeSet::from_iter(shared), &declared.secrets_version, spec.secrets),
-        ("node_secrets_wo", of_machines.flatten().collect(), &declared.node_secrets_version, spec.node_secrets),
-    ]
-    .into_iter()
-    .filter_map(|(name, secrets, declared, stored)| {
-        let version = stored.filter(|stored| declared.known() == Some(stored) && !secrets.is_empty())?;
-        Some(Issue::new(
-            attribute(name),
-            format!("App {} has other secrets than the configuration: {}", spec.name, Vec::from_iter(secrets).join(", ")),
-            format!(
-                "The app keeps its stored secrets. If you have changed `{name}` on purpose, set `{name}_version = {}`, which starts \
-                 a rollout. Otherwise check the values of your variables.",
-                version.saturating_add(1)
-            ),
-        ))
-    })
-    .collect()
+    let unit = Unit::App(spec.name.clone());
+    let same = |declared: &Given<u64>, stored: Option<u64>| {
+        stored.filter(|stored| declared.known() == Some(stored))
+    };
+    let shared = same(&declared.secrets_version, spec.secrets)
+        .and_then(|version| warning(&unit, "secrets_wo", shared, version));
+    let of_machines = same(&declared.node_secrets_version, spec.node_secrets)
+        .and_then(|version| warning(&unit, "node_secrets_wo", of_machines.flatten(), version));
+    shared.into_iter().chain(of_machines).collect()
+}
+
+/// Like [`unapplied`], for `backup_secrets_wo` with its declared `version`.
+pub fn unapplied_for_backup(
+    fleet: &Fleet,
+    unit: &Unit,
+    given: &SecretMap,
+    version: u64,
+) -> Option<Issue> {
+    let stored = fleet
+        .backup_secrets
+        .get(unit)
+        .filter(|stored| stored.version == version)?;
+    warning(
+        unit,
+        "backup_secrets_wo",
+        differing(given, &stored.values.shared),
+        version,
+    )
+}
+
+fn warning<'a>(
+    unit: &Unit,
+    name: &'static str,
+    secrets: impl Iterator<Item = &'a str>,
+    version: u64,
+) -> Option<Issue> {
+    let secrets = Vec::from_iter(BTreeSet::from_iter(secrets)).join(", ");
+    (!secrets.is_empty()).then(|| Issue::new(attribute(name), format!("The {unit} has other secrets than the configuration: {secrets}"), format!(
+            "It keeps its stored secrets. Check the values of your variables. If you have changed `{name}` on purpose, set \
+             `{name}_version = {}`. A database or a backup repository must get a new password first.",
+            version.saturating_add(1)
+        )))
 }
 
 /// Returns the names of the changed, the added and the removed secrets.

@@ -1,0 +1,63 @@
+//! Warns in a plan about secrets that differ from the stored ones. It compares the values in memory, so no hash of a
+//! secret reaches the state.
+
+use domain::app::spec::secret::{self, PreviousRevision};
+use domain::moves::Unit;
+use tfplugin::{Diagnostics, Value};
+
+use super::app::model;
+use super::protection::{self, look};
+use crate::diagnose;
+use crate::given::whole;
+use crate::session::Session;
+
+/// Uses the read of the refresh, so it sends no request.
+pub(super) async fn of_app(session: &Session, config: &Value, prior: &Value) -> Diagnostics {
+    let find = async {
+        let attributes = ["secrets_wo", "node_secrets_wo"].map(|name| config.attr(name));
+        if prior.is_null()
+            || attributes.iter().all(|one| one.is_null())
+            || !attributes.iter().all(|one| one.is_wholly_known())
+        {
+            return None;
+        }
+        let declared = model::declared(config);
+        let (_, look) = look(session).await?;
+        let record = look.fleet.apps.get(declared.name.known()?)?;
+        let stored = PreviousRevision {
+            spec: record.spec()?,
+            secrets: record.secrets(),
+        };
+        Some(secret::unapplied(
+            &declared,
+            &model::secrets(config),
+            stored,
+        ))
+    };
+    let mut warnings = diagnose::warnings(&find.await.unwrap_or_default());
+    warnings.extend(of_backup(session, Unit::App, config, prior).await);
+    warnings
+}
+
+/// Checks the `backup_secrets_wo` of an app or a stack.
+pub(super) async fn of_backup(
+    session: &Session,
+    unit: fn(String) -> Unit,
+    config: &Value,
+    prior: &Value,
+) -> Diagnostics {
+    let find = async {
+        let given = protection::secrets(config);
+        if prior.is_null()
+            || given.is_empty()
+            || !config.attr("backup_secrets_wo").is_wholly_known()
+        {
+            return None;
+        }
+        let unit = unit(config.attr("name").as_str()?.to_owned());
+        let version = *whole(config.attr("backup_secrets_wo_version")).known()?;
+        let (_, look) = look(session).await?;
+        secret::unapplied_for_backup(&look.fleet, &unit, &given, version)
+    };
+    diagnose::warnings(find.await.as_slice())
+}

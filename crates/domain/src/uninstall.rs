@@ -90,9 +90,12 @@ pub fn is_helper(instance: &str) -> bool {
     matches!(Vec::from_iter(instance.split('-'))[..], ["homelab", kind, id, ..] if HELPERS.contains(&kind) && is_id(id))
 }
 
-pub fn is_our_profile(name: &str, config: &Config) -> bool {
+/// The project of our workloads may hold the records of another fleet.
+pub fn is_our_profile(name: &str, config: &Config, is_fleet_project: bool) -> bool {
     name.starts_with(dry_run::PREFIX)
-        || name != "default" && config.keys().any(|key| key.starts_with(KEY_PREFIX))
+        || is_fleet_project
+            && name != "default"
+            && config.keys().any(|key| key.starts_with(KEY_PREFIX))
 }
 
 /// Whether an app in `project` had this bridge.

@@ -55,7 +55,13 @@ pub async fn find(cluster: &Cluster) -> Result<Leftovers, Error> {
         projects.filter(|one| [&cluster.project, &cluster.fleet_project].contains(&&one.name))
     {
         let profiles = client.send(profile::list(&project.name)).await?.into_iter();
-        let ours = profiles.filter(|one| uninstall::is_our_profile(&one.name, &one.config));
+        let ours = profiles.filter(|one| {
+            uninstall::is_our_profile(
+                &one.name,
+                &one.config,
+                project.name == cluster.fleet_project,
+            )
+        });
         found
             .profiles
             .extend(ours.map(|one| (project.name.clone(), one.name)));

@@ -31,6 +31,10 @@ pub(super) fn run(context: &Context) -> Result<()> {
         &format!("/1.0/storage-pools/{POOL}/volumes/custom"),
         &json!({ "name": "homelab.photos" }),
     )?;
+    observer.post(
+        "/1.0/profiles",
+        &json!({ "name": "app.other.r1", "config": { "user.homelab-ops.owner": "other" } }),
+    )?;
     let before = objects(&observer)?;
 
     // The lab's pool is on this machine's disk, which `doctor` may find full.

@@ -40,8 +40,8 @@ impl Scaffold {
         };
         let config = serde_json::to_string_pretty(&target.config)? + "\n";
         for (name, purpose, text, obstacle) in [
-            ("versions.tf", "the source of the provider", include_str!("versions.tf"), declared("required_providers{")),
-            ("providers.tf", "the connection to Incus", &provider(&target.config), declared("provider\"homelab\"")),
+            ("versions.tf", "the source of the provider", include_str!("versions.tf"), hcl.contains("required_providers{").then_some("you have `required_providers`. It needs `homelab = { source = \"homelab-ops/homelab\" }`")),
+            ("providers.tf", "the connection to Incus", &provider(&target.config), hcl.contains("provider\"homelab\"").then_some("you have a provider block. Check that homelab.json names the same cluster")),
             ("agent.tf", "the agent, with its status page on port 9440", &agent(target.agent), no_agent),
             (ENCRYPTION_FILE, "the encryption of the state", include_str!("encryption.tf"), declared("encryption{").or(plain_state)),
             (".gitignore", "keeps the state and private keys out of git", include_str!("gitignore"), exists(".gitignore").then_some("it exists. Make sure that it lists .terraform/, *.tfstate* and your private keys")),

@@ -287,7 +287,7 @@ fn check_known(cluster: &Cluster, fleet: &Fleet, app: Option<&str>) -> Result<()
         .filter(|(_, record)| record.progress() != Progress::Gone);
     let names: Vec<&str> = present.map(|(name, _)| name.as_str()).collect();
     if names.is_empty() {
-        return Err(format!("the fleet project {:?} has no apps. If your provider block sets `fleet_project`, pass the same name with --fleet-project", cluster.fleet_project).into());
+        return Err(format!("the fleet project {:?} has no apps. Run `tofu apply` first. If your provider block sets `fleet_project`, pass the same name with --fleet-project", cluster.fleet_project).into());
     }
     match app.filter(|app| !names.contains(app)) {
         Some(app) => Err(format!(

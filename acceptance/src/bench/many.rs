@@ -81,7 +81,7 @@ fn on_a_new_lab<T>(
 impl Bench<'_> {
     /// Applies the HCL in `apps` once, and prints how its duration compares with the baseline `by_hand`.
     fn measure(&self, what: &str, apps: &str, by_hand: Duration, aim: &str) -> Result<()> {
-        let name = format!("bench-many-{}", apps.len());
+        let name = format!("many-{:?}-{}", self.lab.first().incus(), apps.len());
         let (workspace, proxy) = (
             self.context.workspace(&name)?,
             self.context.proxy(&name, self.lab)?,

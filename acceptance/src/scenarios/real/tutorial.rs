@@ -66,7 +66,7 @@ pub(super) fn rebuild(context: &Context) -> Result<()> {
     tutorial.install()?;
     tutorial
         .shell(&format!(
-            "{restore}{sql} 'table kept'; tofu plan -detailed-exitcode"
+            "{restore}homelabctl backup --stack feeds; {sql} 'table kept'; tofu plan -detailed-exitcode"
         ))?
         .says("4711")?;
 

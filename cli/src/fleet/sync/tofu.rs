@@ -156,9 +156,8 @@ impl<'a> Tofu<'a> {
     }
 
     fn failure(&self, subcommand: &str, output: &Output) -> String {
-        let mut errors = Vec::from_iter(
-            json_lines(output).filter_map(|line| describe_error(&line["diagnostic"])),
-        );
+        let mut errors =
+            Vec::from_iter(json_lines(output).filter_map(|line| describe_error(&line)));
         let mut seen = BTreeSet::new();
         errors.retain(|error| seen.insert(error.clone()));
         if errors.is_empty() {
@@ -189,7 +188,12 @@ fn json_lines(output: &Output) -> impl Iterator<Item = Value> {
 }
 
 /// Returns the place and the text of an error. Leaves out the source line, which may hold a secret.
-fn describe_error(diagnostic: &Value) -> Option<String> {
+fn describe_error(line: &Value) -> Option<String> {
+    let diagnostic = &line["diagnostic"];
+    // `tofu init` reports some errors, such as a wrong key of the state, without a diagnostic.
+    if diagnostic.is_null() && line["@level"] == "error" {
+        return line["@message"].as_str().map(str::to_owned);
+    }
     let summary = diagnostic["summary"]
         .as_str()
         .filter(|_| diagnostic["severity"] == "error")?;
@@ -207,4 +211,20 @@ fn describe_error(diagnostic: &Value) -> Option<String> {
             .trim_end()
             .to_owned(),
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn an_error_without_a_diagnostic_is_quoted() {
+        let quoted = |level: &str| {
+            describe_error(&json!({ "@level": level, "@message": "decryption failed" }))
+        };
+        assert_eq!(quoted("error").as_deref(), Some("decryption failed"));
+        assert_eq!(quoted("info"), None);
+    }
 }

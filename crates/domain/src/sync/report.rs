@@ -52,7 +52,7 @@ impl SyncRecord {
                 reason: Some(failure.reason.clone()),
                 ..Finding::new(
                     format!("Sync {name} can't fetch {}", self.source),
-                    "The apps keep running. Check the git server, the branch and the login. The sync keeps trying.",
+                    format!("The apps keep running. Check the git server, the branch and the login. A running sync keeps trying. After a mistyped URL, run `homelabctl sync --forget {name}`."),
                 )
                 .since(failure.since)
             })

@@ -115,7 +115,7 @@ impl Plan {
                     })
                 }
                 (_, "create", _) if resource.is_in(fleet) => Some(format!(
-                    "the plan would create {address}, which exists. The sync's clone lacks your state: commit a `backend` block"
+                    "the plan would create {address}, which exists. The sync's clone lacks your state: commit a `backend` block, and run `tofu init -migrate-state` in your project"
                 )),
                 _ => Some(format!("the plan would {verb} {address}")),
             }

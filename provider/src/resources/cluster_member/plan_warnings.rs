@@ -111,7 +111,7 @@ fn waiting_warning(plan: &Plan<'_>) -> Diagnostic {
          USB stick with `homelabctl image write` as soon as its `homelab_seed` exists, and start the machine from it. \
          The apply waits up to `timeouts.create` (default: one hour) per member. `TF_LOG=info tofu apply` shows what \
          it waits for.\n\nTo install the machines beforehand, leave the members out of the first apply:\n\n  tofu \
-         apply -exclude=homelab_cluster_member.NAME\n  tofu apply",
+         apply -exclude=homelab_cluster_member.NAME   # or -exclude=module.cluster\n  tofu apply",
         name(&plan.planned)
     ))
 }

@@ -13,7 +13,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
     needs: &[],
     seconds: 15,
     tier: Tier::Test,
-    run: run,
+    run,
 }];
 
 fn app(secrets: &str, more: &str) -> String {

@@ -16,7 +16,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
     needs: &[],
     seconds: 10,
     tier: Tier::Test,
-    run: run,
+    run,
 }];
 
 fn run(context: &Context) -> Result<()> {

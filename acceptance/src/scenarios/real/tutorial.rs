@@ -72,6 +72,12 @@ pub(super) fn rebuild(context: &Context) -> Result<()> {
 
     tutorial.shell("tofu destroy -exclude=module.cluster; homelabctl uninstall --yes; homelabctl uninstall --delete-data --yes")?;
     let mut left = objects(&lab.observer())?;
+    // Incus itself needs these volumes on each member of IncusOS.
+    left.retain(|url| {
+        !["backups", "images", "logs"]
+            .iter()
+            .any(|name| url.contains(&format!("/custom/{name}?")))
+    });
     left.retain(|url| {
         [
             "homelab",

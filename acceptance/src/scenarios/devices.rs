@@ -192,7 +192,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         run: guide::run,
     },
     Scenario {
-        name: "the_settings_of_a_rootful_device_free_port_53",
+        name: "the_settings_of_a_rootful_device_free_the_dns_port",
         proves: "Podman publishes port 53 only with the settings of `device install`. Containers still resolve each other.",
         group: "devices",
         needs: &[Need::Registry],

@@ -20,7 +20,9 @@ pub(super) const AS_LARGE_AS_AN_APP: &str = r#"{
 
 pub(super) fn run(context: &Context, lab: &Lab) -> Result<()> {
     let proxy = context.proxy("bench-plan", lab)?;
-    let apps = context.workspace("bench-plan-apps")?;
+    let mut apps = context.workspace("bench-plan-apps")?;
+    // Incus needs about five minutes to create the last 240 apps.
+    apps.set_timeout(Duration::from_secs(20 * 60));
     let (small, large) = (
         context.workspace("bench-plan-small")?,
         context.workspace("bench-plan-large")?,

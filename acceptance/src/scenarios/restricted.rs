@@ -91,6 +91,8 @@ fn run(context: &Context, incus: Incus) -> Result<()> {
         "{instances:#?}"
     );
     workspace.expect_empty_plan()?.says_not("gives root")?;
+    workspace.shell(&format!("HOMELAB_CLIENT_CERTIFICATE=$(cat client.crt) HOMELAB_CLIENT_KEY=$(cat client.key) {} doctor --endpoint {} --project apps", context.programs.homelabctl()?.display(), lab.first().https()))?
+.says_all(&["A restricted certificate can't check the members", "The data of app db has no backup"])?;
     // Earlier releases have created the fleet project like this.
     let mut fleet = observer.get("/1.0/projects/homelab")?;
     (

@@ -10,6 +10,7 @@ pub mod app;
 pub mod device;
 pub mod doctor;
 pub mod health;
+pub mod helper;
 pub mod image;
 pub mod install;
 pub mod member;

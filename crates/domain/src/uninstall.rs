@@ -12,9 +12,6 @@ use crate::volume_copy::{ROLE, Role, StoredVolume};
 
 const KEY_PREFIX: &str = "user.homelab-ops.";
 
-/// The temporary instances that an interrupted process can leave, as in `homelab-restic-1798452396873`.
-const HELPERS: [&str; 5] = ["preload", "probe", "restic", "test", "unpack"];
-
 type Config = BTreeMap<String, String>;
 
 /// Our objects, in the order of their deletion.
@@ -35,7 +32,7 @@ pub struct Leftovers {
 impl Leftovers {
     /// Adds the volume if it is ours, and no instance of the user has it.
     pub fn add_volume(&mut self, mut volume: StoredVolume) {
-        volume.users.retain(|user| !is_helper(user));
+        volume.users.retain(|user| !self.instances.contains(user));
         let is_copy = volume.name.starts_with("homelab.")
             && volume.config.contains_key(ROLE)
             && volume.users.is_empty();
@@ -51,7 +48,8 @@ impl Leftovers {
     }
 }
 
-/// Refuses while anything is declared or running. `instances` may belong to another fleet, whose volumes look like ours.
+/// Refuses while anything is declared or running. `instances` are all but the helpers. They may belong to another fleet,
+/// whose volumes look like ours.
 pub fn check<'a>(
     fleet: &Fleet,
     instances: impl Iterator<Item = (&'a str, Option<&'a Config>)>,
@@ -73,9 +71,8 @@ pub fn check<'a>(
             declared.join(", ")
         ));
     }
-    let workloads = instances.filter(|(name, config)| {
-        !is_helper(name) && config.is_none_or(|config| config.contains_key(key::APP))
-    });
+    let workloads =
+        instances.filter(|(_, config)| config.is_none_or(|config| config.contains_key(key::APP)));
     match Vec::from_iter(workloads.map(|(name, _)| name)).as_slice() {
         [] => Ok(()),
         names => Err(format!(
@@ -83,11 +80,6 @@ pub fn check<'a>(
             names.join(", ")
         )),
     }
-}
-
-pub fn is_helper(instance: &str) -> bool {
-    let is_id = |id: &str| id.len() >= 8 && id.bytes().all(|digit| digit.is_ascii_hexdigit());
-    matches!(Vec::from_iter(instance.split('-'))[..], ["homelab", kind, id, ..] if HELPERS.contains(&kind) && is_id(id))
 }
 
 /// The project of our workloads may hold the records of another fleet.
@@ -113,7 +105,10 @@ mod tests {
 
     #[test]
     fn only_our_own_volumes_are_deleted_and_copies_count_as_data() {
-        let mut found = Leftovers::default();
+        let mut found = Leftovers {
+            instances: vec!["homelab-restic-1798452396873".to_owned()],
+            ..Leftovers::default()
+        };
         let of_app = [(key::APP, "db"), (key::VOLUME, "data")];
         for (name, config, user) in [
             ("db-data", &of_app[..], None),

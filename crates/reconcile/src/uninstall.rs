@@ -4,6 +4,7 @@ use core::time::Duration;
 
 use domain::app::observation::BASE_IMAGE;
 use domain::app::spec::agent::shipped_version;
+use domain::helper::is_helper;
 use domain::store::project::DESCRIPTION;
 use domain::uninstall::{self, Leftovers};
 use incus::instance::{self, Instance};
@@ -22,25 +23,21 @@ pub async fn find(cluster: &Cluster) -> Result<Leftovers, Error> {
     let client = &cluster.client;
     cluster.server().await?;
     let everywhere = client.send(instance::list_everywhere()).await?;
-    let own = || {
-        everywhere
-            .iter()
-            .filter(|one| one.project == cluster.project)
-    };
+    let (helpers, staying): (Vec<_>, Vec<_>) = everywhere
+        .into_iter()
+        .partition(|one| one.project == cluster.project && is_helper(&one.name, &one.description));
+    let own = staying.iter().filter(|one| one.project == cluster.project);
     let fleet = store::read_fleet(cluster).await?;
     uninstall::check(
         &fleet,
-        own().map(|one| (one.name.as_str(), one.config.as_ref())),
+        own.map(|one| (one.name.as_str(), one.config.as_ref())),
     )
     .map_err(Error::refused)?;
 
     let bridges = preflight::networks(cluster).await?.into_iter();
     let mut found = Leftovers {
-        instances: own()
-            .map(|one| one.name.clone())
-            .filter(|name| uninstall::is_helper(name))
-            .collect(),
-        images: images(cluster, &everywhere).await?,
+        instances: helpers.into_iter().map(|one| one.name).collect(),
+        images: images(cluster, &staying).await?,
         bridges: bridges
             .filter(|one| uninstall::is_our_bridge(&cluster.project, &one.name, &one.description))
             .map(|one| one.name)
@@ -74,7 +71,7 @@ pub async fn find(cluster: &Cluster) -> Result<Leftovers, Error> {
 }
 
 /// Returns the images of the agent and those that we have pulled. Projects can share images, so a used one stays.
-async fn images(cluster: &Cluster, instances: &[Instance]) -> Result<Vec<String>, Error> {
+async fn images(cluster: &Cluster, staying: &[Instance]) -> Result<Vec<String>, Error> {
     let all = cluster.client.send(image::list(&cluster.project)).await?;
     let agents = all.iter().filter(|one| {
         one.aliases
@@ -84,10 +81,12 @@ async fn images(cluster: &Cluster, instances: &[Instance]) -> Result<Vec<String>
     let pulled = crate::image::pulled(&all)
         .into_iter()
         .map(|(fingerprint, _)| fingerprint);
-    let staying = instances
-        .iter()
-        .filter(|one| !uninstall::is_helper(&one.name));
-    let used = Vec::from_iter(staying.filter_map(|one| one.config.as_ref()?.get(BASE_IMAGE)));
+
+    let used = Vec::from_iter(
+        staying
+            .iter()
+            .filter_map(|one| one.config.as_ref()?.get(BASE_IMAGE)),
+    );
     Ok(agents
         .map(|one| one.fingerprint.clone())
         .chain(pulled)

@@ -86,6 +86,14 @@ pub(super) fn run(context: &Context) -> Result<()> {
     site.log("the cluster is ready");
 
     deploy(VERSION_1, "40MiB", "")?;
+    workspace
+        .shell(&format!(
+            "{} doctor --endpoint {}",
+            site.homelabctl.display(),
+            endpoint(site.observer.socket())
+        ))?
+        .says("incus storage set data volume.zfs.use_refquota=true")?;
+    site.log("doctor has named the pool key");
     let first = site.round(1, || site.exec(FILL))?;
     ensure!(
         first > 24 * MEBIBYTE,

@@ -1,6 +1,7 @@
 //! Brings the images of a unit to another member before a move or a failover needs them there.
 
 use domain::app::observation::BASE_IMAGE;
+use domain::helper::Helper;
 use domain::moves::Site;
 use domain::service::stable_hash;
 use domain::volume_copy::{DATA_OF, VolumeCopy};
@@ -50,9 +51,7 @@ pub(crate) async fn preload(
         ]
         .map(|(key, value)| (key.to_owned(), value.to_owned()));
         let post = InstancePost {
-            description: format!(
-                "homelab unpacks the image of app {app} with this instance, and deletes it."
-            ),
+            description: Helper::Unpack.description(app),
             r#type: spec.workload.kind.instance_type().to_owned(),
             config: [(DATA_OF.to_owned(), copy.owner.clone())].into(),
             devices: [("root".to_owned(), root.into())].into(),

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use domain::app::render::{EVACUATE, File, Files};
 use domain::app::spec::secret::Secrets;
 use domain::app::spec::{Kind, Owner};
+use domain::helper::Helper;
 use domain::moves::{Site, Unit};
 use domain::protection::{Backup, restic};
 use incus::instance::{self, InstancePost, Source};
@@ -167,7 +168,7 @@ impl<'a> Container<'a> {
         );
         let entrypoint = format!("sleep {}", LIFETIME.as_secs());
         InstancePost {
-            description: format!("Runs restic for {}, started by homelab.", self.unit),
+            description: Helper::Restic.description(self.unit),
             config: [
                 ("oci.entrypoint", entrypoint.as_str()),
                 (self.mark.0, &self.mark.1),

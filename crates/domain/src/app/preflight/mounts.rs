@@ -26,7 +26,7 @@ pub struct Probe {
     /// A root disk, a disk for the host folder to check, and an invalid disk that makes the create request fail.
     pub devices: Devices,
     mount: String,
-    source: String,
+    pub source: String,
 }
 
 /// Returns one probe for each mount on each member that may get a workload.

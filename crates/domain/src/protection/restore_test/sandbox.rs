@@ -14,6 +14,7 @@ use crate::app::rollout::step::AttachedVolume;
 use crate::app::spec::mount::is_within;
 use crate::app::spec::place::Place;
 use crate::app::spec::{AppSpec, Extension, KEY_PREFIX, Replicas, key};
+use crate::helper::Helper;
 use crate::moves::Site;
 use crate::protection::restic;
 use crate::protection::scratch::Scratch;
@@ -215,7 +216,7 @@ impl Sandbox<'_> {
             ("boot.autostart", "false"),
             (EVACUATE, "force-stop"),
         ]));
-        rendered.description = format!("A copy of app {} in a restore test of homelab.", live.name);
+        rendered.description = Helper::RestoreTest.description(&live.name);
         TestApp {
             instance: spec.workload_name(&Place::FIRST, 0),
             hosts_path: live.stack.is_some().then(|| hosts::path(&spec)),

@@ -10,6 +10,7 @@ use domain::app::observation::Observation;
 use domain::app::preflight::Facts;
 use domain::app::preflight::mounts::{Probe, probes};
 use domain::app::spec::AppSpec;
+use domain::helper::Helper;
 use domain::value::issue::Issue;
 use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 use incus::instance::{self, InstancePost, Source};
@@ -38,6 +39,7 @@ async fn run(cluster: &Cluster, probe: Probe) -> Result<Option<Issue>, Error> {
         client, project, ..
     } = cluster;
     let post = InstancePost {
+        description: Helper::Probe.description(&probe.source),
         config: BTreeMap::clone(&probe.config),
         devices: probe.devices.clone(),
         profiles: Some(Vec::new()),

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use domain::app::rollout::policy::Scope;
 use domain::app::unpack;
+use domain::helper::Helper;
 use incus::instance::{self, InstancePost, Source};
 
 use super::{Rollout, Target};
@@ -35,10 +36,7 @@ impl Rollout<'_> {
         let listing = observe::list(self.cluster()).await?;
         let seen = listing.of_app(&spec.name, &self.work);
         let post = InstancePost {
-            description: format!(
-                "homelab unpacks the image of app {} with this instance, and deletes it.",
-                spec.name
-            ),
+            description: Helper::Unpack.description(&spec.name),
             r#type: spec.workload.kind.instance_type().to_owned(),
             devices: BTreeMap::from([("root".to_owned(), root.clone())]),
             profiles: Some(Vec::new()),

@@ -1,63 +1,15 @@
-//! Looks at the device itself: whether an app can start, and whether a container is healthy.
+//! Checks whether a container is healthy.
 
 use std::io;
-use std::net::{Ipv4Addr, TcpListener, UdpSocket};
-use std::path::Path;
+use std::net::Ipv4Addr;
 
 use domain::app::spec::{CHECK_TIMEOUT, Check};
-use domain::device::pass::{self, Observed};
-use domain::device::spec::{AppSpec, Claim, Container};
-use domain::service::Transport;
+use domain::device::spec::Container;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use crate::podman::Podman;
-
-/// Finds all that would fail after the old containers have stopped, and pulls the images.
-pub(crate) async fn preflight(
-    podman: &Podman,
-    app: &str,
-    spec: &AppSpec,
-    observed: &[Observed],
-) -> Result<(), String> {
-    let ports = pass::new_ports(app, spec, observed);
-    let mut problems = Vec::from_iter(ports.iter().filter_map(|port| bind(port).err()));
-    for container in spec.containers.values() {
-        for mount in container.mounts.values() {
-            problems.extend(
-                Path::new(&mount.source)
-                    .metadata()
-                    .err()
-                    .map(|error| format!("the mount {}: {error}", mount.source)),
-            );
-        }
-        problems.extend(podman.pull(&container.image).await.err());
-    }
-    if !problems.is_empty() {
-        return Err(problems.join("; "));
-    }
-    podman.create_network(app).await?;
-    podman.sync_storage().await
-}
-
-fn bind(claim: &Claim) -> Result<(), String> {
-    let bound = match *claim {
-        Claim::Port(port, Transport::Tcp) => {
-            TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)).map(drop)
-        }
-        Claim::Port(port, Transport::Udp) => {
-            UdpSocket::bind((Ipv4Addr::UNSPECIFIED, port)).map(drop)
-        }
-        Claim::Name(_) => Ok(()),
-    };
-    bound.map_err(|error| match error.kind() {
-        io::ErrorKind::PermissionDenied => {
-            format!("only root may open {claim}. Choose a port from 1024 on, or lower net.ipv4.ip_unprivileged_port_start")
-        }
-        _ => format!("{claim} is not free: {error}"),
-    })
-}
 
 /// Runs the health check of a running container.
 pub(crate) async fn health(podman: &Podman, id: &str, container: &Container) -> Result<(), String> {

@@ -20,6 +20,10 @@ pub(crate) fn download() -> PathBuf {
     Path::new(AGENT_FOLDER).join("upgrade.program")
 }
 
+pub(crate) fn network() -> PathBuf {
+    Path::new(AGENT_FOLDER).join("network.json")
+}
+
 pub(crate) fn record() -> PathBuf {
     Path::new(UPDATER_FOLDER).join("record.json")
 }

@@ -4,15 +4,16 @@ use core::time::Duration;
 
 use domain::device::config::Config;
 use domain::device::desired::{Cause, Desired};
-use domain::device::exec::Pong;
 use domain::device::status::Status;
 use domain::value::moment::Moment;
 use futures_util::{FutureExt as _, Stream, StreamExt as _};
 use nats::DeviceLink;
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio::time::{Instant, sleep, sleep_until};
 
+use crate::election::Election;
 use crate::exec;
+use crate::podman::Podman;
 
 /// The first pause after a failure. Each further one doubles, up to the resync interval.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
@@ -26,41 +27,51 @@ pub(crate) async fn run(
 ) -> String {
     let mut failures = Failures::new(config);
     let link = loop {
-        match connect(config, password).await {
+        match DeviceLink::open(&config.server, &config.name, password).await {
             Ok(link) => break link,
-            Err(error) => sleep(failures.record(error)).await,
+            Err(error) => sleep(failures.record(error.to_string())).await,
         }
     };
-    tracing::info!("the device has connected to {}", config.server.url);
-    let (changes, pings, commands) =
-        match tokio::try_join!(link.changes(), link.pings(), link.commands()) {
-            Ok(subscriptions) => subscriptions,
-            Err(error) => return error.to_string(),
-        };
-    tokio::select! {
-        () = read(&link, config, changes, desired) => {}
-        () = write(&link, config, status) => {}
-        () = pings.for_each(|ping| async { ping.answer(&Pong { now: wall_clock() }).await }) => {}
-        () = exec::serve(config, commands) => {}
+    let election = match getrandom::u64() {
+        Ok(id) => Election::new(&link, config, id),
+        Err(error) => return format!("the device has no random numbers: {error}"),
+    };
+    loop {
+        election.win().await;
+        tracing::info!("the device has connected to {}", config.server.url);
+        let (changes, pings, commands) =
+            match tokio::try_join!(link.changes(), link.pings(), link.commands()) {
+                Ok(subscriptions) => subscriptions,
+                Err(error) => return error.to_string(),
+            };
+        tokio::select! {
+            () = election.defend(pings) => continue,
+            () = read(&link, config, changes, desired) => {}
+            () = write(&link, config, status.clone(), election.has_rival.subscribe()) => {}
+            () = exec::serve(config, commands) => {}
+        }
+        return "the NATS client has closed".to_owned();
     }
-    "the NATS client has closed".to_owned()
 }
 
 pub(crate) fn wall_clock() -> Moment {
     Moment(jiff::Timestamp::now().as_millisecond())
 }
 
-async fn connect(config: &Config, password: &str) -> Result<DeviceLink, String> {
-    let link = DeviceLink::open(&config.server, &config.name, password)
-        .await
-        .map_err(|error| error.to_string())?;
-    if link.is_taken().await.map_err(|error| error.to_string())? {
-        return Err(format!(
-            "another agent manages device {}. Stop it, or install this machine under another name",
-            config.name
-        ));
-    }
-    Ok(link)
+/// Waits until Podman has answered, because the device can't judge a document without its checkpoint.
+async fn load_checkpoint(config: &Config, desired: &watch::Sender<Desired>) {
+    let (podman, mut failures) = (Podman::new(config), Failures::new(config));
+    let checkpoint = loop {
+        match podman.checkpoint().await {
+            Ok(checkpoint) => break checkpoint,
+            Err(error) => sleep(failures.record(error)).await,
+        }
+    };
+    // The worker keeps waiting for the first document.
+    desired.send_if_modified(|desired| {
+        desired.checkpoint = checkpoint;
+        false
+    });
 }
 
 /// Reads the document after each change, and once in each interval in case the device has missed a change.
@@ -70,6 +81,9 @@ async fn read(
     mut changes: impl Stream<Item = ()> + Unpin,
     desired: &watch::Sender<Desired>,
 ) {
+    if desired.borrow().revision.is_none() {
+        load_checkpoint(config, desired).await;
+    }
     let (mut failures, mut next_snapshot, mut retry) =
         (Failures::new(config), Instant::now(), None);
     loop {
@@ -105,10 +119,19 @@ async fn read(
 }
 
 /// Writes each new status until the server has acknowledged it, and repeats it once in each interval as a heartbeat.
-async fn write(link: &DeviceLink, config: &Config, mut status: watch::Receiver<Option<Status>>) {
+async fn write(
+    link: &DeviceLink,
+    config: &Config,
+    mut status: watch::Receiver<Option<Status>>,
+    mut has_rival: watch::Receiver<bool>,
+) {
     let mut failures = Failures::new(config);
     loop {
-        let latest = status.borrow_and_update().clone();
+        let rival = *has_rival.borrow_and_update();
+        let latest = status.borrow_and_update().clone().map(|status| Status {
+            has_rival: rival,
+            ..status
+        });
         let pause = match latest {
             Some(_) if !link.is_connected() => Some(FIRST_PAUSE),
             Some(latest) => {
@@ -116,9 +139,10 @@ async fn write(link: &DeviceLink, config: &Config, mut status: watch::Receiver<O
             }
             None => None,
         };
-        if let Ok(Err(_)) = timeout(pause.unwrap_or(config.resync_interval), status.changed()).await
-        {
-            return;
+        tokio::select! {
+            () = sleep(pause.unwrap_or(config.resync_interval)) => {}
+            Ok(()) = status.changed() => {}
+            Ok(()) = has_rival.changed() => {}
         }
     }
 }

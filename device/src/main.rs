@@ -3,10 +3,13 @@
 mod agent;
 mod check;
 mod download;
+mod election;
 mod exec;
 mod files;
 mod link;
+mod network;
 mod podman;
+mod preflight;
 mod updater;
 mod worker;
 

@@ -1,16 +1,19 @@
 //! The few calls of Podman's API that the agent needs. Each error names what has failed.
 
+mod archive;
+mod checkpoint;
 mod create;
 mod http;
 mod list;
 mod storage;
+mod volume;
 
 use core::time::Duration;
 use std::path::PathBuf;
 
 use bytes::Bytes;
 use domain::device::config::Config;
-use domain::device::image::ImageName;
+use domain::device::image::{ImageInfo, ImageName};
 use domain::device::pass::{Observed, STOP_GRACE};
 use hyper::Method;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
@@ -72,6 +75,22 @@ impl Podman {
             Some(error) => Err(format!("Podman can't {what}: {error}")),
             None => Ok(()),
         }
+    }
+
+    pub(crate) async fn image(&self, image: &ImageName) -> Result<ImageInfo, String> {
+        let call = Call::get(format!("images/{}/json", escape(&image.name)));
+        let image: Json = self
+            .json(call)
+            .await
+            .map_err(failed(&format!("inspect {}", image.name)))?;
+        let text = |value: &Json| value.as_str().unwrap_or_default().to_owned();
+        let volumes = image["Config"]["Volumes"].as_object().into_iter().flatten();
+        Ok(ImageInfo {
+            id: text(&image["Id"]),
+            architecture: text(&image["Architecture"]),
+            user: text(&image["Config"]["User"]),
+            volumes: volumes.map(|(path, _)| path.clone()).collect(),
+        })
     }
 
     pub(crate) async fn stop(&self, container: &Observed) -> Result<(), String> {
@@ -136,7 +155,14 @@ impl Podman {
                         .json(&json!({}))
                         .timeout(timeout),
                 )
-                .await?;
+                .await;
+            if output.is_err() {
+                // Each check that hangs would leave a process behind. Podman 4 may lack this call.
+                let _ = self
+                    .send(Call::post(format!("{session}/remove")).json(&json!({ "Force": true })))
+                    .await;
+            }
+            let output = output?;
             let code = self
                 .json::<Json>(Call::get(format!("{session}/json")))
                 .await?["ExitCode"]
@@ -176,7 +202,7 @@ impl Podman {
     }
 
     async fn send(&self, call: Call) -> Result<Bytes, Error> {
-        call.send(&self.socket).await
+        Ok(call.send(&self.socket).await?.into_body())
     }
 }
 

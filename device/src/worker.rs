@@ -1,21 +1,25 @@
 //! The only part of the agent that changes Podman. It runs one pass after the other, and never interrupts a call.
 
+mod tend;
+
 use core::time::Duration;
 use std::env::consts::ARCH;
 
-use domain::app::spec::Health;
 use domain::device::config::Config;
 use domain::device::desired::Desired;
-use domain::device::pass::{self, Observed, State, Step};
+use domain::device::pass::{self, Observed, Step};
 use domain::device::progress::{Progress, TRIAL_INTERVAL};
 use domain::device::status::{Phase, Status};
+use domain::device::{unused, volumes};
 use domain::value::moment::Moment;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::download::Downloader;
+use crate::network::NetworkWatch;
 use crate::podman::Podman;
-use crate::{VERSION, check, files};
+use crate::preflight::{self, Prepared};
+use crate::{VERSION, files};
 
 /// How long the first pass waits for a document. Without one, it starts the containers that Podman has.
 const FIRST_READ: Duration = Duration::from_secs(8);
@@ -31,6 +35,7 @@ pub(crate) struct Worker {
     observed: Vec<Observed>,
     progress: Progress,
     downloader: Downloader,
+    network: NetworkWatch,
     started: Instant,
 }
 
@@ -49,6 +54,7 @@ impl Worker {
             observed: Vec::new(),
             progress: Progress::default(),
             downloader: Downloader::default(),
+            network: NetworkWatch::load(),
             started: Instant::now(),
         }
     }
@@ -81,6 +87,7 @@ impl Worker {
             architecture: ARCH.to_owned(),
             revision: self.desired.revision,
             problems: self.desired.problems.clone(),
+            refused: self.desired.refused.clone(),
             ..Status::default()
         };
         if let Err(error) = self.reconcile().await {
@@ -94,6 +101,11 @@ impl Worker {
             return (status, TRIAL_INTERVAL);
         }
         status.apps = self.progress.reports(&self.desired, &self.observed);
+        status.undeclared_volumes = volumes::undeclared(&self.desired, &self.observed);
+        match self.podman.dangling_volumes().await {
+            Ok(dangling) => status.unused_volumes = unused::find(&dangling, &status.apps),
+            Err(error) => status.problems.push(error),
+        }
         let now = self.now();
         let mut pause = self.progress.pause(self.idle, now);
         if let Some(upgrade) = self
@@ -115,7 +127,12 @@ impl Worker {
     /// Fails only if Podman doesn't list its containers.
     async fn reconcile(&mut self) -> Result<(), String> {
         self.observed = self.podman.list().await?;
+        if self.network.refresh(&self.podman, &self.observed).await {
+            self.observed = self.podman.list().await?;
+        }
+        let mut saved = Ok(());
         if self.desired.revision.is_some() {
+            saved = self.podman.save_checkpoint(&self.desired.checkpoint).await;
             // Only the updater needs the file.
             let _ = std::fs::File::create(files::READY);
         }
@@ -128,7 +145,7 @@ impl Worker {
                 return Ok(());
             }
             if self.progress.is_due(&app, self.now()) {
-                let result = self.converge(&app).await;
+                let result = self.converge(&app, saved.clone()).await;
                 let has_changed = result != Ok(false);
                 self.record(&app, result.map(drop));
                 if has_changed {
@@ -143,10 +160,10 @@ impl Worker {
         Ok(())
     }
 
-    /// Returns whether the app has needed a step.
-    async fn converge(&self, app: &str) -> Result<bool, String> {
+    /// Returns whether the app has needed a step. A new version starts only if the checkpoint is `saved`.
+    async fn converge(&self, app: &str, saved: Result<(), String>) -> Result<bool, String> {
         if self.desired.must_remove(app) {
-            self.execute(app, &pass::removal(app, &self.observed))
+            self.execute(app, &pass::removal(app, &self.observed), &Prepared::new())
                 .await?;
             self.podman.remove_network(app).await;
             return Ok(true);
@@ -156,13 +173,19 @@ impl Worker {
         };
         let steps = pass::converge(app, spec, &self.desired, &self.observed)?;
         if !steps.is_empty() {
-            check::preflight(&self.podman, app, spec, &self.observed).await?;
-            self.execute(app, &steps).await?;
+            saved?;
+            let prepared = preflight::run(&self.podman, app, spec, &steps, &self.observed).await?;
+            self.execute(app, &steps, &prepared).await?;
         }
         Ok(!steps.is_empty())
     }
 
-    async fn execute(&self, app: &str, steps: &[Step<'_>]) -> Result<(), String> {
+    async fn execute(
+        &self,
+        app: &str,
+        steps: &[Step<'_>],
+        prepared: &Prepared<'_>,
+    ) -> Result<(), String> {
         for step in steps {
             let is_stopping = *self.is_stopping.borrow();
             if step.is_cancelled(app, &self.desired, &self.latest.borrow(), is_stopping) {
@@ -179,55 +202,15 @@ impl Worker {
                         "app {app}: creating container {name} from {}",
                         container.image.name
                     );
-                    self.podman.create(app, name, container).await?;
+                    self.podman
+                        .create(app, name, container, &prepared[name])
+                        .await?;
                 }
                 Step::Start(name) => self.podman.start(name).await?,
                 Step::Inspect(name) => self.podman.inspect(name).await?,
             }
         }
         Ok(())
-    }
-
-    /// Checks the health of our containers, and starts those again that have exited. That needs no document.
-    async fn tend(&mut self) {
-        let unknown = Health::default();
-        for container in &self.observed {
-            let Some(app) = container.app.as_deref() else {
-                continue;
-            };
-            if container.state == State::Created || self.desired.must_remove(app) {
-                continue;
-            }
-            let spec = self.desired.spec(app);
-            // The secrets of another revision are unknown, so only the output of a current container can be redacted.
-            let declared = spec.and_then(|spec| Some((spec, container.declaration(spec)?)));
-            let result = match (declared, container.state) {
-                (Some((_, declared)), State::Running) => {
-                    check::health(&self.podman, &container.id, declared).await
-                }
-                (Some(_), _) => match self.podman.last_output(&container.id).await {
-                    output if output.is_empty() => Ok(()),
-                    output => Err(format!("; its last output:\n{output}")),
-                },
-                (None, _) => Ok(()),
-            };
-            let result =
-                result.map_err(|text| spec.map_or_else(String::new, |spec| spec.redact(&text)));
-            let (health, now) = (
-                declared.map_or(&unknown, |(_, declared)| &declared.health),
-                self.now(),
-            );
-            if self.progress.observe(container, health, result, now) {
-                tracing::info!("app {app}: starting container {} again", container.name);
-                // `podman network prune` removes the network of a stopped container.
-                let network = self.podman.create_network(app).await;
-                if let Err(error) = network.and(self.podman.start(&container.name).await) {
-                    let error = spec.map_or(error.clone(), |spec| spec.redact(&error));
-                    tracing::warn!("app {app}: {error}");
-                    self.progress.record_failed_start(container, &error, now);
-                }
-            }
-        }
     }
 
     fn record(&mut self, app: &str, result: Result<(), String>) {

@@ -127,6 +127,21 @@ exec unshare --mount sh -ec 'mount --bind "$0" /etc/hosts; exec nsenter "$@"' '{
         self.serve_by(program, &mut command, port)
     }
 
+    /// Starts a DNS server at the registry's address, which it gives for `name`.
+    pub fn name_server(&self, name: &str) -> Result<Server> {
+        let mut command = enter::enter(self.helpers_place()?, None);
+        command.args([
+            "dnsmasq",
+            "--no-daemon",
+            "--conf-file=/dev/null",
+            "--no-resolv",
+            "--no-hosts",
+            &format!("--host-record={name},{ADDRESS}"),
+            &format!("--local=/{name}/"),
+        ]);
+        self.serve_by("dnsmasq", &mut command, 53)
+    }
+
     pub(super) fn helpers_place(&self) -> Result<&Host> {
         let place = self.record.registry.as_ref();
         place.context("this lab has no namespace for helper servers")
@@ -163,7 +178,7 @@ fn connect(place: &Host, port: u16) -> Result<TcpStream> {
 
 /// A helper process of the lab. Dropping this kills it.
 #[derive(Debug)]
-pub(super) struct Server(Child);
+pub struct Server(Child);
 
 impl Drop for Server {
     fn drop(&mut self) {

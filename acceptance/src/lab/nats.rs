@@ -48,6 +48,11 @@ pub struct Message {
 }
 
 impl Lab {
+    /// The folder with the data of the NATS server.
+    pub fn nats_data(&self) -> PathBuf {
+        self.public("nats")
+    }
+
     /// Starts the server with a configuration of the module `nats`, and with the variables that it refers to.
     pub fn nats(&self, config: &str, variables: &[(String, String)]) -> Result<Nats> {
         std::fs::write(self.public("nats.conf"), config)?;

@@ -1,18 +1,24 @@
 //! Tests devices with a real NATS server and real Podman.
 
+mod apps;
 mod declared;
 mod dns_port;
 mod example;
 mod exec;
+mod feeds;
 pub(crate) mod fleet;
 pub(super) mod guide;
 mod intent;
+mod mixed;
 mod module;
+mod orders;
 mod recorder;
 mod refusals;
 pub(super) mod release;
 mod repair;
 mod replacement;
+mod restore;
+mod volumes;
 
 use anyhow::Result;
 
@@ -51,6 +57,56 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         tier: Tier::Scenarios,
         run: module::run,
     },
+    Scenario {
+        name: "older_data_of_the_server_never_wins_on_a_device",
+        proves: "After a restore of NATS and a reboot, no app goes back, returns or vanishes. One apply repairs the server.",
+        group: "devices",
+        needs: &[Need::Registry],
+        seconds: 40,
+        tier: Tier::Scenarios,
+        run: restore::run,
+    },
+    Scenario {
+        name: "an_apply_succeeds_only_if_the_device_runs_the_app",
+        proves: "A replaced or renamed resource keeps its app. An app that a label brings fails each apply until it serves.",
+        group: "devices",
+        needs: &[Need::Registry],
+        seconds: 60,
+        tier: Tier::Scenarios,
+        run: orders::run,
+    },
+    Scenario {
+        name: "a_device_leaves_no_data_behind_silently",
+        proves: "An undeclared VOLUME keeps its data, also once it is declared. Volumes get their files and owners, and a rename warns.",
+        group: "devices",
+        needs: &[Need::Registry],
+        seconds: 40,
+        tier: Tier::Scenarios,
+        run: volumes::run,
+    },
+    Scenario {
+        name: "a_device_mixes_with_the_last_release",
+        proves: "Each provider works with each agent, with empty plans. The volume with a random name keeps its data.",
+        group: "devices",
+        needs: &[Need::Registry],
+        seconds: 120,
+        tier: Tier::Soak,
+        run: mixed::run,
+    },
+    Scenario {
+        name: "a_device_keeps_the_rows_of_miniflux",
+        proves: "An emulated Debian 13 keeps all rows through a new password file, an upgrade, a boot before its network and a wrong clock.",
+        group: "device-feeds",
+        needs: &[Need::Images],
+        seconds: 1200,
+        tier: Tier::Soak,
+        run: feeds::run,
+    },
+    edge_case(
+        "a_health_check_that_hangs_leaves_no_processes",
+        "The agent stops each command after its time limit.",
+        repair::a_health_check_that_hangs_leaves_no_processes,
+    ),
     edge_case(
         "a_new_app_starts_and_an_unchanged_one_is_left_alone",
         "A new app gets its container. Further passes and another revision with the same spec change nothing.",
@@ -123,7 +179,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     ),
     edge_case(
         "only_one_agent_manages_a_device",
-        "A second agent on the machine exits, and one on another machine waits.",
+        "A second agent on the machine exits, and one on another machine waits. It takes over in an outage, and gives way afterwards.",
         repair::only_one_agent_manages_a_device,
     ),
     edge_case(

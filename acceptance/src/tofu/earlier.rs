@@ -21,12 +21,17 @@ pub fn is_in_history() -> bool {
     run(tool("git", &["cat-file", "-e", LAST]).current_dir(repository())).is_ok()
 }
 
+/// Builds programs of a release into `target/debug` of the returned folder.
+pub fn build(commit: &str, programs: &[&str]) -> Result<PathBuf> {
+    let mut build = tool("nice", &["acceptance/build-earlier", commit]);
+    let source = run(build.args(programs).current_dir(repository()))
+        .with_context(|| format!("building the release {commit}"))?;
+    Ok(source.trim_end().into())
+}
+
 /// Builds and returns the programs of a release. The OpenTofu binary is taken from `today`.
 pub fn programs(commit: &str, today: &Programs) -> Result<Programs> {
-    let mut build = tool("nice", &["acceptance/build-earlier", commit]);
-    let source = run(build.args(PROGRAMS).current_dir(repository()))
-        .with_context(|| format!("building the release {commit}"))?;
-    let source = PathBuf::from(source.trim_end());
+    let source = build(commit, &PROGRAMS)?;
     let folder = tempfile::Builder::new()
         .prefix("earlier-")
         .tempdir_in(today.folder.path())

@@ -20,6 +20,8 @@ const WRONG_LAST_SEQUENCE: u64 = 10071;
 
 /// The header that marks a deleted key.
 const OPERATION: &str = "KV-Operation";
+/// The header that marks the `stamps` of a document as valid. Version 0.2 copies that field unchanged, and drops headers.
+const STAMPED: &str = "Homelab-Stamped";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Bucket {
@@ -156,6 +158,9 @@ impl Connection {
         if let Some(sequence) = expected {
             headers.insert("Nats-Expected-Last-Subject-Sequence", sequence.to_string());
         }
+        if bucket == Bucket::Desired {
+            headers.insert(STAMPED, "true");
+        }
         let payload = match value {
             Some(value) => serde_json::to_vec(value)
                 .map_err(|error| Error::failed(&subject, error))?
@@ -184,12 +189,20 @@ impl Connection {
 }
 
 pub(crate) fn content<T: DeserializeOwned>(message: &Message) -> Content<T> {
-    if message
-        .headers
-        .as_ref()
-        .is_some_and(|headers| headers.get(OPERATION).is_some())
-    {
+    let has = |name| {
+        message
+            .headers
+            .as_ref()
+            .is_some_and(|headers| headers.get(name).is_some())
+    };
+    if has(OPERATION) {
         return Content::Deleted;
     }
-    serde_json::from_slice(&message.payload).map_or(Content::Unreadable, Content::Value)
+    let value = serde_json::from_slice::<Json>(&message.payload).and_then(|mut json| {
+        if let Some(fields) = json.as_object_mut().filter(|_| !has(STAMPED)) {
+            fields.remove("stamps");
+        }
+        serde_json::from_value(json)
+    });
+    value.map_or(Content::Unreadable, Content::Value)
 }

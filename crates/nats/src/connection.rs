@@ -1,7 +1,6 @@
 //! A TLS connection to the NATS server, which reconnects by itself.
 
 use core::time::Duration;
-use std::sync::Arc;
 
 use async_nats::connection::State;
 use async_nats::{
@@ -10,11 +9,10 @@ use async_nats::{
 };
 use domain::device::config::{self, Login, Server};
 use domain::device::exec::Pong;
-use rustls::{ClientConfig, RootCertStore};
 use serde::de::DeserializeOwned;
 use tokio::sync::broadcast;
 
-use crate::{Error, ping_subject};
+use crate::{Error, ping_subject, tls};
 
 pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 
@@ -42,7 +40,7 @@ impl Connection {
             login.password.expose().to_owned(),
         )
         .require_tls(true)
-        .tls_client_config(tls(server)?)
+        .tls_client_config(tls::client_config(server)?)
         // Each user may subscribe only to its own inboxes, so no device sees the answers to another one.
         .custom_inbox_prefix(format!("_INBOX.{user}"))
         // The server would name its address inside its own network.
@@ -119,9 +117,21 @@ impl Connection {
 
     /// Returns the answer of a device, or `None` if it is offline.
     pub(crate) async fn ping(&self, device: &str) -> Result<Option<Pong>, Error> {
+        self.ping_with(device, String::new()).await
+    }
+
+    pub(crate) async fn ping_with(
+        &self,
+        device: &str,
+        payload: String,
+    ) -> Result<Option<Pong>, Error> {
         let subject = ping_subject(device);
         match self
-            .request(&subject, self.request_for(device), PING_TIMEOUT)
+            .request(
+                &subject,
+                self.request_for(device).payload(payload.into()),
+                PING_TIMEOUT,
+            )
             .await
         {
             Ok(answer) => Ok(parse(&subject, &answer).ok()),
@@ -134,32 +144,4 @@ impl Connection {
 pub(crate) fn parse<T: DeserializeOwned>(subject: &str, answer: &Message) -> Result<T, Error> {
     serde_json::from_slice(&answer.payload)
         .map_err(|_| Error::failed(subject, "the answer is malformed"))
-}
-
-fn tls(server: &Server) -> Result<ClientConfig, Error> {
-    let invalid = |error: String| {
-        Error::Settings(format!(
-            "the CA certificate of the NATS server is not valid. {error}"
-        ))
-    };
-    let mut roots = RootCertStore::empty();
-    match &server.ca_certificate {
-        Some(pem) => {
-            for der in config::parse_authorities(pem).map_err(invalid)? {
-                roots
-                    .add(der.into())
-                    .map_err(|error| invalid(error.to_string()))?;
-            }
-        }
-        None => {
-            roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-        }
-    }
-    let builder = ClientConfig::builder_with_provider(Arc::new(
-        rustls::crypto::aws_lc_rs::default_provider(),
-    ));
-    let builder = builder
-        .with_safe_default_protocol_versions()
-        .map_err(|error| Error::Settings(error.to_string()))?;
-    Ok(builder.with_root_certificates(roots).with_no_client_auth())
 }

@@ -3,6 +3,7 @@
 use async_nats::{Client, Event, Message};
 use domain::device::config::{Login, Server};
 use domain::device::document::{Document, Stored};
+use domain::device::election::Bid;
 use domain::device::status::Status;
 use futures_util::stream::{self, BoxStream};
 use futures_util::{Stream, StreamExt as _};
@@ -59,9 +60,13 @@ impl DeviceLink {
         Ok(())
     }
 
-    /// Whether another agent answers under this device's name. Ask before [`DeviceLink::pings`].
-    pub async fn is_taken(&self) -> Result<bool, Error> {
-        Ok(self.connection.ping(&self.name).await?.is_some())
+    /// Sends a bid to all agents with this device's name. Returns whether one of them keeps acting.
+    pub async fn is_outbid(&self, bid: Bid) -> Result<bool, Error> {
+        Ok(self
+            .connection
+            .ping_with(&self.name, serde_json::json!(bid).to_string())
+            .await?
+            .is_some())
     }
 
     /// Without a connection, the client would keep each request and send it later.
@@ -80,20 +85,23 @@ impl DeviceLink {
             .map(drop)
     }
 
+    pub fn reconnections(&self) -> impl Stream<Item = ()> + use<> {
+        stream::unfold(self.connection.events.subscribe(), |mut events| async {
+            loop {
+                match events.recv().await {
+                    Ok(Event::Connected) | Err(RecvError::Lagged(_)) => {
+                        return Some(((), events));
+                    }
+                    Err(RecvError::Closed) => return None,
+                    Ok(_) => {}
+                }
+            }
+        })
+    }
+
     /// Yields whenever the document may have changed: after the server's announcement, and after a reconnection.
     pub async fn changes(&self) -> Result<BoxStream<'static, ()>, Error> {
-        let reconnections =
-            stream::unfold(self.connection.events.subscribe(), |mut events| async {
-                loop {
-                    match events.recv().await {
-                        Ok(Event::Connected) | Err(RecvError::Lagged(_)) => {
-                            return Some(((), events));
-                        }
-                        Err(RecvError::Closed) => return None,
-                        Ok(_) => {}
-                    }
-                }
-            });
+        let reconnections = self.reconnections();
         let announcements = self
             .connection
             .subscribe(&changed_subject(&self.name))

@@ -7,6 +7,7 @@ mod device;
 mod error;
 mod list;
 mod operator;
+mod tls;
 mod wait;
 
 use connection::Connection;

@@ -7,7 +7,8 @@ use domain::device::config::{Login, Server};
 use domain::device::exec::{self, Reply};
 use domain::device::fleet::{Fleet, Record};
 use domain::device::report::Snapshot;
-use futures_util::future::{try_join, try_join_all};
+use domain::device::wait::Subject;
+use futures_util::future::{try_join_all, try_join3};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use serde::Serialize;
 use serde_json::json;
@@ -59,7 +60,8 @@ impl Operator {
         // The documents come first. So the records are at least as new as those from which a document was made.
         let documents = connection.list(Bucket::Desired, device).await?;
         let (devices, apps) = (Kind::Device.key(device), Kind::App.key("*"));
-        let (devices, apps) = try_join(
+        let (statuses, devices, apps) = try_join3(
+            connection.list(Bucket::Status, device),
             connection.list(Bucket::Fleet, &devices),
             connection.list(Bucket::Fleet, &apps),
         )
@@ -68,22 +70,36 @@ impl Operator {
             devices,
             apps,
             documents,
+            statuses,
         })
     }
 
-    /// Adds the statuses to a fleet, and pings its devices.
-    pub async fn observe(&self, fleet: Fleet, device: Option<&str>) -> Result<Snapshot, Error> {
-        let statuses = self.connection.list(Bucket::Status, device.unwrap_or("*"));
-        let (statuses, online) = try_join(statuses, self.online(fleet.devices.keys())).await?;
-        Ok(Snapshot {
-            fleet,
-            statuses,
-            online,
-        })
+    /// Like [`Operator::fleet`], but first deletes the destroyed records that a backup has brought back.
+    pub async fn repaired_fleet(&self, device: Option<&str>) -> Result<Fleet, Error> {
+        let fleet = self.fleet(device).await?;
+        if fleet.revived().is_empty() {
+            return Ok(fleet);
+        }
+        // Another device may know that an app was declared again.
+        for (subject, sequence) in self.fleet(None).await?.revived() {
+            let (kind, name) = match subject {
+                Subject::App(name) => (Kind::App, name),
+                Subject::Device(name) => (Kind::Device, name),
+            };
+            self.write::<()>(kind, name, None, sequence).await?;
+        }
+        self.publish(None).await?;
+        self.fleet(device).await
+    }
+
+    /// Pings the devices of a fleet.
+    pub async fn observe(&self, fleet: Fleet) -> Result<Snapshot, Error> {
+        let online = self.online(fleet.devices.keys()).await?;
+        Ok(Snapshot { fleet, online })
     }
 
     pub async fn snapshot(&self) -> Result<Snapshot, Error> {
-        self.observe(self.fleet(None).await?, None).await
+        self.observe(self.fleet(None).await?).await
     }
 
     pub(crate) async fn online(

@@ -27,14 +27,17 @@ pub struct Outcome {
     /// The answer of each device that the change concerns, unless it is offline.
     pub verdicts: BTreeMap<String, Verdict>,
     pub offline: BTreeSet<String>,
+    before: Option<Status>,
 }
 
 impl Operator {
-    /// Returns when each device has an answer or is offline, or when `give_up` has ended.
+    /// Returns when each device has an answer or is offline, or when `give_up` has ended. `before` is the status of a changed
+    /// device before its change.
     pub async fn wait(
         &self,
-        fleet: Fleet,
+        mut fleet: Fleet,
         subject: Subject<'_>,
+        before: Option<Status>,
         give_up: impl Future<Output = ()>,
     ) -> Result<Outcome, Error> {
         let filter = subject.device().unwrap_or("*");
@@ -42,7 +45,8 @@ impl Operator {
             .connection
             .subscribe(&Bucket::Status.subject(filter))
             .await?;
-        let mut outcome = Outcome::new(self.observe(fleet, subject.device()).await?, subject);
+        fleet.statuses = self.connection.list(Bucket::Status, filter).await?;
+        let mut outcome = Outcome::new(self.observe(fleet).await?, subject, before);
         let mut seen = BTreeMap::from_iter(
             outcome
                 .waiting()
@@ -62,7 +66,7 @@ impl Operator {
                 _ = rechecks.tick() => {
                     // The server may restart during an apply that adds a device.
                     if let Ok(statuses) = self.connection.list(Bucket::Status, filter).await {
-                        outcome.snapshot.statuses = statuses;
+                        outcome.snapshot.fleet.statuses = statuses;
                     }
                     let online = self.online(seen.keys()).await?;
                     seen.extend(online.into_iter().map(|device| (device, Instant::now())));
@@ -85,16 +89,17 @@ impl Operator {
 }
 
 impl Outcome {
-    fn new(snapshot: Snapshot, subject: Subject<'_>) -> Self {
+    fn new(snapshot: Snapshot, subject: Subject<'_>, before: Option<Status>) -> Self {
         let documents = snapshot.fleet.documents.values().filter_map(Stored::value);
         let concerned = documents
-            .filter(|document| subject.concerns(document, snapshot.status(&document.device)));
+            .filter(|document| subject.concerns(document, snapshot.fleet.status(&document.device)));
         let (online, offline): (BTreeSet<_>, _) = concerned
             .map(|document| document.device.clone())
             .partition(|device| snapshot.online.contains(device));
         let mut outcome = Self {
             snapshot,
             verdicts: BTreeMap::new(),
+            before,
             offline,
         };
         for device in online {
@@ -114,7 +119,7 @@ impl Outcome {
     /// A report on its way into the bucket has no revision yet, so it gets that of the device's document.
     fn take_report(&mut self, device: &str, content: Content<Status>) {
         if let Some(document) = self.snapshot.fleet.documents.get(device) {
-            self.snapshot.statuses.insert(
+            self.snapshot.fleet.statuses.insert(
                 device.to_owned(),
                 Stored {
                     revision: document.revision,
@@ -126,7 +131,7 @@ impl Outcome {
 
     /// Returns whether the apply must keep waiting for the device.
     fn judge(&mut self, device: &str, subject: Subject<'_>) -> bool {
-        let verdict = subject.verdict(&self.snapshot.fleet, device, self.snapshot.status(device));
+        let verdict = subject.verdict(&self.snapshot.fleet, device, self.before.as_ref());
         let is_waiting = matches!(verdict, Verdict::Waiting(_));
         self.verdicts.insert(device.to_owned(), verdict);
         is_waiting

@@ -1,10 +1,11 @@
-//! Creates the containers and the network of an app, and copies files into and out of containers.
+//! Creates the containers and the network of an app, and copies a file out of an image.
 
 use std::io::{self, Read as _};
 
 use domain::device::image::ImageName;
 use domain::device::pass::STOP_GRACE;
 use domain::device::spec::Container;
+use domain::device::volumes::Volume;
 use hyper::Method;
 use serde_json::{Value as Json, json};
 
@@ -19,13 +20,8 @@ const MAX_LOG_BYTES: u64 = 10 << 20;
 /// The container from which the agent copies a file. No app can have this name.
 const SCRATCH: &str = "homelab_download";
 
-/// The names have an underscore, which the names of apps and volumes can't have. So no two of them collide.
 fn network_name(app: &str) -> String {
     format!("homelab_{app}")
-}
-
-fn volume_name(app: &str, volume: &str) -> String {
-    format!("homelab_{app}_{volume}")
 }
 
 impl Podman {
@@ -61,31 +57,27 @@ impl Podman {
         app: &str,
         name: &str,
         container: &Container,
+        volumes: &[Volume],
     ) -> Result<(), String> {
         let what = format!("create container {name}");
-        self.send(Call::post("containers/create").json(&self.settings(app, name, container)))
+        self.send(
+            Call::post("containers/create").json(&self.settings(app, name, container, volumes)),
+        )
+        .await
+        .map_err(failed(&what))?;
+        self.populate(name, container, volumes)
             .await
-            .map_err(failed(&what))?;
-        if !container.files.is_empty() {
-            let archive = archive(container)
-                .map_err(|error| format!("the files of container {name} are not valid: {error}"))?;
-            let call = Call::new(
-                Method::PUT,
-                format!("containers/{name}/archive?path=/&copyUIDGID=false"),
-            );
-            self.send(call.body(archive)).await.map_err(failed(&what))?;
-        }
+            .map_err(failed(&format!("write the files of container {name}")))?;
         self.sync_storage().await
     }
 
-    fn settings(&self, app: &str, name: &str, container: &Container) -> Json {
+    fn settings(&self, app: &str, name: &str, container: &Container, volumes: &[Volume]) -> Json {
         let ports = container.ports.iter().map(|port| {
             json!({ "host_port": port.listen, "container_port": port.target, "protocol": port.protocol.as_str() })
         });
-        let volumes = container
-            .volumes
+        let volumes = volumes
             .iter()
-            .map(|(name, path)| json!({ "Name": volume_name(app, name), "Dest": path }));
+            .map(|volume| json!({ "Name": volume.name, "Dest": volume.path }));
         let mounts = container.mounts.values().map(|mount| {
             let options = ["rbind", if mount.read_only { "ro" } else { "rw" }];
             json!({ "type": "bind", "source": mount.source, "destination": mount.path, "options": options })
@@ -111,6 +103,8 @@ impl Podman {
             "Networks": { network_name(app): {} },
             "portmappings": Vec::from_iter(ports),
             "volumes": Vec::from_iter(volumes),
+            // Podman would add a volume with a random name at each attempt.
+            "image_volume_mode": "ignore",
             "mounts": Vec::from_iter(mounts),
         })
     }
@@ -145,24 +139,6 @@ impl Podman {
         first_file(&archive?)
             .map_err(|error| format!("/{file} in the image is not a file: {error}"))
     }
-}
-
-fn archive(container: &Container) -> io::Result<Vec<u8>> {
-    let mut archive = tar::Builder::new(Vec::new());
-    for (path, file) in &container.files {
-        let content = file.source.bytes(&container.secrets).unwrap_or_default();
-        let (mut header, (uid, gid)) = (tar::Header::new_gnu(), file.owner.ids());
-        header.set_size(content.len() as u64);
-        header.set_mode(file.mode.0);
-        header.set_uid(uid.into());
-        header.set_gid(gid.into());
-        archive.append_data(
-            &mut header,
-            path.trim_start_matches('/'),
-            content.as_slice(),
-        )?;
-    }
-    archive.into_inner()
 }
 
 fn first_file(archive: &[u8]) -> io::Result<Vec<u8>> {

@@ -6,7 +6,7 @@ use std::path::Path;
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::header::{CONNECTION, HOST};
-use hyper::{Method, Request, StatusCode};
+use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use serde_json::Value as Json;
 use tokio::net::UnixStream;
@@ -74,9 +74,9 @@ impl Call {
         Self { limit, ..self }
     }
 
-    pub(super) async fn send(self, socket: &Path) -> Result<Bytes, Error> {
+    pub(super) async fn send(self, socket: &Path) -> Result<Response<Bytes>, Error> {
         let limit = self.timeout;
-        let (status, body) = match tokio::time::timeout(limit, self.exchange(socket)).await {
+        let response = match tokio::time::timeout(limit, self.exchange(socket)).await {
             Ok(answer) => {
                 answer.map_err(|error| Error::Failed(format!("{}: {error}", socket.display())))?
             }
@@ -87,11 +87,12 @@ impl Call {
                 )));
             }
         };
+        let status = response.status();
         // Podman answers 304 if a container has started or stopped already.
         if status.is_success() || status == StatusCode::NOT_MODIFIED {
-            return Ok(body);
+            return Ok(response);
         }
-        let error: Json = serde_json::from_slice(&body).unwrap_or_default();
+        let error: Json = serde_json::from_slice(response.body()).unwrap_or_default();
         let message = error["message"]
             .as_str()
             .map_or_else(|| status.to_string(), str::to_owned);
@@ -105,7 +106,7 @@ impl Call {
     async fn exchange(
         self,
         socket: &Path,
-    ) -> Result<(StatusCode, Bytes), Box<dyn std::error::Error + Send + Sync>> {
+    ) -> Result<Response<Bytes>, Box<dyn std::error::Error + Send + Sync>> {
         let request = Request::builder()
             .method(self.method)
             .uri(format!("{BASE}/{}", self.path));
@@ -117,14 +118,10 @@ impl Call {
             hyper::client::conn::http1::handshake(TokioIo::new(UnixStream::connect(socket).await?))
                 .await?;
         let answer = async move {
-            let response = sender.send_request(request).await?;
-            let status = response.status();
-            Ok((
-                status,
-                Limited::new(response.into_body(), self.limit)
-                    .collect()
-                    .await?
-                    .to_bytes(),
+            let (head, body) = sender.send_request(request).await?.into_parts();
+            Ok(Response::from_parts(
+                head,
+                Limited::new(body, self.limit).collect().await?.to_bytes(),
             ))
         };
         // An error of the connection also reaches the answer.

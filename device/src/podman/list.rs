@@ -25,6 +25,9 @@ struct ListedContainer {
     #[serde(default)]
     restarts: u32,
     ports: Option<Vec<PortMapping>>,
+    #[serde(rename = "ImageID")]
+    image_id: String,
+    mounts: Option<Vec<String>>,
 }
 
 #[derive(Deserialize)]
@@ -68,6 +71,8 @@ impl ListedContainer {
             },
             started_at: self.started_at,
             restarts: self.restarts,
+            image_id: self.image_id,
+            mount_points: self.mounts.into_iter().flatten().collect(),
             ports: self
                 .ports
                 .iter()

@@ -4,13 +4,15 @@ mod app;
 mod app_schema;
 mod change;
 mod device;
+mod messages;
+mod refresh;
+mod renames;
 mod server;
 
-use std::marker::PhantomData;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use domain::device::fleet::{Fleet, Record, Records};
+use domain::device::fleet::{Fleet, Records};
 use domain::device::report::Snapshot;
 use domain::device::wait::Subject;
 use nats::Kind;
@@ -26,7 +28,7 @@ pub(crate) use device::Device;
 pub(crate) use server::NatsServer;
 
 /// What differs between the two resources.
-pub(crate) trait Declaration: Send + Sync + 'static {
+pub(crate) trait Declaration: Default + Send + Sync + 'static {
     type Settings: Serialize + Clone + Send + Sync;
     const KIND: Kind;
     /// The attributes that the record holds. A change of any other one stays in the state.
@@ -43,74 +45,26 @@ pub(crate) trait Declaration: Send + Sync + 'static {
     fn subject(name: &str) -> Subject<'_>;
     fn records(fleet: &Fleet) -> &Records<Self::Settings>;
     fn records_mut(fleet: &mut Fleet) -> &mut Records<Self::Settings>;
-    /// Whether an apply has work to do although the record is as declared.
-    fn is_unfinished(snapshot: &Snapshot, name: &str) -> bool;
+    /// Returns the warnings about data that the plan leaves behind.
+    fn check_data(&self, _plan: &Plan<'_>) -> Diagnostics {
+        Diagnostics::new()
+    }
+    /// Returns the warnings that need the stored records.
+    fn check_stored(config: &Value, fleet: &Fleet) -> Diagnostics;
     /// Sets the observed attributes, and returns a warning for each problem.
     fn observe(snapshot: &Snapshot, name: &str, state: &mut Value) -> Diagnostics;
 }
 
 pub(crate) struct RecordResource<D> {
     server: Arc<NatsServer>,
-    declaration: PhantomData<D>,
+    declaration: D,
 }
 
 impl<D: Declaration> RecordResource<D> {
     pub(crate) fn new(server: Arc<NatsServer>) -> Self {
         Self {
             server,
-            declaration: PhantomData,
-        }
-    }
-
-    /// Copies the record into the state, so that the plan shows where it differs from the configuration.
-    fn refresh(snapshot: &Snapshot, state: &mut Value) -> Diagnostics {
-        let name = &name_of(state).to_owned();
-        let (stored, is_unfinished) = (
-            D::records(&snapshot.fleet).get(name),
-            D::is_unfinished(snapshot, name),
-        );
-        match stored.map(|stored| (stored, stored.value())) {
-            Some((stored, _)) if stored.is_unreadable() => {
-                return warning(change::unreadable(D::KIND, name)).into();
-            }
-            Some((_, Some(record)))
-                if state
-                    .attr("owner")
-                    .as_str()
-                    .is_some_and(|owner| owner != record.owner) =>
-            {
-                return change::other_owner(D::KIND, name).into();
-            }
-            Some((stored, Some(record))) => {
-                Self::restore(record, state);
-                state.set_attr("revision", stored.revision.sequence);
-            }
-            // After an interrupted destroy, some devices can still read the app.
-            _ if is_unfinished => {}
-            _ => {
-                *state = Value::Null;
-                return Diagnostics::new();
-            }
-        }
-        if is_unfinished {
-            state.set_attr("revision", Value::Null);
-        }
-        D::observe(snapshot, name, state)
-    }
-
-    fn restore(record: &Record<D::Settings>, state: &mut Value) {
-        state.set_attr("owner", &record.owner);
-        for attribute in D::schema()
-            .attributes
-            .iter()
-            .filter(|one| D::STORED.contains(&one.name.as_str()))
-        {
-            if let Ok(value) = Value::from_json(
-                &record.declaration[&attribute.name],
-                &attribute.value_type(),
-            ) {
-                state.set_attr(&attribute.name, value);
-            }
+            declaration: D::default(),
         }
     }
 }
@@ -135,6 +89,8 @@ impl<D: Declaration> Resource for RecordResource<D> {
     }
 
     fn plan(&self, plan: &mut Plan<'_>) {
+        let warnings = self.declaration.check_data(plan);
+        plan.diagnostics.extend(warnings);
         if !plan.is_update() {
             return;
         }
@@ -152,11 +108,26 @@ impl<D: Declaration> Resource for RecordResource<D> {
         }
     }
 
+    async fn check_plan(&self, config: &Value, prior: &Value, call: &Call) -> Diagnostics {
+        self.check_unchanged(config, prior, call).await
+    }
+
+    async fn check_unchanged(&self, config: &Value, prior: &Value, _call: &Call) -> Diagnostics {
+        let snapshot = self
+            .server
+            .refreshed()
+            .await
+            .filter(|_| name_of(prior) == name_of(config));
+        snapshot.map_or_else(Diagnostics::new, |snapshot| {
+            D::check_stored(config, &snapshot.fleet)
+        })
+    }
+
     async fn create(&self, request: CreateRequest, call: &Call) -> Applied {
         change::apply::<D>(
             &self.server,
             &request.config,
-            Value::Null,
+            Applied::new(Value::Null),
             request.planned,
             call,
         )
@@ -164,27 +135,31 @@ impl<D: Declaration> Resource for RecordResource<D> {
     }
 
     async fn read(&self, request: ReadRequest, _call: &Call) -> ReadState {
-        let mut state = request.current;
+        let (mut state, mut private) = (request.current, request.private);
         let diagnostics = match self.server.snapshot().await {
-            Ok(snapshot) => Self::refresh(&snapshot, &mut state),
+            Ok(snapshot) => refresh::run::<D>(&snapshot, &mut state, &mut private),
             // The server may be an app that this very apply repairs.
             Err(diagnostic) => warning(diagnostic).into(),
         };
         ReadState {
             state,
-            private: Vec::new(),
+            private,
             diagnostics,
         }
     }
 
     async fn update(&self, request: UpdateRequest, call: &Call) -> Applied {
+        let unchanged = |state| Applied {
+            private: request.private,
+            ..Applied::new(state)
+        };
         if !request.planned.attr("revision").is_unknown() {
-            return Applied::new(request.planned);
+            return unchanged(request.planned);
         }
         change::apply::<D>(
             &self.server,
             &request.config,
-            request.prior,
+            unchanged(request.prior),
             request.planned,
             call,
         )
@@ -192,7 +167,7 @@ impl<D: Declaration> Resource for RecordResource<D> {
     }
 
     async fn delete(&self, request: DeleteRequest, call: &Call) -> Applied {
-        let diagnostics = change::delete::<D>(&self.server, &request.prior, call)
+        let diagnostics = change::delete::<D>(&self.server, &request, call)
             .await
             .unwrap_or_else(Into::into);
         Applied {
@@ -205,7 +180,7 @@ impl<D: Declaration> Resource for RecordResource<D> {
         let (name, mut state) = (&request.id, Value::object([]));
         let found = self.server.snapshot().await.and_then(|snapshot| {
             let record = D::records(&snapshot.fleet).get(name).and_then(|stored| stored.value());
-            record.map(|record| Self::restore(record, &mut state)).ok_or_else(|| {
+            record.map(|record| refresh::restore::<D>(record, &mut state)).ok_or_else(|| {
                 Diagnostic::error(format!("The {} {name:?} cannot be imported", D::KIND.as_str()))
                     .detail("The NATS server has no readable record of this name. Expected the value of `name`.")
             })

@@ -116,7 +116,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
         fleet.workspace.apply_fails_with("pi: Podman can't pull")?;
         fleet
             .workspace
-            .expect_empty_plan()?
+            .expect_changes()?
             .says("App web fails on device pi")?;
         fleet.workspace.deploy(&configuration("v3"))?;
     }

@@ -34,7 +34,7 @@ pub(crate) struct Fleet {
     pub(crate) device: Device,
     nats: Option<Nats>,
     nats_config: String,
-    _registry: Registry,
+    pub(super) registry: Registry,
     homelabctl: PathBuf,
     pub(super) lab: Lab,
 }
@@ -104,7 +104,7 @@ impl Fleet {
             device,
             nats: None,
             nats_config,
-            _registry: registry,
+            registry,
             homelabctl,
             lab,
         };

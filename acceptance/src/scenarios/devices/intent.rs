@@ -5,6 +5,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 
+use super::apps::VOLUMES;
 use super::fleet::{Fleet, NO_RESYNC, QUICK_RESYNC, TIMEOUT, container, entry, web};
 use crate::process::wait_until;
 use crate::scenario::Context;
@@ -62,7 +63,7 @@ pub(super) fn a_deleted_app_is_removed_at_once(context: &Context) -> Result<()> 
     fleet.expect_calls(&["stop", "remove"])?;
     let left = fleet
         .device
-        .shell("podman volume ls --quiet; podman network ls --quiet")?;
+        .shell(&format!("{VOLUMES}; podman network ls --quiet"))?;
     ensure!(left == "homelab_web_data\npodman", "the device has {left}");
     Ok(())
 }

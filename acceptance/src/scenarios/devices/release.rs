@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result, ensure};
 
+use super::apps::VOLUMES;
 use super::fleet::{Fleet, NO_RESYNC};
 use crate::scenario::Context;
 use crate::scenarios::releases::THIRD;
 
-/// The labels are the agent's only memory. If it would write other ones, it would replace the release's containers.
-const DESCRIBE: &str = "podman inspect --format '{{.Name}} {{json .Config.Labels}}' web worker; podman volume ls --quiet";
+/// If the agent wrote other labels, it would replace the release's containers.
+const DESCRIBE: &str = "podman inspect --format '{{.Name}} {{json .Config.Labels}}' web worker";
 
 pub(in crate::scenarios) fn taken_over(context: &Context) -> Result<()> {
     let mut fleet = Fleet::up(context, "dev-release")?;
@@ -34,14 +35,17 @@ pub(in crate::scenarios) fn taken_over(context: &Context) -> Result<()> {
     fleet.expect_answer(8080, "/key", "only a test")?;
     let (before, now) = (
         THIRD.text("device/podman.txt")?,
-        fleet.device.shell(DESCRIBE)?,
+        fleet.device.shell(&format!("{DESCRIBE}; {VOLUMES}"))?,
     );
     ensure!(now == before.trim(), "Podman had\n{before}and has\n{now}");
 
+    fleet.back_up_server()?;
     fleet
         .workspace
         .deploy(&text.replace("web:v1", "web:v2"))
         .with_context(|| fleet.agent_log())?;
+    fleet.restore_server()?;
     fleet.expect_answer(8080, "/version", "v2")?;
+    fleet.workspace.apply_changes()?;
     fleet.workspace.destroy_after_empty_plan()
 }

@@ -2,11 +2,11 @@
 
 use std::fs;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
 
 use super::fleet::{Fleet, NO_RESYNC, QUICK_RESYNC, TIMEOUT, container, entry, image, web};
-use crate::process::wait_until;
+use crate::process::{self, run, tool, wait_until};
 use crate::scenario::Context;
 
 pub(super) fn an_exited_container_is_reported_with_its_exit_details(
@@ -138,7 +138,7 @@ pub(super) fn an_unavailable_podman_is_reported_and_retried(context: &Context) -
 }
 
 pub(super) fn only_one_agent_manages_a_device(context: &Context) -> Result<()> {
-    let mut fleet = Fleet::with_web(context, "dev-one", NO_RESYNC)?;
+    let fleet = Fleet::with_web(context, "dev-one", NO_RESYNC)?;
     let status = fleet.spawn_agent(&fleet.device, json!({}))?.wait()?;
     ensure!(
         status.code() == Some(1)
@@ -163,8 +163,52 @@ pub(super) fn only_one_agent_manages_a_device(context: &Context) -> Result<()> {
         clone.shell("podman ps --all --quiet")?.is_empty(),
         "the clone runs the app too"
     );
-    fleet.kill_agent()?;
+    fleet.wait_for("the status names the clone", |status| {
+        status["has_rival"] == true
+    })?;
+    fleet
+        .shell("homelabctl device status")?
+        .says("Two machines use the name of device pi")?;
+
+    let signal = |name| run(&mut tool("kill", &[name, &fleet.agent_pid()?.to_string()]));
+    // nsenter stops when its child does.
+    let outside = process::parent(fleet.agent_pid()?).context("the agent has no parent")?;
+    signal("-STOP")?;
     wait_until("the clone takes over", TIMEOUT, || {
         Ok(!clone.shell("podman ps --quiet")?.is_empty())
-    })
+    })?;
+    run(&mut tool("kill", &["-CONT", &outside.to_string()]))?;
+    signal("-CONT")?;
+    wait_until("the clone gives way", TIMEOUT, || {
+        Ok(log()?.matches("another agent manages").count() == 2)
+    })?;
+    fleet.publish(web(2, "v2"), &[])?;
+    fleet.expect_serving(2, "v2")?;
+    ensure!(
+        !clone.shell("podman images")?.contains("v2"),
+        "the clone has taken the change too"
+    );
+    Ok(())
+}
+
+pub(super) fn a_health_check_that_hangs_leaves_no_processes(context: &Context) -> Result<()> {
+    let fleet = Fleet::with_web(context, "dev-hang", QUICK_RESYNC)?;
+    let mut apps = web(2, "v1");
+    let check = json!({ "exec": { "command": ["sh", "-c", "echo >>/checks; exec sleep 9999"], "timeout": 1000 } });
+    apps["web"]["spec"]["containers"]["web"]["health"]["check"] = check;
+    fleet.publish(apps, &[])?;
+    let count = |command: &str| {
+        anyhow::Ok(
+            fleet
+                .device
+                .shell(&format!("podman exec web {command} | wc -l"))?
+                .parse::<u32>()?,
+        )
+    };
+    wait_until("four checks have run", TIMEOUT, || {
+        Ok(count("cat /checks")? >= 4)
+    })?;
+    let left = count("busybox ps | grep 'sleep 9999'")?;
+    ensure!(left <= 1, "{left} checks still run");
+    Ok(())
 }

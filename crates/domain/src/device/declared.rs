@@ -36,6 +36,11 @@ pub struct DeclaredContainer {
 }
 
 impl DeclaredApp {
+    /// Returns the placement, also while other values are unknown.
+    pub fn known_placement(&self) -> Option<Placement> {
+        self.placement.known()?.read(&mut Vec::new())
+    }
+
     pub fn read(&self) -> Result<(Placement, AppSpec), SpecError> {
         let mut issues = Vec::new();
         issues.extend(
@@ -91,9 +96,12 @@ impl DeclaredApp {
 /// Returns what a device would refuse in the spec.
 pub fn check(spec: &AppSpec) -> Vec<Issue> {
     let refuse = |summary: &str, detail| Issue::new(attribute("containers"), summary, detail);
-    let problems = spec.problems().into_iter();
+    let problems = spec
+        .problems()
+        .into_iter()
+        .chain(super::volumes::conflicts(spec));
     let mut issues = Vec::from_iter(problems.map(|problem| {
-        let detail = format!("The problem: {problem}. Correct `containers`. After a change of `secrets_wo`, raise `secrets_wo_version`.");
+        let detail = format!("The problem: {problem}. Correct `containers`.");
         refuse("A device can't run the app", detail)
     }));
     let bytes = serde_json::to_vec(spec).map_or(0, |json| json.len());

@@ -1,9 +1,10 @@
-//! What a device knows about its apps. It lives in memory only, and each start rebuilds it from the server.
+//! What a device knows about its apps. Each start rebuilds it from the server and the checkpoint.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize as _;
 
+use super::checkpoint::{Checkpoint, Refused};
 use super::document::{Content, Document, Revision, Stored, entry_revision};
 use super::spec::AppSpec;
 use super::upgrade::Upgrade;
@@ -36,6 +37,10 @@ pub struct Desired {
     pub upgrade: Option<Upgrade>,
     /// What is wrong with the document itself.
     pub problems: Vec<String>,
+    pub checkpoint: Checkpoint,
+    pub refused: Refused,
+    /// The apps that stay as they are, because the server has older data.
+    held: BTreeSet<String>,
     removed: BTreeSet<String>,
     /// The complete snapshots in a row, up to [`ORPHAN_SNAPSHOTS`].
     snapshots: u32,
@@ -44,29 +49,27 @@ pub struct Desired {
 }
 
 impl Desired {
-    /// Takes the answer of the server. Only a readable document that is not older than the known one changes the apps.
+    /// Takes the answer of the server. Only those parts of a readable document count that are not older than the checkpoint.
     pub fn update(&mut self, device: &str, stored: Option<&Stored<Document>>, cause: Cause) {
-        let (revision, document) = match stored.map(|stored| (stored.revision, &stored.content)) {
-            Some((revision, _))
-                if self
-                    .revision
-                    .is_some_and(|known| known != revision && !revision.is_newer_than(known)) =>
-            {
-                return self.record_failed_read();
-            }
-            Some((revision, Content::Value(document))) if document.device == device => {
-                (revision, document)
+        let (stored, document) = match stored.map(|stored| (stored, &stored.content)) {
+            Some((stored, Content::Value(document))) if document.device == device => {
+                (stored, document)
             }
             None | Some((_, Content::Deleted)) => {
                 return self.refuse("the server has no document for this device");
             }
             Some(_) => return self.refuse("the document of this device is malformed"),
         };
-        self.revision = Some(revision);
+        self.revision = Some(stored.revision);
+        (self.refused, self.held) = self.checkpoint.advance(document, &stored.stamps());
         self.removed = document.removed.iter().cloned().collect();
         self.problems.clear();
-        self.apps.clear();
-        for (name, entry) in &document.apps {
+        self.apps.retain(|name, _| self.held.contains(name));
+        for (name, entry) in document
+            .apps
+            .iter()
+            .filter(|(name, _)| !self.held.contains(*name))
+        {
             match name::check_name(name) {
                 Ok(()) => {
                     let app = DesiredApp {
@@ -78,11 +81,13 @@ impl Desired {
                 Err(error) => self.problems.push(format!("the app name {name:?} {error}")),
             }
         }
-        self.upgrade = Option::deserialize(&document.agent).unwrap_or_else(|_| {
-            self.problems
-                .push("the version of the agent is malformed".to_owned());
-            None
-        });
+        if self.refused.device.is_none() {
+            self.upgrade = Option::deserialize(&document.agent).unwrap_or_else(|_| {
+                self.problems
+                    .push("the version of the agent is malformed".to_owned());
+                None
+            });
+        }
         if cause == Cause::Snapshot {
             self.snapshots = (self.snapshots + 1).min(ORPHAN_SNAPSHOTS);
             self.absences.values_mut().for_each(|count| *count += 1);
@@ -104,7 +109,9 @@ impl Desired {
     /// Whether the device must remove the containers of this app.
     pub fn must_remove(&self, app: &str) -> bool {
         let is_orphan = self.snapshots >= ORPHAN_SNAPSHOTS && !self.absences.contains_key(app);
-        !self.apps.contains_key(app) && (self.removed.contains(app) || is_orphan)
+        !self.apps.contains_key(app)
+            && !self.held.contains(app)
+            && (self.removed.contains(app) || is_orphan || self.checkpoint.is_destroyed())
     }
 
     pub fn spec(&self, app: &str) -> Option<&AppSpec> {

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 
+use super::stamp::Stamps;
 use crate::value::moment::Moment;
 
 /// The place of a value in the history of its bucket.
@@ -19,6 +20,11 @@ impl Revision {
     /// A lower sequence with a later time means that the server has lost its data, and counts from 1 again.
     pub fn is_newer_than(self, other: Self) -> bool {
         self.sequence > other.sequence || self.stored_at > other.stored_at
+    }
+
+    /// Whether both the sequence and the time say that `other` came later.
+    pub fn precedes(self, other: Self) -> bool {
+        self != other && !self.is_newer_than(other)
     }
 }
 
@@ -63,6 +69,8 @@ pub struct Document {
     /// A [`super::upgrade::Upgrade`], or null.
     #[serde(default)]
     pub agent: Json,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stamps: Option<Stamps>,
     /// The fields of later versions.
     #[serde(flatten)]
     pub other: BTreeMap<String, Json>,

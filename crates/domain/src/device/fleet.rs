@@ -9,6 +9,7 @@ use serde_json::{Value as Json, json};
 use super::document::{Content, Document, Entry, Revision, Stored};
 use super::image::AgentImage;
 use super::spec::{AppSpec, Claim};
+use super::status::Status;
 use super::upgrade::Upgrade;
 use crate::value::moment::Moment;
 
@@ -53,6 +54,17 @@ pub enum Placement {
     Labels(Labels),
 }
 
+impl Placement {
+    pub fn selects(&self, device: &str, labels: &Labels) -> bool {
+        match self {
+            Self::Device(wanted) => wanted == device,
+            Self::Labels(wanted) => wanted
+                .iter()
+                .all(|(key, value)| labels.get(key) == Some(value)),
+        }
+    }
+}
+
 pub type Records<T> = BTreeMap<String, Stored<Record<T>>>;
 
 #[derive(Clone, Default)]
@@ -61,39 +73,14 @@ pub struct Fleet {
     pub apps: Records<App>,
     /// What each device can read now.
     pub documents: BTreeMap<String, Stored<Document>>,
-}
-
-/// Why a configuration may not write a record.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Refusal {
-    Unreadable,
-    OtherOwner,
-}
-
-impl<T> Stored<Record<T>> {
-    /// Returns the owner of the record, if the writer may replace it. `owner` is `None` for a create. A create continues
-    /// a record with the same declaration, because an interrupted apply leaves one behind.
-    pub fn admit(&self, owner: Option<&str>, declaration: &Json) -> Result<Option<&str>, Refusal> {
-        match &self.content {
-            Content::Deleted => Ok(None),
-            Content::Unreadable => Err(Refusal::Unreadable),
-            Content::Value(record)
-                if owner.map_or(record.declaration == *declaration, |owner| {
-                    owner == record.owner
-                }) =>
-            {
-                Ok(Some(&record.owner))
-            }
-            Content::Value(_) => Err(Refusal::OtherOwner),
-        }
-    }
+    pub statuses: BTreeMap<String, Stored<Status>>,
 }
 
 /// Adds a record that is not stored yet, for [`Fleet::problems`].
 pub fn propose<T>(records: &mut Records<T>, name: &str, record: Record<T>) {
     let revision = Revision {
-        sequence: 0,
-        stored_at: Moment(0),
+        sequence: u64::MAX,
+        stored_at: Moment(i64::MAX),
     };
     records.insert(
         name.to_owned(),
@@ -113,13 +100,9 @@ impl Fleet {
         let record = self.devices.get(device).and_then(Stored::value);
         self.apps.iter().filter_map(move |(name, stored)| {
             let (labels, app) = (&record?.settings.labels, &stored.value()?.settings);
-            let matches = match &app.placement {
-                Placement::Device(wanted) => wanted == device,
-                Placement::Labels(wanted) => wanted
-                    .iter()
-                    .all(|(key, value)| labels.get(key) == Some(value)),
-            };
-            matches.then_some((name, stored.revision.sequence, app))
+            app.placement
+                .selects(device, labels)
+                .then_some((name, stored.revision.sequence, app))
         })
     }
 
@@ -133,6 +116,10 @@ impl Fleet {
 
     pub fn document(&self, device: &str) -> Option<&Document> {
         self.documents.get(device)?.value()
+    }
+
+    pub fn status(&self, device: &str) -> Option<&Status> {
+        self.statuses.get(device)?.value()
     }
 
     /// Returns the documents that differ from the records.
@@ -150,9 +137,17 @@ impl Fleet {
                 .filter(|stored| !stored.is_unreadable())?,
             self.document(device),
         );
-        (record.value().is_some() || old.is_some())
-            .then(|| self.render(device))
-            .filter(|new| old != Some(new))
+        let status = self.status(device);
+        if record.value().is_none() && old.is_none() && status.is_none() {
+            return None;
+        }
+        let mut new = self.render(device);
+        // A document of version 0.2 gets its stamps with its next change.
+        if old == Some(&new) && status.is_none_or(|status| status.refused.is_empty()) {
+            return None;
+        }
+        new.stamps = Some(self.stamps(&new));
+        (old != Some(&new)).then_some(new)
     }
 
     /// Whether some device can't read the latest revision of the app, or can still read an app that it must not run.
@@ -188,6 +183,21 @@ impl Fleet {
                 removed.push(name);
             }
         }
+        // A restored document lacks the apps that came after the backup.
+        for name in self
+            .status(device)
+            .iter()
+            .flat_map(|status| status.refused.apps.keys())
+        {
+            if self
+                .apps
+                .get(name)
+                .is_some_and(|stored| !stored.is_unreadable())
+                && !removed.contains(name)
+            {
+                removed.push(name.clone());
+            }
+        }
         removed.retain(|name| !apps.contains_key(name));
         removed.drain(..removed.len().saturating_sub(MAX_REMOVED));
         Document {
@@ -195,6 +205,7 @@ impl Fleet {
             apps,
             removed,
             agent: json!(self.upgrade_of(device)),
+            stamps: None,
             other: old.other,
         }
     }
@@ -203,10 +214,15 @@ impl Fleet {
     pub fn problems(&self, only: Option<&str>) -> Vec<String> {
         let is_wanted = |app: &str| only.is_none_or(|only| only == app);
         let mut problems = Vec::new();
+        // No device runs these records.
+        let stale = self.stale_apps();
         // Devices with the same apps have the same problems, so the first of them stands for all.
         let mut seen = BTreeSet::new();
         for device in self.devices.keys() {
-            let apps = Vec::from_iter(self.apps_of(device));
+            let apps = Vec::from_iter(
+                self.apps_of(device)
+                    .filter(|(name, ..)| !stale.contains_key(name.as_str())),
+            );
             let names = Vec::from_iter(apps.iter().map(|(name, ..)| name.as_str()));
             if !names.iter().any(|name| is_wanted(name)) || !seen.insert(names) {
                 continue;

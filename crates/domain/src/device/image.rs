@@ -1,10 +1,12 @@
-//! The names of images on a device: those of apps, and those that hold a version of the device's agent.
+//! The images on a device: those of apps, and those that hold a version of the device's agent.
 
 use core::fmt;
 use core::str::FromStr;
+use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
+use crate::app::rollout::placement::supports_architecture;
 use crate::image::{Image, OciName, Version};
 
 /// An OCI image with its registry. Podman would otherwise guess the registry of a short name.
@@ -65,6 +67,31 @@ impl From<ImageName> for String {
     fn from(image: ImageName) -> Self {
         let scheme = if image.is_plain_http { "http://" } else { "" };
         format!("{scheme}{}", image.name)
+    }
+}
+
+/// What Podman knows about a pulled image.
+#[derive(Debug, Clone, Default)]
+pub struct ImageInfo {
+    pub id: String,
+    /// As OCI names it, such as `arm64`.
+    pub architecture: String,
+    pub user: String,
+    pub volumes: BTreeSet<String>,
+}
+
+impl ImageInfo {
+    /// `emulators` are the names in `/proc/sys/fs/binfmt_misc`.
+    pub fn runs_on(&self, machine: &str, emulators: &[String]) -> bool {
+        let (kernel, qemu) = match self.architecture.as_str() {
+            "" => return true,
+            "amd64" => ("x86_64", "x86_64"),
+            "arm64" => ("aarch64", "aarch64"),
+            "arm" => ("armv7l", "arm"),
+            "386" => ("i686", "i386"),
+            other => (other, other),
+        };
+        supports_architecture(machine, kernel) || emulators.contains(&format!("qemu-{qemu}"))
     }
 }
 

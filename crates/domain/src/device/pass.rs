@@ -23,6 +23,9 @@ pub struct Observed {
     /// How often Podman itself has restarted the container.
     pub restarts: u32,
     pub ports: BTreeSet<Claim>,
+    pub image_id: String,
+    /// The paths of its volumes and mounts.
+    pub mount_points: BTreeSet<String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

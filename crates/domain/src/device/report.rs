@@ -2,9 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::document::Stored;
+use super::document::{Content, entry_revision};
 use super::fleet::Fleet;
 use super::status::{Condition, Phase, Status};
+use super::unused::UnusedVolume;
+use super::volumes::UndeclaredVolume;
+use super::wait::Subject;
 use crate::agent::report::{Finding, Object, Report};
 use crate::value::moment::Moment;
 
@@ -12,7 +15,7 @@ use crate::value::moment::Moment;
 #[derive(Clone, Default)]
 pub struct Snapshot {
     pub fleet: Fleet,
-    pub statuses: BTreeMap<String, Stored<Status>>,
+
     /// The devices that have answered a ping.
     pub online: BTreeSet<String>,
 }
@@ -31,12 +34,47 @@ pub struct DeviceView {
 }
 
 impl Snapshot {
-    pub fn status(&self, device: &str) -> Option<&Status> {
-        self.statuses.get(device)?.value()
+    /// Whether an apply has work to do on the server although the record is as declared.
+    pub fn is_unfinished(&self, subject: Subject<'_>) -> bool {
+        let fleet = &self.fleet;
+        match subject {
+            Subject::App(app) => fleet.is_app_outdated(app),
+            Subject::Device(name) => {
+                let mut refused = fleet
+                    .status(name)
+                    .into_iter()
+                    .flat_map(|status| status.refused.apps.keys());
+                fleet.new_document(name).is_some()
+                    || refused.any(|app| fleet.is_revived(name, Subject::App(app)))
+                    || self
+                        .device(name)
+                        .agent
+                        .is_some_and(|agent| agent.is_persistent)
+            }
+        }
+    }
+
+    /// Whether an apply must wait for an app again: it fails on a device that is online, or it doesn't serve there although
+    /// the last apply has stopped waiting.
+    pub fn is_unsettled(&self, app: &str, was_unfinished: bool) -> bool {
+        self.online.iter().any(|device| {
+            let entry = self
+                .fleet
+                .document(device)
+                .and_then(|document| document.apps.get(app));
+            let report = self
+                .fleet
+                .status(device)
+                .and_then(|status| status.apps.get(app));
+            let phase = entry.map_or(Phase::Serving, |entry| {
+                Condition::at(report, entry_revision(entry)).phase
+            });
+            phase == Phase::Failed || was_unfinished && phase != Phase::Serving
+        })
     }
 
     pub fn device(&self, name: &str) -> DeviceView {
-        let status = self.status(name);
+        let status = self.fleet.status(name);
         let apps = self.fleet.apps_of(name).map(|(app, revision, _)| {
             (
                 app.clone(),
@@ -48,7 +86,7 @@ impl Snapshot {
             name: name.to_owned(),
             is_online: self.online.contains(name),
             last_seen: status
-                .and(self.statuses.get(name))
+                .and(self.fleet.statuses.get(name))
                 .map(|stored| stored.revision.stored_at),
             status: status.cloned(),
             apps: apps.collect(),
@@ -56,6 +94,15 @@ impl Snapshot {
                 .fleet
                 .upgrade_of(name)
                 .map(|upgrade| Condition::at(agent, upgrade.attempt)),
+        }
+    }
+
+    /// Keeps an apply from warning about the old records that its later changes replace.
+    pub fn forget_refusals(&mut self) {
+        for stored in self.fleet.statuses.values_mut() {
+            if let Content::Value(status) = &mut stored.content {
+                status.refused.apps.clear();
+            }
         }
     }
 
@@ -73,7 +120,14 @@ impl Snapshot {
 /// Adds the devices to the report of a fleet, or why they are unknown.
 pub fn add(report: &mut Report, devices: &Result<Vec<DeviceView>, String>) {
     match devices {
-        Ok(devices) => devices.iter().for_each(|device| device.add_to(report)),
+        Ok(devices) => {
+            devices.iter().for_each(|device| device.add_to(report));
+            let volumes =
+                BTreeSet::from_iter(devices.iter().flat_map(DeviceView::undeclared_volumes));
+            report
+                .notes
+                .extend(volumes.into_iter().map(UndeclaredVolume::finding));
+        }
         Err(error) => report.problems.push(Finding {
             reason: Some(error.clone()),
             ..Finding::new(
@@ -121,7 +175,63 @@ impl DeviceView {
             let help = "The old version keeps running. Correct `agent.reference`, or run `tofu apply` to try again.";
             self.finding(format!("The upgrade of device {name} has failed"), Some(error), help)
         });
-        own.chain(upgrade).collect()
+        own.chain(upgrade)
+            .chain(self.older_data())
+            .chain(self.rival())
+            .collect()
+    }
+
+    fn older_data(&self) -> Option<Finding> {
+        let refused = &self.status.as_ref()?.refused;
+        let apps = refused.apps.iter().map(|(app, known)| {
+            format!(
+                "{}app {app}",
+                if known.is_deleted {
+                    "the destroyed "
+                } else {
+                    ""
+                }
+            )
+        });
+        let records = Vec::from_iter(
+            refused
+                .device
+                .map(|_| "the device itself".to_owned())
+                .into_iter()
+                .chain(apps),
+        );
+        let reason = format!("these records are older or missing: {}", records.join(", "));
+        let help = "The device keeps what it runs. Run `tofu apply`. If an app that you no longer declare is still listed \
+                afterwards, declare it for one apply, and then remove it.";
+        (!records.is_empty()).then(|| {
+            self.finding(
+                format!("The NATS server has older data than device {}", self.name),
+                Some(&reason),
+                help,
+            )
+        })
+    }
+
+    fn rival(&self) -> Option<Finding> {
+        let help = "Only the machine that came first gets changes and commands. The other one says in `journalctl -u homelab-device` \
+                that it waits. Switch that one off, or install it under another name.";
+        self.status.as_ref()?.has_rival.then(|| {
+            self.finding(
+                format!("Two machines use the name of device {}", self.name),
+                None,
+                help,
+            )
+        })
+    }
+
+    pub fn undeclared_volumes(&self) -> impl Iterator<Item = &UndeclaredVolume> {
+        self.status
+            .iter()
+            .flat_map(|status| &status.undeclared_volumes)
+    }
+
+    pub fn unused_volumes(&self) -> impl Iterator<Item = &UnusedVolume> {
+        self.status.iter().flat_map(|status| &status.unused_volumes)
     }
 
     /// Returns the failure of an app. The last report of an offline device doesn't count.
@@ -153,6 +263,10 @@ impl DeviceView {
         report
             .devices
             .push(format!("Device {} is {}: {apps}.", self.name, self.state()));
+        report.notes.extend(
+            self.unused_volumes()
+                .map(|volume| volume.finding(&self.name)),
+        );
         report.problems.extend(self.problems());
         report
             .problems

@@ -8,7 +8,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::image::ImageName;
 use crate::app::spec::secret::{self, SecretMap, Secrets};
-use crate::app::spec::{Check, File, Health, Process};
+use crate::app::spec::{Check, File, Health, Owner, Process};
 use crate::service::{Port, Transport};
 use crate::value::hex::hex;
 use crate::value::name;
@@ -35,6 +35,8 @@ pub struct Container {
     /// The mount path of each volume.
     #[serde(default)]
     pub volumes: BTreeMap<String, String>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub volume_owners: BTreeMap<String, Owner>,
     #[serde(default)]
     pub mounts: BTreeMap<String, Mount>,
     #[serde(default)]
@@ -151,6 +153,7 @@ impl Container {
             files,
             secrets,
             secrets_version,
+            volume_owners,
             health: _,
         } = self;
         let secrets = Vec::from_iter(secrets.iter().map(|(name, secret)| (name, secret.expose())));
@@ -165,7 +168,12 @@ impl Container {
             secrets,
             secrets_version,
         );
-        hex(&Sha256::digest(serde_json::to_vec(&parts).unwrap_or_default())[..16])
+        let json = if volume_owners.is_empty() {
+            serde_json::to_vec(&parts)
+        } else {
+            serde_json::to_vec(&(parts, volume_owners))
+        };
+        hex(&Sha256::digest(json.unwrap_or_default())[..16])
     }
 
     /// Returns the environment, with the secrets that no file uses.
@@ -230,7 +238,7 @@ impl Container {
         for (path, file) in &self.files {
             if file.source.bytes(&self.secrets).is_none() {
                 problems.push(format!(
-                    "lacks the content or the secret of the file {path:?}"
+                    "lacks the content or the secret of the file {path:?} (after a change of `secrets_wo`, raise `secrets_wo_version`)"
                 ));
             }
         }

@@ -1,11 +1,14 @@
 //! The one document that a device writes. Readers ignore unknown fields, so later versions can add some.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use super::checkpoint::Refused;
 use super::document::Revision;
 use super::retry::Retry;
+use super::unused::UnusedVolume;
+use super::volumes::UndeclaredVolume;
 use crate::store::rollout_record::truncate_error;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,6 +24,11 @@ pub struct Status {
     pub agent: Option<Report>,
     /// What is wrong apart from the apps.
     pub problems: Vec<String>,
+    pub refused: Refused,
+    pub undeclared_volumes: Vec<UndeclaredVolume>,
+    pub unused_volumes: BTreeSet<UnusedVolume>,
+    /// Whether another machine uses the name of this device.
+    pub has_rival: bool,
 }
 
 /// The condition of one revision of an app or of the agent.

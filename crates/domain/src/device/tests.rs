@@ -4,6 +4,7 @@ mod device;
 mod health;
 mod operator;
 mod values;
+mod volumes;
 
 use serde_json::{Value as Json, json};
 
@@ -73,6 +74,8 @@ fn running(app: &str, containers: &[(&str, &str, u16)]) -> Vec<Observed> {
         state: State::Running,
         started_at: 1,
         restarts: 0,
+        image_id: String::new(),
+        mount_points: [].into(),
         ports: container.port_claims().collect(),
     };
     spec(containers)

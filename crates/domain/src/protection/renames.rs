@@ -33,6 +33,11 @@ impl Layout {
         self.volumes.iter().map(source).collect()
     }
 
+    /// Returns the summary of a warning about these volumes.
+    pub(crate) fn left_behind(&self) -> String {
+        format!("This change leaves the data of app {} behind", self.app)
+    }
+
     /// Whether `self` lacks a volume of `before`.
     pub fn leaves_data(&self, before: &Self) -> bool {
         let new = self.sources();
@@ -100,11 +105,7 @@ impl Layout {
             } else {
                 "Each replica gets a new volume, and starts empty. The old volumes stay. Change the name back, or copy the data yourself.".to_owned()
             };
-            Issue::new(
-                path,
-                format!("This change leaves the data of app {} behind", before.app),
-                detail,
-            )
+            Issue::new(path, before.left_behind(), detail)
         };
         let mut issues = Vec::from_iter((!renamed.is_empty()).then(|| {
             warning(

@@ -107,6 +107,22 @@ pub(crate) fn expiry(text: &str) -> Option<Moment> {
     )
 }
 
+/// Returns the earliest start of validity among the certificates in `text`, as the time since 1970.
+pub fn not_before(text: &str) -> Option<core::time::Duration> {
+    let certificates = parse_all(text)
+        .ok()?
+        .into_iter()
+        .filter_map(|der| Certificate::from_der(&der).ok());
+    certificates
+        .map(|one| {
+            one.tbs_certificate()
+                .validity()
+                .not_before
+                .to_unix_duration()
+        })
+        .min()
+}
+
 /// Encodes a DER certificate as PEM, with lines of 64 characters.
 pub(crate) fn to_pem(der: &[u8]) -> String {
     let body = STANDARD.encode(der);

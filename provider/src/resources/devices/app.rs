@@ -1,23 +1,29 @@
 //! `homelab_device_app`: converts its values to a spec, and shows its phase on each device.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use domain::app::spec::declared::SpecError;
+use domain::app::spec::secret::unapplied_on_devices;
 use domain::device::declared::{self, DeclaredApp, DeclaredContainer, DeclaredPlacement};
 use domain::device::fleet::{App, Fleet, Records};
+use domain::device::renames::placement_warning;
 use domain::device::report::Snapshot;
 use domain::device::spec::AppSpec;
 use domain::device::wait::Subject;
 use nats::Kind;
 use serde_json::json;
-use tfplugin::{Diagnostic, Diagnostics, Schema, Value};
+use tfplugin::{Diagnostic, Diagnostics, Plan, Schema, Value};
 
+use super::renames::Renames;
 use super::{Declaration, finding};
 use crate::diagnose;
 use crate::given::{given, text, texts};
 use crate::resources::app::model;
 
-pub(crate) struct DeviceApp;
+#[derive(Default)]
+pub(crate) struct DeviceApp {
+    renames: Renames,
+}
 
 impl Declaration for DeviceApp {
     type Settings = App;
@@ -49,7 +55,7 @@ impl Declaration for DeviceApp {
         })?;
         if let Some(previous) = previous {
             let previous = AppSpec::parse(&previous.spec)
-                .map_err(|_| super::change::unreadable(Kind::App, super::name_of(config)))?;
+                .map_err(|_| super::messages::unreadable(Kind::App, super::name_of(config)))?;
             spec.keep_secrets(&previous);
         }
         match declared::check(&spec) {
@@ -73,12 +79,30 @@ impl Declaration for DeviceApp {
         &mut fleet.apps
     }
 
-    fn is_unfinished(snapshot: &Snapshot, name: &str) -> bool {
-        snapshot.fleet.is_app_outdated(name)
+    fn check_data(&self, plan: &Plan<'_>) -> Diagnostics {
+        diagnose::warnings(self.renames.check(plan).as_slice())
+    }
+
+    fn check_stored(config: &Value, fleet: &Fleet) -> Diagnostics {
+        let (name, declared) = (super::name_of(config), read(config));
+        let stored = fleet
+            .apps
+            .get(name)
+            .and_then(|stored| AppSpec::parse(&stored.value()?.settings.spec).ok());
+        let mut issues = Vec::from_iter(
+            declared
+                .known_placement()
+                .and_then(|new| placement_warning(fleet, name, &new)),
+        );
+        if let (Ok((_, given)), Some(stored)) = (declared.read(), stored) {
+            issues.extend(unapplied_on_devices(name, &given, &stored));
+        }
+        diagnose::warnings(&issues)
     }
 
     fn observe(snapshot: &Snapshot, name: &str, state: &mut Value) -> Diagnostics {
         let (mut devices, mut warnings) = (BTreeMap::new(), Diagnostics::new());
+        let mut volumes = BTreeSet::new();
         for device in snapshot.devices() {
             let Some(condition) = device.apps.get(name) else {
                 continue;
@@ -89,8 +113,21 @@ impl Declaration for DeviceApp {
                 ("last_error", condition.last_error.as_ref().into()),
             ]);
             warnings.extend(device.app_problem(name).map(finding));
+            warnings.extend(
+                device
+                    .unused_volumes()
+                    .filter(|volume| volume.app == name)
+                    .map(|volume| finding(volume.finding(&device.name))),
+            );
+            volumes.extend(
+                device
+                    .undeclared_volumes()
+                    .filter(|volume| volume.app == name)
+                    .cloned(),
+            );
             devices.insert(device.name, shown);
         }
+        warnings.extend(volumes.iter().map(|volume| finding(volume.finding())));
         if devices.is_empty() {
             let warning = Diagnostic::warning(format!("No device runs app {name}"));
             warnings.push(warning.detail(

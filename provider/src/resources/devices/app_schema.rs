@@ -85,7 +85,10 @@ fn container() -> [Attribute; 9] {
         )])
         .optional()
         .describe("Opens ports on all addresses of the device."),
-        Attribute::nested_map("volumes", [path()]).optional().describe(
+        Attribute::nested_map("volumes", [path(), text("owner").describe(
+            "The numeric user and group that own the volume's root folder, such as `472:473`. If unset, a new volume belongs to \
+             the numeric user that all its containers run as, and an existing volume keeps its owner. It needs the agent 0.3.",
+        )]).optional().describe(
             "Volumes of Podman, by name. Containers of the app that use the same name share the volume. A device never deletes one.",
         ),
         Attribute::nested_map("mounts", [
@@ -133,7 +136,7 @@ fn health() -> Attribute {
         Attribute::single("running", []).optional().describe("Healthy while the container runs. Write `running = {}`."),
         Attribute::single("exec", [
             arguments("command").required().describe("The program and its arguments. It runs inside the container."),
-            duration("timeout").describe("How long the device waits for the command; `5s` if unset. Podman doesn't stop a command that hangs."),
+            duration("timeout").describe("How long the device waits for the command; `5s` if unset. Podman 5 then stops it."),
         ])
         .optional()
         .describe("Healthy when a command exits with 0."),

@@ -2,55 +2,74 @@
 
 use core::time::Duration;
 
-use domain::device::fleet::{self, Record, Refusal};
+use domain::device::fleet::{self, Fleet, Record};
+use domain::device::ownership::{Prior, RecordState};
 use domain::device::report::Snapshot;
-use domain::device::wait::{Subject, Verdict};
-use nats::{Kind, Operator, Outcome};
-use serde_json::Value as Json;
-use tfplugin::{Applied, Call, Diagnostic, Diagnostics, Timeouts, Value};
+use domain::device::status::Status;
+use domain::device::wait::Subject;
+use nats::Operator;
+use tfplugin::{Applied, Call, DeleteRequest, Diagnostic, Diagnostics, Timeouts, Value};
+use tokio::time::{Instant, timeout};
 
 use super::server::{NatsServer, failed};
-use super::{Declaration, name_of, warning};
+use super::{Declaration, messages, name_of, refresh};
 use crate::given::attributes_json;
 
 /// A small device needs minutes to pull an image.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(20 * 60);
+/// How long a refused change waits for another one of the same apply, which may free its name or its port.
+const ADMISSION_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// How many devices a message names.
-const NAMED_DEVICES: usize = 10;
+/// A stored record that the devices don't have yet.
+struct Change<'a> {
+    operator: &'a Operator,
+    subject: Subject<'a>,
+    /// The status of a changed device before the change.
+    before: Option<Status>,
+}
 
-/// Creates or updates. `prior` is null for a create. Once the record is stored, the state is the planned one.
+/// Creates or updates. The state of `applied` is the prior one, and becomes the planned one once the record is stored.
 pub(super) async fn apply<D: Declaration>(
     server: &NatsServer,
     config: &Value,
-    prior: Value,
+    mut applied: Applied,
     mut state: Value,
     call: &Call,
 ) -> Applied {
-    let name = name_of(config);
-    let (operator, owner, revision) =
-        match store::<D>(server, config, prior.attr("owner").as_str(), &state).await {
-            Ok(stored) => stored,
-            Err(diagnostics) => {
-                return Applied {
-                    diagnostics,
-                    ..Applied::new(prior)
-                };
-            }
-        };
+    let (name, prior) = (
+        name_of(config),
+        refresh::prior(&applied.state, &applied.private),
+    );
+    let (change, owner) = match store::<D>(server, config, prior.as_ref(), &state).await {
+        Ok(stored) => stored,
+        Err(diagnostics) => {
+            return Applied {
+                diagnostics,
+                ..applied
+            };
+        }
+    };
     state.set_attr("owner", owner);
     for name in D::OBSERVED.iter().chain(&["revision"]) {
         state.set_attr(name, Value::Null);
     }
     let timeouts = Timeouts::from(state.attr("timeouts"));
-    let limit = if prior.is_null() {
+    let limit = if prior.is_none() {
         timeouts.create
     } else {
         timeouts.update
     };
-    let diagnostics = match finish(operator, D::subject(name), &state, limit, call).await {
-        Ok((snapshot, mut diagnostics)) => {
-            state.set_attr("revision", revision);
+    let diagnostics = match change.finish(&state, limit, call).await {
+        Ok((mut snapshot, mut diagnostics)) => {
+            let revision = snapshot.fleet.revision(D::subject(name));
+            applied.private = refresh::to_private(revision);
+            state.set_attr(
+                "revision",
+                revision
+                    .filter(|_| !diagnostics.has_errors())
+                    .map(|revision| revision.sequence),
+            );
+            snapshot.forget_refusals();
             let warnings = D::observe(&snapshot, name, &mut state);
             if diagnostics.is_empty() {
                 diagnostics.extend(warnings);
@@ -60,200 +79,173 @@ pub(super) async fn apply<D: Declaration>(
         Err(diagnostic) => diagnostic.into(),
     };
     Applied {
+        state,
         diagnostics,
-        ..Applied::new(state)
+        ..applied
     }
 }
 
-/// Returns the owner and the revision of the new record. Changes nothing if it finds a problem.
+/// Returns the owner of the new record. Doesn't store it if there is a problem.
 async fn store<'a, D: Declaration>(
     server: &'a NatsServer,
-    config: &Value,
-    owner: Option<&str>,
+    config: &'a Value,
+    prior: Option<&Prior>,
     planned: &Value,
-) -> Result<(&'a Operator, String, u64), Diagnostics> {
+) -> Result<(Change<'a>, String), Diagnostics> {
     let (name, operator) = (name_of(config), server.to_write().await?);
     if let Some(password) = config.attr("password_wo").as_str() {
         server.check_login(name, password).await?;
     }
-    let _alone = server.admission.lock().await;
     let subject = D::subject(name);
-    let mut fleet = operator.fleet(subject.device()).await.map_err(failed)?;
-    // The planned state lacks the write-only values.
-    let (stored, declaration) = (
-        D::records(&fleet).get(name),
-        attributes_json(planned, D::STORED),
-    );
-    let kept = stored
-        .map(|stored| stored.admit(owner, &declaration))
-        .transpose()
-        .map_err(|refusal| refused(D::KIND, name, refusal))?;
-    let owner = kept
-        .flatten()
-        .or(owner)
-        .map_or_else(crate::owner::new, |owner| Ok(owner.to_owned()))?;
-    let settings = D::settings(
-        config,
-        stored
-            .and_then(|stored| stored.value())
-            .map(|record| &record.settings),
-    )?;
-    let (record, expected) = (
-        Record {
-            owner,
-            declaration,
-            settings,
-        },
-        stored.map_or(0, |stored| stored.revision.sequence),
-    );
-    fleet::propose(D::records_mut(&mut fleet), name, record.clone());
-    let conflicts = fleet.problems(subject.app());
-    if !conflicts.is_empty() {
-        let error = Diagnostic::error("A device can't run its apps together");
-        return Err(error
-            .detail(format!(
-                "{}\n\nChange one of the apps, or where it runs.",
-                conflicts.join("\n")
-            ))
-            .into());
+    loop {
+        let alone = server.admission.lock().await;
+        let fleet = operator
+            .repaired_fleet(subject.device())
+            .await
+            .map_err(failed)?;
+        let (expected, before) = (
+            sequence(&fleet, subject),
+            subject
+                .device()
+                .and_then(|device| fleet.status(device))
+                .cloned(),
+        );
+        match admit::<D>(fleet, config, prior, planned) {
+            Ok(record) => {
+                operator
+                    .write(D::KIND, name, Some(&record), expected)
+                    .await
+                    .map_err(failed)?;
+                server.written.notify_waiters();
+                return Ok((
+                    Change {
+                        operator,
+                        subject,
+                        before,
+                    },
+                    record.owner,
+                ));
+            }
+            Err(refusal) => {
+                let written = server.written.notified();
+                drop(alone);
+                timeout(ADMISSION_TIMEOUT, written)
+                    .await
+                    .map_err(|_| refusal)?;
+            }
+        }
     }
-    let revision = operator
-        .write(D::KIND, name, Some(&record), expected)
-        .await
-        .map_err(failed)?;
-    Ok((operator, record.owner, revision))
+}
+
+fn admit<D: Declaration>(
+    mut fleet: Fleet,
+    config: &Value,
+    prior: Option<&Prior>,
+    planned: &Value,
+) -> Result<Record<D::Settings>, Diagnostics> {
+    // The planned state lacks the write-only values.
+    let (name, declaration) = (name_of(config), attributes_json(planned, D::STORED));
+    let subject = D::subject(name);
+    let owner = fleet
+        .admit(subject, prior, &declaration)
+        .map_err(|refusal| messages::refused(D::KIND, name, refusal))?;
+    let owner = owner.map_or_else(crate::owner::new, Ok)?;
+    let previous = D::records(&fleet)
+        .get(name)
+        .and_then(|stored| stored.value())
+        .filter(|record| record.owner == owner);
+    let settings = D::settings(config, previous.map(|record| &record.settings))?;
+    let record = Record {
+        owner,
+        declaration,
+        settings,
+    };
+    fleet::propose(D::records_mut(&mut fleet), name, record.clone());
+    match fleet.problems(subject.app()).as_slice() {
+        [] => Ok(record),
+        problems => Err(messages::conflicts(problems).into()),
+    }
 }
 
 pub(super) async fn delete<D: Declaration>(
     server: &NatsServer,
-    prior: &Value,
+    request: &DeleteRequest,
     call: &Call,
 ) -> Result<Diagnostics, Diagnostic> {
-    let (name, operator) = (name_of(prior), server.to_write().await?);
-    let subject = D::subject(name);
-    let fleet = operator.fleet(subject.device()).await.map_err(failed)?;
-    if let Some(stored) = D::records(&fleet).get(name) {
-        match stored.admit(
-            Some(prior.attr("owner").as_str().unwrap_or_default()),
-            &Json::Null,
-        ) {
-            Ok(None) => {}
-            Ok(Some(_)) => drop(
-                operator
-                    .write::<()>(D::KIND, name, None, stored.revision.sequence)
-                    .await
-                    .map_err(failed)?,
-            ),
-            Err(Refusal::OtherOwner) => return Ok(warning(other_owner(D::KIND, name)).into()),
-            Err(Refusal::Unreadable) => return Err(unreadable(D::KIND, name)),
-        }
-    }
-    let limit = Timeouts::from(prior.attr("timeouts")).delete;
-    Ok(finish(operator, subject, prior, limit, call).await?.1)
-}
-
-/// Publishes, and waits unless `wait` is false.
-async fn finish(
-    operator: &Operator,
-    subject: Subject<'_>,
-    state: &Value,
-    limit: Option<Duration>,
-    call: &Call,
-) -> Result<(Snapshot, Diagnostics), Diagnostic> {
-    let fleet = operator.publish(subject.device()).await.map_err(failed)?;
-    if state.attr("wait").as_bool() == Some(false) {
-        return Ok((
-            operator
-                .observe(fleet, subject.device())
-                .await
-                .map_err(failed)?,
-            Diagnostics::new(),
-        ));
-    }
-    let stop = call.stop_token();
-    let give_up = async {
-        drop(tokio::time::timeout(limit.unwrap_or(DEFAULT_TIMEOUT), stop.cancelled()).await)
-    };
-    let outcome = operator
-        .wait(fleet, subject, give_up)
+    let state = &request.prior;
+    let (name, operator) = (name_of(state), server.to_write().await?);
+    let (subject, alone) = (D::subject(name), server.admission.lock().await);
+    let fleet = operator
+        .repaired_fleet(subject.device())
         .await
         .map_err(failed)?;
-    let diagnostics = describe(subject, &outcome);
-    Ok((outcome.snapshot, diagnostics))
-}
-
-fn describe(subject: Subject<'_>, outcome: &Outcome) -> Diagnostics {
-    let (mut failures, mut waiting) = (Vec::new(), Vec::new());
-    for (device, verdict) in &outcome.verdicts {
-        match verdict {
-            Verdict::Reached => {}
-            Verdict::Failed(error) => failures.push(format!("{device}: {error}")),
-            Verdict::Waiting(error) => waiting.push(format!(
-                "{device}: {}",
-                error.as_deref().unwrap_or("it has not finished")
-            )),
+    match fleet.record_state(subject, refresh::prior(state, &request.private).as_ref()) {
+        RecordState::Current | RecordState::Stale => {
+            operator
+                .write::<()>(D::KIND, name, None, sequence(&fleet, subject))
+                .await
+                .map_err(failed)?;
+            server.written.notify_waiters();
         }
+        RecordState::Deleted => {}
+        RecordState::Foreign => return Ok(messages::taken_over(D::KIND, name).into()),
+        RecordState::Unreadable => return Err(messages::unreadable(D::KIND, name)),
     }
-    let (what, after_failure) = match subject {
-        Subject::App(app) => (
-            format!("app {app}"),
-            "The devices keep trying. Correct the cause, or change the app and apply again.",
-        ),
-        Subject::Device(device) => (
-            format!("device {device}"),
-            "The device keeps its agent. Correct the cause, and apply again.",
-        ),
-    };
-    let all = [
-        (
-            Diagnostic::error(format!("The change of {what} has failed")),
-            failures,
-            after_failure,
-        ),
-        (
-            Diagnostic::error(format!("The apply has stopped waiting for {what}")),
-            waiting,
-            "The change is published, and the devices continue. Run `homelabctl status`, or raise `timeouts`.",
-        ),
-        (
-            Diagnostic::warning(format!(
-                "The change of {what} waits for devices that are offline"
-            )),
-            outcome.offline.iter().cloned().collect(),
-            "Each gets the newest version when it connects. Run `sudo homelabctl device install` on a new device.",
-        ),
-    ];
-    let needed = all.into_iter().filter(|(_, lines, _)| !lines.is_empty());
-    needed
-        .map(|(diagnostic, lines, advice)| {
-            diagnostic.detail(format!("{}\n\n{advice}", shorten(lines)))
-        })
-        .collect()
+    drop(alone);
+    let (change, limit) = (
+        Change {
+            operator,
+            subject,
+            before: None,
+        },
+        Timeouts::from(state.attr("timeouts")).delete,
+    );
+    Ok(change.finish(state, limit, call).await?.1)
 }
 
-fn shorten(mut lines: Vec<String>) -> String {
-    if lines.len() > NAMED_DEVICES {
-        let more = lines.drain(NAMED_DEVICES..).count();
-        lines.push(format!("and {more} more"));
+fn sequence(fleet: &Fleet, subject: Subject<'_>) -> u64 {
+    fleet
+        .revision(subject)
+        .map_or(0, |revision| revision.sequence)
+}
+
+impl Change<'_> {
+    /// Publishes, and waits unless `wait` is false.
+    async fn finish(
+        self,
+        state: &Value,
+        limit: Option<Duration>,
+        call: &Call,
+    ) -> Result<(Snapshot, Diagnostics), Diagnostic> {
+        let Self {
+            operator,
+            subject,
+            before,
+        } = self;
+        let fleet = operator.publish(subject.device()).await.map_err(failed)?;
+        if state.attr("wait").as_bool() == Some(false) {
+            return Ok((
+                operator.observe(fleet).await.map_err(failed)?,
+                Diagnostics::new(),
+            ));
+        }
+        let stop = call.stop_token();
+        let (started, limit) = (Instant::now(), limit.unwrap_or(DEFAULT_TIMEOUT));
+        let give_up = || async {
+            drop(timeout(limit.saturating_sub(started.elapsed()), stop.cancelled()).await)
+        };
+        let mut outcome = operator
+            .wait(fleet, subject, before.clone(), give_up())
+            .await
+            .map_err(failed)?;
+        if outcome.snapshot.fleet.has_refusals() {
+            let fleet = operator.publish(subject.device()).await.map_err(failed)?;
+            outcome = operator
+                .wait(fleet, subject, before, give_up())
+                .await
+                .map_err(failed)?;
+        }
+        let diagnostics = messages::describe(subject, &outcome);
+        Ok((outcome.snapshot, diagnostics))
     }
-    lines.join("\n")
-}
-
-fn refused(kind: Kind, name: &str, refusal: Refusal) -> Diagnostic {
-    match refusal {
-        Refusal::Unreadable => unreadable(kind, name),
-        Refusal::OtherOwner => other_owner(kind, name),
-    }
-}
-
-pub(super) fn unreadable(kind: Kind, name: &str) -> Diagnostic {
-    Diagnostic::error(format!("This provider can't read the record of {} {name}", kind.as_str()))
-        .detail("A later version has written it, or it is damaged. The provider leaves it alone. Upgrade the provider.")
-}
-
-pub(super) fn other_owner(kind: Kind, name: &str) -> Diagnostic {
-    Diagnostic::error(format!("Another configuration owns {} {name}", kind.as_str())).detail(format!(
-        "The provider leaves it alone. Choose another name, or take it over: `tofu import ADDRESS {name}`. If this state has it, \
-         run `tofu state rm ADDRESS` first."
-    ))
 }

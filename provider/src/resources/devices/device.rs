@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use domain::device::fleet::{self, Fleet, Records};
 use domain::device::image::AgentImage;
+use domain::device::renames::label_warnings;
 use domain::device::report::Snapshot;
 use domain::device::wait::Subject;
 use domain::value::issue::attribute;
@@ -15,6 +16,7 @@ use super::{Declaration, finding};
 use crate::diagnose;
 use crate::given::{validate_no_nulls, validate_whole};
 
+#[derive(Default)]
 pub(crate) struct Device;
 
 impl Declaration for Device {
@@ -71,11 +73,8 @@ impl Declaration for Device {
         config: &Value,
         _previous: Option<&fleet::Device>,
     ) -> Result<fleet::Device, Diagnostics> {
-        let labels = config.attr("labels").as_map().into_iter().flatten();
         Ok(fleet::Device {
-            labels: labels
-                .filter_map(|(key, value)| Some((key.clone(), value.as_str()?.to_owned())))
-                .collect(),
+            labels: labels(config),
             agent: config
                 .attr("agent")
                 .attr("reference")
@@ -97,12 +96,15 @@ impl Declaration for Device {
         &mut fleet.devices
     }
 
-    fn is_unfinished(snapshot: &Snapshot, name: &str) -> bool {
-        snapshot.fleet.new_document(name).is_some()
-            || snapshot
-                .device(name)
-                .agent
-                .is_some_and(|agent| agent.is_persistent)
+    fn check_stored(config: &Value, fleet: &Fleet) -> Diagnostics {
+        if !config.attr("labels").is_wholly_known() {
+            return Diagnostics::new();
+        }
+        diagnose::warnings(&label_warnings(
+            fleet,
+            super::name_of(config),
+            &labels(config),
+        ))
     }
 
     fn observe(snapshot: &Snapshot, name: &str, state: &mut Value) -> Diagnostics {
@@ -123,6 +125,13 @@ impl Declaration for Device {
         state.set_attr("apps", Value::Map(BTreeMap::from_iter(apps)));
         device.problems().into_iter().map(finding).collect()
     }
+}
+
+fn labels(config: &Value) -> fleet::Labels {
+    let labels = config.attr("labels").as_map().into_iter().flatten();
+    labels
+        .filter_map(|(key, value)| Some((key.clone(), value.as_str()?.to_owned())))
+        .collect()
 }
 
 fn parse_agent(text: &str) -> Result<AgentImage, Diagnostic> {

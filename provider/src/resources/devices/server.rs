@@ -21,6 +21,8 @@ pub(crate) struct NatsServer {
     snapshot: tokio::sync::Mutex<Option<Result<Arc<Snapshot>, Diagnostic>>>,
     /// Two changes of one apply must not both pass the check for conflicts before either is stored.
     pub(super) admission: tokio::sync::Mutex<()>,
+    /// Wakes the refused changes when another one is stored.
+    pub(super) written: tokio::sync::Notify,
 }
 
 impl NatsServer {
@@ -67,6 +69,11 @@ impl NatsServer {
                 .map_err(failed)
         };
         cache.insert(read.await).clone()
+    }
+
+    /// Returns the read of the refresh, if there was one.
+    pub(super) async fn refreshed(&self) -> Option<Arc<Snapshot>> {
+        self.snapshot.lock().await.clone()?.ok()
     }
 
     pub(super) async fn to_write(&self) -> Result<&Operator, Diagnostic> {

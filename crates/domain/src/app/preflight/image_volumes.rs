@@ -193,7 +193,7 @@ fn mounts(spec: &AppSpec, facts: &Facts) -> BTreeMap<String, bool> {
 }
 
 /// Images also write `data`, `/data/` and `/srv/../data`.
-fn normalize(path: &str) -> String {
+pub(crate) fn normalize(path: &str) -> String {
     let mut parts = Vec::new();
     for part in path.split('/') {
         match part {

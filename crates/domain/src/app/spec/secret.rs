@@ -15,7 +15,7 @@ use crate::app::spec::place::Place;
 
 pub use redact::redact;
 pub use resolve::{PreviousRevision, ResolvedSecrets, check_new_names, resolve, to_prune};
-pub use unapplied::{unapplied, unapplied_for_backup};
+pub use unapplied::{unapplied, unapplied_for_backup, unapplied_on_devices};
 
 /// A value that is never printed.
 #[derive(Clone, PartialEq, Eq)]

@@ -1,7 +1,8 @@
 //! The documents that the records lead to, and what an apply waits for.
 
 use super::*;
-use crate::device::fleet::{App, Device, Fleet, Placement, Record, Refusal};
+use crate::device::fleet::{App, Device, Fleet, Placement, Record};
+use crate::device::ownership::{Prior, Refusal};
 use crate::device::status::{Condition, Report, Status};
 use crate::device::wait::{Subject, Verdict};
 
@@ -95,23 +96,21 @@ fn what_a_later_version_has_written_is_left_alone() {
     fleet.documents.insert("pi".to_owned(), stored(11, later));
     assert_eq!(fleet.outdated().count(), 0);
     assert_eq!(
-        fleet.apps["web"].admit(Some("us"), &Json::Null),
+        fleet.admit(Subject::App("web"), None, &Json::Null),
         Err(Refusal::Unreadable)
     );
 }
 
 #[test]
-fn a_create_continues_only_a_record_with_the_same_declaration() {
-    let stored = record(1, ());
-    assert_eq!(stored.admit(None, &json!("declared")), Ok(Some("us")));
-    assert_eq!(
-        stored.admit(None, &json!("other")),
-        Err(Refusal::OtherOwner)
-    );
-    assert_eq!(
-        stored.admit(Some("them"), &json!("declared")),
-        Err(Refusal::OtherOwner)
-    );
+fn a_create_takes_over_only_the_same_declaration_and_never_its_owner() {
+    let admit = |prior, declaration| fleet().admit(Subject::App("web"), prior, &json!(declaration));
+    let them = Prior {
+        owner: "them".to_owned(),
+        revision: None,
+    };
+    assert_eq!(admit(None, "declared"), Ok(None));
+    assert_eq!(admit(None, "other"), Err(Refusal::OtherOwner));
+    assert_eq!(admit(Some(&them), "declared"), Err(Refusal::OtherOwner));
 }
 
 #[test]
@@ -152,7 +151,9 @@ fn an_apply_waits_for_its_own_revision_and_for_a_persistent_failure() {
             apps,
             ..Status::default()
         };
-        Subject::App("web").verdict(&fleet, "pi", Some(&status))
+        let mut fleet = fleet.clone();
+        fleet.statuses.insert("pi".to_owned(), stored(1, status));
+        Subject::App("web").verdict(&fleet, "pi", None)
     };
     assert_eq!(verdict(10, 3, Condition::SERVING), Verdict::Reached);
     assert_eq!(verdict(9, 3, Condition::SERVING), Verdict::Waiting(None));
@@ -164,5 +165,54 @@ fn an_apply_waits_for_its_own_revision_and_for_a_persistent_failure() {
     assert_eq!(
         verdict(10, 3, Condition::failed("x", true)),
         Verdict::Failed("x".to_owned())
+    );
+}
+
+#[test]
+fn a_change_of_a_device_waits_only_for_the_apps_that_it_brings() {
+    let mut fleet = fleet();
+    let report = Report {
+        revision: 3,
+        condition: Condition::failed("x", true),
+    };
+    let status = Status {
+        revision: Some(fleet.documents["pi"].revision),
+        apps: [("web".to_owned(), report)].into(),
+        ..Status::default()
+    };
+    fleet
+        .statuses
+        .insert("pi".to_owned(), stored(1, status.clone()));
+    let verdict = |before| Subject::Device("pi").verdict(&fleet, "pi", Some(&before));
+    assert_eq!(
+        verdict(Status::default()),
+        Verdict::Failed("app web: x".to_owned())
+    );
+    assert_eq!(verdict(status), Verdict::Reached);
+}
+
+#[test]
+fn an_apply_repairs_a_restored_server_whose_clock_was_ahead() {
+    let (mut restored, mut desired) = (fleet(), Desired::default());
+    let mut write = |fleet: &mut Fleet, time| {
+        fleet.apps.get_mut("web").expect("web").revision = stored(time, ()).revision;
+        publish(fleet, time);
+        desired.update("pi", fleet.documents.get("pi"), Cause::Event);
+        let status = Status {
+            refused: desired.refused.clone(),
+            ..Status::default()
+        };
+        fleet
+            .statuses
+            .insert("pi".to_owned(), stored(time + 1, status));
+        desired.apps["web"].revision
+    };
+    assert_eq!(
+        [
+            write(&mut fleet(), 9000),
+            write(&mut restored, 3),
+            write(&mut restored, 20)
+        ],
+        [9000, 9000, 20]
     );
 }

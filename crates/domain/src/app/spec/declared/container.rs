@@ -1,7 +1,7 @@
 //! Validates one container of a `homelab_device_app`. Its attributes are a subset of those of `homelab_app`.
 
 use super::health::attribute_path;
-use super::parse::{absolute_path, at, read_each};
+use super::parse::{absolute_path, at, parsed, read_each};
 use super::{
     Declared, DeclaredWorkload, file, health, mount, paths, process, secrets, service, workload,
 };
@@ -48,6 +48,14 @@ impl Declared {
             issues.extend(name::issue(element("volumes", name), "volume", name));
             absolute_path(volume.path.known()?, at("volumes", name, "path"), issues)
         });
+        let owners = read_each(&self.volumes, |name, volume| {
+            parsed(
+                &volume.owner,
+                "The owner",
+                at("volumes", name, "owner"),
+                issues,
+            )
+        });
         let mounts = mount::read(self, issues);
         let files = file::read(self, issues);
         let secrets_version = secrets::read(self, issues);
@@ -68,6 +76,10 @@ impl Declared {
             process: process?,
             ports: service?.map(|service| service.ports).unwrap_or_default(),
             volumes: volumes?,
+            volume_owners: owners?
+                .into_iter()
+                .filter_map(|(name, owner)| Some((name, owner?)))
+                .collect(),
             mounts: mounts.collect(),
             files: files?,
             secrets: SecretMap::new(),

@@ -4,10 +4,11 @@ use std::collections::BTreeSet;
 
 use super::{PreviousRevision, SecretMap, Secrets};
 use crate::app::spec::declared::Declared;
+use crate::device;
 use crate::moves::Unit;
 use crate::store::Fleet;
 use crate::value::given::Given;
-use crate::value::issue::{Issue, attribute};
+use crate::value::issue::{Issue, attribute, element};
 
 /// Returns a warning for `secrets_wo` and one for `node_secrets_wo`. They have names, and never a value.
 pub fn unapplied(declared: &Declared, given: &Secrets, stored: PreviousRevision<'_>) -> Vec<Issue> {
@@ -49,6 +50,35 @@ pub fn unapplied_for_backup(
         differing(given, &stored.values.shared),
         version,
     )
+}
+
+/// Like [`unapplied`], for each container of an app on devices.
+pub fn unapplied_on_devices(
+    app: &str,
+    given: &device::spec::AppSpec,
+    stored: &device::spec::AppSpec,
+) -> Vec<Issue> {
+    let with_secrets = given
+        .containers
+        .iter()
+        .filter(|(_, given)| !given.secrets.is_empty());
+    let issues = with_secrets.filter_map(|(name, given)| {
+        let stored = stored
+            .containers
+            .get(name)
+            .filter(|stored| stored.secrets_version == given.secrets_version)?;
+        let issue = warning(
+            &Unit::App(app.to_owned()),
+            "secrets_wo",
+            differing(&given.secrets, &stored.secrets),
+            stored.secrets_version?,
+        )?;
+        Some(Issue {
+            path: [element("containers", name), issue.path].concat(),
+            ..issue
+        })
+    });
+    issues.collect()
 }
 
 fn warning<'a>(

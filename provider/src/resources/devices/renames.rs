@@ -1,0 +1,56 @@
+//! Warns about a plan that leaves the data of an app behind.
+
+use std::sync::{Mutex, PoisonError};
+
+use domain::device::renames::warning;
+use domain::protection::renames::Layout;
+use domain::value::issue::Issue;
+use tfplugin::{Plan, Value};
+
+/// The apps that this plan creates or destroys. A pair of them may be one app under a new address.
+#[derive(Default)]
+struct Unpaired {
+    created: Vec<Layout>,
+    destroyed: Vec<Layout>,
+}
+
+#[derive(Default)]
+pub(super) struct Renames(Mutex<Unpaired>);
+
+impl Renames {
+    pub(super) fn check(&self, plan: &Plan<'_>) -> Option<Issue> {
+        if plan.is_update() {
+            return warning(&layout(plan.config)?, &layout(plan.prior)?);
+        }
+        let Unpaired { created, destroyed } =
+            &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if plan.is_destroy() {
+            destroyed.push(layout(plan.prior)?);
+            let old = destroyed.last()?;
+            warning(created.iter().find(|new| new.may_replace(old))?, old)
+        } else {
+            created.push(layout(plan.config)?);
+            let new = created.last()?;
+            warning(new, destroyed.iter().find(|old| new.may_replace(old))?)
+        }
+    }
+}
+
+/// Returns `None` while a name or a path is unknown.
+fn layout(app: &Value) -> Option<Layout> {
+    let mut layout = Layout {
+        app: app.attr("name").as_str()?.to_owned(),
+        ..Layout::default()
+    };
+    for container in app.attr("containers").as_map()?.values() {
+        let volumes = Some(container.attr("volumes"))
+            .filter(|volumes| !container.is_unknown() && !volumes.is_unknown())?;
+        for (name, volume) in volumes.as_map().into_iter().flatten() {
+            layout.volumes.insert(
+                name.clone(),
+                (volume.attr("path").as_str()?.to_owned(), None),
+            );
+        }
+    }
+    Some(layout)
+}

@@ -4,6 +4,7 @@
 mod adoption;
 pub(crate) mod agent;
 mod app;
+pub(crate) mod chores;
 mod collector;
 pub(crate) mod containers;
 mod contract;
@@ -122,6 +123,7 @@ pub fn all() -> Vec<Scenario> {
         service::SCENARIOS,
         stacks::SCENARIOS,
         newcomer::SCENARIOS,
+        chores::SCENARIOS,
         init::SCENARIOS,
         doctor::SCENARIOS,
         defaults::SCENARIOS,
@@ -256,13 +258,17 @@ pub(crate) fn exec_in(observer: &Observer, workload: &str, command: &str) -> Res
 /// The timeout for a new instance to print its first line, or to answer over HTTP.
 const LONGEST_START: Duration = Duration::from_secs(10);
 
-/// Waits until an instance prints `line`. Call this only once per instance, because reading the console empties it.
+/// Waits until the kept log of an instance has `line`.
 fn wait_for_line(observer: &Observer, name: &str, line: &str) -> Result<()> {
-    let console = format!("/1.0/instances/{name}/console");
+    let instance = observer.instance(name)?;
+    let file = instance["config"]["user.homelab-ops.log"]
+        .as_str()
+        .context("the instance keeps no log")?;
+    let path = format!("/1.0/instances/{name}/logs/{file}");
     let mut printed = String::new();
     let waited = wait_until(&format!("{name} prints {line:?}"), LONGEST_START, || {
-        let (_, more) = observer.exchange("GET", &console, &[], &[])?;
-        printed.push_str(&String::from_utf8_lossy(&more));
+        let (_, log) = observer.exchange("GET", &path, &[], &[])?;
+        printed = String::from_utf8_lossy(&log).into_owned();
         Ok(printed.lines().any(|printed| printed.trim() == line))
     });
     waited.with_context(|| format!("{name} printed {printed:?}"))

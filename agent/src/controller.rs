@@ -24,6 +24,7 @@ use crate::events::Events;
 use crate::health::Monitor;
 use crate::jobs::Jobs;
 use crate::leases::Leases;
+use crate::log_times::LogTimes;
 use crate::reporter::Reporter;
 
 /// After an event, the agent waits this long, so that a burst of events triggers only one pass.
@@ -50,6 +51,7 @@ struct Controller<'a> {
     reporter: Reporter,
     addresses: &'a Addresses,
     leases: Leases,
+    log_times: LogTimes,
     started_at: Instant,
     /// The name prefix of all agent instances.
     prefix: String,
@@ -77,6 +79,7 @@ pub(crate) async fn run(
         reporter,
         addresses,
         leases: Leases::start(),
+        log_times: LogTimes::start(),
         started_at: Instant::now(),
         prefix: config.instance.clone(),
         member: None,
@@ -134,6 +137,7 @@ impl Controller<'_> {
         self.addresses.update(cluster, &view, &pass);
         self.monitor.update(cluster, &view, &pass);
         self.leases.update(cluster, &view, &pass);
+        self.log_times.update(cluster, &view, &pass);
         let refresh = self.reporter.update(cluster, &view, &pass);
         self.network = snapshot.network();
         self.member.clone_from(&pass.own.member);

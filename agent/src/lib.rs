@@ -8,10 +8,12 @@ mod events;
 mod health;
 mod jobs;
 mod leases;
+mod log_times;
 mod netlink;
 mod notify;
 mod page;
 mod reporter;
+mod usage;
 
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -8,11 +8,13 @@ use domain::agent::{FleetView, Pass, report};
 use domain::app::spec::agent::VERSION;
 use domain::health::HealthReport;
 use domain::protection::inventory::Inventory;
+use domain::usage::forecast;
 use domain::value::output::without_output;
 use reconcile::agent::Nic;
 use reconcile::cluster::Cluster;
 use reconcile::observe::stored;
 use reconcile::store;
+use reconcile::usage::Meter;
 use status::{AgentStatus, FleetStatus};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -21,6 +23,7 @@ use tokio::time::sleep;
 use crate::Config;
 use crate::notify::Notifier;
 use crate::page::Page;
+use crate::usage::Sampler;
 
 /// The time between two passes while the page shows a running change. Most steps of a rollout start no pass.
 const CHANGE_REFRESH: Duration = Duration::from_secs(5);
@@ -34,6 +37,7 @@ pub(crate) struct Reporter {
     status: AgentStatus,
     page: Page,
     notifier: Notifier,
+    usage: Sampler,
     /// The cluster whose volumes are needed.
     wants_volumes: watch::Sender<Option<Cluster>>,
     volumes: watch::Receiver<Inventory>,
@@ -53,17 +57,13 @@ impl Reporter {
         task.spawn(read_volumes(wanted, found));
         let status = AgentStatus {
             agent: config.instance.clone(),
-            member: None,
             version: VERSION.to_owned(),
-            is_acting: false,
-            passes: 0,
-            failed_passes: 0,
-            read_error: None,
-            fleet: None,
+            ..AgentStatus::default()
         };
         Self {
             status,
             page: Page::start(health),
+            usage: Sampler::start(),
             notifier: Notifier::start(config.instance.clone(), nic),
             wants_volumes,
             volumes,
@@ -89,7 +89,15 @@ impl Reporter {
             || is_acting && settings.is_some_and(|settings| settings.notify.is_some());
         self.wants_volumes
             .send_replace(is_needed.then(|| cluster.clone()));
-        let report = is_needed.then(|| report::complete(view, &self.volumes.borrow()));
+        self.usage
+            .wanted
+            .send_replace(is_needed.then(|| (cluster.clone(), Meter::new(cluster, view, None))));
+        self.status.usage.clone_from(&self.usage.latest.borrow());
+        let report = is_needed.then(|| {
+            let mut report = report::complete(view, &self.volumes.borrow());
+            report.notes.extend(forecast::notes(&self.status.usage));
+            report
+        });
         self.notifier
             .update(cluster, view, report.as_ref().filter(|_| is_acting));
 

@@ -1,6 +1,8 @@
 //! The commands that talk to a cluster or to devices. They need no running agent, because all data is in Incus or NATS.
 
+mod apps;
 mod connection;
+mod cp;
 mod data;
 #[cfg(target_os = "linux")]
 mod device;
@@ -15,6 +17,9 @@ mod moves;
 #[cfg(target_os = "linux")]
 mod nats_server;
 mod notify;
+mod port_forward;
+mod power;
+mod ps;
 mod reboot;
 mod recovery_keys;
 mod replica;
@@ -33,6 +38,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
+use domain::power::Action;
 use domain::store::hold::Hold;
 use domain::store::{Fleet, Progress};
 use domain::value::duration;
@@ -43,6 +49,7 @@ use reconcile::context::clock;
 use reconcile::context::deadline::Deadline;
 use reconcile::store::{self, hold};
 
+use apps::Apps;
 use connection::Connection;
 
 type Result<T, E = Box<dyn Error>> = std::result::Result<T, E>;
@@ -64,12 +71,34 @@ pub(crate) enum Command {
     ///
     /// On Linux it also lists the devices, if HOMELAB_NATS_URL is set.
     Status(status::Status),
-    /// Print the console output of an app
+    /// List the apps with their state, image, member, endpoint, uptime, restarts, CPU, memory and disk
     ///
-    /// Incus buffers up to 128 KiB for a running container, and clears the buffer on every read. So a second `logs`
-    /// shows only newer lines, and two concurrent readers each see only some lines. A stopped workload shows the lines
-    /// that were unread at its stop.
+    /// CPU is in percent of one core. Memory leaves the file cache out. Disk is the size of the app's own volumes. A dash means
+    /// that Incus has no figure.
+    Ps(ps::Ps),
+    /// Print the output of an app or a stack
+    ///
+    /// A kept log stays across reads, crashes and upgrades. The marks of restarts, upgrades and gaps go to stderr. Incus
+    /// clears a console, which has up to 128 KiB, at each read. `workload.logs` chooses between the two.
     Logs(logs::Logs),
+    /// Restart an app or a stack, and wait until it is healthy
+    ///
+    /// Each replica of a stateless app gets a new instance, which takes over when it is healthy. The replicas of an exclusive
+    /// app stop and start, one at a time.
+    Restart(power::Power),
+    /// Stop an app or a stack, and keep it off through applies, reboots and failovers
+    ///
+    /// Its data stays, and its copies and backups go on.
+    Stop(power::Power),
+    /// Start an app or a stack, roll out the changes since its stop, and wait until it is healthy
+    Start(power::Power),
+    /// Copy a file or a folder into an app, or out of it
+    ///
+    /// If the destination is a folder, the source goes into it. A source that ends with /. stands for the content of that
+    /// folder. Files keep their modes, times and numeric owners; on this computer only root can keep the owners.
+    Cp(cp::Cp),
+    /// Open TCP ports of an app on this computer's loopback address, until Ctrl-C
+    PortForward(port_forward::PortForward),
     /// Run a command in an app as the app's user, and exit with the command's exit code
     ///
     /// The command gets a terminal if both stdin and stdout are terminals. Without --replica it runs in the first
@@ -206,6 +235,12 @@ pub(crate) fn run(command: Command) -> Result<ExitCode> {
                 Some(stack) => stack::end_holds(&connection.cluster()?, stack).await?,
                 None => end_hold(&connection.cluster()?, target.app.as_deref()).await?,
             },
+            Command::Ps(args) => Box::pin(ps::run(args)).await?,
+            Command::Restart(args) => Box::pin(power::run(args, Action::Restart)).await?,
+            Command::Stop(args) => Box::pin(power::run(args, Action::Stop)).await?,
+            Command::Start(args) => Box::pin(power::run(args, Action::Start)).await?,
+            Command::Cp(args) => Box::pin(cp::run(args)).await?,
+            Command::PortForward(args) => return Box::pin(port_forward::run(args)).await,
             Command::Init(args) => Box::pin(init::run(args)).await?,
             Command::Doctor(args) => return Box::pin(doctor::run(args)).await,
             Command::RecoveryKeys(args) => Box::pin(recovery_keys::run(args)).await?,
@@ -290,6 +325,10 @@ fn check_known(cluster: &Cluster, fleet: &Fleet, app: Option<&str>) -> Result<()
         return Err(format!("the fleet project {:?} has no apps. Run `tofu apply` first. If your provider block sets `fleet_project`, pass the same name with --fleet-project", cluster.fleet_project).into());
     }
     match app.filter(|app| !names.contains(app)) {
+        Some(app) if fleet.stack(app).is_some() => Err(format!(
+            "the fleet has no app {app:?}, but a stack. Use --stack {app}, or name one of its apps"
+        )
+        .into()),
         Some(app) => Err(format!(
             "the fleet has no app {app:?}. Its apps are: {}",
             names.join(", ")

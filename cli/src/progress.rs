@@ -3,6 +3,7 @@
 use std::io::{self, Write};
 use std::time::{Duration, Instant};
 
+pub(crate) use domain::usage::size;
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 
 /// The minimum time between two updates.
@@ -83,16 +84,6 @@ fn line(act: &str, done: u64, total: u64, elapsed: Duration) -> String {
         size(rate as u64),
         time(left)
     )
-}
-
-/// Formats a byte count, such as "3.0 GiB".
-pub(crate) fn size(bytes: u64) -> String {
-    let units = [("GiB", 30), ("MiB", 20), ("KiB", 10)];
-    let unit = units.into_iter().find(|(_, power)| bytes >> power > 0);
-    match unit {
-        Some((name, power)) => format!("{:.1} {name}", bytes as f64 / (1u64 << power) as f64),
-        None => format!("{bytes} bytes"),
-    }
 }
 
 /// Formats a duration, such as "1 min 5 s".

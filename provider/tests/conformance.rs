@@ -305,6 +305,7 @@ fn app(run: Conformance) -> Conformance {
             "workload.kind",
             ["container", "container", "container", "vm"],
         )
+        .hint(name, "workload.logs", ["console"])
         .hint(name, "workload.stop_grace_period", durations)
         .hint(name, "workload.shm_size", ["1GiB", "1024MiB", "64MiB"])
         .keys(name, "workload.tmpfs", ["/cache", "/scratch"])

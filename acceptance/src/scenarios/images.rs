@@ -166,8 +166,7 @@ fn fingerprint(observer: &Observer, name: &str) -> Result<String> {
     Ok(base.context("an image")?.to_owned())
 }
 
-/// Checks that a new instance prints `line` and serves `version`. Call this only once per instance, because Incus
-/// clears the console log after each read.
+/// Checks that a new instance prints `line` and serves `version`.
 fn expect(observer: &Observer, name: &str, version: &str, line: &str) -> Result<()> {
     wait_for_line(observer, name, line)?;
     wait_for_version(observer, name, version)

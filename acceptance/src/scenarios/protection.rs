@@ -44,7 +44,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "data",
         needs: WITH_COPIES,
         seconds: 70,
-        tier: Tier::Test,
+        tier: Tier::Scenarios,
         run: rename::run,
     },
     Scenario {

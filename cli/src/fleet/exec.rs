@@ -6,15 +6,15 @@ use std::io::{self, Write as _};
 use std::process::ExitCode;
 
 use clap::Args;
-use domain::app::observation::Status;
+
 use incus::exec::{Control, Streams, exec_attached};
-use incus::instance::{self, Command};
+use incus::instance::Command;
 use reconcile::observe::snapshot;
 use tokio::sync::mpsc::{self, Sender};
 
 use super::Result;
 use super::connection::Connection;
-use super::replica::Selection;
+use super::replica::{self, Selection};
 use super::terminal::{self, RawMode};
 
 /// The number of SIGINT on Linux. Shells report a process that SIGINT has killed with the exit code [`INTERRUPTED`].
@@ -36,7 +36,7 @@ pub(crate) struct Exec {
 }
 
 /// Parses `UID[:GID]`. The group defaults to the user's number.
-fn parse_user(text: &str) -> std::result::Result<(u32, u32), &'static str> {
+pub(super) fn parse_user(text: &str) -> std::result::Result<(u32, u32), &'static str> {
     let (user, group) = text.split_once(':').unwrap_or((text, text));
     let numbers = user.parse().ok().zip(group.parse().ok());
     numbers.ok_or("expected a numeric UID or UID:GID, such as 0 or 1000:100")
@@ -44,17 +44,11 @@ fn parse_user(text: &str) -> std::result::Result<(u32, u32), &'static str> {
 
 pub(super) async fn run(exec: Exec) -> Result<ExitCode> {
     let cluster = exec.connection.cluster()?;
-    let (client, project, app) = (&cluster.client, &cluster.project, &exec.selection.app);
-    let look = snapshot::read_basic(&cluster).await?;
-    let workloads = exec.selection.existing(&cluster, &look)?;
-    let Some(workload) = workloads.iter().find(|one| one.status == Status::Running) else {
-        let (name, status) = (&workloads[0].name, workloads[0].status.word());
-        return Err(format!(
-            "workload {name} is not running: its status is {status}. `homelabctl status {app}` says why"
-        )
-        .into());
-    };
-    let instance = client.send(instance::get(project, &workload.name)).await?;
+    let (client, project) = (&cluster.client, &cluster.project);
+    let workload = exec
+        .selection
+        .running(&cluster, &snapshot::read_basic(&cluster).await?)?;
+    let instance = replica::thawed(&cluster, &workload.name).await?;
     let config = instance.expanded_config.unwrap_or_default();
     let id = |key: &str| {
         config.get(key).map_or(Ok(0), |id| {

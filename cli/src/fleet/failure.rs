@@ -4,10 +4,12 @@ use std::time::Duration;
 
 use clap::Args;
 use domain::recovery::{Fate, Outlook};
+use domain::usage::{Usage, forecast};
 use reconcile::context::Context;
 use reconcile::context::deadline::Deadline;
 use reconcile::observe::snapshot::{self, Snapshot};
 use reconcile::recovery;
+use reconcile::usage::Meter;
 use serde_json::json;
 
 use super::connection::Connection;
@@ -51,6 +53,18 @@ pub(super) async fn what_if(args: WhatIf) -> Result<String> {
         .then(|| domain::recovery::next_step(&view, member));
     let ages =
         domain::protection::report::ages(view.fleet, &view.fleet.protected_units(), view.now);
+    let usage = Meter::new(&cluster, &view, None)
+        .all(&[], &Usage::default())
+        .await;
+    let shortages = forecast::memory_shortages(&usage, &outlook);
+    let stopped = |app: &str, fate: &Fate| match fate {
+        Fate::Restarts(_) | Fate::RestartsWhenFenced(_) | Fate::FailsOver { .. }
+            if view.fleet.app(app).stopped().is_some() =>
+        {
+            "; the app stays stopped there"
+        }
+        _ => "",
+    };
     if args.json {
         let workloads = outlook.workloads.iter().map(
             |(app, name, fate)| json!({ "app": app, "instance": name, "fate": fate.to_string() }),
@@ -58,7 +72,7 @@ pub(super) async fn what_if(args: WhatIf) -> Result<String> {
         return Ok(output::json(&json!({
             "member": member,
             "keeps_quorum": outlook.keeps_quorum,
-            "next_step": next_step, "data": ages,
+            "next_step": next_step, "data": ages, "memory_shortages": shortages,
             "workloads": Vec::from_iter(workloads),
         }))?);
     }
@@ -72,11 +86,12 @@ pub(super) async fn what_if(args: WhatIf) -> Result<String> {
     let fates = outlook
         .workloads
         .iter()
-        .map(|(_, name, fate)| format!("  {name} {fate}"));
+        .map(|(app, name, fate)| format!("  {name} {fate}{}", stopped(app, fate)));
     Ok(text::wrap(
         [quorum]
             .into_iter()
             .chain(fates)
+            .chain(shortages)
             .chain(ages)
             .chain(next_step),
     ))

@@ -2,7 +2,7 @@
 
 mod backup;
 mod destination;
-mod entry;
+pub(super) mod entry;
 mod volume;
 
 use std::io::{self, IsTerminal as _, Write as _};

@@ -107,7 +107,13 @@ pub(super) async fn run(args: Move) -> Result<String> {
                 .moves
                 .get(unit)
                 .map(|(_, record)| describe_earlier(record));
-            text::print(earlier.into_iter().chain(plan.describe()).chain(problems))?;
+            text::print(
+                earlier
+                    .into_iter()
+                    .chain(plan.describe())
+                    .chain(site.fleet.stopped_notice(&request.unit))
+                    .chain(problems),
+            )?;
         } else if plan.issues.is_empty() {
             return to_json(&request, Some(&plan), None);
         } else {

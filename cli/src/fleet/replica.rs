@@ -1,21 +1,25 @@
-//! Finds the workloads that `logs` and `exec` act on, by the name of their app.
+//! Finds the workloads that a command acts on, by the name of their app.
+
+use std::time::{Duration, Instant};
 
 use clap::Args;
-use domain::app::observation::Workload;
 use domain::app::observation::replica;
+use domain::app::observation::{Status, Workload};
+use domain::protection::snapshot::FREEZE_TIMEOUT;
 use domain::store::AppRecord;
+use incus::instance::{self, Instance};
 use reconcile::cluster::Cluster;
 use reconcile::observe::snapshot::Snapshot;
 
 use super::{Result, check_known};
 
-#[derive(Args)]
+#[derive(Args, Clone)]
 pub(crate) struct Selection {
     /// The name of the app
     pub(super) app: String,
     /// Select only this replica: its number, counted from 0, or the name of its member for a per-node app
     #[arg(long, value_name = "REPLICA")]
-    replica: Option<String>,
+    pub(super) replica: Option<String>,
 }
 
 impl Selection {
@@ -34,6 +38,23 @@ impl Selection {
             return Err(no_workload(&self.app, &look.fleet.app(&self.app)).into());
         }
         Ok(workloads)
+    }
+
+    /// Returns the first selected workload that runs.
+    pub(super) fn running(&self, cluster: &Cluster, look: &Snapshot) -> Result<Workload> {
+        let (app, workloads) = (&self.app, self.existing(cluster, look)?);
+        let (name, status) = (&workloads[0].name, workloads[0].status.word());
+        if let Some(workload) = workloads.iter().find(|one| one.status == Status::Running) {
+            return Ok(workload.clone());
+        }
+        let message = if look.fleet.app(app).stopped().is_some() {
+            format!("app {app} is stopped. Run `homelabctl start {app}` first")
+        } else {
+            format!(
+                "workload {name} is not running: its status is {status}. `homelabctl status {app}` says why"
+            )
+        };
+        Err(message.into())
     }
 
     /// Fails if the app is unknown, runs in another project, or has no such replica.
@@ -72,6 +93,23 @@ impl Selection {
             .into_iter()
             .cloned()
             .collect()
+    }
+}
+
+/// Reads an instance. Waits while it is frozen for a snapshot.
+pub(super) async fn thawed(cluster: &Cluster, name: &str) -> Result<Instance> {
+    let began = Instant::now();
+    loop {
+        let instance = cluster
+            .client
+            .send(instance::get(&cluster.project, name))
+            .await?;
+        if !["Frozen", "Freezing"].contains(&instance.status.as_str())
+            || began.elapsed() > FREEZE_TIMEOUT
+        {
+            return Ok(instance);
+        }
+        tokio::time::sleep(Duration::from_millis(200)).await;
     }
 }
 

@@ -95,7 +95,12 @@ pub(super) async fn run(args: Restore) -> Result<String> {
         .local
         .iter()
         .rfind(|one| one.kind == PointKind::Rescue && one.at >= plan.since);
-    let mut lines = vec![format!("The {unit} runs with the data of {point}.")];
+    let verb = if site.fleet.stopped_notice(&unit).is_some() {
+        "has"
+    } else {
+        "runs with"
+    };
+    let mut lines = vec![format!("The {unit} {verb} the data of {point}.")];
     lines.extend(rescue.map(|rescue| {
         format!(
             "To undo that, run `homelabctl restore {name} {}`.",

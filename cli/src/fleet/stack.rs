@@ -12,7 +12,7 @@ use reconcile::store::{self, hold};
 use super::Result;
 
 /// Returns the apps of a stack. Fails for an unknown stack, so that a mistyped name is not reported as healthy.
-fn apps_of<'a>(fleet: &'a Fleet, stack: &'a str) -> Result<Vec<&'a str>> {
+pub(super) fn apps_of<'a>(fleet: &'a Fleet, stack: &'a str) -> Result<Vec<&'a str>> {
     let apps: Vec<&str> = fleet.apps_of(stack).map(|(app, _)| app).collect();
     if apps.is_empty() && fleet.stack(stack).is_none() {
         let stacks = fleet

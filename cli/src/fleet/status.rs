@@ -1,5 +1,6 @@
 //! `homelabctl status`: reads the cluster, and prints the report as text or as JSON.
 
+mod app;
 pub(super) mod format;
 mod watch;
 
@@ -11,10 +12,12 @@ use clap::Args;
 use domain::agent::report::{self, Report};
 use domain::device::report::DeviceView;
 use domain::moves::Unit;
+use domain::usage::{Usage, forecast};
 use domain::value::duration;
 use domain::value::moment::Moment;
 use reconcile::cluster::Cluster;
 use reconcile::observe::snapshot::{self, Snapshot};
+use reconcile::usage::Meter;
 use status::FleetStatus;
 
 use super::connection::Connection;
@@ -44,7 +47,7 @@ pub(crate) struct Status {
 
 #[derive(Args)]
 struct Scope {
-    /// Report only on this app
+    /// Show this app in full, with its last crash
     app: Option<String>,
     /// Report only on this stack and its apps
     #[arg(long, value_name = "NAME", conflicts_with = "app")]
@@ -71,16 +74,18 @@ pub(super) async fn run(args: Status) -> Result<ExitCode> {
         watch::run(&cluster, &args.scope, args.json, args.interval).await?;
         return Ok(ExitCode::SUCCESS);
     }
-    let reading = args
-        .scope
-        .select(&cluster, &snapshot::read_for_status(&cluster).await?)
-        .await?;
-    let text = if args.json {
+    let look = snapshot::read_for_status(&cluster).await?;
+    let mut reading = args.scope.select(&cluster, &look).await?;
+    let usage = reading.add_forecasts(&cluster, &look, &args.scope).await;
+    let mut parts = vec![if args.json {
         output::json(&reading.status)?
     } else {
         reading.text()
-    };
-    writeln!(io::stdout(), "{text}")?;
+    }];
+    if args.scope.app.is_some() && !args.json {
+        parts.extend(app::describe(&cluster, &look, &reading.status, &usage).await);
+    }
+    writeln!(io::stdout(), "{}", parts.join("\n\n"))?;
     Ok(if reading.report.problems.is_empty() {
         ExitCode::SUCCESS
     } else {
@@ -147,6 +152,23 @@ impl Scope {
 }
 
 impl Reading {
+    /// Measures the use of resources, which would be too much work for each read of `--watch`.
+    async fn add_forecasts(&mut self, cluster: &Cluster, look: &Snapshot, scope: &Scope) -> Usage {
+        let apps = Vec::from_iter(self.status.apps.iter().map(|app| app.name.as_str()));
+        let only = scope
+            .app
+            .as_ref()
+            .or(scope.stack.as_ref())
+            .map(|_| &apps[..]);
+        let usage = Meter::new(cluster, &look.view(&cluster.project), only)
+            .all(&look.stored_volumes, &Usage::default())
+            .await;
+        let notes = forecast::notes(&usage);
+        self.status.notes.extend(notes.iter().map(Into::into));
+        self.report.notes.extend(notes);
+        usage
+    }
+
     fn text(&self) -> String {
         format::text(
             &self.report,

@@ -101,6 +101,7 @@ fn workload(workload: Reader<'_>) -> DeclaredWorkload {
         stop_signal: workload.text("stop_signal"),
         init: workload.flag("init"),
         hostname: workload.text("hostname"),
+        logs: Given::Absent,
         stop_grace_period: workload.text("stop_grace_period"),
         shm_size: workload.text("shm_size"),
         tmpfs: workload.objects("tmpfs", |tmpfs| DeclaredTmpfs {

@@ -48,6 +48,11 @@ pub enum Kind {
     MemberReboot,
     /// A member that still answers leaves the cluster.
     Removal,
+    Stop,
+    Start,
+    Restart,
+    /// `homelabctl cp` reads or writes the files of an app.
+    FileCopy,
 }
 
 /// What an operation changes or needs.
@@ -85,6 +90,8 @@ pub enum State {
     Hold,
     /// The hold that an apply leaves after Ctrl-C.
     Interrupted,
+    /// An app that `homelabctl stop` has stopped.
+    Stopped,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -183,6 +190,7 @@ impl Operation {
             State::Unreadable => {
                 "Use the release that has written it; `homelabctl status` has the details"
             }
+            State::Stopped => "Use `homelabctl start` instead",
             _ => "Try again when `homelabctl status` no longer shows it",
         };
         format!("{self} is in the way. {advice}")

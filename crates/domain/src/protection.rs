@@ -13,6 +13,7 @@ pub mod duty;
 pub mod failed_upgrade;
 pub mod failover;
 pub mod files;
+pub mod import;
 pub mod inventory;
 pub mod lost;
 mod matching;

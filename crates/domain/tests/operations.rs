@@ -42,6 +42,10 @@ fn table() -> String {
         Kind::ScheduledReboot => "scheduled reboot",
         Kind::MemberReboot => "the next member's reboot",
         Kind::Removal => "removal of a member",
+        Kind::Stop => "`stop`",
+        Kind::Start => "`start`",
+        Kind::Restart => "`restart`",
+        Kind::FileCopy => "`cp`",
     };
     let states = labels! {
         State::Rollout => "A rollout or a destroy",
@@ -60,6 +64,7 @@ fn table() -> String {
         State::MemberReboot => "The reboot of one member",
         State::Hold => "`homelabctl hold`",
         State::Interrupted => "The hold after Ctrl-C",
+        State::Stopped => "A stopped app",
         State::Unreadable => "An unreadable record",
     };
     let row = |(state, label)| {

@@ -14,7 +14,7 @@ use crate::envelope::{Reply, ResponseError};
 use crate::error::{Attempt, Error, TransportError};
 use crate::event::{EventFilter, EventStream};
 use crate::request::Request;
-use crate::transport::{ConnectionPool, Failure, Messages, SftpStream, UpgradeError};
+use crate::transport::{ConnectionPool, Failure, Messages, UpgradeError, UpgradedStream};
 use crate::trust::{KnownCluster, Notice, Trust, TrustState};
 
 use choice::EndpointCache;
@@ -213,9 +213,9 @@ impl Client {
     }
 
     /// Opens an SFTP connection, for a client library to use.
-    pub async fn sftp(&self, request: Request<()>) -> Result<SftpStream, Error> {
+    pub async fn open_stream(&self, request: Request<()>) -> Result<UpgradedStream, Error> {
         Ok(self
-            .upgrade(request.doing(), |link| link.sftp(&request))
+            .upgrade(request.doing(), |link| link.open_stream(&request))
             .await?
             .1)
     }

@@ -115,6 +115,17 @@ pub fn read_to_end(project: &str, instance: &str, file: &str) -> Request<String>
     crate::sftp::read_text(url, doing, file).project(project)
 }
 
+/// Asks for an SFTP connection.
+pub fn sftp(project: &str, instance: &str) -> Request<()> {
+    let doing = format!("opening the files of instance {instance}");
+    crate::sftp::with_headers(Request::get(
+        path(&["instances", instance, "sftp"]),
+        doing,
+        envelope::nothing,
+    ))
+    .project(project)
+}
+
 /// Deletes a file, or a folder that is empty.
 pub fn delete(project: &str, instance: &str, file: &str) -> Request<()> {
     let doing = format!("deleting file {file} of instance {instance}");

@@ -26,7 +26,7 @@ use crate::trust::{Peer, TrustState};
 use connect::connect;
 
 pub(crate) use connect::{Duplex, to_socket};
-pub use sftp::SftpStream;
+pub use sftp::UpgradedStream;
 pub(crate) use websocket::{Messages, UpgradeError, WebsocketReader, WebsocketWriter};
 
 /// How long a connection may be idle and still be reused. Incus closes idle connections after 30 seconds.

@@ -14,6 +14,7 @@ pub mod arrival;
 mod destroy;
 mod follow;
 mod moves;
+pub mod power;
 pub mod preflight;
 mod publish;
 mod resume;
@@ -46,6 +47,7 @@ use crate::store::{hold, run};
 
 pub use destroy::{Destroy, Destroyed, destroy};
 use follow::follow;
+use publish::Purpose;
 pub use resume::resume;
 pub(crate) use resume::resume_within;
 
@@ -99,9 +101,17 @@ pub struct ApplyError {
 /// rollout, the previous workloads keep serving, and the next apply continues from the current state.
 #[tracing::instrument(name = "app", level = "error", skip_all, fields(name = %wanted.spec.name))]
 pub async fn apply(context: &Context, wanted: ApplyRequest) -> Result<App, ApplyError> {
+    apply_for(context, wanted, Purpose::Apply).await
+}
+
+async fn apply_for(
+    context: &Context,
+    wanted: ApplyRequest,
+    purpose: Purpose,
+) -> Result<App, ApplyError> {
     let cluster = &context.cluster;
     // Boxed, because these futures are too large for a thread's stack.
-    let published = Box::pin(publish::publish(context, &wanted)).await;
+    let published = Box::pin(publish::publish(context, &wanted, purpose)).await;
     let (fleet, mut published) = published.map_err(|error| ApplyError {
         error,
         published: None,
@@ -125,6 +135,10 @@ pub async fn apply(context: &Context, wanted: ApplyRequest) -> Result<App, Apply
     match result {
         Ok(applied) => {
             hold::after_success(cluster, &fleet, app).await;
+            // An interrupted start may have left the autostart off.
+            if fleet.agent().is_none() && !applied.observation.started_by_agent.is_empty() {
+                let _ = Box::pin(power::sync_autostart(context, app)).await;
+            }
             Ok(applied)
         }
         Err(error) => Err(ApplyError {

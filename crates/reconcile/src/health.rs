@@ -178,7 +178,10 @@ fn alive(state: &InstanceState) -> Probe {
 
 /// Formats output as a truncated `: <text>` suffix for a message. Empty output gives no suffix.
 fn quoted(text: &str) -> String {
-    let quote: String = text.chars().take(LONGEST_QUOTE).collect();
+    let quote: String = domain::value::output::printable(text)
+        .chars()
+        .take(LONGEST_QUOTE)
+        .collect();
     if quote.is_empty() {
         return quote;
     }

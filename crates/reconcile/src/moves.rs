@@ -104,6 +104,12 @@ async fn relocate(context: &Context, plan: &Plan, fleet: &Fleet) -> Result<(), E
         },
     ) = (&context.cluster, &plan.request);
     let mut record = fleet.app(unit.name());
+    if record.stopped().is_some() {
+        return Err(Error::refused(format!(
+            "{unit} is stopped, and has no local data to move. Run `homelabctl start {}` first",
+            unit.name()
+        )));
+    }
     let relocations = Relocation::of_all(&plan.workloads, to, reason);
     record.entry = record
         .entry

@@ -9,6 +9,7 @@ pub mod catalog;
 pub(crate) mod fetch;
 pub mod files;
 mod freeze;
+pub mod import;
 pub(crate) mod lifecycle;
 pub(crate) mod record;
 mod restic;

@@ -174,6 +174,7 @@ impl From<&report::Finding> for Finding {
             since: finding.since.map(time),
             next_attempt: finding.next_attempt.map(time),
             help: finding.help.clone(),
+            is_change: finding.is_change,
         }
     }
 }

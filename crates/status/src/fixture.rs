@@ -22,7 +22,7 @@ pub(crate) fn status(text: &str) -> AgentStatus {
     let app = json!({
         "name": text, "type": text, "stack": text, "state": "degraded", "phase": text,
         "image": text, "image_digest": text, "replicas": 3, "healthy_replicas": 2,
-        "workloads": [{ "name": text, "member": text, "status": text, "is_healthy": true }],
+        "workloads": [{ "name": text, "member": text, "status": text, "is_healthy": true, "started_at": READ_AT }],
         "endpoints": [{ "address": text, "url": format!("http://{text}") }],
     });
     let fleet = json!({
@@ -35,7 +35,14 @@ pub(crate) fn status(text: &str) -> AgentStatus {
         "syncs": [{ "name": text, "source": text, "branch": text, "state": "silent", "applied_commit": "0123456789abcdef", "applied_at": READ_AT }],
         "history": [{ "time": READ_AT, "kind": "failover", "subject": text, "text": text, "reason": text, "by": text }],
     });
+    let fill = json!({ "used": 90, "total": 100 });
+    let usage = json!({
+        "members": { text: { "cpu_millicores": fill, "memory_bytes": fill, "pool_bytes": { text: fill } } },
+        "workloads": { text: { "app": text, "member": text, "cpu_millicores": 20, "memory_bytes": 30, "oom_kills": 0 } },
+        "volumes": [{ "name": text, "app": text, "used_bytes": 40, "size_bytes": 50 }],
+    });
     let status = json!({
+        "usage": usage,
         "agent": text, "member": text, "version": text, "is_acting": true,
         "passes": 7, "failed_passes": 1, "fleet": fleet,
     });

@@ -5,6 +5,7 @@
 mod gauges;
 #[cfg(test)]
 mod tests;
+mod usage;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -28,6 +29,7 @@ pub(crate) fn render(status: &AgentStatus, now: Timestamp) -> Result<String, fmt
         add_fleet(&mut registry, fleet);
         add_members(&mut registry, &fleet.members);
         add_apps(&mut registry, &fleet.apps);
+        usage::add(&mut registry, &status.usage);
         add_copies(
             registry.sub_registry_with_prefix("copy"),
             "standby copy",

@@ -22,6 +22,9 @@ pub struct AgentStatus {
     pub read_error: Option<String>,
     /// The result of the last complete pass.
     pub fleet: Option<FleetStatus>,
+    /// Sampled once a minute.
+    #[serde(default)]
+    pub usage: domain::usage::Usage,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -65,6 +68,9 @@ pub struct Finding {
     pub next_attempt: Option<Timestamp>,
     /// Advice, with commands between backticks.
     pub help: String,
+    /// Whether the problem is only that a change is running, which `changes` lists too.
+    #[serde(default)]
+    pub is_change: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -126,6 +132,12 @@ pub struct Workload {
     pub status: String,
     /// Whether the workload runs, has passed its check, and has not failed it since.
     pub is_healthy: bool,
+    /// The start of the current run.
+    #[serde(default)]
+    pub started_at: Option<Timestamp>,
+    /// The restarts after crashes and failed checks.
+    #[serde(default)]
+    pub restarts: u32,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -4,6 +4,9 @@
 mod tests;
 mod text;
 mod tone;
+mod usage;
+
+use std::collections::BTreeMap;
 
 use askama::Template;
 use jiff::Timestamp;
@@ -22,6 +25,7 @@ pub(crate) fn render(status: &AgentStatus, now: Timestamp) -> askama::Result<Str
     let current = status.current_fleet(now);
     Page {
         status,
+        shares: usage::Shares::new(&status.usage),
         now,
         is_current: current.is_some(),
         tone: current.map_or(Tone::Unknown, Tone::of_fleet),
@@ -57,6 +61,7 @@ struct Page<'a> {
     status: &'a AgentStatus,
     now: Timestamp,
     is_current: bool,
+    shares: usage::Shares<'a>,
     tone: Tone,
 }
 
@@ -120,7 +125,7 @@ impl FleetStatus {
 
     /// Returns the problems, worst first.
     fn sorted_problems(&self) -> Vec<&Finding> {
-        let mut problems = Vec::from_iter(&self.problems);
+        let mut problems = Vec::from_iter(self.problems.iter().filter(|one| !one.is_change));
         problems.sort_by_cached_key(|problem| problem.tone(self));
         problems
     }
@@ -134,11 +139,39 @@ impl FleetStatus {
         copies
     }
 
-    /// Returns the apps that are always visible, worst first, and those that are folded away.
+    /// Returns the apps that are always visible, by stack and worst first, and those that are folded away.
     fn sorted_apps(&self) -> (Vec<&App>, Vec<&App>) {
         let mut apps = Vec::from_iter(&self.apps);
-        apps.sort_by_key(|app| app.tone());
+        let mut worst = BTreeMap::new();
+        for app in &apps {
+            let tone = worst.entry(&app.stack).or_insert(Tone::Good);
+            *tone = app.tone().min(*tone);
+        }
+        apps.sort_by_key(|app| {
+            (
+                worst[&app.stack],
+                app.stack.is_none(),
+                &app.stack,
+                app.tone(),
+            )
+        });
         apps.into_iter()
             .partition(|app| !self.has_many_apps() || app.state != AppState::Healthy)
+    }
+}
+
+/// Returns the heading above the app at `index`, if it begins a group.
+fn heading(apps: &[&App], index: &usize) -> Option<String> {
+    let (stack, previous) = (
+        &apps[*index].stack,
+        index.checked_sub(1).map(|index| &apps[index].stack),
+    );
+    match stack {
+        _ if previous == Some(stack) => None,
+        Some(name) => Some(format!("Stack {name}")),
+        None => apps
+            .iter()
+            .any(|app| app.stack.is_some())
+            .then(|| "Without a stack".to_owned()),
     }
 }

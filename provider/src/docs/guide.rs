@@ -22,6 +22,7 @@ pub(super) const ORDER: &[&str] = &[
     "protect-your-data",
     "failures",
     "safe-state",
+    "daily-chores",
     "keep-it-running",
     "monitoring",
     "deploy-from-git",

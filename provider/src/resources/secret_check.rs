@@ -24,9 +24,10 @@ pub(super) async fn of_app(session: &Session, config: &Value, prior: &Value) -> 
         let declared = model::declared(config);
         let (_, look) = look(session).await?;
         let record = look.fleet.apps.get(declared.name.known()?)?;
+        let spec = record.pending().or(record.spec())?;
         let stored = PreviousRevision {
-            spec: record.spec()?,
-            secrets: record.secrets(),
+            spec,
+            secrets: record.secrets_of(spec),
         };
         Some(secret::unapplied(
             &declared,

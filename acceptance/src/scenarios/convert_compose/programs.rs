@@ -129,6 +129,7 @@ pub(super) fn prometheus(context: &Context) -> Result<()> {
         .succeeded()?;
 
     copy_data(context, &site)?;
+    let workload = observer.only_workload("metrics-prometheus")?.name;
     exec_in(
         &observer,
         &workload,
@@ -137,7 +138,7 @@ pub(super) fn prometheus(context: &Context) -> Result<()> {
     workspace.expect_empty_plan().map(drop)
 }
 
-/// Runs the commands of the guide, with the lab's image and pool, and without `sudo`.
+/// Runs the commands of the guide without `sudo`.
 fn copy_data(context: &Context, site: &Site) -> Result<()> {
     let folder = site.workspace.folder().join("data");
     fs::create_dir(&folder)?;
@@ -150,15 +151,16 @@ fn copy_data(context: &Context, site: &Site) -> Result<()> {
         .split("```sh\n")
         .filter_map(|rest| Some(rest.split_once("```")?.0));
     let script = blocks
-        .find(|block| block.contains("tar -C"))
+        .find(|block| block.contains("cp --replace"))
         .context("the guide has no commands that copy data")?;
     let script = script
-        .replace("homelabctl", &context.programs.homelabctl()?.to_string_lossy())
-        .replace("images:debian/13", "app/v1")
-        .replace("sudo ", "")
-        .replace("sh -c '", "/bin/busybox sh -c 'PATH=/applets; /bin/busybox mkdir /applets; /bin/busybox --install -s /applets; ");
+        .replace(
+            "homelabctl",
+            &context.programs.homelabctl()?.to_string_lossy(),
+        )
+        .replace("sudo ", "");
     site.workspace
-        .shell(&format!("exec </dev/null\n{script}"))?
+        .shell(&format!("echo metrics-prometheus | {script}"))?
         .succeeded()
         .map(drop)
 }

@@ -17,6 +17,7 @@ resource "homelab_app" "talk" {{
   replicas = {replicas}
   image    = {{ alias = "app/v1" }}
   workload = {{
+    logs        = "console"
     environment = {{ LINE = "starting {version}" }}
     # LXC splits the command at each space.
     config = {{ "raw.lxc" = "lxc.init.cmd = /bin/sh -c echo$IFS$LINE;exec$IFS/sbin/init" }}

@@ -37,7 +37,7 @@ pub(crate) fn titles(ntfy: &Ntfy) -> Result<Vec<String>> {
 }
 
 /// Waits for message number `count`, checks that no later one has come, and returns its title.
-pub(super) fn expect_message(site: &Site, ntfy: &Ntfy, count: usize) -> Result<String> {
+pub(crate) fn expect_message(site: &Site, ntfy: &Ntfy, count: usize) -> Result<String> {
     site.until(&format!("ntfy has message {count}"), || {
         Ok(titles(ntfy)?.len() >= count)
     })?;

@@ -18,8 +18,7 @@ fn exact(registry: &Registry, name: &str, digest: &str) -> String {
     app(name, 1, &image)
 }
 
-/// Checks that the app's workload printed `line`, which identifies its image. Call this only once per workload, because
-/// Incus clears the console log after each read.
+/// Checks that the app's workload printed `line`, which identifies its image.
 fn expect_line(site: &Site, app: &str, line: &str) -> Result<()> {
     let workloads = site.expect(app, 1, "v1")?;
     wait_for_line(&site.observer, &workloads[0].name, line)

@@ -89,7 +89,19 @@ pub(super) fn healthy() -> Value {
     });
     json!({
         "agent": "agent-m1-g0", "member": "m1", "version": "0.2.0", "is_acting": true,
-        "passes": 120, "failed_passes": 0, "fleet": fleet,
+        "passes": 120, "failed_passes": 0, "fleet": fleet, "usage": usage(),
+    })
+}
+
+fn usage() -> Value {
+    let gib = |used: u64, total: u64| json!({ "used": used << 30, "total": total << 30 });
+    let member = json!({
+        "cpu_millicores": { "used": 600, "total": 4000 }, "memory_bytes": gib(5, 16), "pool_bytes": { "local": gib(90, 480) },
+    });
+    json!({
+        "members": { "m1": member, "m2": member, "m3": member },
+        "workloads": { "db-g0": { "app": "db", "member": "m2", "cpu_millicores": 250, "memory_bytes": 1 << 30, "oom_kills": 0 } },
+        "volumes": [{ "name": "db-data", "app": "db", "used_bytes": 1 << 29 }],
     })
 }
 

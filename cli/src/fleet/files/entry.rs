@@ -3,6 +3,7 @@
 use std::io::{self, Write as _};
 
 use jiff::Timestamp;
+use russh_sftp::protocol::FileAttributes;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -11,7 +12,7 @@ use crate::output;
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(super) enum FileType {
+pub(in crate::fleet) enum FileType {
     File,
     #[serde(alias = "dir")]
     Folder,
@@ -25,15 +26,39 @@ pub(super) enum FileType {
 /// The fields have the names of `restic ls --json`.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default)]
-pub(super) struct Entry {
-    pub(super) name: String,
-    pub(super) r#type: FileType,
-    pub(super) size: u64,
+pub(in crate::fleet) struct Entry {
+    pub(in crate::fleet) name: String,
+    pub(in crate::fleet) r#type: FileType,
+    pub(in crate::fleet) size: u64,
     /// Only the lowest nine bits mean the same to restic and to SFTP.
-    pub(super) mode: u32,
-    pub(super) uid: u32,
-    pub(super) gid: u32,
-    pub(super) mtime: Timestamp,
+    pub(in crate::fleet) mode: u32,
+    pub(in crate::fleet) uid: u32,
+    pub(in crate::fleet) gid: u32,
+    pub(in crate::fleet) mtime: Timestamp,
+}
+
+impl Entry {
+    pub(in crate::fleet) fn from_sftp(name: String, attributes: &FileAttributes) -> Self {
+        let mode = attributes.permissions.unwrap_or(0);
+        let r#type = match mode & 0o170_000 {
+            0o100_000 => FileType::File,
+            0o040_000 => FileType::Folder,
+            0o120_000 => FileType::Link,
+            _ => FileType::Other,
+        };
+        Self {
+            name,
+            r#type,
+            size: attributes
+                .size
+                .filter(|_| r#type == FileType::File)
+                .unwrap_or(0),
+            mode,
+            uid: attributes.uid.unwrap_or(0),
+            gid: attributes.gid.unwrap_or(0),
+            mtime: Timestamp::from_second(attributes.mtime.unwrap_or(0).into()).unwrap_or_default(),
+        }
+    }
 }
 
 pub(super) fn print(mut entries: Vec<Entry>, is_json: bool) -> Result<()> {

@@ -3,11 +3,10 @@
 use std::io;
 
 use bytes::Bytes;
-use incus::SftpStream;
-use jiff::Timestamp;
+use incus::UpgradedStream;
 use russh_sftp::client::error::Error;
 use russh_sftp::client::{Config, SftpSession};
-use russh_sftp::protocol::{FileAttributes, StatusCode};
+use russh_sftp::protocol::StatusCode;
 use tar::{Builder, EntryType, Header};
 use tokio::io::AsyncReadExt as _;
 use tokio::sync::Mutex;
@@ -28,7 +27,7 @@ pub(super) struct Volume {
 }
 
 impl Volume {
-    pub(super) async fn open(stream: SftpStream) -> Result<Self> {
+    pub(super) async fn open(stream: UpgradedStream) -> Result<Self> {
         let config = Config {
             request_timeout_secs: TIMEOUT_SECONDS,
             ..Config::default()
@@ -55,7 +54,7 @@ impl Volume {
             .await
             .map_err(|error| format!("listing {folder:?}: {error}"))?;
         Ok(listed
-            .map(|one| entry(one.file_name(), &one.metadata()))
+            .map(|one| Entry::from_sftp(one.file_name(), &one.metadata()))
             .collect())
     }
 
@@ -129,7 +128,7 @@ impl Tree for Volume {
             {
                 return Ok(None);
             }
-            found => entry(
+            found => Entry::from_sftp(
                 path.rsplit('/').next().unwrap_or_default().to_owned(),
                 &found?,
             ),
@@ -164,27 +163,5 @@ impl Tree for Volume {
         Ok(output
             .send(Builder::new(Vec::new()).into_inner()?.into())
             .await?)
-    }
-}
-
-fn entry(name: String, attributes: &FileAttributes) -> Entry {
-    let mode = attributes.permissions.unwrap_or(0);
-    let r#type = match mode & 0o170_000 {
-        0o100_000 => FileType::File,
-        0o040_000 => FileType::Folder,
-        0o120_000 => FileType::Link,
-        _ => FileType::Other,
-    };
-    Entry {
-        name,
-        r#type,
-        size: attributes
-            .size
-            .filter(|_| r#type == FileType::File)
-            .unwrap_or(0),
-        mode,
-        uid: attributes.uid.unwrap_or(0),
-        gid: attributes.gid.unwrap_or(0),
-        mtime: Timestamp::from_second(attributes.mtime.unwrap_or(0).into()).unwrap_or_default(),
     }
 }

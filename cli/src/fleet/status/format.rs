@@ -14,6 +14,8 @@ pub(in crate::fleet) fn text(
 ) -> String {
     let verdict = if report.problems.is_empty() {
         &palette.good
+    } else if report.problems.iter().all(|one| one.is_change) {
+        &palette.heading
     } else {
         &palette.bad
     };
@@ -32,9 +34,15 @@ pub(in crate::fleet) fn text(
             .chain(&report.devices)
             .map(|line| plain(line)),
     );
+    let (changes, problems): (Vec<_>, Vec<_>) =
+        report.problems.iter().partition(|one| one.is_change);
     for (label, findings) in [
-        (palette.bad.apply_to("Problem:"), &report.problems),
-        (palette.note.apply_to("Note:"), &report.notes),
+        (palette.bad.apply_to("Problem:"), problems),
+        (palette.heading.apply_to("Change:"), changes),
+        (
+            palette.note.apply_to("Note:"),
+            Vec::from_iter(&report.notes),
+        ),
     ] {
         for finding in findings {
             lines.extend([
@@ -82,6 +90,7 @@ mod tests {
     fn a_problem_is_shown_with_its_times_and_without_control_characters() {
         let problem = Finding {
             object: Default::default(),
+            is_change: false,
             summary: "The rollout of app web has failed".to_owned(),
             reason: Some("web-g1 ended\n\u{1b}[2Jno config".to_owned()),
             since: Some(Moment(0)),

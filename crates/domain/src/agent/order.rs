@@ -246,7 +246,9 @@ impl Agent {
         limits: &mut Limits,
         now: Moment,
     ) -> Option<RolloutRecord> {
-        let spec = record.spec().filter(|_| !record.is_destroyed())?;
+        let spec = record
+            .spec()
+            .filter(|_| !record.is_destroyed() && record.stopped().is_none())?;
         let revision = record.revision();
         let applying = is_unfinished(record).then_some(revision);
         let mut noted: Option<RolloutRecord> = None;

@@ -145,6 +145,18 @@ impl Agent {
                 match &scratch.run {
                     // This task starts only if no test of this agent is running.
                     None => test = duty,
+                    // An interrupted `cp --replace` still needs its files.
+                    Some(_)
+                        if view
+                            .fleet
+                            .moves
+                            .get(&scratch.unit)
+                            .is_some_and(|(_, moving)| {
+                                moving
+                                    .restore
+                                    .as_ref()
+                                    .is_some_and(|restore| restore.point.is_left_behind())
+                            }) => {}
                     Some(run) if self.has_ended(view, id, Some(run)) => sweep = duty,
                     Some(_) => {}
                 }

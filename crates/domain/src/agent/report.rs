@@ -32,6 +32,8 @@ pub struct Finding {
     pub next_attempt: Option<Moment>,
     /// Advice for the user.
     pub help: String,
+    /// Whether the problem is only that a change is running.
+    pub is_change: bool,
 }
 
 impl Finding {
@@ -75,7 +77,9 @@ impl Report {
     /// Returns the first sentence of the status. `only` names what the report is about, such as "App web".
     pub fn summary(&self, only: Option<&str>) -> String {
         let subject = only.unwrap_or("The fleet");
-        match (self.problems.len(), only) {
+        let changes = self.problems.iter().filter(|one| one.is_change).count();
+        match (self.problems.len() - changes, only) {
+            (0, _) if changes > 0 => format!("{subject} is changing."),
             (0, None) => "Everything is as declared.".to_owned(),
             (0, Some(_)) => format!("{subject} is as declared."),
             (1, _) => format!("{subject} has 1 problem."),
@@ -91,7 +95,9 @@ impl Report {
             .iter_mut()
             .chain(&mut self.notes[notes..])
         {
-            finding.object = object.clone();
+            if !matches!(finding.object, Object::Resource(_)) {
+                finding.object = object.clone();
+            }
         }
     }
 }
@@ -131,13 +137,19 @@ pub fn for_apps(view: &FleetView<'_>, only: Option<&[&str]>) -> Report {
     {
         if let Some(seen) = view.apps.get(name.as_str()) {
             report.add_about(&Object::App(name.clone()), |report| {
+                let known = report.problems.len();
                 app::report(view, name, record, seen, report);
+                let is_changing = matches!(&report.problems[known..], [only] if only.is_change);
                 if let Some(address) = record
                     .spec()
-                    .filter(|_| !record.is_destroyed())
+                    .filter(|_| !record.is_destroyed() && record.stopped().is_none())
                     .and_then(AppSpec::address)
                 {
                     address::report(view, name, address, report);
+                    // No member answers while an exclusive app is replaced.
+                    if is_changing {
+                        report.problems.truncate(known + 1);
+                    }
                 }
             });
         }

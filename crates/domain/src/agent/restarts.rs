@@ -62,6 +62,7 @@ impl Agent {
         );
         work.record_event(event.because("its health check failed"));
         work.record_restart(workload, seen, view.now);
+        work.crashes.count_restart(&workload.name, seen);
         Some(Task::Restart {
             record: Box::new(record.clone()),
             work: Box::new(work),

@@ -228,6 +228,9 @@ pub struct Observation {
     /// The workloads that are OCI containers, by instance name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub containers: BTreeMap<String, Container>,
+    /// The segment of each workload that has a kept log.
+    #[serde(skip)]
+    pub kept_logs: BTreeMap<String, String>,
     /// The workloads that the agent starts after a boot, instead of Incus.
     #[serde(skip)]
     pub started_by_agent: BTreeSet<String>,

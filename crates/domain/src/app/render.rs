@@ -6,6 +6,7 @@ mod disks;
 mod files;
 mod identity;
 mod init;
+mod logs;
 mod oci;
 mod river;
 mod root;
@@ -69,6 +70,8 @@ pub struct RenderContext {
     pub has_agent: bool,
     /// Whether the records of the fleet forbid Incus to start the workload at a boot.
     pub forbids_autostart: bool,
+    /// `None` leaves the output in the console.
+    pub log_id: Option<crate::logs::LogId>,
 }
 
 /// The settings of one workload's Incus instance. `Debug` omits the values, because they may be secrets.
@@ -171,6 +174,7 @@ pub fn render(
         identity::render(&mut rendered, spec, &name, &render_context.target);
         oci::skip_dhcpv6(&mut rendered, &render_context.target);
     }
+    logs::render(&mut rendered, spec, place, generation, render_context);
     if let Some(group) = spec.group()
         && !render_context.forbids_volatile
     {

@@ -178,6 +178,9 @@ pub fn decide(inputs: &Inputs<'_>) -> Decision {
 /// Returns the cleanup steps, if any, for an apply that was interrupted or timed out. If the apply has stopped an
 /// exclusive workload and the next generation isn't running, the steps restart the old workload.
 pub fn rollback(inputs: &Inputs<'_>) -> Option<Decision> {
+    if inputs.work.is_stopped {
+        return None;
+    }
     with_pass(inputs, |pass| {
         let decision = pass
             .rollback()

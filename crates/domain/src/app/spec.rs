@@ -242,6 +242,9 @@ pub struct Template {
     /// How long the workload may take to stop before it is killed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stop_grace_seconds: Option<u64>,
+    /// Where the output goes, if the user has chosen.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub logs: Option<crate::logs::LogMode>,
     /// File systems in memory, by path.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub tmpfs: BTreeMap<String, Tmpfs>,

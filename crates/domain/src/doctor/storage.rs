@@ -9,16 +9,8 @@ use crate::app::spec::Replicas;
 use crate::moves::Unit;
 use crate::protection::advice;
 use crate::store::{AppRecord, Fleet};
-
-/// Snapshots and restores need room, and ZFS gets slow in a fuller pool.
-const MAX_USED_PERCENT: u64 = 85;
-
-/// The bytes of a pool on one machine.
-#[derive(Debug, Clone, Copy)]
-pub struct Usage {
-    pub used: u64,
-    pub total: u64,
-}
+pub use crate::usage::Fill as Usage;
+use crate::usage::forecast;
 
 pub(super) fn check(seen: &Observation, fleet: &Fleet, facts: &Facts, report: &mut Report) {
     if !facts.pools.contains_key(&facts.storage_pool) {
@@ -35,14 +27,9 @@ pub(super) fn check(seen: &Observation, fleet: &Fleet, facts: &Facts, report: &m
     }
     for machine in &seen.machines {
         for (pool, usage) in &machine.pools {
-            if let Some(percent @ MAX_USED_PERCENT..) =
-                usage.used.saturating_mul(100).checked_div(usage.total)
-            {
-                report.problems.push(Finding::new(
-                    format!("The pool {pool} on {} is {percent} % full", machine.name),
-                    "Delete the rescue volumes and unused volumes that `homelabctl status` lists, move an app to another member, or enlarge the pool.",
-                ));
-            }
+            report
+                .problems
+                .extend(forecast::full_pool(pool, &machine.name, *usage));
         }
     }
     let units = pools_by_unit(fleet, facts);

@@ -257,6 +257,7 @@ fn entries(plan: &Plan, site: &Site, found: &mut Found) {
     // A move in the rollout of an apply follows the rules of that apply.
     if site.next.is_none()
         && let Err(why) = operation::check(&site.fleet, Kind::Move, &targets, site.now)
+            .and(site.fleet.check_can_start(unit))
     {
         found.push((
             format!("The {unit} can't move now"),

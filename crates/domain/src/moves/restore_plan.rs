@@ -59,6 +59,12 @@ impl RestoreRequest {
             check_entries(site, unit),
         ];
         let mut reasons = Vec::from_iter(checks.into_iter().filter_map(Result::err));
+        reasons.extend(
+            site.fleet
+                .check_can_start(unit)
+                .err()
+                .filter(|_| !self.is_failover),
+        );
         let (mut volumes, restore) = self.content(site, from != to, &mut reasons);
         let is_emptied = |one: &&StoredVolume| restore.origins.get(&one.name) == Some(&None);
         if let Some(other) = live

@@ -27,6 +27,7 @@ impl MoveRecord {
                 in_seconds(self.since, point.at)
             )
         }];
+        lines.extend(site.fleet.stopped_notice(unit));
         if self.copy.from != self.copy.to {
             lines.push(format!("It then runs on {}.", self.copy.to));
         }
@@ -49,7 +50,7 @@ impl MoveRecord {
                 source.name
             )
         }));
-        if !self.abandons() && !replaced.is_empty() {
+        if !self.abandons() && !replaced.is_empty() && site.fleet.stopped_notice(unit).is_none() {
             lines.push(format!(
                 "If the {unit} fails on the restored data, it returns to the current data."
             ));

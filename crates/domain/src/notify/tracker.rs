@@ -44,7 +44,15 @@ impl News {
             Object::App(app) => fleet.is_changing(app) || fleet.rebooting().is_some(),
             _ => false,
         };
-        let problems = report.problems.iter().filter(|finding| !is_held(finding));
+        let forecasts = report
+            .notes
+            .iter()
+            .filter(|note| matches!(note.object, Object::Resource(_)));
+        let problems = report
+            .problems
+            .iter()
+            .filter(|finding| !is_held(finding))
+            .chain(forecasts);
         let events = fleet.history.values().filter(|event| {
             matches!(
                 event.kind,

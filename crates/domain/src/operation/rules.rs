@@ -17,70 +17,179 @@ pub enum Rule {
 /// Says what an operation of `kind` does while another one with the same target is in `state`.
 pub fn rule(kind: Kind, state: State) -> Rule {
     use Kind::*;
-    use Rule::*;
+    use Rule::{Start, TakeOver, Wait};
     match state {
         State::Unreadable => match kind {
             // A removal reads no record of a unit.
             Removal => Start,
-            Apply | Destroy | Sync | Repair | Spread | Update | Move | Resume | Restore
-            | Failover | Retire | Copy | Backup | RestoreTest | RollingReboot | ScheduledReboot
-            | MemberReboot => Wait,
+            Apply
+            | Destroy
+            | Sync
+            | Repair
+            | Spread
+            | Update
+            | Move
+            | Resume
+            | Restore
+            | Failover
+            | Retire
+            | Copy
+            | Backup
+            | RestoreTest
+            | RollingReboot
+            | ScheduledReboot
+            | MemberReboot
+            | Stop
+            | Kind::Start
+            | Restart
+            | FileCopy => Wait,
         },
         State::Move(Stage::Preparing) => match kind {
             Move | Resume | Restore => TakeOver,
             // The move checks the apps, the volumes and the members again before it stops anything.
             Apply | Destroy | Sync | Repair | Retire | Removal => Start,
-            Spread | Update | Failover | Copy | Backup | RestoreTest | RollingReboot
-            | ScheduledReboot | MemberReboot => Wait,
+            Spread
+            | Update
+            | Failover
+            | Copy
+            | Backup
+            | RestoreTest
+            | RollingReboot
+            | ScheduledReboot
+            | MemberReboot
+            | Stop
+            | Kind::Start
+            | Restart
+            | FileCopy => Wait,
         },
         State::Move(Stage::Stopping) => match kind {
             Apply | Move | Resume | Restore => TakeOver,
             // A sync runs an apply. A removal refuses a member that has volumes.
             Sync | Retire | Removal => Start,
-            Destroy | Repair | Spread | Update | Failover | Copy | Backup | RestoreTest
-            | RollingReboot | ScheduledReboot | MemberReboot => Wait,
+            Destroy
+            | Repair
+            | Spread
+            | Update
+            | Failover
+            | Copy
+            | Backup
+            | RestoreTest
+            | RollingReboot
+            | ScheduledReboot
+            | MemberReboot
+            | Stop
+            | Kind::Start
+            | Restart
+            | FileCopy => Wait,
         },
         State::Move(Stage::Renaming) => match kind {
             Apply | Move | Resume | Restore => TakeOver,
             Sync | Removal => Start,
             // Only some volumes may have their live name.
-            Destroy | Repair | Spread | Update | Failover | Retire | Copy | Backup
-            | RestoreTest | RollingReboot | ScheduledReboot | MemberReboot => Wait,
+            Destroy
+            | Repair
+            | Spread
+            | Update
+            | Failover
+            | Retire
+            | Copy
+            | Backup
+            | RestoreTest
+            | RollingReboot
+            | ScheduledReboot
+            | MemberReboot
+            | Stop
+            | Kind::Start
+            | Restart
+            | FileCopy => Wait,
         },
         State::Move(Stage::Starting) => match kind {
             // The entries are unlocked, but the move must still learn whether the apps work.
             Apply | Move | Resume | Restore => TakeOver,
             Destroy | Sync | Retire | Removal => Start,
-            Repair | Spread | Update | Failover | Copy | Backup | RestoreTest | RollingReboot
-            | ScheduledReboot | MemberReboot => Wait,
+            Repair
+            | Spread
+            | Update
+            | Failover
+            | Copy
+            | Backup
+            | RestoreTest
+            | RollingReboot
+            | ScheduledReboot
+            | MemberReboot
+            | Stop
+            | Kind::Start
+            | Restart
+            | FileCopy => Wait,
         },
         State::Move(Stage::Paused) => match kind {
             // The move may be waiting for the member that has failed.
             Apply | Move | Resume | Restore | Failover => TakeOver,
             Destroy | Sync | Retire | Removal => Start,
-            Repair | Spread | Update | Copy | Backup | RestoreTest | RollingReboot
-            | ScheduledReboot | MemberReboot => Wait,
+            Repair
+            | Spread
+            | Update
+            | Copy
+            | Backup
+            | RestoreTest
+            | RollingReboot
+            | ScheduledReboot
+            | MemberReboot
+            | Stop
+            | Kind::Start
+            | Restart
+            | FileCopy => Wait,
         },
         State::Move(Stage::CleaningUp) => match kind {
             // The next clean-up also deletes what this one has left.
             Move | Resume | Restore | Failover => TakeOver,
             Spread | Update | RollingReboot | ScheduledReboot | MemberReboot => Wait,
             // A clean-up can wait for an offline member for days.
-            Apply | Destroy | Sync | Repair | Retire | Copy | Backup | RestoreTest | Removal => {
-                Start
-            }
+            Apply
+            | Destroy
+            | Sync
+            | Repair
+            | Retire
+            | Copy
+            | Backup
+            | RestoreTest
+            | Removal
+            | Stop
+            | Kind::Start
+            | Restart
+            | FileCopy => Start,
         },
         State::MoveOnMember => match kind {
             // The load of the members is about to change.
             Spread => Wait,
-            Apply | Destroy | Sync | Repair | Update | Move | Resume | Restore | Failover
-            | Retire | Copy | Backup | RestoreTest | RollingReboot | ScheduledReboot
-            | MemberReboot | Removal => Start,
+            Apply
+            | Destroy
+            | Sync
+            | Repair
+            | Update
+            | Move
+            | Resume
+            | Restore
+            | Failover
+            | Retire
+            | Copy
+            | Backup
+            | RestoreTest
+            | RollingReboot
+            | ScheduledReboot
+            | MemberReboot
+            | Removal
+            | Stop
+            | Kind::Start
+            | Restart
+            | FileCopy => Start,
         },
         State::Rollout => match kind {
             // A newer revision or rollout record stops the running rollout.
-            Apply | Destroy | Sync | Repair | Restore | Failover => TakeOver,
-            Resume | Retire | Removal => Start,
+            Apply | Destroy | Sync | Repair | Restore | Failover | Stop | Kind::Start | Restart => {
+                TakeOver
+            }
+            Resume | Retire | Removal | FileCopy => Start,
             // A freeze or a stop would break the health trial.
             Spread | Update | Move | Copy | Backup | RestoreTest | RollingReboot
             | ScheduledReboot | MemberReboot => Wait,
@@ -88,17 +197,33 @@ pub fn rule(kind: Kind, state: State) -> Rule {
         State::Update => match kind {
             Apply | Destroy | Sync | Restore | Failover => TakeOver,
             // The apps of a stack share their data, so they take turns.
-            Update => Wait,
+            Update | Stop | Kind::Start | Restart => Wait,
             // The rollout of an update counts separately.
             Repair | Spread | Move | Resume | Retire | Copy | Backup | RestoreTest
-            | RollingReboot | ScheduledReboot | MemberReboot | Removal => Start,
+            | RollingReboot | ScheduledReboot | MemberReboot | Removal | FileCopy => Start,
         },
         State::Copy => match kind {
             // The agent cancels the round, or repeats one that was interrupted.
             Move | Restore | Failover | Copy => TakeOver,
             // An interrupted round harms no earlier copy, and rounds may follow each other without a gap.
-            Apply | Destroy | Sync | Repair | Spread | Update | Resume | Retire | Backup
-            | RestoreTest | RollingReboot | ScheduledReboot | MemberReboot | Removal => Start,
+            Apply
+            | Destroy
+            | Sync
+            | Repair
+            | Spread
+            | Update
+            | Resume
+            | Retire
+            | Backup
+            | RestoreTest
+            | RollingReboot
+            | ScheduledReboot
+            | MemberReboot
+            | Removal
+            | Stop
+            | Kind::Start
+            | Restart
+            | FileCopy => Start,
         },
         State::Backup => match kind {
             // The agent repeats a backup that was interrupted.
@@ -106,43 +231,142 @@ pub fn rule(kind: Kind, state: State) -> Rule {
             // A reboot would end the upload, and leave a lock in the repository.
             ScheduledReboot | MemberReboot => Wait,
             // restic reads clones, so the live volumes may change.
-            Apply | Destroy | Sync | Repair | Spread | Update | Move | Resume | Restore
-            | Failover | Retire | Copy | RestoreTest | RollingReboot | Removal => Start,
+            Apply
+            | Destroy
+            | Sync
+            | Repair
+            | Spread
+            | Update
+            | Move
+            | Resume
+            | Restore
+            | Failover
+            | Retire
+            | Copy
+            | RestoreTest
+            | RollingReboot
+            | Removal
+            | Stop
+            | Kind::Start
+            | Restart
+            | FileCopy => Start,
         },
         State::RestoreTest => match kind {
             // A reboot would make the test fail.
             ScheduledReboot | MemberReboot => Wait,
             // Each test has its own volumes, instances and bridge.
-            Apply | Destroy | Sync | Repair | Spread | Update | Move | Resume | Restore
-            | Failover | Retire | Copy | Backup | RestoreTest | RollingReboot | Removal => Start,
+            Apply
+            | Destroy
+            | Sync
+            | Repair
+            | Spread
+            | Update
+            | Move
+            | Resume
+            | Restore
+            | Failover
+            | Retire
+            | Copy
+            | Backup
+            | RestoreTest
+            | RollingReboot
+            | Removal
+            | Stop
+            | Kind::Start
+            | Restart
+            | FileCopy => Start,
         },
         State::RollingReboot => match kind {
             RollingReboot | ScheduledReboot => Wait,
             // The round waits for the others before it takes its next member down.
-            Apply | Destroy | Sync | Repair | Spread | Update | Move | Resume | Restore
-            | Failover | Retire | Copy | Backup | RestoreTest | MemberReboot | Removal => Start,
+            Apply
+            | Destroy
+            | Sync
+            | Repair
+            | Spread
+            | Update
+            | Move
+            | Resume
+            | Restore
+            | Failover
+            | Retire
+            | Copy
+            | Backup
+            | RestoreTest
+            | MemberReboot
+            | Removal
+            | Stop
+            | Kind::Start
+            | Restart
+            | FileCopy => Start,
         },
         State::MemberReboot => match kind {
             // These would fail half-way. A removal could cost the quorum.
-            Apply | Spread | Update | Move | Restore | Copy | Backup | RestoreTest | Removal => {
-                Wait
-            }
+            Apply
+            | Spread
+            | Update
+            | Move
+            | Restore
+            | Copy
+            | Backup
+            | RestoreTest
+            | Removal
+            | Stop
+            | Kind::Start
+            | Restart => Wait,
             // These bring apps back. The agent changes nothing on the rebooting member.
-            Repair | Resume | Failover | Retire => Start,
+            Repair | Resume | Failover | Retire | FileCopy => Start,
             // A destroy can be repeated, and a sync runs an apply. `State::RollingReboot` decides about further reboots.
             Destroy | Sync | RollingReboot | ScheduledReboot | MemberReboot => Start,
         },
         State::Hold => match kind {
             Sync | Repair | Spread | Update | Failover | ScheduledReboot => Wait,
             // A hold stops neither a person nor the protection of data.
-            Apply | Destroy | Move | Resume | Restore | Retire | Copy | Backup | RestoreTest
-            | RollingReboot | MemberReboot | Removal => Start,
+            Apply
+            | Destroy
+            | Move
+            | Resume
+            | Restore
+            | Retire
+            | Copy
+            | Backup
+            | RestoreTest
+            | RollingReboot
+            | MemberReboot
+            | Removal
+            | Stop
+            | Kind::Start
+            | Restart
+            | FileCopy => Start,
+        },
+        State::Stopped => match kind {
+            Kind::Start => TakeOver,
+            Spread | Update | Restart => Wait,
+            // The app stays off through all of these.
+            Apply | Destroy | Sync | Repair | Move | Resume | Restore | Failover | Retire
+            | Copy | Backup | RestoreTest | RollingReboot | ScheduledReboot | MemberReboot
+            | Removal | Stop | FileCopy => Start,
         },
         State::Interrupted => match kind {
             Sync | Repair | Spread | Update | ScheduledReboot => Wait,
             // An interrupted apply sets this hold without an expiry, so it must not delay a failover.
-            Apply | Destroy | Move | Resume | Restore | Failover | Retire | Copy | Backup
-            | RestoreTest | RollingReboot | MemberReboot | Removal => Start,
+            Apply
+            | Destroy
+            | Move
+            | Resume
+            | Restore
+            | Failover
+            | Retire
+            | Copy
+            | Backup
+            | RestoreTest
+            | RollingReboot
+            | MemberReboot
+            | Removal
+            | Stop
+            | Kind::Start
+            | Restart
+            | FileCopy => Start,
         },
     }
 }

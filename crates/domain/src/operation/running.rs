@@ -111,6 +111,9 @@ impl Collector<'_> {
         let Some(record) = self.fleet.apps.get(app) else {
             return;
         };
+        if record.stopped().is_some() {
+            self.add(State::Stopped, format!("the stop of app {app}"), None);
+        }
         if self.fleet.is_updating(app) {
             self.add(State::Update, format!("the update of app {app}"), None);
         }

@@ -2,7 +2,7 @@
 //!
 //! A member that returns after a failover must not start its old workload. Incus starts workloads before it accepts a
 //! request to stop them. So a workload with a standby has its autostart off, and the agent starts it.
-//! The same holds while a move starts a workload, because an abort may leave its member.
+//! The same holds while a move starts a workload, because an abort may leave its member, and while an app is stopped.
 
 use std::collections::BTreeMap;
 
@@ -59,7 +59,8 @@ pub(crate) fn mark(fleet: &mut Fleet) {
     let has_agent = fleet.agent().is_some();
     let is_forbidden = |app: &&String| {
         let unit = fleet.unit_of(app);
-        has_agent && fleet.standby(&unit).is_some()
+        fleet.apps[*app].stopped().is_some()
+            || has_agent && fleet.standby(&unit).is_some()
             || fleet
                 .moves
                 .get(&unit)

@@ -99,7 +99,12 @@ pub(super) fn unrepaired(site: &Site) -> Option<&Point> {
             .workloads
             .iter()
             .any(|one| one.status == Status::Running && one.healthy_since.is_some());
-        !(is_settled && is_up)
+        let is_stopped = site
+            .fleet
+            .apps
+            .get(app)
+            .is_some_and(|record| record.stopped().is_some());
+        !(is_settled && (is_up || is_stopped))
     });
     // A restore has moved the earlier snapshots to its rescue volumes.
     broken

@@ -133,6 +133,7 @@ impl fmt::Display for Point {
         if self.is_left_behind() {
             let names = Vec::from_iter(self.volumes.iter().map(|source| source.name.as_str()));
             return match &names[..] {
+                _ if self.id == super::import::ID => formatter.write_str(&self.id),
                 [name] => write!(formatter, "volume {name}"),
                 _ => write!(formatter, "the volumes of {}", self.id),
             };

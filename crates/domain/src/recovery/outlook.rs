@@ -112,6 +112,9 @@ impl Outlook {
             let fate = match &workload.member {
                 Some(other) if other != member => Fate::Stays(other.clone()),
                 _ if is_replaced() => continue,
+                _ if record.stopped().is_some() && spec.strategy() == Strategy::BlueGreen => {
+                    Fate::Waits("the app is stopped".to_owned())
+                }
                 _ => fate(
                     view,
                     &Inputs::new(spec, &after, &record.work, view.now),

@@ -38,7 +38,7 @@ pub(crate) struct Router<'a> {
     pub(crate) service_state: &'a ServiceState,
     /// The rollout record as it will be after the next steps.
     pub(crate) work: &'a RolloutRecord,
-    /// The workloads that the next steps delete.
+    /// The workloads that the next steps delete or restart.
     pub(crate) leaving: BTreeSet<&'a str>,
 }
 

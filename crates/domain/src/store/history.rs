@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::app::rollout::Inputs;
 use crate::app::rollout::step::{DeleteReason, Step};
+use crate::logs::crash::Crash;
 use crate::store::Fleet;
 use crate::store::rollout_record::{RolloutRecord, StopCause};
 use crate::value::moment::Moment;
@@ -57,6 +58,8 @@ pub enum EventKind {
     Backup,
     /// `homelabctl sync` has applied a commit.
     Sync,
+    /// `homelabctl stop`.
+    Stop,
     /// A kind that a later version has added.
     #[serde(other)]
     Other,
@@ -156,6 +159,20 @@ impl RolloutRecord {
                     .because(&failure.error),
             );
         }
+        for step in steps {
+            if let Step::Start { name, .. } = step
+                && let Some(workload) = inputs.observation.workload(name)
+                && let Some(crash) = Crash::of(
+                    workload,
+                    inputs.observation,
+                    inputs.work,
+                    inputs.memory.steps.exit_code(name),
+                    author.at,
+                )
+            {
+                self.crashes.add(crash, inputs.observation);
+            }
+        }
         let mut described = steps.iter().filter_map(|step| describe(inputs, step));
         if let Some((kind, mut text, reason)) = described.next() {
             match described.count() {
@@ -170,7 +187,14 @@ impl RolloutRecord {
 /// Returns the kind, text and reason of a step's event.
 fn describe(inputs: &Inputs<'_>, step: &Step) -> Option<(EventKind, String, String)> {
     let (work, seen) = (inputs.work, inputs.observation);
-    let revision = || format!("revision {}", work.revision);
+    let cause = || {
+        if work.restart_requests.is_empty() {
+            "it is declared"
+        } else {
+            "a restart was requested"
+        }
+        .to_owned()
+    };
     Some(match step {
         Step::Create {
             place,
@@ -197,7 +221,7 @@ fn describe(inputs: &Inputs<'_>, step: &Step) -> Option<(EventKind, String, Stri
                 (None, None) if work.slots.contains_key(place) => {
                     (EventKind::Rollout, text, format!("{place} had no workload"))
                 }
-                _ => (EventKind::Rollout, text, revision()),
+                _ => (EventKind::Rollout, text, cause()),
             }
         }
         Step::Migrate {
@@ -213,6 +237,10 @@ fn describe(inputs: &Inputs<'_>, step: &Step) -> Option<(EventKind, String, Stri
             let reason = match work.stop_of(workload).map(|stop| &stop.by) {
                 Some(StopCause::Person(person)) => format!("{person} had stopped it"),
                 Some(StopCause::Itself) => with_code("it had ended by itself"),
+                Some(StopCause::Rollout) if work.must_restart(workload) => cause(),
+                Some(StopCause::Rollout) if work.stop_of(workload)?.revision != work.revision => {
+                    "it was stopped on purpose".to_owned()
+                }
                 Some(StopCause::Rollout) => "a change was rolled back".to_owned(),
                 None if inputs.memory.steps.has_started(name) => {
                     with_code("it had ended during its trial")
@@ -223,18 +251,26 @@ fn describe(inputs: &Inputs<'_>, step: &Step) -> Option<(EventKind, String, Stri
         }
         Step::Delete {
             name,
-            reason: DeleteReason::Retired { by },
+            reason: DeleteReason::Retired { .. },
             ..
         } => (
             EventKind::Rollout,
-            format!("replace {name} with generation {by}"),
-            revision(),
+            match (
+                seen.workload(name).map_or("", |one| &one.image),
+                inputs.spec.image.reference.as_str(),
+            ) {
+                (old, new) if old == new || old.is_empty() => {
+                    format!("replace {name} with a new instance of {new}")
+                }
+                (old, new) => format!("replace {name}: {old} becomes {new}"),
+            },
+            cause(),
         ),
         Step::Delete {
             name,
             reason: DeleteReason::ScaledDown,
             ..
-        } => (EventKind::Rollout, format!("remove {name}"), revision()),
+        } => (EventKind::Rollout, format!("remove {name}"), cause()),
         _ => return None,
     })
 }

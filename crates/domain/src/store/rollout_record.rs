@@ -15,6 +15,7 @@ use crate::app::rollout::relocation::Relocations;
 use crate::app::spec::place::Place;
 use crate::health::Verdict;
 use crate::health::restart::Restarts;
+use crate::logs::crash::CrashRecord;
 use crate::service::pins::FixedAddress;
 use crate::value::moment::Moment;
 
@@ -67,6 +68,14 @@ pub struct RolloutRecord {
     /// When the agent last moved each replica to spread the app.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub spread: BTreeMap<Place, Moment>,
+    #[serde(default, skip_serializing_if = "CrashRecord::is_empty")]
+    pub crashes: CrashRecord,
+    /// Whether the app must stay off. Copied from the revision at each read.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub is_stopped: bool,
+    /// Copied from the revision until it is rolled out.
+    #[serde(skip)]
+    pub restart_requests: crate::power::RestartRequests,
     /// The workloads that a failover has left on a fenced member. Copied from the `DataRecord` at each read.
     #[serde(skip)]
     pub abandoned: std::collections::BTreeSet<String>,

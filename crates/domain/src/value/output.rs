@@ -4,6 +4,20 @@
 /// The phrases after which a reason quotes a program. The quote begins at the next colon.
 const INTRODUCTIONS: [&str; 3] = ["the health command ", " answered ", "` has ended with "];
 
+/// Removes the escape sequences and control characters of a terminal, except line breaks and tabs.
+pub fn printable(output: &str) -> String {
+    let (mut text, mut letters) = (String::new(), output.chars().peekable());
+    while let Some(letter) = letters.next() {
+        if letter == '\u{1b}' && letters.next_if_eq(&'[').is_some() {
+            while letters.next_if(|next| (' '..='?').contains(next)).is_some() {}
+            letters.next_if(|next| ('@'..='~').contains(next));
+        } else if !letter.is_control() || matches!(letter, '\n' | '\t') {
+            text.push(letter);
+        }
+    }
+    text
+}
+
 /// Returns the first line of `reason`, up to its first quote.
 pub fn without_output(reason: &str) -> &str {
     let line = reason.lines().next().unwrap_or_default();
@@ -51,5 +65,13 @@ mod tests {
         ] {
             assert_eq!(without_output(reason), rest);
         }
+    }
+
+    #[test]
+    fn colours_and_control_characters_are_removed() {
+        assert_eq!(
+            printable("\u{1b}[1;31mred\u{1b}[0m\r\n\u{7}\u{9b}é\0\u{1b}"),
+            "red\né"
+        );
     }
 }

@@ -19,12 +19,15 @@ use crate::trust::Peer;
 /// The size limit of a response packet. The longest expected packet has 32 KiB of a file.
 const LONGEST_PACKET: u32 = 64 << 10;
 
-/// A connection on which Incus speaks SFTP.
-pub type SftpStream = TokioIo<Upgraded>;
+/// A connection that carries SFTP or a forwarded port.
+pub type UpgradedStream = TokioIo<Upgraded>;
 
 impl ConnectionPool {
-    /// Sends a request for SFTP on a new connection, and returns that connection.
-    pub(crate) async fn sftp(&self, request: &Request<()>) -> Result<SftpStream, UpgradeError> {
+    /// Sends a request for an upgrade on a new connection, and returns that connection.
+    pub(crate) async fn open_stream(
+        &self,
+        request: &Request<()>,
+    ) -> Result<UpgradedStream, UpgradeError> {
         let open = async {
             let message = message(request, &self.endpoint).map_err(TransportError::Unwritable)?;
             let mut connection = self.open().await?;

@@ -3,6 +3,8 @@
 //! All reads and checks come first, so a failed check changes nothing. Then come the writes: the app's
 //! bridge and its secrets, and last the revision that refers to them.
 
+mod write;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -18,7 +20,7 @@ use domain::image::ImageConfig;
 use domain::moves::Unit;
 use domain::protection::lost::OnLoss;
 use domain::protection::upgrade;
-use domain::store::entry::{self, Entry, Executor, Kind, ResumeInfo};
+use domain::store::entry::{self, ResumeInfo};
 use futures_util::future::BoxFuture;
 use futures_util::future::try_join;
 use tokio::time::sleep;
@@ -27,7 +29,6 @@ use super::{ApplyRequest, Published, agents, moves};
 use crate::app::preflight;
 use crate::cluster::Cluster;
 use crate::context::Context;
-use crate::context::clock;
 use crate::context::retry::{RetryBudget, retry_transient};
 use crate::error::{Error, StoreError};
 use crate::observe::snapshot::{Snapshot, read_basic};
@@ -41,6 +42,15 @@ use crate::{image, operation};
 const PHASE: &str = "being prepared";
 
 type BridgeConfig = BTreeMap<String, String>;
+
+/// Why a declaration is published.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Purpose {
+    /// A stopped app stays off.
+    Apply,
+    /// A stopped app starts with the spec that waits in this revision.
+    Start { revision: u64 },
+}
 
 /// A revision that has passed all checks.
 struct Prepared {
@@ -61,10 +71,28 @@ struct Prepared {
 pub(super) async fn publish(
     context: &Context,
     wanted: &ApplyRequest,
+    purpose: Purpose,
 ) -> Result<(Arc<Fleet>, Published), Error> {
     let deadline = &context.deadline;
-    let prepared = prepare_and_move(context, wanted).await?;
-    if !wanted.is_new {
+    let mut prepared = prepare_and_move(context, wanted).await?;
+    let stopped = prepared
+        .before
+        .stopped()
+        .filter(|_| purpose == Purpose::Apply && !wanted.is_new)
+        .cloned();
+    if let Purpose::Start { revision } = purpose {
+        if prepared.before.revision() != revision {
+            return Err(Error::refused(format!(
+                "app {} has changed meanwhile. Try again",
+                wanted.spec.name
+            )));
+        }
+        // No plan has warned about a lost volume.
+        prepared.on_loss = OnLoss::Refuse;
+    }
+    if stopped.is_some() {
+        (prepared.bridge, prepared.relocations, prepared.is_for_agent) = Default::default();
+    } else if !wanted.is_new {
         let Prepared {
             spec,
             before,
@@ -81,7 +109,7 @@ pub(super) async fn publish(
         .await?;
     }
     let written = deadline
-        .run_step(Box::pin(write(context, wanted, *prepared)))
+        .run_step(Box::pin(write::write(context, wanted, *prepared, stopped)))
         .await;
     written.unwrap_or_else(|| Err(deadline.error(&wanted.spec.name, PHASE)))
 }
@@ -297,7 +325,9 @@ async fn image_config(
     let Some(digest) = &spec.image.digest else {
         return Ok(None);
     };
-    let earlier = [before.spec(), before.last_good()].into_iter().flatten();
+    let earlier = [before.pending(), before.spec(), before.last_good()]
+        .into_iter()
+        .flatten();
     let mut same = earlier.filter(|earlier| earlier.image.digest.as_ref() == Some(digest));
     let recorded = same.find_map(|earlier| earlier.image.config.clone());
     let is_enough = |config: &ImageConfig| {
@@ -356,130 +386,11 @@ fn refuse(spec: &AppSpec, issues: Vec<domain::value::issue::Issue>) -> Result<()
     Err(Error::Preflight { app, issues })
 }
 
-/// Returns the spec and the stored secrets of the highest revision.
+/// Returns the spec and the stored secrets of the last apply.
 fn predecessor(record: &AppRecord) -> Option<PreviousRevision<'_>> {
+    let spec = record.pending().or(record.spec())?;
     Some(PreviousRevision {
-        spec: record.entry.as_ref()?.spec.as_ref()?,
-        secrets: record.secrets(),
+        spec,
+        secrets: record.secrets_of(spec),
     })
-}
-
-/// Stores the secrets and publishes the revision.
-async fn write(
-    context: &Context,
-    wanted: &ApplyRequest,
-    prepared: Prepared,
-) -> Result<(Arc<Fleet>, Published), Error> {
-    let cluster = &context.cluster;
-    let Prepared {
-        fleet,
-        before,
-        mut spec,
-        resolved,
-        is_for_agent,
-        revision,
-        bridge,
-        relocations,
-        on_loss,
-    } = prepared;
-    if let Some((config, members)) = bridge {
-        let created =
-            retry_transient(|| bridge::create(cluster, &spec.name, &config, &members)).await;
-        spec.has_own_bridge = created
-            .inspect_err(|error| {
-                tracing::warn!("the app gets no bridge of its own: {}", error.describe())
-            })
-            .is_ok();
-        // The rollout renders the NIC from the cached `Facts`, which lack the bridge. A failed read empties the cache.
-        let _ = preflight::facts(cluster).await;
-    }
-    let (number, secrets) = store_secrets(cluster, &before, revision, resolved, &spec).await?;
-    spec.secrets_revision = number;
-    let own = before.entry.as_ref();
-    let own = own.filter(|entry| !wanted.is_new && entry.owner == wanted.owner);
-    let last_good = own.and(before.last_good());
-    let mut resume_info = ResumeInfo {
-        declaration: (&wanted.declaration).into(),
-        relocations,
-        agent_settings: wanted.agent_settings.clone(),
-        last_good: last_good.cloned(),
-        logins: cluster
-            .logins
-            .needed_by(last_good.into_iter().chain([&spec])),
-        ..resume_info(cluster, &fleet)
-    };
-    resume_info.run.take_if(|_| is_for_agent);
-    let entry = Entry {
-        revision,
-        spec: Some(spec.clone()),
-        unread: None,
-        resume_info: Some(Box::new(resume_info)),
-        owner: wanted.owner.clone(),
-        created: own
-            .and_then(|entry| entry.created)
-            .or_else(|| is_for_agent.then(clock::now)),
-        applied: own.and_then(|entry| entry.applied.clone()),
-        executor: Executor::Provider,
-        project: Some(cluster.project.clone()),
-        deleted: None,
-    };
-    let unit = Unit::App(spec.name.clone());
-    lifecycle::before_publish(
-        cluster,
-        &unit,
-        &spec.protection,
-        &wanted.backup_secrets,
-        &fleet,
-    )
-    .await?;
-    store::publish(cluster, &spec.name, &entry).await?;
-    lifecycle::after_publish(context, &unit, &spec.protection, &fleet).await;
-    // Delete expired tombstones of other apps, and secrets that no revision refers to. If this fails, the next write
-    // retries.
-    let _ = store::sweep(cluster, &fleet, (Kind::App, &spec.name), clock::now()).await;
-    let referred = [
-        number,
-        last_good.and_then(|spec| spec.secrets_revision),
-        predecessor(&before).and_then(|one| one.spec.secrets_revision),
-    ];
-    let old = secret::to_prune(before.secrets.keys().copied(), revision, referred);
-    let _ = store::delete_secrets(cluster, &spec.name, &old).await;
-    let mut record = AppRecord {
-        entry: Some(entry),
-        ..before
-    };
-    record
-        .secrets
-        .extend(number.map(|number| (number, Some(secrets.clone()))));
-    Ok((
-        fleet,
-        Published {
-            spec,
-            secrets,
-            record,
-            on_loss,
-        },
-    ))
-}
-
-/// Stores the secrets if they are new. Returns the number under which they are stored, and their values.
-async fn store_secrets(
-    cluster: &Cluster,
-    before: &AppRecord,
-    revision: u64,
-    resolved: ResolvedSecrets,
-    spec: &AppSpec,
-) -> Result<(Option<u64>, Secrets), Error> {
-    match resolved {
-        ResolvedSecrets::None => Ok((None, Secrets::default())),
-        ResolvedSecrets::Stored(number, secrets) => Ok((Some(number), secrets)),
-        ResolvedSecrets::New(secrets) => {
-            // Pick an unused number, because an interrupted apply may already have stored secrets under `revision`.
-            let taken = before.secrets.last_key_value();
-            let taken = taken.map_or(0, |(number, _)| *number);
-            let number = revision.max(taken + 1);
-            store::store_secrets(cluster, &spec.name, number, &secrets).await?;
-            Ok((Some(number), secrets))
-        }
-    }
 }

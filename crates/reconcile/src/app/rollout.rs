@@ -213,6 +213,7 @@ impl<'a> Rollout<'a> {
                 .is_some_and(|project| forbids_volatile(project, self.spec.workload.kind)),
             root_disk: root_disk(self.spec, &of_profiles, pool),
             forbids_autostart: self.found.forbids_autostart,
+            log_id: domain::logs::LogId::of(self.spec, self.found),
             has_agent: self
                 .found
                 .resume_info()

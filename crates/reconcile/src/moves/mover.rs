@@ -20,6 +20,7 @@ pub(super) struct Mover<'a> {
     pub(super) context: Context,
     pub(super) record: MoveRecord,
     latest: RevisionName,
+    is_stopped: bool,
     pub(super) on_progress: OnProgress<'a>,
 }
 
@@ -34,6 +35,11 @@ impl<'a> Mover<'a> {
         let latest = task::latest(fleet, Kind::Move, &record.unit.key());
         Self {
             context: context.clone(),
+            is_stopped: record
+                .unit
+                .apps(fleet)
+                .iter()
+                .all(|app| fleet.apps[app].stopped().is_some()),
             record,
             latest,
             on_progress,
@@ -46,7 +52,7 @@ impl<'a> Mover<'a> {
         loop {
             self.store().await?;
             (self.on_progress)(Activity {
-                text: &self.record.activity(),
+                text: &self.activity(),
                 phase: Some(self.record.phase),
             });
             let began = Instant::now();
@@ -75,6 +81,15 @@ impl<'a> Mover<'a> {
                 Next::End => task::end(&self.context, &self.latest).await?,
             }
             return self.result();
+        }
+    }
+
+    fn activity(&self) -> String {
+        match self.record.phase {
+            Phase::Starting if self.is_stopped => {
+                format!("Preparing {} for its next start", self.record.unit)
+            }
+            _ => self.record.activity(),
         }
     }
 

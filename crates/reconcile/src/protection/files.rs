@@ -5,7 +5,7 @@ use domain::moves::{Site, Unit};
 use domain::protection::scratch::{Purpose, Scratch};
 use domain::protection::{Point, snapshot};
 use domain::volume_copy::{Role, Source, StoredVolume, VolumeCopy};
-use incus::SftpStream;
+use incus::UpgradedStream;
 use incus::storage::volume;
 
 use super::restic::Container;
@@ -43,7 +43,7 @@ pub async fn with_volume<T, E: From<Error>>(
     (site, unit): (&Site, &Unit),
     point: &Point,
     source: &Source,
-    read: impl AsyncFnOnce(SftpStream) -> Result<T, E>,
+    read: impl AsyncFnOnce(UpgradedStream) -> Result<T, E>,
 ) -> Result<T, E> {
     let (cluster, holder) = (
         &context.cluster,
@@ -119,7 +119,8 @@ fn holder<'a>(site: &'a Site, point: &Point, source: &Source) -> Result<&'a Stor
     }
 }
 
-async fn connect(cluster: &Cluster, volume: &StoredVolume) -> Result<SftpStream, Error> {
+/// Opens an SFTP connection to a volume.
+pub async fn connect(cluster: &Cluster, volume: &StoredVolume) -> Result<UpgradedStream, Error> {
     let StoredVolume { name, member, .. } = volume;
     let at = sftp_location(cluster, volume_copy::location(volume)).await?;
     let at = at.ok_or_else(|| {
@@ -129,6 +130,6 @@ async fn connect(cluster: &Cluster, volume: &StoredVolume) -> Result<SftpStream,
     })?;
     Ok(cluster
         .client
-        .sftp(at.aim(volume::sftp(&cluster.project, at.pool, at.name)))
+        .open_stream(at.aim(volume::sftp(&cluster.project, at.pool, at.name)))
         .await?)
 }

@@ -118,7 +118,7 @@ impl Tracker {
         }
         if let Some(service) = &spec.service {
             for workload in running() {
-                let is_leaving = work.is_pending_delete(workload)
+                let is_leaving = (work.is_pending_delete(workload) || work.must_restart(workload))
                     && !service_state.targets().contains(workload.name.as_str());
                 if !is_leaving {
                     self.run(workload).drain = None;

@@ -45,6 +45,9 @@ const RECEIVER: &str = "user.homelab-ops.receiver";
 const WORK: &str = "user.homelab-ops.work";
 const SECRET: &str = "user.homelab-ops.secret";
 
+/// The executor of a stopped app. Earlier releases, which would start it, leave such an entry alone.
+const STOPPED: &str = "stopped";
+
 /// The keys of one profile.
 pub(super) type Keys = BTreeMap<String, String>;
 
@@ -231,6 +234,8 @@ fn read_entry<D: Document>(revision: u64, keys: &Keys) -> Entry<D> {
         applied: read(keys, APPLIED),
         executor: match text(EXECUTOR) {
             Some("provider") | None => Executor::Provider,
+            // The key is unreadable if the pending spec is.
+            Some(STOPPED) if read::<ResumeInfo>(keys, HANDOVER).is_some() => Executor::Provider,
             Some("move") => Executor::Move,
             Some(_) => Executor::Agent,
         },
@@ -261,6 +266,9 @@ pub(super) fn write_entry<D: Document>(entry: &Entry<D>) -> Result<Keys, Error> 
     }
     if let Some(resume_info) = &entry.resume_info {
         keys.extend(write(HANDOVER, resume_info)?);
+        if resume_info.stopped.is_some() && entry.executor == Executor::Provider {
+            keys.insert(EXECUTOR.to_owned(), STOPPED.to_owned());
+        }
         let logins = resume_info.logins.to_stored();
         keys.extend(logins.map(|text| (LOGINS.to_owned(), text)));
         keys.extend(

@@ -33,8 +33,8 @@ pub(super) fn no_route() -> ApiError {
 async fn dispatch(incus: &Arc<Incus>, call: &Call) -> HandlerResult {
     let path: Vec<&str> = call.path.iter().map(String::as_str).collect();
     let (family, below) = match path.as_slice() {
-        // The simulated members don't run IncusOS, and the provider needs no list of warnings.
-        ["os", ..] | ["1.0", "warnings"] => return Err(no_route()),
+        // The simulated members don't run IncusOS, and have no warnings, processors or memory.
+        ["os", ..] | ["1.0", "warnings" | "metrics" | "resources"] => return Err(no_route()),
         ["1.0", family, below @ ..] => (*family, below),
         ["1.0"] => ("", [].as_slice()),
         [""] => return Ok(Answer::sync(&["/1.0"])),

@@ -14,6 +14,7 @@ mod images;
 mod members;
 mod moves;
 mod people;
+mod power;
 mod protection;
 mod reads;
 mod reboots;

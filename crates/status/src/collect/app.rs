@@ -54,6 +54,19 @@ impl<'a> App<'a> {
             member: one.member.clone(),
             status: one.status.word().to_owned(),
             is_healthy: self.is_healthy(one),
+            started_at: one
+                .started_at
+                .parse()
+                .ok()
+                .filter(|_| one.status == Status::Running),
+            restarts: self
+                .record
+                .work
+                .crashes
+                .restarts
+                .get(&one.name)
+                .copied()
+                .unwrap_or(0),
         };
         model::App {
             name: spec.name.clone(),
@@ -72,6 +85,10 @@ impl<'a> App<'a> {
 
     /// Returns the running rollout or destroy.
     pub(super) fn rollout(&self) -> Option<Change> {
+        // That revision is a part of the move.
+        if self.view.fleet.switching_move(&self.spec.name).is_some() {
+            return None;
+        }
         let run = match self.record.progress() {
             store::Progress::WithApply(run) => Some(self.view.fleet.runs.get(run)),
             store::Progress::WithAgent => None,
@@ -88,6 +105,14 @@ impl<'a> App<'a> {
             object: format!("app {name}"),
             activity: if self.record.is_destroyed() {
                 format!("Destroying app {name}")
+            } else if self.record.stopped().is_some() {
+                format!("Stopping app {name}")
+            } else if self
+                .record
+                .resume_info()
+                .is_some_and(|info| !info.restart_requests.is_empty())
+            {
+                format!("Restarting app {name}")
             } else {
                 format!(
                     "Rolling out {} for app {name}",

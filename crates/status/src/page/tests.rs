@@ -129,3 +129,18 @@ fn durations_are_rounded_down() {
     let texts = [59, 60, 3599, 3600, 172_799, 172_800].map(duration);
     assert_eq!(texts, ["59 s", "1 min", "59 min", "1 h", "47 h", "2 days"]);
 }
+
+#[test]
+fn the_page_has_stacks_and_bars_and_shows_a_change_once() {
+    let mut status = status("x");
+    let with_problem = page(&status, 0);
+    for text in [
+        "Stack x",
+        r#"<meter max="100" value="30">"#,
+        r#"id="problems""#,
+    ] {
+        assert!(with_problem.contains(text), "{text}");
+    }
+    fleet(&mut status).problems[0].is_change = true;
+    assert!(!page(&status, 0).contains(r#"id="problems""#));
+}

@@ -76,7 +76,7 @@ impl App {
             AppState::Changing => Tone::Busy,
             AppState::Degraded => Tone::Warning,
             AppState::Down | AppState::Unknown => Tone::Bad,
-            AppState::Held => Tone::Paused,
+            AppState::Held | AppState::Stopped => Tone::Paused,
         }
     }
 }

@@ -235,6 +235,7 @@ fn workload(workload: &Value) -> DeclaredWorkload {
         stop_signal: text(workload.attr("stop_signal")),
         init: flag(workload.attr("init")),
         hostname: text(workload.attr("hostname")),
+        logs: text(workload.attr("logs")),
         stop_grace_period: text(workload.attr("stop_grace_period")),
         shm_size: text(workload.attr("shm_size")),
         tmpfs: given(workload.attr("tmpfs"), |all| read_map(all, tmpfs)),

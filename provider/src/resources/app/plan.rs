@@ -14,11 +14,12 @@ use domain::app::rollout::phase;
 use domain::app::spec::declared::SpecError;
 use domain::app::spec::{self, AppSpec, AppType, Replicas};
 use domain::image::Track;
+use domain::power;
 use domain::service::check;
 use domain::store::entry;
 use domain::store::rollout_record::RolloutRecord;
 use domain::value::moment::Moment;
-use tfplugin::{Plan, Value};
+use tfplugin::{Diagnostic, Plan, Value};
 
 use super::import;
 use super::model::declared;
@@ -192,7 +193,9 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>) {
         None => Value::Unknown,
     };
     mark_changed(plan, steps);
-    if let Some(seen) = &private {
+    if private.as_ref().is_some_and(|seen| seen.work.is_stopped) {
+        plan.diagnostics.push(stays_stopped(&spec.name));
+    } else if let Some(seen) = &private {
         // The apply decides whether an app with a new address moves to a bridge of its own.
         if !spec.gains_address(published) && moves::leaving(&spec, seen).is_empty() {
             plan.set(
@@ -234,6 +237,13 @@ fn steps(spec: &AppSpec, seen: &Private) -> Result<Vec<String>, Vec<Refusal>> {
     let (mut steps, after) = adoption::forecast(spec, &seen.adopts, &seen.observation, seen.at)?;
     let (moves, after, work) = moves::before_rollout(spec, seen, after);
     steps.extend(moves);
+    if seen.work.is_stopped {
+        steps.push(format!(
+            "stay stopped; `homelabctl start {}` rolls the changes out",
+            spec.name
+        ));
+        return Ok(steps);
+    }
     steps.extend(forecast::steps(&Inputs::new(spec, &after, &work, seen.at)));
     let before = seen.spec.as_ref().map_or(&[][..], AppSpec::ports);
     steps.extend(known::service_steps(
@@ -278,8 +288,22 @@ fn nothing_to_do(spec: &AppSpec, seen: &Private) -> bool {
         .as_ref()
         .is_some_and(|published| published.declares_same(spec));
     let converged = seen.applied_revision == seen.revision && seen.adopts.is_empty();
-    let has_work = phase::has_work(&Inputs::new(spec, &seen.observation, &seen.work, seen.at));
+    let has_work = if seen.work.is_stopped {
+        seen.observation.workloads.iter().any(power::is_up)
+            || seen
+                .spec
+                .as_ref()
+                .is_some_and(|published| published.image.digest != spec.image.digest)
+    } else {
+        phase::has_work(&Inputs::new(spec, &seen.observation, &seen.work, seen.at))
+    };
     published && seen.changed_login.is_none() && (seen.with_agent || converged && !has_work)
+}
+
+fn stays_stopped(app: &str) -> Diagnostic {
+    Diagnostic::warning(format!("App {app} is stopped, and stays off")).detail(format!(
+        "The apply stores its changes. `homelabctl start {app}` rolls them out."
+    ))
 }
 
 fn mark_changed(plan: &mut Plan<'_>, steps: Value) {

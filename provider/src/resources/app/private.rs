@@ -117,7 +117,7 @@ impl Private {
     ) -> Self {
         let entry = record.entry.as_ref();
         let applied = entry.and_then(|entry| entry.applied.as_ref());
-        let spec = entry.and_then(|entry| entry.spec.clone());
+        let spec = record.declared();
         let has_none = spec
             .as_ref()
             .is_some_and(|spec| spec.secrets_revision.is_none());
@@ -125,7 +125,9 @@ impl Private {
         let machines_with_secrets = if has_none {
             Some(BTreeSet::new())
         } else {
-            record.secrets().map(of_machines)
+            spec.as_ref()
+                .and_then(|spec| record.secrets_of(spec))
+                .map(of_machines)
         };
         Self {
             revision: entry.map_or(0, |entry| entry.revision),

@@ -101,7 +101,9 @@ impl Reachability {
             if state.attr("service") != prior.attr("service") {
                 warnings.extend(blocked_neighbour(session, cluster, &snapshot, app).await);
             }
-            if state.attr("wait").as_bool() == Some(false) {
+            if state.attr("wait").as_bool() == Some(false)
+                || snapshot.fleet.app(app).stopped().is_some()
+            {
                 return Some(warnings);
             }
             if let Some(own) = state

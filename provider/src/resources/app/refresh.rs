@@ -147,7 +147,10 @@ impl App {
         read.state.set_attr("phase", phase.as_str());
         read.state.set_attr("revision", entry.revision);
         // A restore can bring back an earlier image of the same name.
-        if let Some(published) = entry.spec.as_ref().filter(|_| entry.is_idle())
+        if let Some(published) = record
+            .pending()
+            .or(entry.spec.as_ref())
+            .filter(|_| entry.is_idle())
             && model::declared(&read.state)
                 .spec()
                 .is_ok_and(|own| own.names_same_image(published))

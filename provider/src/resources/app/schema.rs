@@ -257,7 +257,7 @@ fn outputs() -> Vec<Attribute> {
             project."),
         computed(Attribute::string("phase")).describe(
             "The phase of the rollout: `serving`, `starting`, `soaking`, `promoting`, `draining`, `reverting`, \
-             `reverted` (the last rollout failed), `degraded`, `unknown` or `deleting`.",
+             `reverted` (the last rollout failed), `degraded`, `unknown`, `stopped` or `deleting`.",
         ),
         computed(Attribute::string("last_error")).describe(
             "Why the last rollout failed, with the last output of the failed workload. After a successful rollout, it \

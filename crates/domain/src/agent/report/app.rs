@@ -44,7 +44,10 @@ pub(super) fn report(
         return report.problems.push(unreadable.finding());
     }
     if let Some(moving) = view.fleet.switching_move(name) {
-        return report.problems.push(moving.finding(name, view));
+        return report.problems.push(Finding {
+            is_change: moving.obstacle.is_none() && moving.error.is_none(),
+            ..moving.finding(name, view)
+        });
     }
     if view.fleet.has_stray_lock(&unit) {
         return report.problems.push(Finding::new(
@@ -84,17 +87,29 @@ pub(super) fn report(
             "The agent leaves it alone.",
         )
     }));
-    report.notes.extend(seen.left_by_evacuation().map(|(workload, origin)| Finding::new(
-format!("An unfinished evacuation or restore has left workload {workload} away from {origin}"),
-format!("Evacuate and restore {origin} again, or run `incus config unset {workload} volatile.evacuate.origin`. The agent spreads no replicas until then."),
-)));
+    for (workload, origin) in seen.left_by_evacuation() {
+        let what = format!(
+            "An unfinished evacuation or restore has left workload {workload} away from {origin}"
+        );
+        let help = format!(
+            "Evacuate and restore {origin} again, or run `incus config unset {workload} volatile.evacuate.origin`. \
+             The agent spreads no replicas until then."
+        );
+        report.notes.push(Finding::new(what, help));
+    }
     let kills = record.work.kills.iter();
     report
         .notes
         .extend(kills.map(|kill| Finding::new(kill.summary(), Kill::ADVICE).since(kill.at)));
     report.notes.extend(crate::update::note(view, spec, record));
     let mut problems = Vec::from_iter(app.unfinished_change());
-    if !record.is_destroyed() {
+    report
+        .notes
+        .extend(record.stopped().map(|stopped| stopped.note(name)));
+    report
+        .notes
+        .extend(crate::usage::forecast::killed(name, &record.work, view.now));
+    if !record.is_destroyed() && record.stopped().is_none() {
         problems.extend(app.workload_problems());
         problems.extend(health::problems(spec, seen, is_kept));
         report
@@ -111,6 +126,7 @@ format!("Evacuate and restore {origin} again, or run `incus config unset {worklo
         && first.reason.is_none()
         && status.revision == record.revision()
     {
+        first.is_change = false;
         first.reason.clone_from(&status.last_error);
         first.since.get_or_insert(status.heartbeat);
         first.next_attempt = first
@@ -207,6 +223,13 @@ impl App<'_> {
                         _ if fleet.is_updating(name) => {
                             self.help("The agent returns to the last image.")
                         }
+                        _ if self.record.stopped().is_some() => {
+                            format!("Run `homelabctl stop {name}` again, or `tofu apply`.")
+                        }
+                        None if self.record.last_good() == Some(self.spec) => format!(
+                            "Remove the cause, such as a stopped database, and run `homelabctl start {name}`. \
+                             Correct the declaration and run `tofu apply` if the cause is there."
+                        ),
                         Some(way_back) => {
                             format!("Correct the declaration and run `tofu apply`. {way_back}")
                         }
@@ -215,14 +238,18 @@ impl App<'_> {
                 )
                 .since(failed_attempt.at)
             },
-            Progress::WithAgent => {
-                Finding::new(unfinished, self.help("The agent is working on it."))
-            }
+            Progress::WithAgent => Finding {
+                is_change: self.is_repaired_by_agent,
+                ..Finding::new(unfinished, self.help("The agent is working on it."))
+            },
             Progress::WithApply(run) if !is_older => {
                 let run = fleet.runs.get(run);
                 Finding {
                     reason: run.map(|run| format!("an apply of {} has begun it", run.by)),
                     since: run.map(|run| run.since),
+                    is_change: fleet
+                        .hold(name, self.view.now)
+                        .is_none_or(|hold| !hold.interrupted),
                     ..Finding::new(
                         unfinished,
                         if self.is_repaired_by_agent {
@@ -307,7 +334,7 @@ impl App<'_> {
             Restart::At(at) if self.is_repaired_by_agent => (
                 Some(at),
                 format!(
-                    "The agent restarts the workload. To keep the workload stopped, run `homelabctl hold {}`.",
+                    "The agent restarts the workload. To keep the workload stopped, run `homelabctl stop {0}` or `homelabctl hold {0}`.",
                     self.name
                 ),
             ),
@@ -320,7 +347,10 @@ impl App<'_> {
             _ if workload.released => (None, "It stays off until you run `tofu apply`.".to_owned()),
             _ => (
                 None,
-                format!("It stays off until you run `incus start {name}` or `tofu apply`."),
+                format!(
+                    "It stays off until you run `incus start {name}` or `tofu apply`. `homelabctl start {}` also waits until it is healthy.",
+                    self.name
+                ),
             ),
         };
         Some(Finding {
@@ -339,7 +369,8 @@ impl App<'_> {
             self.name,
             phase.as_str()
         );
-        (phase != Phase::Serving || phase::has_work(&Inputs::new(self.spec, self.seen, work, now)))
-            .then(|| Finding::new(what, self.help("The agent is working on it.")))
+        (!matches!(phase, Phase::Serving | Phase::Stopped)
+            || phase::has_work(&Inputs::new(self.spec, self.seen, work, now)))
+        .then(|| Finding::new(what, self.help("The agent is working on it.")))
     }
 }

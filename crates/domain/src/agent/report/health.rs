@@ -27,7 +27,9 @@ pub fn problems(spec: &AppSpec, seen: &Observation, is_repaired: bool) -> Vec<Fi
                 if is_repaired && spec.health.on_failure == OnFailure::Restart {
                     format!("The agent restarts the workload. {logs}")
                 } else {
-                    format!("{logs} To restart it, run `incus restart {name}`.")
+                    format!(
+                        "{logs} To restart it, run `homelabctl restart {app}` or `incus restart {name}`."
+                    )
                 },
             ),
             (Subject::Endpoint, _) => (

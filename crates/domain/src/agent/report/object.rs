@@ -27,6 +27,8 @@ pub enum Object {
     /// A commit that a sync has not applied.
     Commit(String),
     Device(String),
+    /// Space or memory that is running out. Such a note gets a notification, as a problem does.
+    Resource(String),
 }
 
 /// The fleet project stores these texts as the keys of sent notifications.
@@ -44,6 +46,7 @@ impl fmt::Display for Object {
             Self::Image(name) => write!(formatter, "image {name}"),
             Self::Sync(name) => write!(formatter, "sync {name}"),
             Self::Device(name) => write!(formatter, "device {name}"),
+            Self::Resource(name) => write!(formatter, "use of {name}"),
             Self::Commit(id) => write!(formatter, "commit {id}"),
         }
     }

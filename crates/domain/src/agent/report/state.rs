@@ -19,16 +19,19 @@ pub enum AppState {
     Unknown,
     /// A person has put the app on hold.
     Held,
+    /// A person has stopped the app.
+    Stopped,
 }
 
 impl AppState {
-    pub const ALL: [Self; 6] = [
+    pub const ALL: [Self; 7] = [
         Self::Healthy,
         Self::Changing,
         Self::Degraded,
         Self::Down,
         Self::Unknown,
         Self::Held,
+        Self::Stopped,
     ];
 
     pub fn of(view: &FleetView<'_>, app: &str, has_problem: bool, healthy_replicas: usize) -> Self {
@@ -36,6 +39,14 @@ impl AppState {
             Self::Held
         } else if view.fleet.is_changing(app) {
             Self::Changing
+        } else if !has_problem
+            && view
+                .fleet
+                .apps
+                .get(app)
+                .is_some_and(|record| record.stopped().is_some())
+        {
+            Self::Stopped
         } else if !has_problem {
             Self::Healthy
         } else if healthy_replicas > 0 {
@@ -56,6 +67,7 @@ impl AppState {
             Self::Down => "down",
             Self::Unknown => "unknown",
             Self::Held => "held",
+            Self::Stopped => "stopped",
         }
     }
 }

@@ -85,6 +85,11 @@ pub(super) fn of_app(
                 observation
                     .containers
                     .extend(container.map(|container| (workload.name.clone(), container)));
+                let segment =
+                    value(crate::logs::KEY).filter(|name| crate::logs::generation(name).is_some());
+                observation
+                    .kept_logs
+                    .extend(segment.map(|name| (workload.name.clone(), name.clone())));
                 let is_started_by_agent = value(crate::protection::autostart::KEY).is_some();
                 if is_started_by_agent {
                     observation.started_by_agent.insert(workload.name.clone());

@@ -9,11 +9,26 @@ use core::fmt;
 pub(crate) const LOGGING: &str = r#"lxc.log.level = info
 lxc.hook.start-host = /bin/sh -c 'echo lxc.log.level = warn >>"$LXC_CONFIG_FILE" || true'"#;
 
+/// The code after SIGKILL.
+const KILLED: u8 = 137;
 const EXEC_FAILED: &str = " - Failed to exec ";
 
 /// The exit code of a program. As in a shell, a signal gives 128 plus its number.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ExitCode(pub u8);
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct ExitCode {
+    pub code: u8,
+    /// Known only for a workload with a kept log.
+    pub is_out_of_memory: bool,
+}
+
+impl From<u8> for ExitCode {
+    fn from(code: u8) -> Self {
+        Self {
+            code,
+            is_out_of_memory: false,
+        }
+    }
+}
 
 impl ExitCode {
     /// Returns `None` if the program has not started, or if the log lacks its end, as after a power cut.
@@ -27,13 +42,25 @@ impl ExitCode {
         number_after("> ended on error")
             .or_else(|| number_after("> ended on signal")?.checked_add(128))
             .or(has_ended.then_some(0))
-            .map(Self)
+            .map(|code| Self {
+                code,
+                is_out_of_memory: code == KILLED
+                    && log.lines().any(|line| {
+                        line.strip_prefix("oom_kill ")
+                            .is_some_and(|count| count != "0")
+                    }),
+            })
     }
 }
 
 impl fmt::Display for ExitCode {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "exit code {}", self.0)
+        let cause = if self.is_out_of_memory {
+            " (killed for lack of memory)"
+        } else {
+            ""
+        };
+        write!(formatter, "exit code {}{cause}", self.code)
     }
 }
 

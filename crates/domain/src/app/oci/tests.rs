@@ -211,7 +211,7 @@ fn the_log_of_lxc_gives_the_exit_code() {
     ] {
         assert_eq!(
             ExitCode::from_log(&format!("{line}\n{hook}")),
-            expected.map(ExitCode),
+            expected.map(ExitCode::from),
             "{line}"
         );
     }

@@ -83,6 +83,11 @@ pub(super) fn check_low_level(spec: &AppSpec, facts: &Facts, issues: &mut Vec<Is
             "stop_signal",
             "A stop signal",
         ),
+        (
+            spec.workload.logs == Some(crate::logs::LogMode::Kept),
+            "logs",
+            "A kept log",
+        ),
         (process.hostname.is_some(), "hostname", "A host name"),
         (
             process.init == Some(false),

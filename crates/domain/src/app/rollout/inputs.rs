@@ -67,7 +67,21 @@ impl<'a> Inputs<'a> {
     /// Whether a workload matches the spec. Always true if the rollout only repairs, so that it upgrades nothing.
     pub(crate) fn is_up_to_date(&self, workload: &Workload) -> bool {
         self.only_repairs()
-            || workload.spec == self.spec_hash && self.relocation(workload).is_none()
+            || workload.spec == self.spec_hash
+                && self.relocation(workload).is_none()
+                && (self.is_exclusive() || !self.work.must_restart(workload))
+    }
+
+    /// Returns the workloads that still run although the app is stopped.
+    pub(super) fn to_stop(&self) -> impl Iterator<Item = &'a Workload> {
+        self.observation.workloads.iter().filter(|one| {
+            self.work.is_stopped
+                && crate::power::is_up(one)
+                && one
+                    .member
+                    .as_ref()
+                    .is_none_or(|member| self.is_open(member))
+        })
     }
 
     /// Whether a member is online and the policy allows changes on it.

@@ -8,6 +8,7 @@ mod failure;
 mod migrate;
 mod missing;
 mod per_node;
+mod power;
 mod resize;
 mod service;
 mod surplus;
@@ -43,12 +44,17 @@ impl<'a> Deref for Pass<'a> {
 
 impl<'a> Pass<'a> {
     pub(super) fn decide(&self) -> Decision {
-        let mut decision = if self.spec.rolls_in_parallel() {
+        let mut decision = if self.work.is_stopped {
+            self.keep_stopped()
+        } else if self.spec.rolls_in_parallel() {
             self.in_parallel()
         } else {
             self.one_at_a_time()
         };
-        if let Some(restart) = self.restart_surplus(&decision.next) {
+        if let Some(restart) = self
+            .restart_surplus(&decision.next)
+            .filter(|_| !self.work.is_stopped)
+        {
             decision = restart;
         }
         decision = self.with_service(decision);
@@ -73,6 +79,7 @@ impl<'a> Pass<'a> {
             .or_else(|| self.fail_if_unreachable())
             .or_else(|| self.first_slot(Self::upgrade_stopped))
             .or_else(|| self.first_slot(Self::upgrade))
+            .or_else(|| self.first_slot(Self::restart_in_place))
             .or_else(|| self.delete_surplus())
             .unwrap_or_else(|| self.converged())
     }
@@ -214,6 +221,7 @@ impl<'a> Pass<'a> {
         };
         let in_place = match self.relocation(serving) {
             Some(relocation) => self.migrate_live(serving, relocation),
+            None if self.work.must_restart(serving) => None,
             None => self.resize(serving),
         };
         if in_place.is_some() {

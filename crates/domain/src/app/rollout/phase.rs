@@ -27,6 +27,8 @@ pub enum Phase {
     Degraded,
     /// A member doesn't answer, so the state of some workloads is unknown.
     Unknown,
+    /// A person has stopped the app.
+    Stopped,
     /// The app is being destroyed.
     Deleting,
 }
@@ -44,6 +46,7 @@ impl Phase {
             Phase::Reverted => "reverted",
             Phase::Degraded => "degraded",
             Phase::Unknown => "unknown",
+            Phase::Stopped => "stopped",
             Phase::Deleting => "deleting",
         }
     }
@@ -53,6 +56,7 @@ impl Phase {
 /// but the network forwards don't, or if one is unhealthy, the phase is `Degraded`.
 pub fn of(inputs: &Inputs<'_>) -> Phase {
     match of_workloads(inputs) {
+        Phase::Serving | Phase::Unknown if inputs.work.is_stopped => Phase::Stopped,
         Phase::Serving
             if inputs.observation.is_misrouted || inputs.observation.health.has_failure() =>
         {
@@ -78,7 +82,12 @@ pub(crate) fn of_workloads(inputs: &Inputs<'_>) -> Phase {
     let is_surplus = |one: &Workload| {
         one.status.is_reachable() && !observation.has_place(&one.place, spec.replicas)
     };
-    let has_surplus = || !inputs.only_repairs() && observation.workloads.iter().any(is_surplus);
+    if inputs.to_stop().next().is_some() {
+        return Phase::Draining;
+    }
+    let has_surplus = || {
+        !inputs.only_repairs() && !work.is_stopped && observation.workloads.iter().any(is_surplus)
+    };
     slot::all(inputs)
         .iter()
         .map(|(_, slot)| of_slot(slot, spec, work))

@@ -105,6 +105,7 @@ impl Limits {
         let is_recovered = inputs.memory.steps.migrated.contains(&workload.name)
             && inputs.observation.missed_autostart.contains(&workload.name);
         !is_recovered
+            && !work.is_stopped
             && inputs.was_found_stopped(workload)
             && workload.ever_started
             && !work.is_pending_delete(workload)

@@ -64,6 +64,13 @@ impl AppRecord {
                 .unwrap_or_default();
         }
         work.revision = self.revision();
+        work.is_stopped = self.stopped().is_some();
+        let unfinished = self
+            .resume_info()
+            .filter(|_| self.progress() != Progress::Done);
+        work.restart_requests = unfinished
+            .map(|info| info.restart_requests.clone())
+            .unwrap_or_default();
         work
     }
 }

@@ -114,6 +114,12 @@ impl<'a> Inputs<'a> {
         let is_moving = here.iter().any(|one| one.status == Status::Moving);
         match self.classify(place, here) {
             slot @ (Slot::Converged | Slot::Skipped) => slot,
+            slot if self.work.is_stopped => match slot {
+                // The workload of an exclusive app shows where its data is.
+                Slot::Missing if self.is_exclusive() => slot,
+                Slot::Leftovers(_) | Slot::Pending | Slot::Unreachable(_) => slot,
+                _ => Slot::Converged,
+            },
             // Incus will start the workload after moving it. An exclusive app must not run a second workload.
             _ if is_moving && self.is_exclusive() => Slot::Pending,
             slot => slot,

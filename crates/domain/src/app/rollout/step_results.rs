@@ -181,6 +181,10 @@ impl StepResults {
         }
     }
 
+    pub(crate) fn exit_code(&self, name: &str) -> Option<ExitCode> {
+        *self.exit_codes.get(name)?
+    }
+
     pub(crate) fn has_started(&self, name: &str) -> bool {
         self.started.contains(name)
     }

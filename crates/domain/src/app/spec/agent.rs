@@ -38,13 +38,22 @@ pub const TUNNEL_PREFIX: &str = "homelab-tunnel-";
 
 /// The proxy device through which an agent reads the leases of sanlock.
 pub const SANLOCK_DEVICE: &str = "homelab-sanlock";
+/// The disk with the log folder of Incus.
+pub const LOGS_DEVICE: &str = "homelab-logs";
 
 /// The proxy device that leads from a port of the member to the status page.
 pub const STATUS_DEVICE: &str = "homelab-status";
 
 /// Whether an agent adds the device with this name to its own container while it runs.
 pub fn is_runtime_device(name: &str) -> bool {
-    [LAN_NIC, BRIDGE_NIC, SANLOCK_DEVICE, STATUS_DEVICE].contains(&name)
+    [
+        LAN_NIC,
+        BRIDGE_NIC,
+        SANLOCK_DEVICE,
+        STATUS_DEVICE,
+        LOGS_DEVICE,
+    ]
+    .contains(&name)
         || name.starts_with(TUNNEL_PREFIX)
 }
 

@@ -144,6 +144,7 @@ pub struct DeclaredWorkload {
     pub init: Given<bool>,
     pub hostname: Given<String>,
     pub stop_grace_period: Given<String>,
+    pub logs: Given<String>,
     pub shm_size: Given<String>,
     pub tmpfs: Given<BTreeMap<String, Given<DeclaredTmpfs>>>,
 }

@@ -184,6 +184,7 @@ fn hashed_whole(
         environment: _,
         process: _,
         stop_grace_seconds: _,
+        logs: _,
         tmpfs: _,
     }: Template,
     Process {

@@ -77,6 +77,7 @@ impl AppSpec {
             (command.is_some(), process("workload.command")),
             (user.is_some() && !has_user_name, process("workload.user")),
             (has_user_name, recent(process("workload.user"))),
+            (self.workload.logs.is_some(), recent(plain("workload.logs"))),
             (init.is_some(), recent(plain("workload.init"))),
             (hostname.is_some(), recent(plain("workload.hostname"))),
             (

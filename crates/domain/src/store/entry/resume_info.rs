@@ -39,4 +39,11 @@ pub struct ResumeInfo {
     /// The `server_fingerprint` of a member that the agent joins.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub server_fingerprint: Option<String>,
+    /// What an unset `workload.logs` means. It is chosen when the app is created.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub default_logs: Option<crate::logs::LogMode>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stopped: Option<Box<crate::power::Stopped>>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub restart_requests: crate::power::RestartRequests,
 }

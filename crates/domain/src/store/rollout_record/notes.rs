@@ -102,6 +102,28 @@ impl RolloutRecord {
         }
     }
 
+    /// Makes a stop the cause for all workloads that are off, so that the agent may start them if a start is interrupted.
+    pub(crate) fn adopt_stops(&mut self, observation: &Observation, now: Moment) {
+        for workload in observation
+            .workloads
+            .iter()
+            .filter(|one| one.status == Status::Stopped && one.ever_started)
+        {
+            if self
+                .stop_of(workload)
+                .is_none_or(|stop| stop.by != StopCause::Rollout)
+            {
+                let stop = Stop {
+                    by: StopCause::Rollout,
+                    at: now,
+                    start: workload.started_at.clone(),
+                    revision: self.revision,
+                };
+                self.record_stop(workload, stop);
+            }
+        }
+    }
+
     /// Records each workload's `volatile.uuid` after Incus has generated it. The provider can't choose the uuid itself,
     /// because Incus refuses to create an instance with that key in a project that has limits.
     pub fn record_uuids(&mut self, observation: &Observation) {

@@ -49,6 +49,8 @@ pub(crate) struct Template<'a> {
     pub(crate) member_fingerprints: &'a BTreeMap<String, String>,
     pub(crate) render: &'a RenderContext,
     pub(crate) on_loss: OnLoss,
+    /// Whether a new workload stays off.
+    pub(crate) is_stopped: bool,
 }
 
 /// Executes one step. Returns what the next pass can't observe in Incus, such as a workload's console output.
@@ -76,7 +78,9 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
             // If the workload was created stopped, write its files and then start it.
             if !starts {
                 provision(fence, template.spec, template.render, name, &files).await?;
-                template.start(name, volumes).await?;
+                if !template.is_stopped {
+                    template.start(name, volumes).await?;
+                }
             }
         }
         Step::CreateVolume {
@@ -194,7 +198,11 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
                     output => output,
                 }
             };
-            let mut output = read(instance::console_log(project, name)).await;
+            let mut output = match Box::pin(crate::logs::last_output(fence.cluster(), name)).await?
+            {
+                Some(output) => Ok(output),
+                None => read(instance::console_log(project, name)).await,
+            };
             // Prefer the console output to the start log of Incus. If a program exits at once, the start log may show
             // a misleading device error, while the console shows the real cause.
             if *never_ran && output.iter().all(|text| tail(text).is_empty()) {
@@ -339,8 +347,8 @@ impl Template<'_> {
 
 /// Returns about the last `LONGEST_OUTPUT` bytes of `output`, starting at a line boundary where possible.
 pub(crate) fn tail(output: &str) -> String {
-    let output = output.replace('\r', "");
-    let output = output.trim_matches(|c: char| c.is_whitespace() || c == '\0');
+    let output = domain::value::output::printable(output);
+    let output = output.trim();
     let mut start = output.len().saturating_sub(LONGEST_OUTPUT);
     while !output.is_char_boundary(start) {
         start += 1;

@@ -165,6 +165,8 @@ pub(in super::super) fn log(incus: &Incus, of: &Key, file: &str) -> HandlerResul
     })?;
     match file {
         "lxc.log" | "lxc.conf" | "qemu.log" | "qemu.conf" => Ok(Answer::raw(Bytes::new())),
+        // No hooks run here, so no workload has a kept log.
+        file if file.starts_with("snapshot_") => Err(ApiError::new(404, "Not Found")),
         file => {
             let text = format!("Log file name \"{file}\" not valid");
             Err(ApiError::new(400, text))

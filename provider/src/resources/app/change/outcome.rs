@@ -16,6 +16,7 @@ use crate::diagnose;
 /// Returns the planned state, with unknown values filled in from the applied app.
 pub(super) fn succeeded(cluster: &Cluster, planned: Value, app: &App) -> Applied {
     let phase = match (app.record.progress(), spec(app)) {
+        _ if app.record.stopped().is_some() => Phase::Stopped,
         (Progress::WithAgent, Some(spec)) => phase::of(&Inputs::new(
             spec,
             &app.observation,
@@ -51,7 +52,7 @@ pub(super) fn created_in_part(
 }
 
 fn spec(app: &App) -> Option<&AppSpec> {
-    app.record.entry.as_ref()?.spec.as_ref()
+    app.record.pending().or(app.record.spec())
 }
 
 fn private(cluster: &Cluster, app: &App) -> Vec<u8> {

@@ -7,7 +7,7 @@ use super::type_specific::same_size;
 use crate::given::validate_no_nulls;
 
 /// Returns the attributes of `workload` that configure the process and the in-memory file systems.
-pub(super) fn process() -> [Attribute; 10] {
+pub(super) fn process() -> [Attribute; 11] {
     let arguments = |name| {
         Attribute::list(name, Type::String)
             .optional()
@@ -41,6 +41,11 @@ pub(super) fn process() -> [Attribute; 10] {
             "How long the workload may take to stop before it is killed, from `1s` to `1h`. The default is \
              `boot.host_shutdown_timeout`, or else `30s`. If a workload is killed, the apply warns and `homelabctl \
              status` shows a note.",
+        ),
+        Attribute::string("logs").optional().describe(
+            "Where the output goes: `kept` in files of a bounded size, or `console`, which each read clears. A kept log ends \
+             `incus console --show-log`. The default is `kept`, except for agents, virtual machines, projects that forbid \
+             `raw.lxc`, adopted instances, and apps that were created before version 0.3. A change starts a new generation.",
         ),
         size("shm_size").describe("The size of `/dev/shm` in a container, such as `256MiB`. It needs Incus 6.16 or newer."),
         Attribute::nested_map("tmpfs", [size("size").describe("The maximum size, such as `1GiB`. The default is half \

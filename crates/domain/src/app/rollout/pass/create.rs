@@ -107,7 +107,7 @@ impl Pass<'_> {
 
     /// Chooses the member for the next workload, in this order:
     /// 1. The member that has the place's local volumes.
-    /// 2. The predecessor's member, if the app has a service or is exclusive. A stopped predecessor holds its volumes
+    /// 2. The predecessor's member, if the app has a service or a kept log, or is exclusive. A stopped predecessor holds its volumes
     ///    and host ports until it is deleted. A stateless app with a `service.address` leaves a member on which it is
     ///    crowded or has failed, because its endpoint stays the same.
     /// 3. The member that placement chooses.
@@ -137,13 +137,15 @@ impl Pass<'_> {
         // If the app has a service, recreate a deleted workload on its previous member, because clients connect to that
         // member's address.
         let has_service = self.spec.service.is_some();
-        let stays = has_service || self.is_exclusive();
+        let has_log = before.is_some_and(|one| self.observation.kept_logs.contains_key(&one.name));
+        let stays = has_service || has_log || self.is_exclusive();
         let slot = self.work.slots.get(place).filter(|_| has_service);
         let recorded =
             slot.and_then(|slot| slot.workloads.iter().rfind(|stored| !stored.pending_delete));
         let member = before.and_then(|workload| workload.member.clone());
         let member = member.or_else(|| recorded?.member.clone());
-        let is_bound = before.is_some() && (self.is_exclusive() || self.spec.address().is_none());
+        let is_bound = before.is_some()
+            && (self.is_exclusive() || has_service && self.spec.address().is_none());
         let should_leave = |member: &String| {
             self.work.failed_creates(place, &self.spec_hash, member) > 0
                 || before.is_some_and(|before| placement::emptier_member(self, before).is_some())

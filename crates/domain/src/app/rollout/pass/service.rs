@@ -21,11 +21,17 @@ impl Pass<'_> {
         let Some(service_state) = &self.observation.service_state else {
             return decision;
         };
+        let restarting = self.restarting_replica(&decision);
         let router = Router {
             inputs: self,
             service_state,
             work: &decision.work,
-            leaving: decision.steps.iter().filter_map(deleted).collect(),
+            leaving: decision
+                .steps
+                .iter()
+                .filter_map(deleted)
+                .chain(restarting)
+                .collect(),
         };
         let candidates = self.candidates();
         let routes = router.changes(&candidates, self.now);
@@ -54,6 +60,12 @@ impl Pass<'_> {
             return self.with_steps(corrections);
         }
         if routes.is_empty() {
+            if restarting.is_some_and(|name| !service_state.drained.contains(name)) {
+                return Decision {
+                    next: Next::Wait(POLL_INTERVAL),
+                    ..self.no_steps()
+                };
+            }
             self.drain(service_state, &mut decision);
         } else {
             // This pass only switches the forwards, and a later pass promotes the candidate. Until then the old

@@ -22,7 +22,7 @@ fn exited(state: &str) -> Fixture {
     there
         .memory
         .steps
-        .record_success(&read, StepOutput::Exited(ExitCode(78)));
+        .record_success(&read, StepOutput::Exited(ExitCode::from(78)));
     there
 }
 
@@ -119,7 +119,7 @@ fn a_program_that_exits_during_its_start_is_restarted_and_each_code_is_read() {
             let decided = decide_on("v2 x1", &there).steps;
             assert_eq!(decided, core::slice::from_ref(&read), "{state}");
             let steps = &mut there.memory.steps;
-            steps.record_success(&read, StepOutput::Exited(ExitCode(code)));
+            steps.record_success(&read, StepOutput::Exited(ExitCode::from(code)));
             assert!(steps.exited.contains(&name), "{state}");
             assert_eq!(
                 steps.with_exit_code(&name, "it ended"),

@@ -59,7 +59,7 @@ fn invalid_replicas(text: &str) -> Issue {
         "The number of replicas is not valid",
         format!(
             "`replicas` is {text:?}. Expected a whole number from 1 to {MAX_REPLICAS} without \
-             leading zeros, or \"per-node\" for one replica on each machine of the cluster. To run no replicas, remove the app."
+             leading zeros, or \"per-node\" for one replica on each machine of the cluster. To switch the app off, run `homelabctl stop`."
         ),
     )
 }

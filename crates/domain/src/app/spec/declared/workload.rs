@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use super::{Declared, GivenMap, mount, process};
 use crate::app::render::{EVACUATE, PROTECTION, STATEFUL};
 use crate::app::spec::{KEY_PREFIX, Kind, PER_NODE, Template};
+use crate::logs::LogMode;
 use crate::value::given::Given;
 use crate::value::issue::{Issue, Step};
 
@@ -28,6 +29,7 @@ pub(super) fn read(declared: &Declared, issues: &mut Vec<Issue>) -> Option<Templ
     let process = process::read_for_incus(workload, issues);
     let stop_grace_seconds = process::read_stop_grace(workload, issues);
     let tmpfs = mount::read_tmpfs(workload, declared.is_vm(), issues);
+    let logs = read_logs(declared, &workload.logs, issues);
     Some(Template {
         kind: kind?,
         config: config?,
@@ -37,6 +39,7 @@ pub(super) fn read(declared: &Declared, issues: &mut Vec<Issue>) -> Option<Templ
         process: process?,
         stop_grace_seconds: stop_grace_seconds?,
         tmpfs: tmpfs?,
+        logs: logs?,
     })
 }
 
@@ -57,6 +60,31 @@ fn read_kind(given: &Given<String>, issues: &mut Vec<Issue>) -> Option<Kind> {
             }
         },
     }
+}
+
+fn read_logs(
+    declared: &Declared,
+    given: &Given<String>,
+    issues: &mut Vec<Issue>,
+) -> Option<Option<LogMode>> {
+    let has_only_console =
+        declared.is_vm() || declared.r#type.known().is_some_and(|name| name == "agent");
+    given.optional(|text| {
+        let detail = match text.as_str() {
+            "console" => return Some(LogMode::Console),
+            "kept" if !has_only_console => return Some(LogMode::Kept),
+            "kept" => {
+                "Agents and virtual machines always use the console. Remove `logs`.".to_owned()
+            }
+            other => format!("The value is {other:?}. Expected \"kept\" or \"console\"."),
+        };
+        issues.push(Issue::new(
+            vec![Step::Attribute("workload"), Step::Attribute("logs")],
+            "The kind of log is not supported",
+            detail,
+        ));
+        None
+    })
 }
 
 /// Refuses the keys in `workload.config` that the provider or Incus sets itself.

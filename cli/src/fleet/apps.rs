@@ -1,0 +1,49 @@
+//! The arguments that name one app, or all apps of a stack.
+
+use clap::Args;
+use domain::moves::Unit;
+use domain::store::Fleet;
+use reconcile::cluster::Cluster;
+
+use super::{Result, check_known, stack};
+
+#[derive(Args)]
+#[group(required = true, multiple = false)]
+pub(crate) struct Apps {
+    /// The name of the app
+    app: Option<String>,
+    /// All apps of this stack
+    #[arg(long, value_name = "NAME")]
+    stack: Option<String>,
+}
+
+impl Apps {
+    pub(super) fn unit(&self) -> Unit {
+        self.stack.clone().map_or_else(
+            || Unit::App(self.app.clone().unwrap_or_default()),
+            Unit::Stack,
+        )
+    }
+
+    /// Returns what the user has typed.
+    pub(super) fn argument(&self) -> String {
+        match self.unit() {
+            Unit::App(name) => name,
+            Unit::Stack(name) => format!("--stack {name}"),
+        }
+    }
+
+    /// Returns the apps in the order of their creation.
+    pub(super) fn resolve(&self, cluster: &Cluster, fleet: &Fleet) -> Result<Vec<String>> {
+        let (unit, apps) = (self.unit(), self.unit().apps(fleet));
+        match &unit {
+            Unit::App(name) => check_known(cluster, fleet, Some(name))?,
+            Unit::Stack(name) => drop(stack::apps_of(fleet, name)?),
+        }
+        if apps.is_empty() {
+            Err(format!("{unit} has no apps").into())
+        } else {
+            Ok(apps)
+        }
+    }
+}

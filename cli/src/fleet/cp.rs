@@ -1,0 +1,113 @@
+//! `homelabctl cp`: copies files and folders between this computer and an app.
+
+mod filesystem;
+mod local;
+mod mounts;
+mod remote;
+mod replace;
+mod transfer;
+
+use clap::Args;
+use reconcile::observe::snapshot;
+
+use super::connection::Connection;
+use super::exec::parse_user;
+use super::replica::Selection;
+use super::{Result, text};
+use local::Local;
+use mounts::Mounts;
+use transfer::Transfer;
+
+#[derive(Args)]
+pub(crate) struct Cp {
+    /// A local path, or APP:/PATH
+    source: String,
+    /// APP:/PATH, or a local path
+    destination: String,
+    /// Accepted for the habit of `cp -r`. Folders need no flag
+    #[arg(short = 'r', hide = true)]
+    _recursive: bool,
+    /// Give all copies this numeric owner. GID defaults to UID
+    #[arg(long, value_name = "UID[:GID]", value_parser = parse_user)]
+    chown: Option<(u32, u32)>,
+    /// Replace all data of the volume at APP:/PATH with the content of a local folder. The app stops only for the
+    /// switch, and its old data stays as a rescue volume
+    #[arg(long)]
+    replace: bool,
+    /// Don't ask for the name before --replace
+    #[arg(long, requires = "replace")]
+    yes: bool,
+    /// The replica, if the app has several: its number, counted from 0, or the name of its member for a per-node app
+    #[arg(long, value_name = "REPLICA", conflicts_with = "replace")]
+    replica: Option<String>,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+/// Splits `APP:PATH`. On Windows, a single letter is a drive.
+fn in_app(argument: &str) -> Option<(&str, &str)> {
+    argument.split_once(':').filter(|(app, _)| {
+        app.len() > usize::from(cfg!(windows)) && !app.contains(['/', '\\', '.'])
+    })
+}
+
+pub(super) async fn run(args: Cp) -> Result<String> {
+    let ((app, path), is_upload) = match (in_app(&args.source), in_app(&args.destination)) {
+        (None, Some(remote)) => (remote, true),
+        (Some(remote), None) if !args.replace => (remote, false),
+        _ if args.replace => return Err("--replace copies a local folder into an app: `homelabctl cp --replace FOLDER APP:/PATH`".into()),
+        _ => return Err("exactly one of the two paths must be APP:/PATH, so copy between two apps in two steps. Begin a local name that has a colon with ./".into()),
+    };
+    if !path.starts_with('/') || path.split('/').any(|part| part == "..") {
+        return Err(format!(
+            "the path {path:?} must begin with a slash and have no \"..\", such as {app}:/data"
+        )
+        .into());
+    }
+    if args.source == "-" || args.destination == "-" {
+        return Err(format!(
+            "cp takes no pipes. Use `homelabctl exec {app} -- cat {path}`, or `tee`"
+        )
+        .into());
+    }
+    let cluster = args.connection.clone().cluster()?;
+    let look = snapshot::read(&cluster).await?;
+    let workloads = Selection {
+        app: app.to_owned(),
+        replica: args.replica.clone(),
+    }
+    .existing(&cluster, &look)?;
+    if is_upload && workloads.len() > 1 {
+        let advice = if args.replace {
+            "--replace needs an app with one"
+        } else {
+            "Choose one with --replica"
+        };
+        return Err(format!("app {app} has {} replicas. {advice}", workloads.len()).into());
+    }
+    let mounts = Mounts::read(&cluster, &look, app, &workloads[0]).await?;
+    if args.replace {
+        return replace::run(
+            &cluster,
+            &look.fleet.unit_of(app),
+            mounts.volume_at(path)?,
+            &args,
+        )
+        .await;
+    }
+    let (remote, inner) = mounts.connect(path).await?;
+    if !is_upload {
+        let transfer = Transfer::scan(&remote, &inner, args.chown).await?;
+        let target = transfer.target(path, &Local, &args.destination).await?;
+        return Ok(text::wrap(transfer.run(&Local, &target).await?));
+    }
+    let transfer = Transfer::scan(&Local, &args.source, args.chown).await?;
+    let target = transfer.target(&args.source, &remote, &inner).await?;
+    let mut lines = transfer.run(&remote, &target).await?;
+    lines.extend(
+        (!mounts.persists(path) && !mounts.persists(&target)).then(|| {
+            format!("{path} is in no volume, so the next instance of the app won't have the copy.")
+        }),
+    );
+    Ok(text::wrap(lines))
+}

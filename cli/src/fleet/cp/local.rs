@@ -1,0 +1,137 @@
+//! The files of this computer.
+
+use std::fs::{self, File, Metadata};
+use std::io::{self, Read as _, Result, Seek as _, SeekFrom, Write as _};
+#[cfg(unix)]
+use std::os::unix::fs::{self as unix, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
+
+use super::filesystem::Filesystem;
+use crate::fleet::files::entry::{Entry, FileType};
+
+pub(super) struct Local;
+
+impl Filesystem for Local {
+    type File = File;
+    /// The SFTP server of Incus takes packets below 256 KiB.
+    const CHUNK: u32 = 252 << 10;
+
+    async fn stat(&self, path: &str) -> Result<Entry> {
+        entry(String::new(), &fs::metadata(path)?)
+    }
+
+    async fn lstat(&self, path: &str) -> Result<Entry> {
+        entry(String::new(), &fs::symlink_metadata(path)?)
+    }
+
+    async fn list(&self, path: &str) -> Result<Vec<Entry>> {
+        fs::read_dir(path)?
+            .map(|one| {
+                let one = one?;
+                entry(
+                    one.file_name().to_string_lossy().into_owned(),
+                    &one.metadata()?,
+                )
+            })
+            .collect()
+    }
+
+    async fn read_link(&self, path: &str) -> Result<String> {
+        Ok(fs::read_link(path)?.to_string_lossy().into_owned())
+    }
+
+    async fn open(&self, path: &str) -> Result<File> {
+        File::open(path)
+    }
+
+    async fn read(&self, mut file: &File, offset: u64) -> Result<Vec<u8>> {
+        let mut data = Vec::with_capacity(Self::CHUNK as usize);
+        file.seek(SeekFrom::Start(offset))?;
+        file.take(Self::CHUNK.into()).read_to_end(&mut data)?;
+        Ok(data)
+    }
+
+    async fn create(&self, path: &str) -> Result<File> {
+        let mut options = File::options();
+        #[cfg(unix)]
+        options.mode(0o600);
+        options.write(true).create_new(true).open(path)
+    }
+
+    async fn write(&self, mut file: &File, offset: u64, data: Vec<u8>) -> Result<()> {
+        file.seek(SeekFrom::Start(offset))?;
+        file.write_all(&data)
+    }
+
+    async fn close(&self, _file: File) -> Result<()> {
+        Ok(())
+    }
+
+    async fn create_folder(&self, path: &str) -> Result<()> {
+        fs::create_dir(path)
+    }
+
+    async fn create_link(&self, path: &str, target: &str) -> Result<()> {
+        #[cfg(unix)]
+        return unix::symlink(target, path);
+        #[cfg(windows)]
+        std::os::windows::fs::symlink_file(target, path)
+    }
+
+    #[cfg(unix)]
+    async fn set_attributes(&self, path: &str, entry: &Entry) -> Result<()> {
+        let file = File::open(path)?;
+        file.set_modified(entry.mtime.into())?;
+        match unix::fchown(&file, Some(entry.uid), Some(entry.gid)) {
+            Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {}
+            changed => changed?,
+        }
+        // An app must not put a setuid program on this computer.
+        let mask = if entry.r#type == FileType::Folder {
+            0o7777
+        } else {
+            0o777
+        };
+        file.set_permissions(fs::Permissions::from_mode(entry.mode & mask))
+    }
+
+    #[cfg(not(unix))]
+    async fn set_attributes(&self, path: &str, entry: &Entry) -> Result<()> {
+        match entry.r#type {
+            FileType::File => File::options()
+                .write(true)
+                .open(path)?
+                .set_modified(entry.mtime.into()),
+            _ => Ok(()),
+        }
+    }
+
+    async fn rename(&self, from: &str, to: &str) -> Result<()> {
+        fs::rename(from, to)
+    }
+
+    async fn remove(&self, path: &str) -> Result<()> {
+        fs::remove_file(path)
+    }
+}
+
+fn entry(name: String, metadata: &Metadata) -> Result<Entry> {
+    let (r#type, size) = match metadata.file_type() {
+        kind if kind.is_file() => (FileType::File, metadata.len()),
+        kind if kind.is_dir() => (FileType::Folder, 0),
+        kind if kind.is_symlink() => (FileType::Link, 0),
+        _ => (FileType::Other, 0),
+    };
+    #[cfg(unix)]
+    let (mode, uid, gid) = (metadata.mode(), metadata.uid(), metadata.gid());
+    #[cfg(not(unix))]
+    let (mode, uid, gid) = (if metadata.is_dir() { 0o755 } else { 0o644 }, 0, 0);
+    Ok(Entry {
+        name,
+        r#type,
+        size,
+        mode,
+        uid,
+        gid,
+        mtime: metadata.modified()?.try_into().map_err(io::Error::other)?,
+    })
+}

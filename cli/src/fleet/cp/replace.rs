@@ -1,0 +1,72 @@
+//! `homelabctl cp --replace`: fills a new volume, and switches to it as a restore does.
+
+use domain::moves::Unit;
+use domain::protection::PointKind;
+use domain::volume_copy::StoredVolume;
+use reconcile::cluster::Cluster;
+use reconcile::moves::TIMEOUT;
+use reconcile::protection::{catalog, import};
+use reconcile::store::read_fleet;
+
+use super::remote::Remote;
+use super::{Cp, Local, Transfer};
+use crate::fleet::steps::Steps;
+use crate::fleet::{Result, interruptible, text};
+
+pub(super) async fn run(
+    cluster: &Cluster,
+    unit: &Unit,
+    volume: &StoredVolume,
+    args: &Cp,
+) -> Result<String> {
+    let mut transfer = Transfer::scan(&Local, &args.source, args.chown).await?;
+    if !transfer.is_folder() {
+        return Err(format!("--replace needs a folder, and {:?} is a file", args.source).into());
+    }
+    transfer.replaces_top = true;
+    let name = &volume.name;
+    import::check(cluster, unit, volume, transfer.bytes())
+        .await
+        .map_err(|error| format!("{}. Nothing was changed", error.describe()))?;
+    text::print([
+        format!(
+            "{} will replace all data of volume {name}. The {unit} stops for the switch.",
+            transfer.summary()
+        ),
+        "The current data stays as a rescue volume.".to_owned(),
+        read_fleet(cluster)
+            .await?
+            .stopped_notice(unit)
+            .unwrap_or_else(|| {
+                format!("If the {unit} fails on the new data, it returns to the current data.")
+            }),
+    ])?;
+    text::confirm(unit.name(), args.yes)?;
+    let fill = async |stream| text::print(transfer.run(&Remote::open(stream).await?, "/").await?);
+    // The copy has a bar of its own.
+    let steps = std::sync::LazyLock::new(|| Steps::begin(&format!("Switching {unit}")));
+    Box::pin(import::run(
+        &interruptible(cluster, TIMEOUT),
+        unit,
+        volume,
+        fill,
+        &|activity| steps.show(activity),
+    ))
+    .await?;
+    let points = catalog::read(cluster, unit, None).await?.local;
+    let undo = points
+        .iter()
+        .rfind(|one| one.kind == PointKind::Rescue)
+        .map(|rescue| {
+            format!(
+                "To undo that, run `homelabctl restore {} {}`.",
+                unit.argument(),
+                rescue.id
+            )
+        });
+    Ok(text::wrap(
+        [format!("Volume {name} has the new data.")]
+            .into_iter()
+            .chain(undo),
+    ))
+}

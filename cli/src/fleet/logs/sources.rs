@@ -1,0 +1,165 @@
+//! Finds and reads the kept logs and the consoles of the selected replicas.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use domain::app::observation::Status;
+use domain::app::observation::replica::is_being_checked;
+use domain::app::spec::place::Place;
+
+use domain::logs::parse::Entry;
+use reconcile::cluster::Cluster;
+use reconcile::logs::{self, Reader, Segment};
+use reconcile::observe::snapshot::Snapshot;
+
+use super::console::Console;
+use super::printer::{self, Origin};
+use crate::fleet::replica::Selection;
+
+pub(super) struct Sources<'a> {
+    cluster: &'a Cluster,
+    selections: Vec<Selection>,
+    force: bool,
+    /// What the next read covers.
+    segments: Vec<(Origin, Segment)>,
+    consoles: Vec<(Origin, Status)>,
+    /// By segment. `None` once a complete segment was read.
+    readers: BTreeMap<String, Option<Reader>>,
+    /// By workload. A replaced workload is read until it is deleted, because it may still print.
+    console_readers: BTreeMap<String, Console>,
+    notes: BTreeSet<String>,
+    /// Whether no selected workload was left out.
+    pub(super) is_complete: bool,
+}
+
+impl<'a> Sources<'a> {
+    pub(super) fn new(cluster: &'a Cluster, selections: Vec<Selection>, force: bool) -> Self {
+        Self {
+            cluster,
+            selections,
+            force,
+            segments: Vec::new(),
+            consoles: Vec::new(),
+            readers: BTreeMap::new(),
+            console_readers: BTreeMap::new(),
+            notes: BTreeSet::new(),
+            is_complete: true,
+        }
+    }
+
+    pub(super) async fn refresh(&mut self, look: &Snapshot) {
+        (self.segments, self.consoles) = Default::default();
+        for selection in self.selections.clone() {
+            self.add(&selection, look).await;
+        }
+    }
+
+    async fn add(&mut self, selection: &Selection, look: &Snapshot) {
+        let (app, current) = (&selection.app, selection.workloads(look));
+        let (record, seen) = (look.fleet.app(app), look.app(app));
+        let Some(spec) = record.spec() else { return };
+        let is_prefixed = self.selections.len() > 1 || current.len() > 1;
+        let origin = |place: &Place, workload: String| Origin {
+            replica: (app.clone(), place.clone()),
+            workload,
+            is_prefixed,
+        };
+        let selected = Vec::from_iter(
+            seen.workloads
+                .iter()
+                .filter(|one| current.iter().any(|other| other.place == one.place)),
+        );
+        for workload in selected
+            .iter()
+            .filter(|one| !seen.kept_logs.contains_key(&one.name))
+        {
+            let (name, is_read) = (
+                &workload.name,
+                self.console_readers.contains_key(&workload.name),
+            );
+            if !is_read && !current.contains(workload) {
+                continue;
+            }
+            if !workload.status.is_reachable() {
+                self.skip(format!(
+                    "the member of {} does not answer.",
+                    workload.name_and_member()
+                ));
+            } else if !is_read && !self.force && is_being_checked(workload, &record) {
+                // If that rollout fails, its error must quote the console.
+                self.skip(format!("skipping workload {name}: a rollout is checking its health and needs its output to report a failure. Wait for the rollout, or use --force."));
+            } else {
+                self.consoles
+                    .push((origin(&workload.place, name.clone()), workload.status));
+            }
+        }
+        match logs::segments(self.cluster, &seen, &selected).await {
+            Ok(segments) => self.segments.extend(segments.into_iter().map(|one| {
+                let workload = if one.is_own {
+                    one.holder.clone()
+                } else {
+                    spec.workload_name(&one.place, one.generation)
+                };
+                (origin(&one.place, workload), one)
+            })),
+            Err(error) => self.skip(format!("{}.", error.describe())),
+        }
+    }
+
+    /// Returns the new entries of each source.
+    pub(super) async fn read(&mut self, is_last: bool) -> Vec<(Origin, Vec<Entry>)> {
+        let mut all = Vec::new();
+        for (origin, segment) in self.segments.clone() {
+            let slot = self
+                .readers
+                .entry(segment.name.clone())
+                .or_insert_with(|| Some(Reader::default()));
+            let Some(reader) = slot else { continue };
+            match reader.read(self.cluster, &segment).await {
+                Ok(entries) => {
+                    slot.take_if(|_| !segment.is_own);
+                    all.push((origin, entries));
+                }
+                Err(error) => self.skip(format!("{}.", error.describe())),
+            }
+        }
+        for (origin, status) in self.consoles.clone() {
+            let name = &origin.workload;
+            let console = self
+                .console_readers
+                .entry(name.clone())
+                .or_insert_with(|| Console::new(&self.cluster.project, name));
+            match console.read(self.cluster, is_last).await {
+                Ok(entries) if entries.is_empty() && is_last && status == Status::Running => self
+                    .note(format!(
+                        "{name} has printed nothing since its console was last read."
+                    )),
+                Ok(entries) => all.push((origin, entries)),
+                Err(error) => self.skip(format!("{error}.")),
+            }
+        }
+        // Incus sends the whole console of a stopped workload each time.
+        self.consoles
+            .retain(|(_, status)| *status != Status::Stopped);
+        all
+    }
+
+    pub(super) fn note_missing_times(&mut self, look: &Snapshot) {
+        if let Some((origin, _)) = self.consoles.first() {
+            self.note(format!("{} uses the console, so its lines get the time of this read. Containers can have `workload.logs = \"kept\"`.", origin.workload));
+        } else if look.fleet.agent().is_none() {
+            self.note("exact times need the agent. Each line gets the time at which its run has last printed or ended.".to_owned());
+        }
+    }
+
+    fn skip(&mut self, reason: String) {
+        self.is_complete = false;
+        self.note(reason);
+    }
+
+    /// Prints a note on stderr, once.
+    pub(super) fn note(&mut self, text: String) {
+        if self.notes.insert(text.clone()) {
+            printer::note(&text);
+        }
+    }
+}

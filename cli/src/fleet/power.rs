@@ -1,0 +1,121 @@
+//! `homelabctl stop`, `start` and `restart`.
+
+use clap::Args;
+use domain::app::observation::Workload;
+use domain::power::Action;
+use domain::store::Progress;
+use reconcile::app::power;
+use reconcile::error::{Error, RolloutError};
+use reconcile::moves::TIMEOUT;
+use reconcile::observe::snapshot;
+
+use super::connection::Connection;
+use super::steps::Steps;
+use super::{Apps, Result, interruptible, text};
+
+#[derive(Args)]
+pub(crate) struct Power {
+    #[command(flatten)]
+    apps: Apps,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+pub(super) async fn run(args: Power, action: Action) -> Result<String> {
+    let cluster = args.connection.cluster()?;
+    let look = snapshot::read_basic(&cluster).await?;
+    let (context, mut apps) = (
+        interruptible(&cluster, TIMEOUT),
+        args.apps.resolve(&cluster, &look.fleet)?,
+    );
+    let runs = |app: &String| look.fleet.app(app).stopped().is_none();
+    match action {
+        // An app may need those that were created before it.
+        Action::Stop => apps.reverse(),
+        Action::Restart if apps.iter().any(runs) => apps.retain(runs),
+        Action::Restart | Action::Start => {}
+    }
+    let mut refusals = Vec::from_iter(
+        apps.iter()
+            .filter_map(|app| Some(power::plan(&context, &look, app, action).err()?.describe())),
+    );
+    refusals.dedup();
+    if !refusals.is_empty() {
+        return Err(format!("{}. Nothing was changed", refusals.join("; ")).into());
+    }
+    let doing = match action {
+        Action::Stop => "Stopping",
+        Action::Start => "Starting",
+        Action::Restart => "Restarting",
+    };
+    let siblings = look.fleet.unit_of(&apps[0]).apps(&look.fleet).into_iter();
+    for other in
+        siblings.filter(|other| action != Action::Stop && !runs(other) && !apps.contains(other))
+    {
+        text::print([format!("App {other} of the same stack stays stopped.")])?;
+    }
+    let (mut lines, mut evacuated) = (Vec::new(), Vec::new());
+    for app in &apps {
+        let has_failed = matches!(look.fleet.app(app).progress(), Progress::Failed(_));
+        let dropped = has_failed.then(|| {
+            "Its last change has failed, and is no longer tried. The next plan shows it again."
+                .to_owned()
+        });
+        text::print([format!("{doing} app {app}.")].into_iter().chain(dropped))?;
+        let waiting = format!("Waiting until it is healthy; see `homelabctl logs {app} -f`");
+        let _spinner = Steps::begin(if action == Action::Stop {
+            "Waiting for its end"
+        } else {
+            &waiting
+        });
+        let unreachable = Box::pin(power::run(&context, app, action))
+            .await
+            .map_err(|error| describe(&error, app, action))?;
+        evacuated.extend(
+            unreachable
+                .iter()
+                .filter(|one| one.status.is_reachable())
+                .map(Workload::name_and_member),
+        );
+        lines.extend(unreachable.iter().filter(|_| action == Action::Stop).map(|one| {
+            format!("Workload {} is out of reach. When its member is back, it runs until the agent or the next apply stops it.", one.name_and_member())
+        }));
+    }
+    if !evacuated.is_empty() {
+        return Err(format!("{} can't start on an evacuated member. Run `incus cluster restore MEMBER`, and then this command again", evacuated.join(", ")).into());
+    }
+    let unit = args.apps.unit();
+    lines.push(match action {
+        Action::Stop => format!(
+            "The {unit} is stopped. It stays off until you run `homelabctl start {}`.",
+            args.apps.argument()
+        ),
+        Action::Start | Action::Restart => format!("The {unit} runs."),
+    });
+    Ok(text::wrap(lines))
+}
+
+fn describe(error: &Error, app: &str, action: Action) -> String {
+    let reason = match error {
+        Error::Preflight { issues, .. } => Vec::from_iter(
+            issues
+                .iter()
+                .map(|one| format!("{}. {}", one.summary, one.detail)),
+        )
+        .join("\n"),
+        Error::Rollout(RolloutError::RolloutFailed { failure, .. }) => {
+            format!("{}: {}", failure.candidate, failure.record.error)
+        }
+        Error::Stopped { .. } => {
+            return format!(
+                "the {} of app {app} was interrupted. Run the command again, or let the agent finish it",
+                action.verb()
+            );
+        }
+        other => other.describe(),
+    };
+    format!(
+        "the {} of app {app} has failed: {reason}\n`homelabctl status {app}` shows what runs now.",
+        action.verb()
+    )
+}

@@ -1,0 +1,132 @@
+//! `homelabctl ps`: one line for each app.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use clap::Args;
+use domain::agent::report;
+use domain::usage::{AppUsage, Usage, cpu_percent, size};
+use jiff::Timestamp;
+use reconcile::observe::snapshot;
+use reconcile::usage::Meter;
+use serde::Serialize;
+use status::FleetStatus;
+use status::model::App;
+
+use super::connection::Connection;
+use super::{Result, check_known, stack, text};
+use crate::output;
+
+/// Longer than Incus caches its metrics.
+const SAMPLE_TIME: Duration = Duration::from_secs(10);
+pub(super) const COLUMNS: [&str; 11] = [
+    "Stack", "App", "State", "Image", "Member", "Endpoint", "Uptime", "Restarts", "CPU", "Memory",
+    "Disk",
+];
+
+#[derive(Args)]
+pub(crate) struct Ps {
+    /// List only the apps of this stack
+    #[arg(long, value_name = "NAME")]
+    stack: Option<String>,
+    /// Measure the CPU for ten seconds. Otherwise it is the average since the app's start
+    #[arg(long)]
+    sample: bool,
+    /// Print a JSON list
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+#[derive(Serialize)]
+pub(super) struct Row<'a> {
+    #[serde(flatten)]
+    pub(super) app: &'a App,
+    #[serde(flatten)]
+    pub(super) usage: AppUsage,
+}
+
+pub(super) async fn run(args: Ps) -> Result<String> {
+    let cluster = args.connection.cluster()?;
+    let look = snapshot::read(&cluster).await?;
+    check_known(&cluster, &look.fleet, None)?;
+    let only = args
+        .stack
+        .as_ref()
+        .map(|name| stack::apps_of(&look.fleet, name))
+        .transpose()?;
+    let (view, only) = (look.view(&cluster.project), only.as_deref());
+    let (meter, mut first) = (Meter::new(&cluster, &view, only), Usage::default());
+    if args.sample {
+        first = meter.apps(&[], &first).await;
+        tokio::time::sleep(SAMPLE_TIME).await;
+    }
+    let usage = meter.apps(&look.stored_volumes, &first).await;
+    let (status, sums) = (
+        FleetStatus::new(&view, &report::for_apps(&view, only), String::new(), only),
+        usage.by_app(),
+    );
+    let mut rows = Vec::from_iter(status.apps.iter().map(|app| Row {
+        app,
+        usage: sums.get(app.name.as_str()).copied().unwrap_or_default(),
+    }));
+    rows.sort_by_key(|row| (row.app.stack.is_none(), &row.app.stack));
+    if args.json {
+        return Ok(output::json(&rows)?);
+    }
+    Ok(text::table(
+        [COLUMNS.map(str::to_uppercase)]
+            .into_iter()
+            .chain(rows.iter().map(|row| row.cells(status.read_at)))
+            .collect(),
+    ))
+}
+
+impl Row<'_> {
+    /// Returns a text for each of [`COLUMNS`].
+    pub(super) fn cells(&self, now: Timestamp) -> [String; COLUMNS.len()] {
+        let Self { app, usage } = self;
+        let members =
+            BTreeSet::from_iter(app.workloads.iter().filter_map(|one| one.member.as_deref()));
+        let replicas = (app.replicas > 1 || app.healthy_replicas == 0)
+            .then(|| format!(" {}/{}", app.healthy_replicas, app.replicas));
+        let more = (app.endpoints.len() > 1).then(|| format!(" +{}", app.endpoints.len() - 1));
+        [
+            app.stack.clone(),
+            Some(app.name.clone()),
+            Some(app.state.keyword().to_owned() + &replicas.unwrap_or_default()),
+            Some(app.image.clone()),
+            (!members.is_empty()).then(|| Vec::from_iter(members).join(",")),
+            app.endpoints
+                .first()
+                .map(|first| first.address.clone() + &more.unwrap_or_default()),
+            app.workloads
+                .iter()
+                .filter_map(|one| one.started_at)
+                .max()
+                .map(|start| age(start, now)),
+            Some(
+                app.workloads
+                    .iter()
+                    .map(|one| one.restarts)
+                    .sum::<u32>()
+                    .to_string(),
+            ),
+            usage.cpu_millicores.map(cpu_percent),
+            usage.memory_bytes.map(size),
+            usage.disk_bytes.map(size),
+        ]
+        .map(|cell| cell.unwrap_or_else(|| "-".to_owned()))
+    }
+}
+
+/// Rounds down to one unit.
+fn age(since: Timestamp, now: Timestamp) -> String {
+    let seconds = now.duration_since(since).as_secs().max(0);
+    let (length, unit) = [(86_400, "d"), (3600, "h"), (60, "m")]
+        .into_iter()
+        .find(|(length, _)| seconds >= 2 * length)
+        .unwrap_or((1, "s"));
+    format!("{}{unit}", seconds / length)
+}

@@ -1,0 +1,10 @@
+# Runs after the last process has ended, with the variables of start.sh.
+printf "\036homelab exit %s %s\n" $(date +%s%3N) "$(grep -om1 "> ended on .*" lxc.log)" >>$o
+# The count of kills for lack of memory vanishes with the cgroup.
+grep -h "^oom_kill " "/sys/fs/cgroup/lxc.payload.$LXC_NAME/memory.events" >>lxc.log
+rm /run/$o
+# Hand the last lines to the generations that still run.
+for f in /run/$s*; do ln -f $o $o.* $f/; done
+# Keep the newest 10 MiB of ended generations. Each file counts 256 KiB more, which limits their number.
+n=0
+for f in $(ls -t $s*); do [ -L /run/${f%%.*} ] || { n=$((n + $(stat -c %s $f) + 262144)); [ $n -le 10485760 ] || rm ../*/$f; }; done

@@ -1,0 +1,159 @@
+//! Stops, starts and restarts apps. `domain::power` makes the decisions.
+
+use domain::app::observation::{Status, Workload};
+use domain::app::spec::AppSpec;
+use domain::moves::Unit;
+use domain::power::Action;
+use domain::protection::autostart;
+use domain::store::entry::Entry;
+use domain::store::history::EventKind;
+
+use super::publish::Purpose;
+use super::{ApplyRequest, agents, apply_for, follow, resume, rollout};
+use crate::context::Context;
+use crate::context::retry::retry_transient;
+use crate::error::{Error, StoreError};
+use crate::observe::snapshot::{Snapshot, read_basic};
+use crate::protection;
+use crate::store::{self, AppRecord, Fleet, admission, history, run};
+
+/// Returns the revision with which `action` would begin, and changes nothing.
+pub fn plan(
+    context: &Context,
+    snapshot: &Snapshot,
+    app: &str,
+    action: Action,
+) -> Result<Entry, Error> {
+    let cluster = &context.cluster;
+    let entry = action
+        .revision(
+            &snapshot.fleet,
+            app,
+            &snapshot.app(app),
+            &context.author(),
+            &cluster.run.id,
+        )
+        .map_err(Error::refused)?;
+    admission::check_may_change(cluster, &snapshot.fleet.app(app), app)?;
+    Ok(entry)
+}
+
+/// Waits until the app is off, or healthy. Returns the workloads that it couldn't reach or start.
+pub async fn run(context: &Context, app: &str, action: Action) -> Result<Vec<Workload>, Error> {
+    let cluster = &context.cluster;
+    let snapshot = retry_transient(|| read_basic(cluster)).await?;
+    let (entry, before) = (
+        plan(context, &snapshot, app, action)?,
+        snapshot.fleet.app(app),
+    );
+    if action == Action::Stop {
+        // An older agent would neither copy nor back up a stopped app.
+        let settings = [("homelabctl stop", "0.3.0")].into();
+        Box::pin(agents::wait_for_settings(
+            cluster,
+            &Unit::App(app.to_owned()),
+            &settings,
+            &snapshot,
+        ))
+        .await?;
+    }
+    let result = match before.pending().filter(|_| action == Action::Start) {
+        Some(pending) => Box::pin(start_changed(context, &snapshot.fleet, pending, &entry)).await,
+        None => {
+            protection::upgrade::keep_failed(cluster, app, &snapshot.fleet).await?;
+            store::publish(cluster, app, &entry).await?;
+            // The rollout records each start by itself.
+            if action == Action::Stop && before.stopped().is_none() {
+                history::add(
+                    cluster,
+                    context
+                        .author()
+                        .event(EventKind::Stop, format!("app {app}"), "was stopped"),
+                )
+                .await;
+            }
+            run::with_heartbeat(cluster, Box::pin(roll_out(context, app, entry.revision))).await
+        }
+    };
+
+    let mut workloads = result.and(retry_transient(|| sync_autostart(context, app)).await)?;
+    workloads.retain(|one| {
+        !one.status.is_reachable() || action != Action::Stop && one.status == Status::Evacuated
+    });
+    Ok(workloads)
+}
+
+async fn roll_out(context: &Context, app: &str, revision: u64) -> Result<(), Error> {
+    let mut record: AppRecord = retry_transient(|| store::read_fleet(&context.cluster))
+        .await?
+        .app(app);
+    if record.revision() != revision {
+        return Err(StoreError::Overtaken {
+            of: format!("app {app}"),
+            ours: revision,
+            newest: record.revision(),
+        }
+        .into());
+    }
+    loop {
+        match resume(context, app, &record).await {
+            Err(Error::Store(StoreError::RecordTaken { .. })) => {
+                record = follow(context, app, revision).await?
+            }
+            result => {
+                rollout::write_status(&context.cluster, app, &record, result.as_ref().err(), None)
+                    .await;
+                return result;
+            }
+        }
+    }
+}
+
+/// Repeats the last apply, with all its checks and its snapshot.
+async fn start_changed(
+    context: &Context,
+    fleet: &Fleet,
+    pending: &AppSpec,
+    next: &Entry,
+) -> Result<(), Error> {
+    let (record, info) = (
+        fleet.app(&pending.name),
+        next.resume_info.clone().unwrap_or_default(),
+    );
+    let backup_secrets = fleet.backup_secrets.get(&Unit::App(pending.name.clone()));
+    let wanted = ApplyRequest {
+        spec: pending.clone(),
+        secrets: record.secrets_of(pending).cloned().unwrap_or_default(),
+        backup_secrets: backup_secrets
+            .map(|stored| stored.values.shared.clone())
+            .unwrap_or_default(),
+        owner: next.owner.clone(),
+        is_new: false,
+        imported: Vec::new(),
+        declaration: info.declaration.parse(),
+        waits: true,
+        agent_settings: info.agent_settings.clone(),
+    };
+    let context = context.with_cluster(context.cluster.with_resume_info(&info));
+    let applied = apply_for(
+        &context,
+        wanted,
+        Purpose::Start {
+            revision: record.revision(),
+        },
+    )
+    .await;
+    applied.map(drop).map_err(|failed| failed.error)
+}
+
+/// Turns the autostart off while the app is stopped, and on again afterwards. Returns the app's workloads.
+pub(super) async fn sync_autostart(context: &Context, app: &str) -> Result<Vec<Workload>, Error> {
+    let snapshot = read_basic(&context.cluster).await?;
+    let seen = snapshot.app(app);
+    protection::autostart::set(
+        context,
+        &autostart::changes(&snapshot.fleet.app(app), &seen),
+    )
+    .await?;
+    Ok(seen.workloads)
+}

@@ -1,0 +1,152 @@
+//! Writes a revision that has passed all checks.
+
+use std::sync::Arc;
+
+use domain::app::spec::AppSpec;
+use domain::app::spec::secret::{self, ResolvedSecrets, Secrets};
+use domain::logs::LogMode;
+use domain::moves::Unit;
+use domain::power::Stopped;
+use domain::store::entry::{Entry, Executor, Kind, ResumeInfo};
+
+use super::{Prepared, predecessor, resume_info};
+use crate::app::{ApplyRequest, Published, preflight};
+use crate::cluster::Cluster;
+use crate::context::retry::retry_transient;
+use crate::context::{Context, clock};
+use crate::error::Error;
+use crate::protection::lifecycle;
+use crate::service::bridge;
+use crate::store::{self, AppRecord, Fleet};
+
+/// Stores the secrets and publishes the revision.
+pub(super) async fn write(
+    context: &Context,
+    wanted: &ApplyRequest,
+    prepared: Prepared,
+    stopped: Option<Stopped>,
+) -> Result<(Arc<Fleet>, Published), Error> {
+    let cluster = &context.cluster;
+    let Prepared {
+        fleet,
+        before,
+        mut spec,
+        resolved,
+        is_for_agent,
+        revision,
+        bridge,
+        relocations,
+        on_loss,
+    } = prepared;
+    if let Some((config, members)) = bridge {
+        let created =
+            retry_transient(|| bridge::create(cluster, &spec.name, &config, &members)).await;
+        spec.has_own_bridge = created
+            .inspect_err(|error| {
+                tracing::warn!("the app gets no bridge of its own: {}", error.describe())
+            })
+            .is_ok();
+        // The rollout renders the NIC from the cached `Facts`, which lack the bridge. A failed read empties the cache.
+        let _ = preflight::facts(cluster).await;
+    }
+    let (number, secrets) = store_secrets(cluster, &before, revision, resolved, &spec).await?;
+    spec.secrets_revision = number;
+    let own = before.entry.as_ref();
+    let own = own.filter(|entry| !wanted.is_new && entry.owner == wanted.owner);
+    let last_good = own.and(before.last_good());
+    let mut resume_info = ResumeInfo {
+        declaration: (&wanted.declaration).into(),
+        relocations,
+        agent_settings: wanted.agent_settings.clone(),
+        default_logs: if wanted.is_new {
+            Some(LogMode::Kept)
+        } else {
+            before.resume_info().and_then(|info| info.default_logs)
+        },
+        last_good: last_good.cloned(),
+        logins: cluster
+            .logins
+            .needed_by(last_good.into_iter().chain([&spec])),
+        ..resume_info(cluster, &fleet)
+    };
+    resume_info.run.take_if(|_| is_for_agent);
+    if let Some((stopped, current)) = stopped.zip(before.spec()) {
+        let (current, stopped) = stopped.defer(current, spec, &wanted.spec);
+        (resume_info.last_good, resume_info.stopped, spec) =
+            (Some(current.clone()), Some(Box::new(stopped)), current);
+    }
+    let entry = Entry {
+        revision,
+        spec: Some(spec.clone()),
+        unread: None,
+        resume_info: Some(Box::new(resume_info)),
+        owner: wanted.owner.clone(),
+        created: own
+            .and_then(|entry| entry.created)
+            .or_else(|| is_for_agent.then(clock::now)),
+        applied: own.and_then(|entry| entry.applied.clone()),
+        executor: Executor::Provider,
+        project: Some(cluster.project.clone()),
+        deleted: None,
+    };
+    let unit = Unit::App(spec.name.clone());
+    lifecycle::before_publish(
+        cluster,
+        &unit,
+        &spec.protection,
+        &wanted.backup_secrets,
+        &fleet,
+    )
+    .await?;
+    store::publish(cluster, &spec.name, &entry).await?;
+    lifecycle::after_publish(context, &unit, &spec.protection, &fleet).await;
+    // Delete expired tombstones of other apps, and secrets that no revision refers to. If this fails, the next write
+    // retries.
+    let _ = store::sweep(cluster, &fleet, (Kind::App, &spec.name), clock::now()).await;
+    let referred = [
+        number,
+        last_good.and_then(|spec| spec.secrets_revision),
+        predecessor(&before).and_then(|one| one.spec.secrets_revision),
+    ];
+    let old = secret::to_prune(before.secrets.keys().copied(), revision, referred);
+    let _ = store::delete_secrets(cluster, &spec.name, &old).await;
+    let mut record = AppRecord {
+        entry: Some(entry),
+        ..before
+    };
+    record
+        .secrets
+        .extend(number.map(|number| (number, Some(secrets))));
+    let secrets = record.secrets().cloned().unwrap_or_default();
+    Ok((
+        fleet,
+        Published {
+            spec,
+            secrets,
+            record,
+            on_loss,
+        },
+    ))
+}
+
+/// Stores the secrets if they are new. Returns the number under which they are stored, and their values.
+async fn store_secrets(
+    cluster: &Cluster,
+    before: &AppRecord,
+    revision: u64,
+    resolved: ResolvedSecrets,
+    spec: &AppSpec,
+) -> Result<(Option<u64>, Secrets), Error> {
+    match resolved {
+        ResolvedSecrets::None => Ok((None, Secrets::default())),
+        ResolvedSecrets::Stored(number, secrets) => Ok((Some(number), secrets)),
+        ResolvedSecrets::New(secrets) => {
+            // Pick an unused number, because an interrupted apply may already have stored secrets under `revision`.
+            let taken = before.secrets.last_key_value();
+            let taken = taken.map_or(0, |(number, _)| *number);
+            let number = revision.max(taken + 1);
+            store::store_secrets(cluster, &spec.name, number, &secrets).await?;
+            Ok((Some(number), secrets))
+        }
+    }
+}

@@ -1,0 +1,195 @@
+//! Reads kept logs through Incus.
+
+mod reader;
+
+use std::collections::BTreeMap;
+
+use domain::app::observation::{Observation, Workload};
+use domain::app::oci::exit::ExitCode;
+use domain::app::spec::Kind;
+use domain::app::spec::place::Place;
+use domain::app::spec::secret::redact;
+use domain::logs::crash::{self, Crash};
+use domain::logs::{self, parse};
+use domain::value::moment::Moment;
+use incus::instance;
+use incus::log::{self, Part, Range};
+
+use crate::app::rollout::execute::tail;
+use crate::cluster::Cluster;
+use crate::context::clock;
+use crate::error::Error;
+use crate::store::AppRecord;
+
+pub use reader::Reader;
+
+/// Much more than an error quotes, so that no quoted secret is cut in half.
+const LAST_OUTPUT: usize = 128 << 10;
+
+/// The log of one generation.
+#[derive(Debug, Clone)]
+pub struct Segment {
+    pub name: String,
+    pub place: Place,
+    pub generation: u64,
+    /// The instance whose log folder has the files.
+    pub holder: String,
+    /// Whether `holder` writes the segment. Otherwise the segment is complete.
+    pub is_own: bool,
+}
+
+/// Lists the segments in the folders of `workloads`, by place and generation.
+pub async fn segments(
+    cluster: &Cluster,
+    seen: &Observation,
+    workloads: &[&Workload],
+) -> Result<Vec<Segment>, Error> {
+    let mut found = BTreeMap::new();
+    for workload in workloads {
+        let Some(own) = seen.kept_logs.get(&workload.name) else {
+            continue;
+        };
+        let names = match cluster
+            .client
+            .send(log::list(&cluster.project, &workload.name))
+            .await
+        {
+            Err(error) if error.is_not_found() => continue,
+            names => names?,
+        };
+        for (generation, name) in names
+            .into_iter()
+            .filter_map(|name| Some((logs::generation(&name)?, name)))
+        {
+            let (key, is_own) = ((&workload.place, generation), name == *own);
+            if is_own || !found.contains_key(&key) {
+                found.insert(
+                    key,
+                    Segment {
+                        name,
+                        place: workload.place.clone(),
+                        generation,
+                        holder: workload.name.clone(),
+                        is_own,
+                    },
+                );
+            }
+        }
+    }
+    Ok(found.into_values().collect())
+}
+
+/// Returns the end of a workload's output, or `None` if it has no kept log.
+pub(crate) async fn last_output(
+    cluster: &Cluster,
+    workload: &str,
+) -> Result<Option<String>, Error> {
+    let config = match cluster
+        .client
+        .send(instance::get(&cluster.project, workload))
+        .await
+    {
+        Err(error) if error.is_not_found() => None,
+        instance => instance?.config,
+    };
+    let Some(segment) = config.and_then(|mut config| config.remove(logs::KEY)) else {
+        return Ok(None);
+    };
+    let part = read(cluster, workload, &segment, Range::Last(LAST_OUTPUT)).await?;
+    Ok(part.map(|part| parse::last_run(&parse::entries(&part.bytes, &[], Moment(0)))))
+}
+
+/// Returns the path of Incus's log folder on the member of a workload that has started with a kept log.
+pub async fn folder(cluster: &Cluster, workload: &str) -> Result<Option<String>, Error> {
+    let part = read(cluster, workload, logs::FOLDER_FILE, Range::From(0)).await?;
+    Ok(part.and_then(|part| {
+        Some(
+            str::from_utf8(&part.bytes)
+                .ok()?
+                .rsplit_once('/')?
+                .0
+                .to_owned(),
+        )
+    }))
+}
+
+/// Returns the last crash of an app, with its last lines if a log still has them.
+pub async fn last_crash(
+    cluster: &Cluster,
+    record: &AppRecord,
+    seen: &Observation,
+) -> Result<Option<(Crash, String)>, Error> {
+    let current = unrepaired_crash(cluster, record, seen).await?;
+    let Some(mut crash) = current.clone().or_else(|| record.work.crashes.last.clone()) else {
+        return Ok(None);
+    };
+    let here = Vec::from_iter(seen.workloads.iter().filter(|one| one.place == crash.place));
+    let output = match segments(cluster, seen, &here)
+        .await?
+        .iter()
+        .find(|one| one.generation == crash.generation)
+    {
+        Some(segment) => {
+            let entries = Reader::default().read(cluster, segment).await?;
+            let run = crash::run(
+                &entries,
+                clock::parse(&crash.started_at).unwrap_or(crash.at),
+                crash.at,
+            );
+            crash.at = run.last().map_or(crash.at, |exit| exit.at);
+            parse::text(run)
+        }
+        None if current.is_some() => {
+            cluster
+                .client
+                .send(instance::console_log(&cluster.project, &crash.workload))
+                .await?
+        }
+        None => String::new(),
+    };
+    let redacted = record
+        .secrets
+        .values()
+        .flatten()
+        .fold(output, |text, secrets| redact(&text, secrets));
+    Ok(Some((crash, tail(&redacted))))
+}
+
+async fn unrepaired_crash(
+    cluster: &Cluster,
+    record: &AppRecord,
+    seen: &Observation,
+) -> Result<Option<Crash>, Error> {
+    let crash = |workload, exit| Crash::of(workload, seen, &record.work, exit, clock::now());
+    let Some(workload) = seen.workloads.iter().find(|one| crash(one, None).is_some()) else {
+        return Ok(None);
+    };
+    let log = read(
+        cluster,
+        &workload.name,
+        Kind::Container.start_log(),
+        Range::From(0),
+    )
+    .await?;
+    Ok(crash(
+        workload,
+        log.and_then(|log| ExitCode::from_log(&String::from_utf8_lossy(&log.bytes))),
+    ))
+}
+
+/// Returns `None` if the instance or the file doesn't exist.
+async fn read(
+    cluster: &Cluster,
+    instance: &str,
+    file: &str,
+    range: Range,
+) -> Result<Option<Part>, Error> {
+    match cluster
+        .client
+        .send(log::read(&cluster.project, instance, file, range))
+        .await
+    {
+        Err(error) if error.is_not_found() => Ok(None),
+        part => Ok(Some(part?)),
+    }
+}

@@ -1,0 +1,218 @@
+//! Reads the use of resources. A read that fails or takes long only leaves its figures out.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+
+use domain::agent::FleetView;
+use domain::app::observation::{MemberStatus, Status};
+use domain::app::spec::key;
+use domain::install::machine::disk::parse_size;
+use domain::usage::{CpuSample, Fill, MemberUsage, Usage, VolumeUsage, WorkloadUsage};
+use domain::value::moment::Moment;
+use domain::volume_config::SIZE;
+use domain::volume_copy::StoredVolume;
+use futures_util::future::join_all;
+use futures_util::stream::{self, StreamExt as _};
+use incus::{Request, metrics, resources, storage};
+use tokio::time::timeout;
+
+use crate::app::volume::used_bytes;
+use crate::cluster::Cluster;
+use crate::context::clock;
+use crate::volume_copy::location;
+
+const TIMEOUT: Duration = Duration::from_secs(10);
+const CONCURRENT_READS: usize = 8;
+
+/// Knows which members to ask, and for which workloads.
+#[derive(Clone)]
+pub struct Meter {
+    cluster: Cluster,
+    machines: Vec<String>,
+    is_clustered: bool,
+    /// The app and the start time of each running workload.
+    workloads: BTreeMap<String, (String, Moment)>,
+    /// The apps whose volumes count, if not all.
+    only: Option<Vec<String>>,
+}
+
+impl Meter {
+    pub fn new(cluster: &Cluster, view: &FleetView<'_>, only: Option<&[&str]>) -> Self {
+        let all = view
+            .apps
+            .iter()
+            .flat_map(|(app, seen)| seen.workloads.iter().map(move |one| (*app, one)));
+        let is_silent = |member: &String| {
+            all.clone()
+                .any(|(_, one)| !one.status.is_reachable() && one.member.as_ref() == Some(member))
+        };
+        let online = view
+            .members
+            .iter()
+            .filter(|one| one.status == MemberStatus::Online && !is_silent(&one.name));
+        let standalone = view.apps.values().find_map(|seen| seen.standalone.clone());
+        let running = all.clone().filter(|(app, one)| {
+            one.status == Status::Running && only.is_none_or(|only| only.contains(app))
+        });
+        Self {
+            cluster: cluster.clone(),
+            is_clustered: standalone.is_none(),
+            machines: online
+                .map(|one| one.name.clone())
+                .chain(standalone)
+                .collect(),
+            workloads: running
+                .filter_map(|(app, one)| {
+                    Some((
+                        one.name.clone(),
+                        (app.to_owned(), clock::parse(&one.started_at)?),
+                    ))
+                })
+                .collect(),
+            only: only.map(|only| only.iter().map(|app| (*app).to_owned()).collect()),
+        }
+    }
+
+    pub async fn all(&self, volumes: &[StoredVolume], previous: &Usage) -> Usage {
+        let (members, apps) = tokio::join!(self.members(), self.apps(volumes, previous));
+        Usage { members, ..apps }
+    }
+
+    /// Like [`Self::all`], without the members.
+    pub async fn apps(&self, volumes: &[StoredVolume], previous: &Usage) -> Usage {
+        let (workloads, volumes) = tokio::join!(self.workloads(previous), self.volumes(volumes));
+        Usage {
+            workloads,
+            volumes,
+            ..Usage::default()
+        }
+    }
+
+    async fn ask<T>(&self, request: Request<T>, machine: &str) -> Option<T> {
+        let request = if self.is_clustered {
+            request.target(machine)
+        } else {
+            request
+        };
+        timeout(TIMEOUT, self.cluster.client.send(request))
+            .await
+            .ok()?
+            .ok()
+    }
+
+    async fn members(&self) -> BTreeMap<String, MemberUsage> {
+        let pools = &self
+            .cluster
+            .client
+            .send(storage::pools())
+            .await
+            .unwrap_or_default();
+        let of_machine = |machine: String| async move {
+            let found = self
+                .ask(resources::get(), &machine)
+                .await
+                .unwrap_or_default();
+            let mut usage = MemberUsage {
+                cpu_millicores: Fill {
+                    used: (found.load.last_minute * 1000.0) as u64,
+                    total: found.cpu.total * 1000,
+                },
+                memory_bytes: Fill {
+                    used: found.memory.used,
+                    total: found.memory.total,
+                },
+                pool_bytes: BTreeMap::new(),
+            };
+            for pool in pools {
+                if let Some(space) = self
+                    .ask(storage::copy::pool_space(&pool.name), &machine)
+                    .await
+                    .filter(|space| space.total > 0)
+                {
+                    usage.pool_bytes.insert(
+                        pool.name.clone(),
+                        Fill {
+                            used: space.used.unsigned_abs(),
+                            total: space.total.unsigned_abs(),
+                        },
+                    );
+                }
+            }
+            (usage != MemberUsage::default()).then_some((machine, usage))
+        };
+        join_all(self.machines.clone().into_iter().map(of_machine))
+            .await
+            .into_iter()
+            .flatten()
+            .collect()
+    }
+
+    async fn workloads(&self, previous: &Usage) -> BTreeMap<String, WorkloadUsage> {
+        let of_machine = |machine: String| async move {
+            let all = self
+                .ask(metrics::instances(&self.cluster.project), &machine)
+                .await;
+            Vec::from_iter(all.into_iter().flatten().filter_map(|(name, found)| {
+                let (app, started) = self.workloads.get(&name)?.clone();
+                let cpu = found.cpu_seconds.map(|seconds| CpuSample {
+                    started,
+                    at: clock::now(),
+                    milliseconds: (seconds * 1000.0) as u64,
+                });
+                let cpu_millicores = cpu.and_then(|cpu| {
+                    cpu.millicores(previous.workloads.get(&name).and_then(|one| one.cpu))
+                });
+                Some((
+                    name,
+                    WorkloadUsage {
+                        app,
+                        member: machine.clone(),
+                        cpu_millicores,
+                        memory_bytes: found.memory(),
+                        oom_kills: found.oom_kills.unwrap_or(0.0) as u64,
+                        cpu,
+                    },
+                ))
+            }))
+        };
+        join_all(self.machines.clone().into_iter().map(of_machine))
+            .await
+            .into_iter()
+            .flatten()
+            .collect()
+    }
+
+    async fn volumes(&self, all: &[StoredVolume]) -> Vec<VolumeUsage> {
+        let read = |index: usize| async move {
+            let volume = &all[index];
+            let app = volume.config.get(key::APP).cloned();
+            let is_wanted = volume.config.contains_key(key::VOLUME)
+                && !volume.users.is_empty()
+                && (volume.member.is_empty() || self.machines.contains(&volume.member))
+                && self
+                    .only
+                    .as_ref()
+                    .is_none_or(|only| app.as_ref().is_some_and(|app| only.contains(app)));
+            is_wanted.then_some(())?;
+            let used_bytes = timeout(
+                TIMEOUT,
+                Box::pin(used_bytes(&self.cluster, location(volume))),
+            )
+            .await
+            .ok()?
+            .ok()
+            .filter(|bytes| *bytes > 0)?;
+            Some(VolumeUsage {
+                name: volume.name.clone(),
+                app,
+                used_bytes,
+                size_bytes: volume.config.get(SIZE).and_then(|size| parse_size(size)),
+            })
+        };
+        let found: Vec<_> = stream::iter((0..all.len()).map(read))
+            .buffered(CONCURRENT_READS)
+            .collect()
+            .await;
+        found.into_iter().flatten().collect()
+    }
+}

@@ -182,6 +182,7 @@ impl World {
     pub(crate) fn visit_apps(&self) {
         let mut checks = self.checks.borrow_mut();
         checks.last_value += 1;
+        self.require(self.check_stops());
         for app in App::WITH_DATA {
             self.require(checks.visit(self, app));
         }

@@ -186,7 +186,9 @@ async fn recover(world: &Rc<World>) -> Result<(), Failure> {
             };
         }
         if is_well || began.elapsed() >= PATIENCE {
-            let holds = notes.iter().filter(|note| note.summary.contains("on hold"));
+            let holds = notes.iter().filter(|note| {
+                note.summary.contains("on hold") || note.summary.contains("was stopped by")
+            });
             let findings = problems.iter().chain(holds);
             attempts.follow(world, findings, is_well).await;
         }

@@ -1,6 +1,7 @@
 //! Draws a story from a seed. An episode begins an operation, and aims faults and other operations at moments inside it.
 
 mod data;
+mod power;
 
 use domain::protection::PointKind;
 
@@ -51,6 +52,9 @@ pub(crate) fn story(seed: u64) -> Story {
     }
     if generator.random.below(4) == 0 {
         generator.endanger_data();
+    }
+    if generator.random.below(3) == 0 {
+        generator.power();
     }
     Story {
         setup,

@@ -64,6 +64,9 @@ pub(crate) enum Command {
     FenceConfirm,
     /// Reboots this member and the next ones, up to this count.
     Reboot(Member, usize),
+    Stop(App),
+    Start(App),
+    Restart(App),
     Hold(App),
     Unhold,
     RemoveAgent,

@@ -2,6 +2,7 @@
 
 pub(crate) mod advice;
 mod data;
+pub(crate) mod power;
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -9,6 +10,7 @@ use std::sync::Arc;
 use domain::agent::settings::AgentSettings;
 use domain::app::spec::AppSpec;
 use domain::app::spec::secret::Secret;
+use domain::power::Action;
 use domain::store::hold::Hold;
 use futures_util::FutureExt;
 use futures_util::future::LocalBoxFuture;
@@ -81,6 +83,9 @@ impl User {
             Command::TestRestore => self.test_restore().boxed_local(),
             Command::FenceConfirm => self.fence_confirm().boxed_local(),
             Command::Reboot(first, count) => self.reboot(world.member(first), count).boxed_local(),
+            Command::Stop(app) => self.power(app, Action::Stop).boxed_local(),
+            Command::Start(app) => self.power(app, Action::Start).boxed_local(),
+            Command::Restart(app) => self.power(app, Action::Restart).boxed_local(),
             Command::Hold(app) => self.hold(app).boxed_local(),
             Command::Unhold => self.unhold(|hold| !hold.interrupted).boxed_local(),
             Command::RemoveAgent => self.remove_agent().boxed_local(),

@@ -36,6 +36,7 @@ pub(crate) struct World {
     pub(crate) setup: Setup,
     pub(crate) control: Control,
     pub(crate) traffic: Arc<Traffic>,
+    pub(crate) stops: RefCell<crate::user::power::Stops>,
     pub(crate) checks: RefCell<Checks>,
     /// The first broken promise. It ends the story.
     pub(crate) failure: tokio::sync::SetOnce<Failure>,
@@ -77,6 +78,7 @@ impl World {
             control: server.control(),
             traffic: Arc::default(),
             checks: RefCell::default(),
+            stops: RefCell::default(),
             failure: tokio::sync::SetOnce::new(),
             declared: RefCell::new(App::ALL.map(|app| (app, Image::Tag)).into()),
             further_volume: Cell::new(None),

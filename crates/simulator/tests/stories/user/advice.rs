@@ -26,6 +26,7 @@ pub(crate) enum Advice {
     TestRestore,
     AllowImage(App),
     Unhold(App),
+    Start(App),
     Power {
         action: String,
         instance: String,
@@ -74,6 +75,7 @@ fn parse_command(command: &str, sentence: &str, subject: Option<App>) -> Option<
             starts_again: flags == ["--start-again"],
         },
         ["homelabctl", "allow-image", app] => Advice::AllowImage(App::named(app)?),
+        ["homelabctl", "start", app] => Advice::Start(App::named(app)?),
         ["homelabctl", "unhold", app] => Advice::Unhold(App::named(app)?),
         ["incus", action @ ("start" | "restart"), instance] => Advice::Power {
             action: action.to_owned(),
@@ -115,6 +117,7 @@ impl User {
                     .await?;
             }
             Advice::Backup { starts_again } => self.back_up(starts_again).await?,
+            Advice::Start(app) => self.power(app, domain::power::Action::Start).await?,
             Advice::TestRestore => self.test_restore().await?,
             Advice::AllowImage(app) => {
                 restore::allow_image(&self.context, app.name()).await?;

@@ -4,6 +4,7 @@
 
 mod agent;
 mod backups;
+mod chores;
 mod copies;
 mod devices;
 mod domain;
@@ -81,6 +82,7 @@ const BENCHMARKS: &[(&str, Benchmark)] = &[
     ("create", many::run),
     ("agent", agent::run),
     ("health", health::run),
+    ("chores", chores::run),
     ("status-page", status_page::run),
     ("agent-scale", agent::large),
 ];

@@ -295,7 +295,8 @@ fn app(run: Conformance) -> Conformance {
         .into_iter()
         .fold(run, |run, other| run.hint(name, other, [Value::Null]));
     run.walk(name, Walk::ValidateAndPlan)
-        .hint(name, "name", ["web", "blog"])
+        // With many names, a changed case nearly always gets another one, and so is a replacement.
+        .hint(name, "name", (0..16).map(|number| format!("web{number}")))
         .hint(name, "type", ["generic-stateless"])
         .hint(name, "replicas", ["1", "2", "3"])
         .hint(name, "image", images)

@@ -1,4 +1,4 @@
-//! Tests that an apply only succeeds if the app runs, whichever resource brings or replaces it.
+//! Tests that an apply succeeds only if the device runs the app. This includes new labels and replaced resources.
 
 use anyhow::Result;
 

@@ -40,7 +40,7 @@ pub mod volumes;
 
 pub use point::{Images, Point, PointKind};
 pub use record::{Activity, DataRecord, Failure, Freeze, Stale, Workloads};
-pub use spec::{Backup, Protection, Standby};
+pub use spec::{Backup, Failover, Protection, Standby};
 pub use stored::StoredBackup;
 
 pub(crate) use matching::{Certainty, match_volumes};

@@ -215,8 +215,8 @@ impl DeclaredStandby {
             }
         }
         Some(Standby {
-            every_seconds: every?,
             member: self.member.optional(|member| Some(member.clone()))?,
+            ..Standby::new(every?)
         })
     }
 }

@@ -41,6 +41,22 @@ pub struct Standby {
     /// The member that gets the copies. If absent, the agent chooses one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub member: Option<String>,
+    /// Who decides that the unit restarts from its copy.
+    #[serde(default, skip_serializing_if = "Failover::is_manual")]
+    pub failover: Failover,
+    /// The most time of writes that an automatic failover may lose.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub max_loss_seconds: Option<u64>,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum Failover {
+    /// A person confirms that the member is off.
+    #[default]
+    Manual,
+    /// The agents prove that the member's network lease has ended.
+    Auto,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -67,9 +83,35 @@ pub struct Backup {
     pub secrets_version: u64,
 }
 
+impl Failover {
+    pub fn is_manual(&self) -> bool {
+        *self == Self::Manual
+    }
+}
+
 impl Standby {
+    /// The lowest default of `max_loss`. Copies pause during a rollout.
+    const DEFAULT_MAX_LOSS: Duration = Duration::from_secs(5 * 60);
+
+    /// Returns a standby with a manual failover, on a member that the agent chooses.
+    pub fn new(every_seconds: u64) -> Self {
+        Self {
+            every_seconds,
+            member: None,
+            failover: Failover::Manual,
+            max_loss_seconds: None,
+        }
+    }
+
     pub fn every(&self) -> Duration {
         Duration::from_secs(self.every_seconds)
+    }
+
+    pub fn max_loss(&self) -> Duration {
+        self.max_loss_seconds.map_or_else(
+            || self.every().saturating_mul(3).max(Self::DEFAULT_MAX_LOSS),
+            Duration::from_secs,
+        )
     }
 }
 
@@ -146,6 +188,11 @@ impl Fleet {
 
     pub fn standby(&self, unit: &Unit) -> Option<&Standby> {
         self.protection(unit)?.standby.as_ref()
+    }
+
+    pub fn has_auto_failover(&self, unit: &Unit) -> bool {
+        self.standby(unit)
+            .is_some_and(|standby| standby.failover == Failover::Auto)
     }
 
     pub fn backup(&self, unit: &Unit) -> Option<&Backup> {

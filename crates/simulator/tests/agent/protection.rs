@@ -32,8 +32,8 @@ fn db() -> Unit {
 
 fn standby(member: Option<&str>) -> Protection {
     let standby = Standby {
-        every_seconds: 60,
         member: member.map(str::to_owned),
+        ..Standby::new(60)
     };
     Protection {
         snapshot_before_upgrade: true,

@@ -293,10 +293,7 @@ async fn the_apps_of_a_stack_need_its_snapshot_and_get_one_each() {
 #[tokio::test(start_paused = true)]
 async fn a_failover_during_an_update_starts_the_last_good_image() {
     let mut db = auto("db");
-    db.protection.standby = Some(Standby {
-        every_seconds: 60,
-        member: None,
-    });
+    db.protection.standby = Some(Standby::new(60));
     let site = with(&db, AgentSettings::default()).await;
     let home = site.member_of("db");
     sleep(seconds(20)).await;

@@ -99,8 +99,8 @@ impl Setup {
         });
         spec.protection = Protection {
             standby: Some(Standby {
-                every_seconds: 60,
                 member: self.is_pinned.then(|| "m2".to_owned()),
+                ..Standby::new(60)
             }),
             backup: Some(Backup {
                 repository: "rest:http://backups.example/".to_owned(),

@@ -46,7 +46,7 @@ const SHUTDOWN_DRAIN: Duration = Duration::from_secs(20);
 struct Observed {
     cluster: Cluster,
     own: Workload,
-    /// The member's own IP address. `None` if no app has a `service.address`.
+    /// The member's own IP address. `None` if neither a `service.address` nor a network lease needs the LAN.
     host: Option<Ipv4Addr>,
     has_nic: bool,
     /// Whether this is the only agent on its member. During an upgrade, the old and the new agent both run there.
@@ -63,11 +63,15 @@ pub(crate) struct Addresses {
 }
 
 impl Addresses {
-    /// The agent lists the errors of its NIC in `report`.
-    pub(crate) fn start(report: watch::Sender<HealthReport>) -> Self {
+    /// The agent lists the errors of its NIC in `report`. `cut_off` has the workloads without a network lease.
+    pub(crate) fn start(
+        report: watch::Sender<HealthReport>,
+        cut_off: watch::Receiver<BTreeSet<String>>,
+    ) -> Self {
         let (lan, (observed, updates)) = (Arc::<Lan>::default(), watch::channel(None));
         let mut tasks = JoinSet::new();
         tasks.spawn(drain_loop(Arc::clone(&lan), updates.clone()));
+        tasks.spawn(follow_leases(Arc::clone(&lan), cut_off));
         tasks.spawn(sync_loop(Arc::clone(&lan), updates, report));
         // Ignore a failure to bind the command socket. The `hand-over` program reports an error when it can't connect.
         let commands = command::serve(Arc::clone(&lan));
@@ -79,7 +83,7 @@ impl Addresses {
         }
     }
 
-    /// Whether any app has a `service.address`.
+    /// Whether any app has a `service.address` or a network lease.
     pub(crate) fn are_used(&self) -> bool {
         self.observed
             .borrow()
@@ -88,7 +92,14 @@ impl Addresses {
     }
 
     /// Tells the election which app addresses this member can serve, according to the agent's last complete pass.
-    pub(crate) fn update(&self, cluster: &Cluster, view: &FleetView<'_>, pass: &Pass) {
+    /// `lease_host` is the member's address, if network leases need the NIC.
+    pub(crate) fn update(
+        &self,
+        cluster: &Cluster,
+        view: &FleetView<'_>,
+        pass: &Pass,
+        lease_host: Option<Ipv4Addr>,
+    ) {
         let (own, agents) = (&pass.own, &view.apps[pass.app.as_str()]);
         let apps = view
             .fleet
@@ -117,14 +128,17 @@ impl Addresses {
         self.observed.send_replace(Some(Observed {
             cluster: cluster.clone(),
             own: own.clone(),
-            host: apps.iter().find_map(|(app, _)| {
-                app.service_state
-                    .as_ref()?
-                    .network
-                    .hosts
-                    .get(&own.member)
-                    .copied()
-            }),
+            host: apps
+                .iter()
+                .find_map(|(app, _)| {
+                    app.service_state
+                        .as_ref()?
+                        .network
+                        .hosts
+                        .get(&own.member)
+                        .copied()
+                })
+                .or(lease_host),
             is_alone: here.count() < 2,
             has_nic: agents
                 .nics
@@ -153,6 +167,16 @@ impl Addresses {
             });
             self.lan.handed_over(|_| true).await;
         }
+    }
+}
+
+async fn follow_leases(
+    lan: Arc<Lan>,
+    mut cut_off: watch::Receiver<BTreeSet<String>>,
+) -> Option<()> {
+    loop {
+        cut_off.changed().await.ok()?;
+        lan.with(|state| state.election.set_cut_off(cut_off.borrow().clone()));
     }
 }
 

@@ -25,6 +25,7 @@ use crate::health::Monitor;
 use crate::jobs::Jobs;
 use crate::leases::Leases;
 use crate::log_times::LogTimes;
+use crate::network_lease::NetworkLeases;
 use crate::reporter::Reporter;
 
 /// After an event, the agent waits this long, so that a burst of events triggers only one pass.
@@ -51,6 +52,7 @@ struct Controller<'a> {
     reporter: Reporter,
     addresses: &'a Addresses,
     leases: Leases,
+    network_leases: &'a NetworkLeases,
     log_times: LogTimes,
     started_at: Instant,
     /// The name prefix of all agent instances.
@@ -69,6 +71,7 @@ pub(crate) async fn run(
     monitor: Monitor,
     reporter: Reporter,
     addresses: &Addresses,
+    network_leases: &NetworkLeases,
 ) {
     let mut events = Events::listen(config.clone(), Arc::clone(&addresses.lan));
     let mut this = Controller {
@@ -79,6 +82,7 @@ pub(crate) async fn run(
         reporter,
         addresses,
         leases: Leases::start(),
+        network_leases,
         log_times: LogTimes::start(),
         started_at: Instant::now(),
         prefix: config.instance.clone(),
@@ -133,8 +137,11 @@ impl Controller<'_> {
             .map_err(|_| UnreliableRead::Slow)??;
         let took = read_start.elapsed();
         let view = snapshot.view(&cluster.project);
+        self.agent.hearing = self.network_leases.hearing();
         let pass = self.agent.pass(&view, took, self.started_at.elapsed())?;
-        self.addresses.update(cluster, &view, &pass);
+        let urls = &snapshot.listing.urls;
+        let lease_host = self.network_leases.update(cluster, &view, &pass, urls);
+        self.addresses.update(cluster, &view, &pass, lease_host);
         self.monitor.update(cluster, &view, &pass);
         self.leases.update(cluster, &view, &pass);
         self.log_times.update(cluster, &view, &pass);

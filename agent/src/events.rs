@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use domain::network_lease::LeaseMember;
 use domain::recovery::FenceRecord;
 use domain::store::entry::{Kind, RevisionName};
 use domain::store::hold;
@@ -142,9 +143,16 @@ fn classify(event: &Event, settings: &Settings) -> Option<AgentEvent> {
                 ("created", Some(Kind::App)) => {
                     AgentEvent::Published(RevisionName::parse(&name)?.name)
                 }
-                ("created", Some(Kind::Member | Kind::Reboot | Kind::Stack | Kind::Data))
+                (
+                    "created",
+                    Some(Kind::Member | Kind::Reboot | Kind::Stack | Kind::Data | Kind::Holder),
+                )
                 | ("deleted", Some(Kind::Move)) => AgentEvent::Changed,
-                ("created" | "updated", _) if FenceRecord::member_of(&name).is_some() => {
+                ("created" | "updated", _)
+                    if FenceRecord::member_of(&name)
+                        .or(LeaseMember::member_of(&name))
+                        .is_some() =>
+                {
                     AgentEvent::Changed
                 }
                 _ => hold::id(&name).map(|_| AgentEvent::Changed)?,

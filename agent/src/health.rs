@@ -1,7 +1,7 @@
 //! Checks the workloads and endpoints on the agent's member, and publishes those that don't pass. Every agent does this,
 //! acting or not. Each check has a task of its own, so a hanging one delays nothing else.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -48,6 +48,8 @@ pub(crate) struct Monitor {
     checker: Arc<Checker>,
     report: watch::Sender<HealthReport>,
     observed: watch::Sender<Option<Observed>>,
+    /// The workloads without a network lease. Their checks pause.
+    cut_off: watch::Receiver<BTreeSet<String>>,
     /// Each check with its task, which ends when its `JoinSet` is dropped.
     checks: BTreeMap<(Subject, String), (Target, JoinSet<()>)>,
     _tasks: JoinSet<Option<()>>,
@@ -59,6 +61,7 @@ impl Monitor {
         cluster: Cluster,
         nic: Arc<Nic>,
         report: watch::Sender<HealthReport>,
+        cut_off: watch::Receiver<BTreeSet<String>>,
     ) -> Self {
         let (observed, updates) = watch::channel(None);
         let mut tasks = JoinSet::new();
@@ -68,6 +71,7 @@ impl Monitor {
             checker: Arc::new(Checker::new(cluster, nic)),
             report,
             observed,
+            cut_off,
             checks: BTreeMap::new(),
             _tasks: tasks,
         }
@@ -100,6 +104,7 @@ impl Monitor {
                         target.clone(),
                         condition,
                         self.report.clone(),
+                        self.cut_off.clone(),
                     ));
                     (target, task)
                 });
@@ -132,6 +137,7 @@ async fn repeat(
     target: Target,
     condition: Option<Condition>,
     report: watch::Sender<HealthReport>,
+    cut_off: watch::Receiver<BTreeSet<String>>,
 ) {
     let (subject, workload) = (target.subject(), &target.workload);
     let starts_until = clock::parse(&target.started_at).zip(target.startup_time);
@@ -146,6 +152,9 @@ async fn repeat(
     let mut address = CachedAddress::default();
     loop {
         ticks.tick().await;
+        if cut_off.borrow().contains(workload) {
+            continue;
+        }
         let at = clock::now();
         if tally.record(Box::pin(checker.run(&target, &mut address)).await, at) {
             let what = match subject {

@@ -10,6 +10,7 @@ use domain::app::observation::Workload;
 use domain::app::rollout::policy::{Limits, Scope};
 use reconcile::agent::{self, Acting, Nic, Tunnels};
 use reconcile::cluster::Cluster;
+use reconcile::network_lease::Polls;
 use tokio::sync::watch;
 use tokio::task::{Id, JoinSet};
 use tokio_util::sync::CancellationToken;
@@ -19,13 +20,13 @@ const MAX_JOBS: usize = 64;
 const MAX_BACKGROUND_JOBS: usize = 16;
 
 /// The running jobs. Dropping this aborts them.
-#[derive(Default)]
 pub(crate) struct Jobs {
     running: BTreeMap<JobKey, Job>,
     tasks: JoinSet<Action>,
     pub(crate) nic: Arc<Nic>,
     pub(crate) tunnels: Arc<Tunnels>,
     member_changes: Arc<reconcile::member::Changes>,
+    polls: Polls,
 }
 
 struct Job {
@@ -40,6 +41,17 @@ struct Job {
 }
 
 impl Jobs {
+    pub(crate) fn new(polls: Polls) -> Self {
+        Self {
+            running: BTreeMap::new(),
+            tasks: JoinSet::new(),
+            nic: Arc::default(),
+            tunnels: Arc::default(),
+            member_changes: Arc::default(),
+            polls,
+        }
+    }
+
     /// Applies `orders`: updates the limits of running jobs, stops outdated jobs, and starts new jobs. `lead` is the
     /// `N` of the profile `lead.r<N>` that names this agent as the acting agent.
     pub(crate) fn update(
@@ -86,6 +98,7 @@ impl Jobs {
                 nic: Arc::clone(&self.nic),
                 tunnels: Arc::clone(&self.tunnels),
                 member_changes: Arc::clone(&self.member_changes),
+                polls: self.polls.clone(),
             };
             let run = agent::run_job(cluster.clone(), acting, task, order.backoff, stop.clone());
             let id = self.tasks.spawn(run).id();

@@ -1,5 +1,5 @@
-//! The agent. `controller` repairs apps, `address` answers for their addresses, `health` checks them, and
-//! `reporter` tells people about them.
+//! The agent. `controller` repairs apps, `address` answers for their addresses, `health` checks them,
+//! `network_lease` lets them fail over, and `reporter` tells people about them.
 
 mod address;
 mod bridge;
@@ -10,7 +10,9 @@ mod jobs;
 mod leases;
 mod log_times;
 mod netlink;
+mod network_lease;
 mod notify;
+mod packet;
 mod page;
 mod reporter;
 mod usage;
@@ -21,12 +23,14 @@ use std::sync::Arc;
 use domain::health::HealthReport;
 use incus::{Client, Endpoint};
 use reconcile::cluster::{Cluster, Settings};
-use tokio::sync::watch;
+use tokio::sync::{mpsc, watch};
 
 use address::Addresses;
 pub use address::hand_over;
 use health::Monitor;
 use jobs::Jobs;
+use network_lease::NetworkLeases;
+pub use network_lease::{Datagram, Input, LeaseHost, LinuxHost};
 pub use notify::send_test;
 pub use page::{STATUS_PAGE, serve_page};
 use reporter::Reporter;
@@ -58,12 +62,19 @@ impl Config {
 }
 
 /// Runs an agent until `stop` completes or its container needs a restart. Then hands over the agent's addresses.
-pub async fn run(config: Config, stop: impl Future<Output = ()>) {
+pub async fn run(config: Config, host: Arc<dyn LeaseHost>, stop: impl Future<Output = ()>) {
     let report = watch::Sender::new(HealthReport::default());
-    let addresses = Addresses::start(report.clone());
-    let jobs = Jobs::default();
+    let leases = NetworkLeases::new(host, &config.settings.fleet_project);
+    let addresses = Addresses::start(report.clone(), leases.closed.subscribe());
+    let (polls, requests) = mpsc::unbounded_channel();
+    let jobs = Jobs::new(polls);
     let reporter = Reporter::start(&config, Arc::clone(&jobs.nic), report.clone());
-    let monitor = Monitor::start(config.cluster(), Arc::clone(&jobs.nic), report);
+    let monitor = Monitor::start(
+        config.cluster(),
+        Arc::clone(&jobs.nic),
+        report,
+        leases.closed.subscribe(),
+    );
     let tunnels = Arc::clone(&jobs.tunnels);
     // Cancelling a pass is safe, because the agent records each decision before it acts.
     tokio::select! {
@@ -71,7 +82,8 @@ pub async fn run(config: Config, stop: impl Future<Output = ()>) {
         () = stop => {}
         // The health checks of a rollout may need the agent's proxy devices. If those break, the container must restart.
         () = tunnels.broken() => tracing::warn!("Incus has lost the devices of this container; the agent exits, so that Incus restarts it"),
-        () = controller::run(config, jobs, monitor, reporter, &addresses) => {}
+        () = Box::pin(leases.run(requests)) => tracing::info!("the agent exits, so that its next start loads the table of network leases"),
+        () = controller::run(config, jobs, monitor, reporter, &addresses, &leases) => {}
     }
     addresses.shut_down().await;
 }

@@ -4,12 +4,13 @@
 use std::io;
 use std::path::Path;
 use std::process::ExitCode;
+use std::sync::Arc;
 
 use domain::address::HAND_OVER;
 use domain::app::spec::agent::{INSTANCE_VARIABLE, OWN_SOCKETS, VERSION};
 use domain::member::raft::REMOVE_RAFT_NODE;
 use domain::notify::NOTIFY_TEST;
-use homelab_agent::{Config, STATUS_PAGE};
+use homelab_agent::{Config, LinuxHost, STATUS_PAGE};
 use reconcile::cluster::Settings;
 use reconcile::member::raft;
 use rustix::process::Signal;
@@ -62,7 +63,7 @@ async fn main() -> io::Result<ExitCode> {
             _ = terminate.recv() => {}
         }
     };
-    homelab_agent::run(config, stop).await;
+    homelab_agent::run(config, Arc::new(LinuxHost::default()), stop).await;
     Ok(ExitCode::SUCCESS)
 }
 

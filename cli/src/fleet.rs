@@ -22,6 +22,7 @@ mod power;
 mod ps;
 mod reboot;
 mod recovery_keys;
+mod release;
 mod replica;
 mod restore;
 mod stack;
@@ -152,6 +153,11 @@ pub(crate) enum Command {
     ///
     /// If the machine is in fact running, an app may run twice and damage its data.
     FenceConfirm(failure::FenceConfirm),
+    /// Let the apps of a member use the network again, after more than half of the members have died
+    ///
+    /// An app with `failover = "auto"` is cut off while its member hears no majority. The command needs no quorum, but it
+    /// must run on the members' LAN. If the other members are in fact running, an app may run twice.
+    ReleaseLeases(release::ReleaseLeases),
     /// Reboot members one at a time
     ///
     /// Before each reboot, all members must be online and all apps healthy. The command moves the addresses of apps off
@@ -254,6 +260,7 @@ pub(crate) fn run(command: Command) -> Result<ExitCode> {
             Command::AllowImage(args) => Box::pin(data::allow_image(args)).await?,
             Command::WhatIf(args) => failure::what_if(args).await?,
             Command::FenceConfirm(args) => failure::confirm(args).await?,
+            Command::ReleaseLeases(args) => release::run(args)?,
             Command::NotifyTest(connection) => notify::test(&connection.cluster()?).await?,
             Command::Agent(Agent::Deploy(connection)) => deploy(&connection.cluster()?).await?,
         };

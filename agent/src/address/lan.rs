@@ -1,9 +1,8 @@
 //! Passes received Ethernet frames and timer ticks to the address election, and sends the election's messages to the
 //! LAN. A separate thread reads the NIC, so that a busy agent still answers.
 
-use std::io::{self, ErrorKind};
+use std::io;
 use std::net::Ipv4Addr;
-use std::os::fd::IntoRawFd as _;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
@@ -12,17 +11,13 @@ use domain::address::election::{Election, TICK};
 use domain::address::lan::AgentMacs;
 use domain::address::silence::SilenceDetector;
 use domain::app::spec::agent::LAN_NIC;
-use pnet_datalink::{Channel, Config, DataLinkSender, MacAddr};
-use rustix::net::{AddressFamily, SocketFlags, SocketType, socket_with};
+use pnet_datalink::{DataLinkSender, MacAddr};
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
 use super::frame::{self, Frame};
 use super::relay::relay;
-use crate::netlink;
-
-/// The largest IPv4 packet with its Ethernet header.
-const LARGEST_FRAME: usize = 65_535 + 14;
+use crate::packet;
 
 /// The election state, shared by the agent's control loop, its event reader and the thread that reads the NIC.
 #[derive(Default)]
@@ -133,31 +128,13 @@ pub(super) struct Responder {
 
 impl Responder {
     pub(super) fn start(member: MacAddr, lan: Arc<Lan>) -> io::Result<Self> {
-        let nic = netlink::up(LAN_NIC)?;
-        // pnet's own socket lacks CLOEXEC, so the process of the status page would inherit it and could forge frames.
-        let socket = socket_with(
-            AddressFamily::PACKET,
-            SocketType::RAW,
-            SocketFlags::CLOEXEC,
-            None,
-        )?;
-        let config = Config {
-            socket_fd: Some(socket.into_raw_fd()),
-            read_buffer_size: LARGEST_FRAME,
-            read_timeout: Some(TICK / 2),
-            write_timeout: Some(TICK),
-            promiscuous: false,
-            ..Config::default()
-        };
-        let (Channel::Ethernet(sender, mut receiver), Some(mac)) =
-            (pnet_datalink::channel(&nic, config)?, nic.mac)
-        else {
-            return Err(io::Error::other(
-                "the agent's NIC is not an Ethernet interface",
-            ));
-        };
+        let packet::Socket {
+            mac,
+            sender,
+            mut receiver,
+        } = packet::open(LAN_NIC, TICK / 2)?;
         let own = AgentMacs {
-            nic: mac.octets(),
+            nic: mac,
             member: member.octets(),
         };
         let alive = Arc::new(());
@@ -168,11 +145,7 @@ impl Responder {
             while owner.strong_count() > 0 {
                 match receiver.next() {
                     Ok(frame) => lan.with(|state| state.on_frame(frame)),
-                    Err(error)
-                        if matches!(
-                            error.kind(),
-                            ErrorKind::TimedOut | ErrorKind::Interrupted | ErrorKind::WouldBlock
-                        ) => {}
+                    Err(error) if packet::is_idle(&error) => {}
                     Err(error) => {
                         tracing::warn!("the NIC for the addresses of apps has failed: {error}");
                         break;

@@ -28,6 +28,7 @@ impl Controller<'_> {
                     Some(DEBOUNCE)
                 }
                 () = self.addresses.lan.silence.notified() => Some(DEBOUNCE),
+                () = self.network_leases.changed.notified() => Some(DEBOUNCE),
                 () = sleep_until(until) => return,
             };
             if let Some(delay) = delay {

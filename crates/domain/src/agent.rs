@@ -24,6 +24,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::app::observation::{Member, MemberStatus, Observation, Status, Workload};
 use crate::health::HealthReport;
+use crate::network_lease::{Hearing, LeaseMember};
 use crate::notify::NotifyRecord;
 use crate::recovery::FenceRecord;
 use crate::recovery::lease::LeaseRecord;
@@ -117,6 +118,8 @@ pub struct Agent {
     /// Tracks which instances have stopped, according to Incus's lifecycle events.
     pub stops: Stops,
     pub schedule: Schedule,
+    /// The voters of network leases that the agent hears on the LAN. Set it before each pass.
+    pub hearing: Hearing,
 }
 
 /// The reason why the agent discards a read.
@@ -260,12 +263,11 @@ impl Agent {
             (is_silent && view.fleet.notifications.is_some())
                 .then(|| NotifyRecord::PROFILE.to_owned()),
         );
-        let removed = view
-            .fleet
-            .leases
-            .keys()
-            .filter(|name| view.members.iter().all(|member| member.name != **name));
+        let is_removed = |name: &&String| view.members.iter().all(|member| member.name != **name);
+        let removed = view.fleet.leases.keys().filter(is_removed);
         expired.extend(removed.map(|member| LeaseRecord::profile_name(member)));
+        let removed = view.fleet.lease_members.keys().filter(is_removed);
+        expired.extend(removed.map(|member| LeaseMember::profile_name(member)));
         let fences = view.fleet.fences.keys();
         expired.extend(
             fences

@@ -16,6 +16,7 @@ pub mod install;
 pub mod logs;
 pub mod member;
 pub mod moves;
+pub mod network_lease;
 pub mod notify;
 pub mod operation;
 pub mod power;

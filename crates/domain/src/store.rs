@@ -64,6 +64,10 @@ pub struct Fleet {
     pub fences: BTreeMap<String, FenceRecord>,
     /// The sanlock leases of the members, by member name.
     pub leases: BTreeMap<String, LeaseRecord>,
+    /// The highest record of each network lease, with its epoch.
+    pub holders: BTreeMap<Unit, (u64, crate::network_lease::HolderRecord)>,
+    /// What each member's agent says about its network leases, by member name.
+    pub lease_members: BTreeMap<String, crate::network_lease::LeaseMember>,
     /// The progress of the joins that the agent makes, by member name.
     pub joins: BTreeMap<String, JoinRecord>,
     /// The rolling reboot, with the number of its record.

@@ -108,6 +108,14 @@ impl Client {
         )
     }
 
+    pub fn identity(&self) -> Option<&Identity> {
+        self.trusted.identity.as_ref()
+    }
+
+    pub fn endpoints(&self) -> impl Iterator<Item = &Endpoint> {
+        self.links.iter().map(|link| &link.endpoint)
+    }
+
     /// Whether this client's certificate has the same key as `other`.
     pub fn has_key_of(&self, other: &Identity) -> bool {
         self.trusted

@@ -39,6 +39,7 @@ mod envelope;
 mod lenient;
 pub mod roots;
 mod sftp;
+mod signature;
 mod timeout;
 mod tls;
 mod transport;

@@ -52,6 +52,8 @@ pub struct Acting {
     pub tunnels: Arc<Tunnels>,
     /// Lets one machine join at a time.
     pub member_changes: Arc<Changes>,
+    /// Asks the voters of a network lease.
+    pub polls: crate::network_lease::Polls,
 }
 
 /// Runs one job of the agent. The result says when to run the job again. `backoff` is the delay after a failure.

@@ -15,6 +15,7 @@ pub mod image;
 pub mod logs;
 pub mod member;
 pub mod moves;
+pub mod network_lease;
 pub mod notify;
 pub mod observe;
 mod operation;

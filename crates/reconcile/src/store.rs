@@ -7,6 +7,7 @@ pub(crate) mod admission;
 mod document;
 pub mod history;
 pub mod hold;
+pub(crate) mod holder;
 pub mod lead;
 pub(crate) mod note;
 pub mod project;

@@ -81,6 +81,8 @@ pub struct Election {
     uncertain_until: usize,
     duties: BTreeMap<Ipv4Addr, Candidacy>,
     states: BTreeMap<Ipv4Addr, State>,
+    /// The workloads of this member that have no network lease.
+    cut_off: BTreeSet<String>,
     /// For each address, the other member that took part in the address's last handover.
     partners: BTreeMap<Ipv4Addr, Mac>,
     outbox: Vec<(Message, Ipv4Addr)>,
@@ -102,6 +104,11 @@ impl Election {
             self.hand_over(|address, _| !duties.contains_key(&address), Duration::MAX);
         }
         self.duties = duties;
+    }
+
+    /// Sets the workloads without a network lease. Their unit may run elsewhere, so the agent gives their addresses up.
+    pub fn set_cut_off(&mut self, workloads: BTreeSet<String>) {
+        self.cut_off = workloads;
     }
 
     /// Records that the agent failed to read the cluster. It keeps its addresses unless another machine claims them.
@@ -160,10 +167,14 @@ impl Election {
     pub fn tick(&mut self) {
         self.now += 1;
         let now = self.now;
-        for address in self.duties.keys() {
-            self.states
-                .entry(*address)
-                .or_insert(State::Standby { asks_from: now });
+        for (address, duty) in &self.duties {
+            if duty.workloads.is_disjoint(&self.cut_off) {
+                self.states
+                    .entry(*address)
+                    .or_insert(State::Standby { asks_from: now });
+            } else {
+                self.states.remove(address);
+            }
         }
         self.continue_handovers();
         for (address, state) in &mut self.states {

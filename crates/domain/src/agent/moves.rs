@@ -5,6 +5,7 @@ use super::schedule::{JobKey, Version};
 use super::{Agent, FleetView};
 use crate::app::rollout::policy::Limits;
 use crate::moves::Unit;
+use crate::network_lease::fence;
 use crate::operation::{self, Admission, Kind, Target};
 use crate::protection::duty::{self, Duty};
 use crate::protection::failover;
@@ -16,7 +17,7 @@ impl Agent {
         limits: &Limits,
     ) -> Vec<(JobKey, Order)> {
         let mut units = view.fleet.protected_units();
-        units.retain(|unit| failover::due(view, unit).is_some());
+        units.retain(|unit| self.must_fail_over(view, unit));
         units.extend(view.fleet.moving_units());
         units.retain(|unit| duty::is_own(view, unit));
         let order = |unit: Unit| {
@@ -36,6 +37,15 @@ impl Agent {
         units.into_iter().map(order).collect()
     }
 
+    /// Whether a person has confirmed the member's outage, or its lease may have ended. A member that has announced its
+    /// shutdown gets time to return.
+    fn must_fail_over(&self, view: &FleetView<'_>, unit: &Unit) -> bool {
+        failover::due(view, unit).is_some()
+            || fence::candidate(view, unit).is_some_and(|(_, record)| {
+                self.hearing.suspects(record) && !self.rebooting.contains(&record.member)
+            })
+    }
+
     fn move_task(&mut self, view: &FleetView<'_>, unit: &Unit) -> Option<Task> {
         let (fleet, unit) = (view.fleet, unit.clone());
         let is_foreign = fleet
@@ -52,7 +62,7 @@ impl Agent {
             }
             Admission::TakeOver(_) | Admission::Wait(_) => return None,
         };
-        if failover::due(view, &unit).is_none() {
+        if !self.must_fail_over(view, &unit) {
             return has_move.then_some(Task::Move { unit });
         }
         if failover::is_first_attempt(view, &unit) {

@@ -14,12 +14,16 @@ use crate::app::rollout::phase::{self, Phase};
 use crate::app::rollout::policy::{Limits, Policy, Scope, skipped_places};
 use crate::app::spec::{AppType, Strategy};
 use crate::moves::Unit;
+use crate::network_lease::fence;
 use crate::operation::{self, Kind, Rule, Target};
 use crate::service::routes;
 use crate::stack::hosts;
 use crate::store::rollout_record::{RolloutRecord, Stop, StopCause};
 use crate::store::{AppRecord, Fleet, Progress};
 use crate::value::moment::Moment;
+
+/// How long the start of a guarded workload waits for its member to hold the lease.
+const LEASE_WAIT: Duration = Duration::from_secs(45);
 
 /// The instructions for one background job of the agent. Each pass of the agent computes them again.
 #[derive(Debug, Clone)]
@@ -220,6 +224,16 @@ impl Agent {
                 .retain(|member| !may_return(member) || limits.fenced.contains_key(member));
         }
         let noted = self.check_stops(record, seen, &mut limits, view.now);
+        // A workload that starts cut off gets no address from DHCP.
+        for name in fence::closed_at_start(view, app, &self.hearing) {
+            if limits.may_start.contains_key(name)
+                && !self
+                    .timers
+                    .has_lasted(format!("{name} has no lease"), LEASE_WAIT)
+            {
+                limits.may_start.remove(name);
+            }
+        }
         let task = match noted {
             Some(work) => Some(Task::Note {
                 record: Box::new(record.clone()),

@@ -234,6 +234,9 @@ pub struct Observation {
     /// The workloads that the agent starts after a boot, instead of Incus.
     #[serde(skip)]
     pub started_by_agent: BTreeSet<String>,
+    /// The workloads that have the hook of a network lease, each with the MAC addresses that it guards.
+    #[serde(skip)]
+    pub guarded: crate::network_lease::Cards,
     /// The workloads that Incus deletes when they stop.
     #[serde(skip)]
     pub ephemeral: BTreeSet<String>,

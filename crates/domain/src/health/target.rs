@@ -61,12 +61,13 @@ impl Target {
     }
 }
 
-/// Whether any app has a check or an endpoint that the agents reach over the network, a machine waits to join, or
-/// [`needs_dns`] holds.
+/// Whether any app has a check or an endpoint that the agents reach over the network, a machine waits to join, the fleet
+/// uses network leases, or [`needs_dns`] holds.
 pub fn needs_network(fleet: &Fleet) -> bool {
     let records = fleet.apps.values().filter(|record| !record.is_destroyed());
     fleet.pending_members().next().is_some()
         || needs_dns(fleet)
+        || fleet.uses_network_leases()
         || records.filter_map(AppRecord::spec).any(|spec| {
             let has_tcp = spec
                 .ports()

@@ -33,6 +33,9 @@ pub struct Restore {
     /// The outage in which the old member was fenced; `None` if that member answers.
     pub outage: Option<String>,
     pub is_failover: bool,
+    /// Whether nobody has confirmed the outage, so that the failover must end the old member's network lease first.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub is_automatic: bool,
 }
 
 impl Restore {
@@ -162,6 +165,7 @@ impl MoveRecord {
             reverts,
             outage,
             is_failover: false,
+            is_automatic: false,
         });
     }
 

@@ -42,6 +42,7 @@ impl RestoreRequest {
             replaced: Default::default(),
             outage: self.outage.clone(),
             is_failover: self.is_failover,
+            is_automatic: false,
         };
         let declared = site.fleet.declared_volumes(&self.unit, &site.facts.project);
         let with_keys = |(mut new, origin): Pair<'_>| {

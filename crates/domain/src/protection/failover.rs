@@ -11,7 +11,7 @@ use crate::store::Fleet;
 use crate::volume_copy::{Role, Source, VolumeCopy, counter};
 
 /// Returns the member that has the unit's live data, as far as workloads and records show it.
-pub(super) fn home<'a>(view: &'a FleetView<'_>, unit: &Unit) -> Option<&'a str> {
+pub fn home<'a>(view: &'a FleetView<'_>, unit: &Unit) -> Option<&'a str> {
     if let Some((_, moving)) = view
         .fleet
         .moves

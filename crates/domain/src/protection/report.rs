@@ -134,9 +134,10 @@ fn problems(view: &FleetView<'_>, unit: &Unit, record: &DataRecord) -> Vec<Findi
             "The agent tries again. To use another copy, run `homelabctl restore {} ID`.",
             unit.argument()
         );
-        found.extend(
-            failed(Activity::Failover, &help).filter(|_| failover::due(view, unit).is_some()),
-        );
+        found.extend(failed(Activity::Failover, &help).filter(|_| {
+            failover::due(view, unit).is_some()
+                || crate::network_lease::fence::candidate(view, unit).is_some()
+        }));
     }
     if let Some(backup) = fleet.backup(unit) {
         let help = format!(

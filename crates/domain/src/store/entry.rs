@@ -53,6 +53,8 @@ pub enum Kind {
     Move,
     /// The record of a unit's snapshots, copies and backups.
     Data,
+    /// The record of a unit's network lease.
+    Holder,
     /// The record of a rolling reboot.
     Reboot,
     /// The record that names the acting agent. A fleet has only one such record, so its profile is just `lead.r<N>`.
@@ -90,6 +92,7 @@ impl RevisionName {
             "secret" => Kind::Secret,
             "move" => Kind::Move,
             "data" => Kind::Data,
+            "holder" => Kind::Holder,
             "reboot" => Kind::Reboot,
             "lead" => Kind::Lead,
             _ => return None,
@@ -117,6 +120,7 @@ impl RevisionName {
             Kind::Stack => format!("stack {}", self.name),
             Kind::Move => format!("the move of {}", self.name.replacen('-', " ", 1)),
             Kind::Data => format!("the data of {}", self.name.replacen('-', " ", 1)),
+            Kind::Holder => format!("the lease of {}", self.name.replacen('-', " ", 1)),
             Kind::Reboot => "the reboot of the members".to_owned(),
             Kind::Lead => "the role of the acting agent".to_owned(),
         }
@@ -133,6 +137,7 @@ impl fmt::Display for RevisionName {
             Kind::Secret => "secret",
             Kind::Move => "move",
             Kind::Data => "data",
+            Kind::Holder => "holder",
             Kind::Reboot => "reboot",
             Kind::Lead => return write!(formatter, "lead.r{}", self.revision),
         };

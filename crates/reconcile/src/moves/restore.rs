@@ -5,6 +5,7 @@ use domain::volume_copy::{DATA_OF, Role};
 
 use super::mover::Mover;
 use crate::error::Error;
+use crate::network_lease::fence::end_lease;
 use crate::observe;
 use crate::protection::fetch;
 
@@ -44,6 +45,10 @@ impl Mover<'_> {
         self.lock(&check().await?).await?;
         // Nothing starts a locked app. So if the member is still off now, its workloads never run again.
         let locked = check().await?;
+        if restore.is_automatic {
+            let (unit, from) = (&self.record.unit, &self.record.copy.from);
+            end_lease(&self.context, (&locked, unit), from, &restore.point).await?;
+        }
         for (app, workload) in self
             .record
             .old_workloads(&locked)

@@ -1,6 +1,7 @@
 //! Plans and starts restores and failovers.
 
 use domain::moves::{MoveRecord, RestoreOptions, RestoreRequest, Site, Unit};
+use domain::network_lease::fence::candidate;
 use domain::protection::{Point, failover};
 use domain::store::history::EventKind;
 use domain::volume_copy::Role;
@@ -11,6 +12,7 @@ use crate::context::Context;
 use crate::context::retry::retry_transient;
 use crate::error::{Error, RolloutError};
 use crate::moves::{self, OnProgress};
+use crate::network_lease::fence::poll;
 use crate::observe::snapshot::read_basic;
 use crate::store::{self, history, run};
 
@@ -21,20 +23,22 @@ pub async fn plan(
     point: &Point,
     options: &RestoreOptions,
 ) -> Result<(Site, MoveRecord), Error> {
-    plan_request(context, unit, point, options, false).await
+    plan_request(context, unit, point, options, None).await
 }
 
+/// `failover` is the outage of a failover, and `None` for a restore.
 async fn plan_request(
     context: &Context,
     unit: &Unit,
     point: &Point,
     options: &RestoreOptions,
-    is_failover: bool,
+    failover: Option<&String>,
 ) -> Result<(Site, MoveRecord), Error> {
     let cluster = &context.cluster;
     let site = moves::site(cluster, unit).await?;
-    let outage = site.fenced.get(&site.home(unit)).cloned();
-    if is_failover && outage.is_none() {
+    let (is_failover, home) = (failover.is_some(), site.home(unit));
+    let outage = failover.or(site.fenced.get(&home)).cloned();
+    if is_failover && site.is_reachable(&home) {
         return Err(Error::refused(format!(
             "the volumes of {unit} are not on a fenced member. `homelabctl snapshots {}` lists what can be restored",
             unit.argument()
@@ -107,14 +111,33 @@ pub async fn run(
 /// Restarts a unit from its newest copy, if that is still due.
 pub(super) async fn fail_over(context: &Context, unit: &Unit) -> Result<(), Error> {
     let snapshot = retry_transient(|| read_basic(&context.cluster)).await?;
-    let Some(point) = failover::due(&snapshot.view(&context.cluster.project), unit) else {
+    let view = snapshot.view(&context.cluster.project);
+    let (point, lease) = match (failover::due(&view, unit), candidate(&view, unit)) {
+        (Some(point), _) => (point, None),
+        (None, Some((point, record))) => (point, Some(record)),
+        (None, None) => return Ok(()),
+    };
+    let Some(outage) = failover::home(&view, unit).and_then(|home| view.outages.get(home)) else {
         return Ok(());
     };
-    let planned = plan_request(context, unit, point, &RestoreOptions::default(), true).await;
+    if let Some(record) = lease {
+        poll(context, (view.fleet, unit), (record, None), point).await?;
+    }
+    let planned = plan_request(
+        context,
+        unit,
+        point,
+        &RestoreOptions::default(),
+        Some(outage),
+    )
+    .await;
     if planned.is_err() {
         catalog::forget_lost_copies(context).await?;
     }
-    let (_, record) = planned?;
+    let (_, mut record) = planned?;
+    if let Some(restore) = &mut record.restore {
+        restore.is_automatic = lease.is_some();
+    }
     // The record must follow the one that `due` has seen.
     moves::begin(context, record, &snapshot.fleet, &moves::log).await
 }

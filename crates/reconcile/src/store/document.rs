@@ -10,6 +10,7 @@ use domain::image::login::Logins;
 use domain::member::pending::JoinRecord;
 use domain::moves::MoveRecord;
 use domain::moves::Unit;
+use domain::network_lease::{HolderRecord, LeaseMember};
 use domain::notify::{NotifyRecord, Receiver};
 use domain::protection::DataRecord;
 use domain::reboot::RebootRecord;
@@ -92,7 +93,7 @@ pub(super) fn fleet(project: &str, profiles: &[Profile]) -> Fleet {
                 let record = fleet.apps.entry(name.name).or_default();
                 record.add_record(name.revision, || read(keys, WORK));
             }
-            Kind::Move | Kind::Data | Kind::Reboot => {
+            Kind::Move | Kind::Data | Kind::Holder | Kind::Reboot => {
                 if let Err(reason) = add_task(&mut fleet, &name, keys) {
                     fleet.unreadable.push(unreadable(
                         &profile.name,
@@ -151,6 +152,10 @@ pub(super) fn fleet(project: &str, profiles: &[Profile]) -> Fleet {
             fleet
                 .leases
                 .extend(read(config, LeaseRecord::KEY).map(|leases| (member.to_owned(), leases)));
+        } else if let Some(member) = LeaseMember::member_of(name) {
+            fleet
+                .lease_members
+                .extend(read(config, LeaseMember::KEY).map(|state| (member.to_owned(), state)));
         } else if let Some(id) = run::id(name) {
             fleet
                 .runs
@@ -172,7 +177,7 @@ pub(super) fn fleet(project: &str, profiles: &[Profile]) -> Fleet {
     fleet
 }
 
-/// Adds the latest record of a move, of a unit's data or of a rolling reboot, or returns why it can't be read.
+/// Adds the latest record of a move, of a unit's data or lease, or of a rolling reboot, or returns why it can't be read.
 fn add_task(fleet: &mut Fleet, name: &RevisionName, keys: &Keys) -> Result<(), String> {
     let unit = || Unit::parse(&name.name).ok_or("it is about neither an app nor a stack");
     let number = name.revision;
@@ -187,6 +192,11 @@ fn add_task(fleet: &mut Fleet, name: &RevisionName, keys: &Keys) -> Result<(), S
             fleet
                 .data
                 .insert(unit()?, (number, parse(keys, DataRecord::KEY)?)),
+        ),
+        Kind::Holder => drop(
+            fleet
+                .holders
+                .insert(unit()?, (number, parse(keys, HolderRecord::KEY)?)),
         ),
         _ => fleet.reboot = Some((number, parse(keys, RebootRecord::KEY)?)),
     }

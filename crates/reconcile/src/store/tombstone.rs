@@ -18,7 +18,7 @@ pub async fn clear(cluster: &Cluster, kind: Kind, of: &str, tombstone: u64) -> R
     let is_newest = highest(&names, kind, of) == tombstone;
     let is_old = |name: &RevisionName| match name.kind {
         Kind::Work | Kind::Secret => kind == Kind::App && is_newest,
-        Kind::Lead | Kind::Move | Kind::Data | Kind::Reboot => false,
+        Kind::Lead | Kind::Move | Kind::Data | Kind::Holder | Kind::Reboot => false,
         Kind::App | Kind::Member | Kind::Stack => name.kind == kind && name.revision < tombstone,
     };
     let mut old: Vec<RevisionName> = names

@@ -167,6 +167,7 @@ impl Machines {
                     own.fleet.clone().filter(|_| name == "fleet_project")
                 }),
             },
+            Arc::new(homelab_agent::LinuxHost::default()),
             core::future::pending(),
         ));
         match own.image.as_str() {

@@ -168,7 +168,11 @@ impl World {
         };
         let (own, traffic) = (Arc::clone(&process), Arc::clone(&self.traffic));
         spawn_local(async move {
-            let agent = Box::pin(homelab_agent::run(config, std::future::pending()));
+            let agent = Box::pin(homelab_agent::run(
+                config,
+                Arc::new(homelab_agent::LinuxHost::default()),
+                std::future::pending(),
+            ));
             own.run(|| traffic.clocks().offset(&own.member), agent)
                 .await
         });

@@ -14,6 +14,7 @@ use crate::app::render::{PROTECTION, SHUTDOWN_TIMEOUT};
 use crate::app::spec::agent::VERSION_KEY;
 use crate::app::spec::place::Place;
 use crate::app::spec::{key, workload_name};
+use crate::network_lease::guard;
 use crate::store::rollout_record::{RolloutRecord, WorkloadRecord};
 
 pub(super) fn of_app(
@@ -90,6 +91,10 @@ pub(super) fn of_app(
                 observation
                     .kept_logs
                     .extend(segment.map(|name| (workload.name.clone(), name.clone())));
+                let guarded = instance.config.as_ref().and_then(guard::guarded);
+                observation
+                    .guarded
+                    .extend(guarded.map(|macs| (workload.name.clone(), macs)));
                 let is_started_by_agent = value(crate::protection::autostart::KEY).is_some();
                 if is_started_by_agent {
                     observation.started_by_agent.insert(workload.name.clone());

@@ -100,6 +100,10 @@ impl Nics {
         nics
     }
 
+    pub(crate) fn hwaddrs(&self) -> &BTreeSet<Mac> {
+        &self.hwaddrs
+    }
+
     /// Whether an interface inside the guest is one of these NICs.
     pub fn has(&self, name: &str, hwaddr: &str) -> bool {
         let hwaddr = Mac::parse(hwaddr).ok();

@@ -33,6 +33,12 @@ pub const LAN_NIC: &str = "homelab-lan";
 /// The NIC on the agents' own bridge, through which an agent checks workloads.
 pub const BRIDGE_NIC: &str = "homelab-nat";
 
+/// The NIC through which an agent sends commands to the kernel's table of network leases.
+pub const GATE_NIC: &str = "homelab-gate";
+
+/// The disk with the folder in which a member's agents keep their network leases.
+pub const LEASE_DEVICE: &str = "homelab-lease";
+
 /// The name prefix of the proxy devices through which an agent's member connects for it.
 pub const TUNNEL_PREFIX: &str = "homelab-tunnel-";
 
@@ -49,6 +55,8 @@ pub fn is_runtime_device(name: &str) -> bool {
     [
         LAN_NIC,
         BRIDGE_NIC,
+        GATE_NIC,
+        LEASE_DEVICE,
         SANLOCK_DEVICE,
         STATUS_DEVICE,
         LOGS_DEVICE,

@@ -20,6 +20,7 @@ use super::{Rollout, busy_instances};
 use crate::cluster::Cluster;
 use crate::context::retry::retry_transient;
 use crate::error::{Error, RolloutError};
+use crate::network_lease::shutdown;
 use crate::protection;
 use crate::{image, observe, service, store};
 
@@ -71,6 +72,12 @@ impl Rollout<'_> {
             late: LateCreates::new(&self.work),
             has_unpacker: false,
         };
+        if self.spec.r#type == AppType::Agent {
+            let waiting = Box::pin(shutdown::wait_for_agents(self.cluster(), &self.spec.name));
+            self.deadline()
+                .wait_for(&self.spec.name, "ending its network leases", waiting)
+                .await??;
+        }
         Passes::run(&mut self, Goal::Removed(&mut removal)).await?;
         if removal.has_unpacker {
             Box::pin(self.delete_unpacker()).await;
@@ -78,6 +85,7 @@ impl Rollout<'_> {
         if self.spec.r#type == AppType::Agent {
             retry_transient(|| store::lead::clear(self.cluster())).await?;
             retry_transient(|| Box::pin(protection::autostart::restore(self.context))).await?;
+            retry_transient(|| Box::pin(shutdown::clean_up(self.cluster()))).await?;
         }
         if !self.spec.volumes.is_empty() {
             let unit = &Unit::of(self.spec);

@@ -1,0 +1,166 @@
+//! Keeps the network leases of this member's workloads, and votes on those of the others. Every agent does this, acting or
+//! not. `domain::network_lease` makes the decisions.
+//!
+//! The beats never wait for Incus. The requests to Incus run beside them, in `setup` and `steps`.
+
+mod frame;
+mod host;
+mod keeper;
+mod linux;
+mod release;
+mod setup;
+mod steps;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{Ipv4Addr, SocketAddrV4};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use domain::agent::{FleetView, Pass};
+use domain::app::observation::Workload;
+use domain::app::spec::agent::GATE_NIC;
+use domain::network_lease::{BEAT_INTERVAL, Hearing, LeaseMember, Step};
+use reconcile::cluster::Cluster;
+use reconcile::network_lease::PollRequest;
+use tokio::sync::{Notify, mpsc, watch};
+use tokio::time::{MissedTickBehavior, interval};
+
+pub use host::{Datagram, Input, LeaseHost};
+use keeper::Keeper;
+pub use linux::LinuxHost;
+
+/// The inputs that may wait. The host drops further ones, and each message is repeated.
+const BACKLOG: usize = 4096;
+
+/// The state that the last complete pass has read.
+#[derive(Clone)]
+struct Observed {
+    cluster: Cluster,
+    own: Workload,
+    member: String,
+    /// The name of the agent app.
+    app: String,
+    is_used: bool,
+    /// Whether the agent app is being destroyed.
+    is_leaving: bool,
+    has_gate: bool,
+    has_hook: bool,
+    /// This member's state as Incus has it.
+    published: Option<LeaseMember>,
+    steps: Vec<Step>,
+}
+
+pub(crate) struct NetworkLeases {
+    keeper: Mutex<Keeper>,
+    observed: watch::Sender<Option<Observed>>,
+    /// The workloads that are cut off.
+    pub(crate) closed: watch::Sender<BTreeSet<String>>,
+    /// Notified when something has happened that needs a pass.
+    pub(crate) changed: Notify,
+    restart: Notify,
+}
+
+impl NetworkLeases {
+    pub(crate) fn new(host: Arc<dyn LeaseHost>, fleet_project: &str) -> Self {
+        Self {
+            keeper: Mutex::new(Keeper::new(host, fleet_project)),
+            observed: watch::Sender::new(None),
+            closed: watch::Sender::default(),
+            changed: Notify::new(),
+            restart: Notify::new(),
+        }
+    }
+
+    /// Runs until the container must restart, so that its hook loads the kernel's table.
+    pub(crate) async fn run(&self, polls: mpsc::UnboundedReceiver<PollRequest>) {
+        tokio::select! {
+            biased;
+            () = self.restart.notified() => {}
+            () = self.beat(polls) => {}
+            _ = Box::pin(setup::run(self)) => {}
+            _ = Box::pin(steps::run(self)) => {}
+        }
+    }
+
+    async fn beat(&self, mut polls: mpsc::UnboundedReceiver<PollRequest>) {
+        let (sender, mut inputs) = mpsc::channel(BACKLOG);
+        let (mut beats, mut observed) = (interval(BEAT_INTERVAL), self.observed.subscribe());
+        beats.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        // An agent that restarts finds the member's memory, and needs no pass.
+        self.with(Keeper::lock);
+        loop {
+            let is_active = self.with(|keeper| keeper.is_active());
+            tokio::select! {
+                biased;
+                _ = beats.tick(), if is_active => self.with(|keeper| keeper.beat(&sender)),
+                Some(poll) = polls.recv() => self.with(|keeper| keeper.begin_poll(poll)),
+                Some(input) = inputs.recv() => self.with(|keeper| keeper.on_input(input)),
+                _ = observed.changed() => {}
+            }
+            let (is_changed, closed) = self.with(|keeper| (keeper.take_news(), keeper.closed()));
+            if *self.closed.borrow() != closed {
+                if closed.is_empty() {
+                    tracing::info!("no workload of this member is cut off any more");
+                } else {
+                    tracing::warn!("these workloads have no lease, and are cut off: {closed:?}");
+                }
+                self.closed.send_replace(closed);
+            }
+            if is_changed {
+                self.changed.notify_one();
+            }
+        }
+    }
+
+    fn with<T>(&self, change: impl FnOnce(&mut Keeper) -> T) -> T {
+        change(&mut self.keeper.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    pub(crate) fn hearing(&self) -> Hearing {
+        self.with(|keeper| keeper.hearing())
+    }
+
+    /// Takes in a complete pass. `urls` has the address of each member. Returns this member's address if the agent needs
+    /// the LAN.
+    pub(crate) fn update(
+        &self,
+        cluster: &Cluster,
+        view: &FleetView<'_>,
+        pass: &Pass,
+        urls: &BTreeMap<String, String>,
+    ) -> Option<Ipv4Addr> {
+        let (member, agents) = (pass.own.member.as_ref()?, &view.apps[pass.app.as_str()]);
+        let port = |name: &String| -> Option<SocketAddrV4> {
+            urls.get(name)?.strip_prefix("https://")?.parse().ok()
+        };
+        let boot = |name| view.fleet.lease_members.get(name)?.boot;
+        let members = urls
+            .keys()
+            .filter_map(|name| Some((port(name)?, boot(name))));
+        let address = port(member).map(|port| *port.ip());
+        let (is_used, steps, needs_restart) = self.with(|keeper| {
+            keeper.peers.set_members(members.collect());
+            keeper.desk.set_member(member, address);
+            let steps = keeper.observe(view, member);
+            let needs_restart = keeper.needs_restart(view.fleet.is_changing(&pass.app));
+            (keeper.is_used, steps, needs_restart)
+        });
+        let is_leaving = view.fleet.agent().is_none();
+        if needs_restart && is_used && !is_leaving {
+            self.restart.notify_one();
+        }
+        let nics = agents.nics.get(&pass.own.name);
+        self.observed.send_replace(Some(Observed {
+            cluster: cluster.clone(),
+            own: pass.own.clone(),
+            member: member.clone(),
+            app: pass.app.clone(),
+            is_used,
+            is_leaving,
+            has_gate: nics.is_some_and(|nics| nics.has(GATE_NIC, "")),
+            has_hook: agents.guarded.contains_key(&pass.own.name),
+            published: view.fleet.lease_members.get(member).cloned(),
+            steps,
+        }));
+        address.filter(|_| is_used)
+    }
+}

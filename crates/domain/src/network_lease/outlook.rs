@@ -1,0 +1,93 @@
+//! Says whether a unit would fail over by itself now, and otherwise why not.
+
+use super::situation::workloads_on;
+use super::{HolderRecord, LONGEST_LEASE, Voters};
+use crate::agent::FleetView;
+use crate::app::observation::MemberStatus;
+use crate::moves::Unit;
+use crate::protection::{Point, duty, failover};
+use crate::value::duration;
+
+/// Returns the copy from which the unit restarts without a person if its member fails now, or has failed.
+pub fn outlook<'a>(view: &FleetView<'a>, unit: &Unit) -> Result<&'a Point, String> {
+    if !view.fleet.has_auto_failover(unit) {
+        return Err("its failover is manual".to_owned());
+    }
+    let home = failover::home(view, unit).ok_or("it has no workload yet")?;
+    let copy = check_possible(view, unit, home)?;
+    let workloads = workloads_on(view, unit, home);
+    let names = || workloads.iter().map(|(_, _, one)| one.name.as_str());
+    let record = view.fleet.holders.get(unit).map(|(_, record)| record);
+    let Err(reason) = check_armed(record, home, names()) else {
+        return Ok(copy);
+    };
+    let Some(member) = view.fleet.lease_members.get(home) else {
+        return Err(reason);
+    };
+    if let Some(problem) = &member.problem {
+        Err(format!("the lease doesn't work on {home}: {problem}"))
+    } else if let Some((name, why)) =
+        names().find_map(|name| member.unguardable.get_key_value(name))
+    {
+        Err(format!("the lease can't cover {name}: {why}"))
+    } else if !member.unheard.is_empty() {
+        let unheard = Vec::from_iter(member.unheard.iter().map(String::as_str)).join(" and ");
+        Err(format!(
+            "the agent of {home} doesn't hear {unheard} on the LAN"
+        ))
+    } else {
+        Err(reason)
+    }
+}
+
+/// Returns the record, if the silence of its voters would prove that all `workloads` on `home` are cut off.
+pub fn check_armed<'a, 'b>(
+    record: Option<&'a HolderRecord>,
+    home: &str,
+    mut workloads: impl Iterator<Item = &'b str>,
+) -> Result<&'a HolderRecord, String> {
+    let record = record.filter(|record| record.member == home && record.is_armed());
+    let record = record.ok_or_else(|| format!("the agent of {home} has not armed its lease"))?;
+    match workloads.find(|name| !record.workloads.contains_key(*name)) {
+        Some(name) => Err(format!("the agent of {home} has not guarded {name} yet")),
+        None => Ok(record),
+    }
+}
+
+/// Checks all that a failover needs besides the lease.
+pub(super) fn check_possible<'a>(
+    view: &FleetView<'a>,
+    unit: &Unit,
+    home: &str,
+) -> Result<&'a Point, String> {
+    let fleet = view.fleet;
+    let standby = fleet.standby(unit).ok_or("it has no standby")?;
+    let apps = unit.apps(fleet);
+    if let Some(app) = apps.iter().find(|app| fleet.hold(app, view.now).is_some()) {
+        return Err(format!("app {app} is on hold"));
+    }
+    let copy = failover::copy(view, unit, home)?;
+    let others = view.members.iter().filter(|one| one.name != home);
+    let online = others.filter(|one| one.status == MemberStatus::Online);
+    if 2 * online.count() <= view.members.len() {
+        return Err(format!("the cluster would have no quorum without {home}"));
+    }
+    // The loss of an offline member has stopped growing. The fence measures it.
+    let age = view.now.since(copy.at);
+    if age + LONGEST_LEASE > standby.max_loss() && !duty::is_offline(view, home) {
+        return Err(format!(
+            "its copy is too old for a max_loss of {}",
+            duration::format(standby.max_loss())
+        ));
+    }
+    Ok(copy)
+}
+
+/// Returns the members that have announced a voter.
+pub(super) fn voters(view: &FleetView<'_>) -> Voters {
+    let announced = view.members.iter().filter_map(|member| {
+        let boot = view.fleet.lease_members.get(&member.name)?.boot?;
+        Some((member.name.clone(), boot))
+    });
+    Voters(announced.collect())
+}

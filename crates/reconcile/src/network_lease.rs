@@ -1,0 +1,74 @@
+//! Sends the requests of network leases to Incus. `domain::network_lease` makes the decisions, and the agent talks to the
+//! kernel and the LAN.
+
+pub mod equipment;
+pub(crate) mod fence;
+pub(crate) mod shutdown;
+
+use domain::network_lease::guard::{self, Patch};
+use domain::network_lease::{LeaseMember, Step};
+use incus::instance::{self, Instance};
+
+use crate::cluster::Cluster;
+use crate::error::Error;
+use crate::store::{self, note};
+
+pub use fence::{PollRequest, Polls};
+
+/// Executes a step once. The holder decides again after its next read.
+///
+/// # Errors
+/// An error that isn't transient means for [`Step::AddHook`] that the workload can't be guarded.
+pub async fn execute(cluster: &Cluster, step: &Step) -> Result<(), Error> {
+    match step {
+        Step::Write(unit, epoch, record) => {
+            store::holder::write(cluster, unit, *epoch, record).await
+        }
+        Step::AddHook(workload) => patch(cluster, workload, |instance| {
+            let (config, devices) = (&instance.expanded_config, &instance.expanded_devices);
+            guard::for_workload(
+                &config.clone().unwrap_or_default(),
+                &devices.clone().unwrap_or_default(),
+            )
+        })
+        .await
+        .map(drop),
+        Step::RemoveHook(workload) => remove_hook(cluster, workload).await,
+    }
+}
+
+async fn remove_hook(cluster: &Cluster, name: &str) -> Result<(), Error> {
+    let removal =
+        |instance: &Instance| Ok(guard::removal(&instance.config.clone().unwrap_or_default()));
+    patch(cluster, name, removal).await.map(drop)
+}
+
+/// Changes an instance, unless another process has changed it since the read. Returns whether it needed a change.
+async fn patch(
+    cluster: &Cluster,
+    name: &str,
+    decide: impl FnOnce(&Instance) -> Result<Patch, String>,
+) -> Result<bool, Error> {
+    let (client, project) = (&cluster.client, &cluster.project);
+    let read = client.send(instance::get_with_etag(project, name)).await?;
+    let patch = decide(&read.instance).map_err(Error::refused)?;
+    if patch == Patch::default() {
+        return Ok(false);
+    }
+    let request = instance::patch_devices(project, &read.instance, &patch.devices, &patch.config);
+    client.send(read.unless_changed(request)).await?;
+    Ok(true)
+}
+
+/// Writes the state of a member, or deletes it.
+pub async fn publish(
+    cluster: &Cluster,
+    member: &str,
+    state: Option<&LeaseMember>,
+) -> Result<(), Error> {
+    let name = LeaseMember::profile_name(member);
+    match state {
+        Some(state) => note::write(cluster, &name, LeaseMember::KEY, state).await,
+        None => note::delete(cluster, &name).await,
+    }
+}

@@ -1,0 +1,70 @@
+//! Proves for an automatic failover that the lease of the old member has ended.
+
+use core::time::Duration;
+
+use domain::moves::{Site, Unit};
+use domain::network_lease::{HolderRecord, fence, outlook};
+use domain::protection::Point;
+use domain::store::Fleet;
+use tokio::sync::{mpsc, oneshot};
+
+use crate::context::{Context, clock};
+use crate::error::Error;
+use crate::store;
+
+/// Asks the agent to poll the voters of `record` on the LAN.
+#[derive(Debug)]
+pub struct PollRequest {
+    pub record: HolderRecord,
+    pub fence: Option<u64>,
+    /// Gets the shortest silence. The agent drops it if the poll proves nothing.
+    pub silence: oneshot::Sender<Duration>,
+}
+
+pub type Polls = mpsc::UnboundedSender<PollRequest>;
+
+/// Fails unless the voters are silent, and the failover to `copy` loses no more than `max_loss`.
+pub(crate) async fn poll(
+    context: &Context,
+    (fleet, unit): (&Fleet, &Unit),
+    (record, fence): (&HolderRecord, Option<u64>),
+    copy: &Point,
+) -> Result<(), Error> {
+    let standby = fleet
+        .standby(unit)
+        .filter(|_| fleet.has_auto_failover(unit));
+    let (Some(agent), Some(standby)) = (context.agent(), standby) else {
+        return Err(Error::refused(format!("the failover of {unit} is manual")));
+    };
+    let (sender, silence) = oneshot::channel();
+    let _ = agent.polls.send(PollRequest {
+        record: record.clone(),
+        fence,
+        silence: sender,
+    });
+    let silence = silence.await.ok();
+    let age = clock::now().since(copy.at);
+    fence::check_proof(&record.member, silence, age, standby.max_loss())
+        .map(drop)
+        .map_err(Error::refused)
+}
+
+/// Ends the lease of `member` for good. `site` must have been read after the entries were locked, so that it lists every
+/// workload that can still start.
+pub(crate) async fn end_lease(
+    context: &Context,
+    (site, unit): (&Site, &Unit),
+    member: &str,
+    copy: &Point,
+) -> Result<(), Error> {
+    let (epoch, record) = site.fleet.holders.get(unit).cloned().unzip();
+    let workloads = site.apps.iter().flat_map(|(_, seen)| &seen.workloads);
+    let names = workloads
+        .filter(|one| one.member.as_deref() == Some(member))
+        .map(|one| one.name.as_str());
+    let record = outlook::check_armed(record.as_ref(), member, names).map_err(Error::refused)?;
+    // A new record also makes each late write of the holder fail, so write one even on top of a fenced record.
+    let (epoch, record) = (epoch.unwrap_or_default() + 1, record.to_fence());
+    store::holder::write(&context.cluster, unit, epoch, &record).await?;
+    poll(context, (&site.fleet, unit), (&record, Some(epoch)), copy).await
+}

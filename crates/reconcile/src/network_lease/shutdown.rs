@@ -1,0 +1,52 @@
+//! Ends the leases when the agent app is destroyed. Without an agent, a guarded workload would be cut off for good.
+
+use core::time::Duration;
+
+use domain::app::observation::Status;
+use domain::network_lease::LEASE_TIME;
+use tokio::time::{Instant, sleep};
+
+use crate::cluster::Cluster;
+use crate::context::retry::retry_transient;
+use crate::error::{Error, ignore_not_found};
+use crate::observe::snapshot;
+use crate::store;
+
+/// An agent that still guards a card after this time doesn't work.
+const TIMEOUT: Duration = LEASE_TIME.saturating_mul(8);
+
+/// Waits until the running agents of `app` have seen its tombstone, and have ended their guards.
+pub(crate) async fn wait_for_agents(cluster: &Cluster, app: &str) -> Result<(), Error> {
+    let began = Instant::now();
+    let fleet = retry_transient(|| store::read_fleet(cluster)).await?;
+    while !fleet.lease_members.is_empty() && began.elapsed() < TIMEOUT {
+        let snapshot = retry_transient(|| snapshot::read_basic(cluster)).await?;
+        let agents = snapshot.app(app).workloads.into_iter();
+        let mut members = agents
+            .filter(|agent| agent.status == Status::Running)
+            .filter_map(|agent| snapshot.fleet.lease_members.get(&agent.member?));
+        if !members.any(|member| member.is_guarding) {
+            break;
+        }
+        sleep(Duration::from_secs(1)).await;
+    }
+    Ok(())
+}
+
+/// Removes the hooks that a stopped agent has left, so that its workloads are open after their member's next boot.
+pub(crate) async fn clean_up(cluster: &Cluster) -> Result<(), Error> {
+    let fleet = store::read_fleet(cluster).await?;
+    if fleet.lease_members.is_empty() {
+        return Ok(());
+    }
+    let snapshot = snapshot::read_basic(cluster).await?;
+    for app in snapshot.fleet.apps.keys() {
+        for workload in snapshot.app(app).guarded.keys() {
+            ignore_not_found(super::remove_hook(cluster, workload).await)?;
+        }
+    }
+    for member in fleet.lease_members.keys() {
+        super::publish(cluster, member, None).await?;
+    }
+    Ok(())
+}

@@ -417,6 +417,8 @@ fn protection(run: Conformance, name: &str, is_allowed: bool) -> Conformance {
     }
     run.hint(name, "standby.every", ["5m", "300s", "1h"])
         .hint(name, "standby.member", ["m3"])
+        .hint(name, "standby.failover", ["manual", "auto"])
+        .hint(name, "standby.max_loss", ["2h", "120m"])
         .hint(
             name,
             "backup.repository",

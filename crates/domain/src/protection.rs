@@ -3,6 +3,7 @@
 //! Each of them produces a [`Point`], from which `moves::Restore` brings the data back. A failover is a restore of the
 //! newest copy. The [`DataRecord`] lists the points that are known to be complete.
 
+pub mod admit;
 pub mod advice;
 pub mod autostart;
 pub mod backup;

@@ -201,6 +201,11 @@ async fn prepare(
         }
     }
     issues.extend(admit::check_change(&spec, published, &observed));
+    issues.extend(domain::protection::admit::check_stack(
+        &spec,
+        &snapshot.fleet,
+        &facts,
+    ));
     issues.extend(
         Box::pin(lifecycle::prepare(
             cluster,

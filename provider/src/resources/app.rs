@@ -28,7 +28,7 @@ use tfplugin::{
 };
 
 use super::deposed::Deposed;
-use super::secret_check;
+use super::{secret_check, standby};
 use crate::diagnose;
 use crate::first_plan;
 use crate::session::{NoCluster, Session};
@@ -116,10 +116,19 @@ impl Resource for App {
         );
         let of_volumes = data_checks::check(&self.session, spec.as_ref(), config, prior);
         let of_secrets = secret_check::of_app(&self.session, config, prior);
+        let of_standby = async {
+            let mut found =
+                standby::warnings(&self.session, domain::moves::Unit::App, config, prior).await;
+            if let Some(spec) = &spec {
+                let planned = self.planned.in_stack_of(spec);
+                found.extend(standby::check_app(&self.session, spec, &planned).await);
+            }
+            found
+        };
         let all = async {
-            <[Diagnostics; 8]>::from(tokio::join!(
+            <[Diagnostics; 9]>::from(tokio::join!(
                 of_new_app, of_service, of_bridge, of_change, of_stack, of_data, of_volumes,
-                of_secrets
+                of_secrets, of_standby
             ))
         };
         tokio::select! {

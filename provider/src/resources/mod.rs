@@ -10,6 +10,7 @@ mod protection;
 mod secret_check;
 mod seed;
 mod stack;
+mod standby;
 
 pub(crate) use app::App;
 pub(crate) use cluster_member::{ClusterMember, MemberPlanTracker};

@@ -10,7 +10,7 @@ use domain::moves::Unit;
 use domain::protection::declared::{
     DeclaredBackup, DeclaredProtection, DeclaredStandby, KEEP_RULES,
 };
-use domain::protection::{Protection, advice};
+use domain::protection::{Protection, admit, advice};
 use domain::value::given::Given;
 use reconcile::app::preflight;
 use reconcile::cluster::Cluster;
@@ -30,15 +30,15 @@ pub(super) const STORED: [&str; 4] = [
     "backup_secrets_wo_version",
 ];
 /// After this time the checks are left to the apply.
-const TIME_LIMIT: Duration = Duration::from_secs(15);
+pub(super) const TIME_LIMIT: Duration = Duration::from_secs(15);
 
 /// `subject` is "app" or "stack".
 pub(super) fn attributes(subject: &str) -> [Attribute; 5] {
-    let every = |what: &str| {
+    let every = |description: &str| {
         Attribute::string("every")
             .required()
             .same_meaning(same_duration)
-            .describe(format!("The time between two {what}; at least `1m`."))
+            .describe(description.to_owned())
     };
     let keep = KEEP_RULES.map(|rule| {
         Attribute::number(rule)
@@ -53,15 +53,21 @@ pub(super) fn attributes(subject: &str) -> [Attribute; 5] {
              kept. `homelabctl restore` brings back the data and the image."
         )),
         Attribute::single("standby", [
-            every("copies, and so what a failover can lose"),
+            every("The time between two copies, and so what a failover usually loses. At least `10s` for one volume on btrfs or ZFS, and otherwise `1m`."),
             Attribute::string("member").optional().describe("The member that gets the copies. If unset, the agent chooses one. After a failover or a move to this member, the old member gets them."),
+            Attribute::string("failover").optional().describe(format!(
+                "`manual` (the default) waits for `homelabctl fence-confirm`. With `auto`, the agents restart the {subject} from its copy by \
+                 themselves, and its member cuts off its network after 15 s without them. `auto` needs three members, containers with \
+                 bridged NICs, and an `address` for each `service`. A change restarts no app."
+            )),
+            Attribute::string("max_loss").optional().same_meaning(same_duration).describe("The most time of writes that an automatic failover may lose. With an older copy it waits for you. If unset, three times `every`, and at least `5m`."),
         ]).optional().describe(format!(
-            "Lets the agent copy the {subject}'s volumes to a second member. After `homelabctl fence-confirm`, the {subject} runs \
-             there from its copy. The agent, not Incus, then starts its workloads after a boot."
+            "Lets the agent copy the {subject}'s volumes to a second member. If its own member fails, a failover \
+             runs the {subject} there from its copy. The agent, not Incus, then starts its workloads after a boot."
         )),
         Attribute::single("backup", [
             Attribute::string("repository").required().describe("A remote repository of restic, such as `s3:https://s3.example.net/homelab`. The agent creates it if it is missing."),
-            every("backups"),
+            every("The time between two backups; at least `1m`."),
             Attribute::string("at").optional().describe("The time of day of the backups, such as `03:00`. `every` must then divide a day, or be whole days. The first backup and a missed one begin at once."),
             Attribute::string("timezone").optional().describe("The time zone of `at`, such as `Europe/Vienna`; UTC if unset."),
             Attribute::string("test_every").optional().same_meaning(same_duration).describe("The time between two runs of `homelabctl restore --test` by the agent, such as `168h`. Each downloads the newest backup."),
@@ -96,6 +102,8 @@ pub(super) fn declared(object: &Value) -> DeclaredProtection {
         standby: given(object.attr("standby"), |standby| DeclaredStandby {
             every: text(standby.attr("every")),
             member: text(standby.attr("member")),
+            failover: text(standby.attr("failover")),
+            max_loss: text(standby.attr("max_loss")),
         }),
         backup: given(object.attr("backup"), |backup| DeclaredBackup {
             repository: text(backup.attr("repository")),
@@ -194,6 +202,12 @@ pub(super) async fn check_plan(
                 .chain(look.listing.standalone.clone()),
         );
         let mut diagnostics = diagnose::issues(&advice::check(protection, &members, &facts));
+        diagnostics.extend(diagnose::issues(&admit::check_fleet(
+            unit,
+            protection,
+            &members,
+            &look.fleet,
+        )));
         let pools = pools
             .iter()
             .map(|pool| pool.as_deref().unwrap_or(&facts.storage_pool));

@@ -129,6 +129,11 @@ impl Resource for Stack {
             }
             _ => Diagnostics::new(),
         };
+        if let Ok(spec) = model::declared(config).spec() {
+            diagnostics.extend(super::standby::check_stack(&self.session, &spec).await);
+        }
+        diagnostics
+            .extend(super::standby::warnings(&self.session, Unit::Stack, config, prior).await);
         diagnostics.extend(diagnose::warnings(&warnings));
         diagnostics
             .extend(secret_check::of_backup(&self.session, Unit::Stack, config, prior).await);

@@ -1,17 +1,21 @@
 //! Validates `snapshot_before_upgrade`, `standby` and `backup`, which apps and stacks share.
 
+mod standby;
+
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::schedule::TimeOfDay;
-use super::{Backup, Protection, Standby};
+use super::{Backup, Protection};
 use crate::app::spec::declared::parse;
 use crate::image::Image;
+use crate::value::duration;
 use crate::value::given::Given;
 use crate::value::issue::{Issue, Step, attribute, element};
-use crate::value::{duration, name};
 
-const MIN_INTERVAL: Duration = Duration::from_secs(60);
+pub use standby::DeclaredStandby;
+
+pub(super) const MIN_INTERVAL: Duration = Duration::from_secs(60);
 const DEFAULT_IMAGE: &str = "restic/restic:0.18.0";
 const DEFAULT_KEEP: [(&str, u64); 3] = [("daily", 7), ("weekly", 4), ("monthly", 6)];
 /// The counts in `backup.keep`.
@@ -31,12 +35,6 @@ pub struct DeclaredProtection {
     pub secrets_version: Given<u64>,
     /// The attribute `backup` of each volume that sets it.
     pub volumes: BTreeMap<String, Given<bool>>,
-}
-
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct DeclaredStandby {
-    pub every: Given<String>,
-    pub member: Given<String>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -108,11 +106,11 @@ impl DeclaredProtection {
         let every = backup
             .every
             .known()
-            .and_then(|text| interval(at("backup", "every"), text, issues));
+            .and_then(|text| interval(at("backup", "every"), text, MIN_INTERVAL, issues));
         let time = TimeOfDay::read(backup, every, issues);
         let test_every = backup
             .test_every
-            .optional(|text| interval(at("backup", "test_every"), text, issues));
+            .optional(|text| interval(at("backup", "test_every"), text, MIN_INTERVAL, issues));
         let keep = keep(backup, issues);
         let within = backup.keep_within.optional(|text| {
             seconds(
@@ -195,33 +193,7 @@ pub fn missing_password() -> Issue {
     Issue::new(attribute(SECRETS), "The backup has no password", detail)
 }
 
-impl DeclaredStandby {
-    fn read(&self, home: Option<&String>, issues: &mut Vec<Issue>) -> Option<Standby> {
-        let every = self
-            .every
-            .known()
-            .and_then(|text| interval(at("standby", "every"), text, issues));
-        if let Some(member) = self.member.known() {
-            issues.extend(name::issue(at("standby", "member"), "member", member));
-            if Some(member) == home {
-                let detail = format!(
-                    "The data is on {member} already. Choose another member, or leave `standby.member` out."
-                );
-                issues.push(Issue::new(
-                    at("standby", "member"),
-                    "The standby needs a second member",
-                    detail,
-                ));
-            }
-        }
-        Some(Standby {
-            member: self.member.optional(|member| Some(member.clone()))?,
-            ..Standby::new(every?)
-        })
-    }
-}
-
-fn at(object: &'static str, name: &'static str) -> Vec<Step> {
+pub(super) fn at(object: &'static str, name: &'static str) -> Vec<Step> {
     vec![Step::Attribute(object), Step::Attribute(name)]
 }
 
@@ -230,13 +202,16 @@ fn seconds(path: Vec<Step>, text: &str, issues: &mut Vec<Issue>) -> Option<u64> 
     Some(time.ok()?.as_secs())
 }
 
-fn interval(path: Vec<Step>, text: &str, issues: &mut Vec<Issue>) -> Option<u64> {
+fn interval(path: Vec<Step>, text: &str, least: Duration, issues: &mut Vec<Issue>) -> Option<u64> {
     let every = seconds(path.clone(), text, issues)?;
-    if every < MIN_INTERVAL.as_secs() {
+    if every < least.as_secs() {
         issues.push(Issue::new(
             path,
             "The interval is too short",
-            format!("It is {text:?}. Expected at least \"1m\"."),
+            format!(
+                "It is {text:?}. Expected at least {:?}.",
+                duration::format(least)
+            ),
         ));
     }
     Some(every)

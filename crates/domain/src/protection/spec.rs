@@ -131,15 +131,35 @@ impl Protection {
         self.snapshot_before_upgrade || self.standby.is_some() || self.backup.is_some()
     }
 
+    pub fn has_auto_failover(&self) -> bool {
+        self.standby
+            .as_ref()
+            .is_some_and(|standby| standby.failover == Failover::Auto)
+    }
+
+    /// Whether the copies are too frequent for a freeze.
+    pub fn has_short_interval(&self) -> bool {
+        self.standby
+            .as_ref()
+            .is_some_and(|standby| standby.every() < super::declared::MIN_INTERVAL)
+    }
+
     /// Returns the attributes that an agent of release 0.2 can't read.
     pub fn recent_settings(&self) -> impl Iterator<Item = Setting> {
-        let all = self.backup.iter().flat_map(|backup| {
+        let of_standby = self.standby.iter().flat_map(|standby| {
+            [
+                (standby.failover == Failover::Auto, "standby.failover"),
+                (standby.max_loss_seconds.is_some(), "standby.max_loss"),
+            ]
+        });
+        let of_backup = self.backup.iter().flat_map(|backup| {
             [
                 (backup.at.is_some(), "backup.at"),
                 (backup.test_every_seconds.is_some(), "backup.test_every"),
                 (backup.keep_within_seconds.is_some(), "backup.keep.within"),
             ]
         });
+        let all = of_standby.chain(of_backup);
         all.filter(|(is_set, _)| *is_set).map(|(_, name)| Setting {
             name,
             extension: None,
@@ -191,8 +211,8 @@ impl Fleet {
     }
 
     pub fn has_auto_failover(&self, unit: &Unit) -> bool {
-        self.standby(unit)
-            .is_some_and(|standby| standby.failover == Failover::Auto)
+        self.protection(unit)
+            .is_some_and(Protection::has_auto_failover)
     }
 
     pub fn backup(&self, unit: &Unit) -> Option<&Backup> {

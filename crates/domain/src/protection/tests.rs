@@ -101,8 +101,9 @@ fn only_remote_repositories_without_a_password_are_accepted() {
 fn all_problems_of_a_declaration_are_reported_at_once() {
     let declared = DeclaredProtection {
         standby: Given::Known(DeclaredStandby {
-            every: known("59s"),
+            every: known("9s"),
             member: known("m1"),
+            ..DeclaredStandby::default()
         }),
         secrets: Given::Known(["RESTIC_REPOSITORY".to_owned()].into()),
         secrets_version: Given::Absent,

@@ -215,6 +215,9 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
     let mut issues = secret::check_new_names(&spec, &wanted.secrets, predecessor);
     issues.extend(agent::check_only_agent(&spec, published(fleet)));
     issues.extend(domain::update::check_snapshot(&spec, fleet));
+    issues.extend(domain::protection::admit::check_app_in_fleet(
+        &spec, fleet, &facts,
+    ));
     issues.extend(crate::member::joiner::check(
         cluster,
         &wanted.agent_settings,

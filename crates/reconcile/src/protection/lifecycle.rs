@@ -8,7 +8,7 @@ use domain::app::spec::{AppSpec, AppType, Replicas};
 use domain::moves::Unit;
 use domain::protection::backup::BackupSecrets;
 use domain::protection::restore_test::TestRecord;
-use domain::protection::{PointKind, Protection, advice, declared, lost, standby};
+use domain::protection::{PointKind, Protection, admit, advice, declared, lost, standby};
 use domain::store::Fleet;
 use domain::value::issue::Issue;
 use domain::volume_copy::{ORIGIN, Role};
@@ -47,6 +47,7 @@ pub(crate) async fn prepare(
         .map(|member| member.name.clone())
         .collect();
     let mut issues = advice::check(protection, &members, facts);
+    issues.extend(admit::check_fleet(unit, protection, &members, fleet));
     if secrets.is_empty() && new_secrets_version(fleet, unit, protection).is_some() {
         issues.push(declared::missing_password());
     }

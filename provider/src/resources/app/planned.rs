@@ -138,6 +138,19 @@ impl PlannedApps {
         )
     }
 
+    /// Returns the planned apps that share a stack with `spec`.
+    pub(super) fn in_stack_of(&self, spec: &AppSpec) -> Vec<AppSpec> {
+        if spec.stack.is_none() {
+            return Vec::new();
+        }
+        let apps = self.apps();
+        let specs = apps.values().filter_map(|app| app.spec.as_ref());
+        specs
+            .filter(|other| other.stack == spec.stack)
+            .cloned()
+            .collect()
+    }
+
     fn apps(&self) -> MutexGuard<'_, BTreeMap<String, PlannedApp>> {
         self.apps.lock().unwrap_or_else(PoisonError::into_inner)
     }

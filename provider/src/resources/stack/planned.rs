@@ -42,7 +42,16 @@ impl PlannedStacks {
     }
 
     pub(crate) fn protection(&self, stack: &str) -> Option<domain::protection::Protection> {
-        Some(self.lock().stacks.get(stack)?.as_ref()?.protection.clone())
+        Some(self.spec(stack)?.protection)
+    }
+
+    /// Returns a planned stack, unless it has unknown values.
+    pub(crate) fn spec(&self, stack: &str) -> Option<StackSpec> {
+        self.lock().stacks.get(stack)?.clone()
+    }
+
+    pub(crate) fn has(&self, stack: &str) -> bool {
+        self.lock().stacks.contains_key(stack)
     }
 
     /// Records an app, and returns its conflicts with the stacks and apps planned so far.

@@ -25,6 +25,8 @@ pub(crate) enum Expr {
     /// A quoted string that joins its parts.
     Template(Vec<Expr>),
     Call(&'static str, Vec<Expr>),
+    /// `a == null ? b : c`.
+    IfNull(Box<[Expr; 3]>),
     List(Vec<Expr>),
     Object(Object),
 }
@@ -32,6 +34,24 @@ pub(crate) enum Expr {
 impl Expr {
     pub(crate) fn code(code: impl Into<String>) -> Self {
         Self::Code(code.into())
+    }
+
+    pub(crate) fn if_null(value: &Expr, then: Expr, otherwise: Expr) -> Self {
+        Self::IfNull(Box::new([value.clone(), then, otherwise]))
+    }
+
+    /// Splits a text into its single characters and its interpolations.
+    pub(crate) fn pieces(&self) -> Vec<Expr> {
+        match self {
+            Self::String(text) => text.chars().map(|one| one.to_string().into()).collect(),
+            Self::Template(parts) => parts.iter().flat_map(Self::pieces).collect(),
+            other => vec![other.clone()],
+        }
+    }
+
+    /// Whether both are written in the same way.
+    pub(crate) fn is_same(&self, other: &Expr) -> bool {
+        write::expression(self, "") == write::expression(other, "")
     }
 
     pub(crate) fn list<T: Into<Expr>>(items: impl IntoIterator<Item = T>) -> Self {

@@ -57,6 +57,7 @@ pub(super) fn convert(document: &Node, context: &mut Context<'_>) -> Result<Vec<
         context,
     );
     ports::convert(&mut apps, context);
+    routes.connect(&mut apps, context);
     dependencies::convert(&mut apps, &selection.absent, context);
     fields.finish(&mut context.report);
 

@@ -1,7 +1,7 @@
 //! Converts the labels of Traefik and of caddy-docker-proxy to entries for `sites` of the module `proxy`.
-//! An entry leads to the workload's address on the bridge, because `service` would open the port to the LAN.
 
 mod caddy;
+mod site;
 mod traefik;
 
 use std::collections::HashSet;
@@ -13,6 +13,7 @@ use super::text::Text;
 use super::variables::VariableKind;
 use crate::hcl::{Block, Expr, Object};
 use crate::report::Location;
+use site::Site;
 
 /// A host name that a proxy forwards to a service.
 struct Route {
@@ -25,6 +26,7 @@ struct Route {
 
 #[derive(Default)]
 pub(super) struct Routes {
+    found: Vec<Site>,
     sites: Object,
     /// The entries that would lose a restriction.
     restricted: Object,
@@ -98,18 +100,33 @@ impl Routes {
                 )
             }
         };
-        let address = Expr::Code(format!("{}.workloads[\"0\"].addresses[0]", app.address()));
-        let sites = if is_restricted {
-            &mut self.restricted
-        } else {
-            &mut self.sites
-        };
-        sites.push(
-            context.public(&route.host, location)?,
-            Expr::List(vec![Expr::Template(vec![address, ":".into(), port])]),
-        );
+        self.found.push(Site {
+            app: app.label.clone(),
+            host: context.public(&route.host, location)?,
+            port,
+            is_restricted,
+            location: location.clone(),
+        });
         self.first.get_or_insert_with(|| location.clone());
         Ok(())
+    }
+
+    /// Gives each route its endpoint. Call this after the `ports` are converted.
+    pub(super) fn connect(&mut self, apps: &mut [App<'_>], context: &mut Context<'_>) {
+        for app in apps {
+            let own = self.found.iter().filter(|site| site.app == app.label);
+            // A restricted route gets no `service`, which would open it to the LAN.
+            let (restricted, open): (Vec<&Site>, Vec<&Site>) =
+                own.partition(|site| site.is_restricted);
+            for site in restricted {
+                self.restricted
+                    .push(site.host.clone(), Expr::List(vec![site.on_bridge(app)]));
+            }
+            for (site, endpoint) in open.iter().zip(site::connect(app, &open, context)) {
+                self.sites
+                    .push(site.host.clone(), Expr::List(vec![endpoint]));
+            }
+        }
     }
 
     pub(super) fn into_blocks(self, stack: &str, context: &mut Context<'_>) -> Vec<Block> {
@@ -120,7 +137,7 @@ impl Routes {
         if !self.sites.is_empty() {
             let name = context.qualify("proxy_sites");
             let task = format!(
-                "Give the module `proxy` the inputs `sites = local.{name}` and `member = {stack}.member`."
+                "Give the module `proxy` the input `sites = local.{name}`. Add `member = {stack}.member`, unless each of these apps has an address."
             );
             context.report.todo(&location, &task);
             locals.set(&name, self.sites).comment(task);
@@ -132,7 +149,7 @@ impl Routes {
                 .comment(advice);
         }
         let mut block = Block::new("locals", &[], locals);
-        block.comments.push("The routes from the labels. Their addresses are on the bridge of the stack's member, so the proxy must run there.".to_owned());
+        block.comments.push("The routes from the labels. The route to an app without an address works only while the proxy runs on the stack's member.".to_owned());
         vec![block]
     }
 }

@@ -100,7 +100,7 @@ fn key(key: &Expr) -> String {
         .collect()
 }
 
-fn expression(value: &Expr, indent: &str) -> String {
+pub(super) fn expression(value: &Expr, indent: &str) -> String {
     let inner = format!("{indent}  ");
     let fits = |text: &String| text.len() <= INLINE_WIDTH && !text.contains('\n');
     match value {
@@ -114,6 +114,10 @@ fn expression(value: &Expr, indent: &str) -> String {
                 "{name}({})",
                 Vec::from_iter(arguments.iter().map(|one| expression(one, indent))).join(", ")
             )
+        }
+        Expr::IfNull(parts) => {
+            let [value, then, otherwise] = parts.each_ref().map(|one| expression(one, indent));
+            format!("{value} == null ? {then} : {otherwise}")
         }
         Expr::List(items) => {
             let items = Vec::from_iter(items.iter().map(|item| expression(item, &inner)));

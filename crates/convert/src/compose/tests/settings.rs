@@ -115,16 +115,30 @@ fn labels_become_sites_without_opening_a_port() {
         "labels: {caddy: a.example.org, caddy.reverse_proxy: '{{upstreams 81}}'}",
     ] {
         service(labels)
-            .has(&format!("proxy_sites = {site}"))
-            .lacks("service =");
+            .has(r#"var.web_address == null ? "${homelab_app.web.workloads["0"].addresses[0]}:81" : "${var.web_address}:81""#)
+            .has(r#"service = var.web_address == null ? null : { address = var.web_address, ports = ["81"] }"#)
+            .has("default = null");
     }
     service(&format!(
         "{traefik}\n- traefik.http.routers.a.middlewares=auth-redirect"
     ))
     .has(&format!("restricted_sites = {site}"))
     .lacks("proxy_sites")
+    .lacks("service =")
     .reports(Severity::Warning, 5, "middlewares");
     service(&traefik.replace("a.example.org", "${HOST}")).has("(var.host) = [");
+}
+
+#[test]
+fn a_route_with_an_address_uses_the_published_port_or_adds_one() {
+    let labels = "labels: {caddy: a.example.org, caddy.reverse_proxy: '{{upstreams 81}}'}";
+    service(&format!("{labels}\nports: ['8081:81']"))
+        .has(r#": "${var.web_address}:8081""#)
+        .has(r#"service = { ports = ["8081:81"], address = var.web_address }"#);
+    service(&format!("{labels}\nports: ['${{PORT:-8081}}:81']"))
+        .has(r#": "${var.web_address}:${var.port}""#);
+    service(&format!("{labels}\nports: ['81:81/udp']"))
+        .has(r#"concat(["81:81/udp"], var.web_address == null ? [] : ["81"])"#);
 }
 
 #[test]

@@ -2,6 +2,9 @@ locals {
   root_certificate = try(var.acme.root_certificate, null)
   root_path        = "/etc/caddy/acme-root.crt"
 
+  # Without an address of its own, a move would change the address that DNS records and port forwards point to.
+  placement = { member = var.member, allow_stop = var.address == null ? null : true }
+
   caddyfile = templatefile("${path.module}/Caddyfile.tftpl", {
     email     = var.email
     directory = try(var.acme.directory, null)
@@ -23,7 +26,7 @@ resource "homelab_app" "this" {
   replicas  = 1
   image     = { reference = var.image }
   service   = { ports = ["443", "80"], address = var.address }
-  placement = var.member == null ? null : { member = var.member }
+  placement = var.member == null && var.address == null ? null : local.placement
   workload  = var.network == null ? null : { devices = { eth0 = { type = "nic", network = var.network } } }
 
   files = merge(
@@ -42,6 +45,7 @@ resource "homelab_app" "this" {
   volumes    = { data = { path = "/data" } }
   on_destroy = var.on_destroy
 
+  standby                   = var.standby
   backup                    = var.backup
   backup_secrets_wo         = var.backup_secrets
   backup_secrets_wo_version = var.backup == null ? null : var.backup_secrets_version

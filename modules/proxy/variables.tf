@@ -88,7 +88,7 @@ variable "acme" {
 }
 
 variable "address" {
-  description = "A LAN address of the proxy's own, which needs the agent. If unset, it uses the ports 80 and 443 of its member."
+  description = "A LAN address of the proxy's own, which needs the agent and lets the proxy move. If unset, it uses the ports 80 and 443 of its member."
   type        = string
   default     = null
 }
@@ -108,6 +108,12 @@ variable "network" {
 variable "on_destroy" {
   description = "Whether a destroy deletes the certificates. It takes effect only after an apply."
   type        = object({ delete_volumes = optional(bool) })
+  default     = null
+}
+
+variable "standby" {
+  description = "The copy of the certificates on a second member, as `standby` of homelab_app. An automatic failover needs `address`."
+  type        = any
   default     = null
 }
 

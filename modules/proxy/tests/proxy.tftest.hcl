@@ -54,6 +54,29 @@ run "an_own_authority_also_signs_private_names" {
   }
 }
 
+run "a_proxy_with_an_address_moves_and_fails_over" {
+  command = plan
+
+  variables {
+    address = "192.168.1.220"
+    standby = { every = "5m", failover = "auto", max_loss = "24h" }
+  }
+
+  assert {
+    condition     = homelab_app.this.placement.allow_stop && homelab_app.this.standby.failover == "auto"
+    error_message = "The proxy may not move, or has no automatic failover."
+  }
+}
+
+run "a_proxy_without_an_address_stays_on_its_member" {
+  command = plan
+
+  assert {
+    condition     = homelab_app.this.placement == null
+    error_message = "The proxy has a placement."
+  }
+}
+
 run "no_site" {
   command = plan
 

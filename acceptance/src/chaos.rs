@@ -7,8 +7,6 @@
 mod advice;
 mod clients;
 mod command;
-mod containers;
-mod disk;
 mod draw;
 mod event;
 mod faults;

@@ -4,7 +4,9 @@
 mod acme;
 mod bridge;
 pub(crate) mod cluster;
+pub(crate) mod containers;
 mod device;
+mod disk;
 mod enter;
 mod exchange;
 mod files;
@@ -21,6 +23,7 @@ mod ntfy;
 mod oci;
 mod open;
 mod peer;
+mod power;
 mod record;
 mod registry;
 mod repositories;
@@ -44,6 +47,7 @@ use crate::process::Missing;
 pub use acme::Acme;
 pub use bridge::SocketForwarder;
 pub use device::Device;
+pub(crate) use disk::Disk;
 pub use exchange::Exchange;
 pub use files::FileServer;
 pub use image::{Archive, BROKEN, COLLECTOR, VERSION_1, VERSION_2};
@@ -112,6 +116,15 @@ impl Lab {
     pub fn up_with_spare_machine(slug: &str, members: usize, incus: Incus) -> Result<Lab> {
         let daemons = vec![incus; members + 1];
         Lab::make(slug, &daemons, |lab| lab.provision(members))
+    }
+
+    /// Starts three members like IncusOS, whose pool is on btrfs. They have no images. Keep the disks as long as the lab.
+    pub(crate) fn up_on_btrfs(slug: &str) -> Result<(Lab, [Disk; 3])> {
+        let lab = Lab::up_bare(slug, 3, Incus::Os)?;
+        lab.cluster(3)?;
+        let disks = Disk::for_all_members(&lab, POOL)?;
+        cluster::create_network(&lab.members)?;
+        Ok((lab, disks))
     }
 
     /// Starts unconfigured daemons, without cluster, pool, network or images.

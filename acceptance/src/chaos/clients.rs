@@ -6,10 +6,10 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, ensure};
 use judge::{Values, Workload};
 
-use super::containers::{self, Container};
 use super::fleet::{Unit, VOLUMES, Volume};
 use super::site::{Site, eventually};
 use super::{SECOND, lock};
+use crate::lab::containers::{self, Container};
 use crate::process;
 use crate::scenarios::moves::database::client::exchange;
 use crate::scenarios::moves::database::now;
@@ -56,7 +56,7 @@ impl Site {
         Ok(is_confirmed)
     }
 
-    /// Checks that at most one workload of each exclusive app listens on a member that has its cable.
+    /// Checks that at most one workload of each exclusive app answers a member that has its cable.
     pub(super) fn check_workloads(&self) -> Result<()> {
         let running = containers::running(&self.lab);
         for unit in Unit::ALL {
@@ -64,7 +64,7 @@ impl Site {
             let is_reachable = |container: &&Container| {
                 container.is_of(unit.app())
                     && !self.is_unplugged(container.member)
-                    && container.listens_on(unit.service().1)
+                    && container.connect(&self.lab, unit.service().1).is_ok()
             };
             let mut reachable = Vec::from_iter(running.iter().filter(is_reachable));
             // Only those that answer twice have answered at the same time.

@@ -12,20 +12,12 @@ use anyhow::{Context as _, Result, ensure};
 use rustix::net::sockopt::socket_peercred;
 
 use super::command::pause;
-use super::disk::Disk;
 use super::event::{Fault, Place, PointKind};
 use super::fleet::{POOL, Unit};
 use super::site::{Site, eventually, operators_socket};
-use super::{SECOND, containers, lock};
-use crate::lab::{Member, cluster};
+use super::{SECOND, lock};
+use crate::lab::{Disk, Member, cluster, containers};
 use crate::process::in_network;
-
-/// Deletes the bridges and the rules of Incus, which outlive a power cut in the member's namespace.
-const FORGET_NETWORKS: &str =
-    "for bridge in $(ip -brief link show type bridge | cut -d ' ' -f 1); do
-    [ $bridge = uplink ] || ip link delete $bridge
-done
-nft 'add table inet incus; delete table inet incus'";
 
 impl Site {
     pub(super) fn suffer(&self, fault: Fault, place: Place, time: Duration) -> Result<()> {
@@ -94,11 +86,11 @@ impl Site {
             return Ok(());
         }
         self.journal.note(&format!("{} reboots.", member.name()));
-        member.reboot(3 * SECOND).or_else(|error| {
+        if let Err(error) = member.shut_down() {
             self.journal
                 .note(&format!("{} is reset: {error:#}", member.name()));
-            self.cut_power_for(index, SECOND)
-        })
+        }
+        self.cut_power_for(index, 3 * SECOND)
     }
 
     fn unplug(&self, index: usize) -> Result<()> {
@@ -122,18 +114,9 @@ impl Site {
         self.power_on(index)
     }
 
-    /// The cable goes too, because the kernel would still answer in the member's namespace.
     fn power_off(&self, index: usize) -> Result<()> {
         self.unplug(index)?;
-        let mut own = containers::running(&self.lab);
-        own.retain(|container| container.member == index);
-        eventually("the member is off", || {
-            own.iter().for_each(containers::Container::thaw);
-            self.member(index).power_off()
-        })?;
-        self.member(index)
-            .run(&["sh", "-ec", FORGET_NETWORKS], "")?;
-        self.member(index).recreate_interface()
+        eventually("the member is off", || self.lab.cut_power(&[self.member(index)]))
     }
 
     fn power_on(&self, index: usize) -> Result<()> {
@@ -206,7 +189,7 @@ impl Site {
 
         member.reinstall()?;
         let disk = Disk::new(&self.lab)?;
-        disk.give_to(member)?;
+        disk.give_to(member, POOL)?;
         *lock(&self.machines[index].disk) = disk;
         self.plug(index)?;
         let other = self

@@ -12,14 +12,13 @@ use std::time::Duration;
 use anyhow::Result;
 
 use super::advice::Rescues;
-use super::disk::Disk;
 use super::event::Place;
-use super::fleet::Configuration;
+use super::fleet::{Configuration, POOL};
 use super::journal::Journal;
 use super::stores::Reader;
 use super::witness::Witness;
-use super::{SECOND, containers, lock};
-use crate::lab::{Incus, Lab, Member, Mirror, Registry, S3};
+use super::{SECOND, lock};
+use crate::lab::{Disk, Incus, Lab, Member, Mirror, Registry, S3, containers};
 use crate::observer::Observer;
 use crate::process::wait_until;
 use crate::scenario::Context;
@@ -59,7 +58,7 @@ impl Site {
         context.programs.agent()?;
         let homelabctl = context.programs.homelabctl()?;
         let lab = Lab::up_with("chaos", 3, Incus::Os)?;
-        let disks = Disk::for_all_members(&lab)?;
+        let disks = Disk::for_all_members(&lab, POOL)?;
         lab.connect_default_profile()?;
         lab.members()
             .iter()

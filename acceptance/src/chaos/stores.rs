@@ -14,8 +14,8 @@ use super::fleet::{Unit, VOLUMES, Volume};
 use super::losses::Point;
 use super::site::Site;
 use super::witness::Promise;
-use super::{containers, lock};
-use crate::lab::{Lab, Member};
+use super::lock;
+use crate::lab::{Lab, Member, containers};
 use crate::process::{run, run_with_input, tool};
 use crate::scenarios::protection::site::PASSWORD;
 

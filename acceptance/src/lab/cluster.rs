@@ -21,6 +21,10 @@ pub(super) fn form(members: &[Member]) -> Result<()> {
         &json!({}),
         members,
     )?;
+    create_network(members)
+}
+
+pub(super) fn create_network(members: &[Member]) -> Result<()> {
     let network = json!({ "name": NETWORK, "type": "bridge" });
     let addressing = json!({
         "ipv4.address": "10.77.0.1/24", "ipv4.nat": "false", "ipv6.address": "none", "dns.mode": "none",

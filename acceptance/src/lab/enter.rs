@@ -40,6 +40,10 @@ if [ -n "$2" ]; then
     # Resolve the names of public registries to the lab's mirror.
     cp "$3/public/hosts" "$1/root/etc/hosts"
     cp "$3/public/ca.crt" "$1/root/etc/ssl/certs/lab.crt"
+    # A member with this folder keeps its /run when only the daemon restarts.
+    if [ -n "${INCUS_DIR:-}" ] && [ -d "$INCUS_DIR.run" ]; then
+        mount --bind "$INCUS_DIR.run" "$1/root/run"
+    fi
     # Incus takes a machine with the first folder for IncusOS, and looks for its API in the second.
     if [ -n "${INCUS_DIR:-}" ] && [ -d "$INCUS_DIR.os" ]; then
         mkdir -p "$1/root/var/lib/incus-os" "$1/root/run/incus-os"

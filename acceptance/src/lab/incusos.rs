@@ -110,6 +110,20 @@ impl Member {
         process::in_network(&self.network(), disable_bridge_netfilter)
     }
 
+    /// Leaves only the links and rules that IncusOS creates at its boot. The namespace would keep all others.
+    pub(super) fn reset_network(&self) -> Result<()> {
+        let nic = device("_p", self.address());
+        // The kernel removes the veth of a killed container by itself, but only some time later.
+        let script = format!(
+            "for link in $(ip -brief link show | cut -d ' ' -f 1 | cut -d @ -f 1); do
+                case $link in lo | {BRIDGE} | {nic}) ;; *) ip link delete $link || true ;; esac
+            done
+            nft -f -"
+        );
+        self.run(&["sh", "-ec", &script], &format!("flush ruleset\n{FIREWALL}\n"))?;
+        add_veth(self.place())
+    }
+
     /// Deletes the interface that has the address and creates it again, as IncusOS does after a change of its network.
     pub fn recreate_interface(&self) -> Result<()> {
         run_ip(self.place(), &[&format!("link delete _v{BRIDGE}")])?;

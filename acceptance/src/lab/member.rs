@@ -61,6 +61,11 @@ impl Member {
         &self.place.directory
     }
 
+    /// Returns the folder that a member like IncusOS has as its `/run`.
+    fn run_folder(&self) -> PathBuf {
+        self.place.directory.with_extension("run")
+    }
+
     /// Returns the path of the member's network namespace.
     pub fn network(&self) -> PathBuf {
         Path::new("/run/netns").join(self.namespace())
@@ -105,6 +110,7 @@ impl Member {
         let launching = || format!("launching the daemon of {}", self.name());
         std::fs::create_dir_all(&self.place.directory).with_context(launching)?;
         if self.incus == Incus::Os {
+            std::fs::create_dir_all(self.run_folder().join("lock")).with_context(launching)?;
             super::incusos::start_api(&self.place).with_context(launching)?;
         }
         let beside = |suffix: &str| self.place.directory.with_extension(suffix);
@@ -139,7 +145,7 @@ impl Member {
         })
     }
 
-    fn ended(&self) -> Result<Option<ExitStatus>> {
+    pub(super) fn ended(&self) -> Result<Option<ExitStatus>> {
         let mut daemon = self.daemon();
         let ended = daemon.as_mut().map(Child::try_wait).transpose();
         Ok(ended
@@ -202,6 +208,14 @@ impl Member {
 
     /// Shuts the member down as its operating system would, keeps it off for `time`, and starts it again.
     pub fn reboot(&self, time: Duration) -> Result<()> {
+        self.shut_down()?;
+        self.power_off()?;
+        std::thread::sleep(time);
+        self.start()
+    }
+
+    /// Stops the daemon and its instances, as the operating system does before a reboot.
+    pub fn shut_down(&self) -> Result<()> {
         if let Some(mut daemon) = self.daemon().take() {
             // With this signal Incus stops its instances first.
             process::signal(daemon.id(), Signal::POWER);
@@ -210,9 +224,7 @@ impl Member {
                 Ok(daemon.try_wait()?.is_some())
             })?;
         }
-        self.power_off()?;
-        std::thread::sleep(time);
-        self.start()
+        Ok(())
     }
 
     /// Kills only the daemon. Its containers keep running.
@@ -228,7 +240,7 @@ impl Member {
     pub fn power_off(&self) -> Result<()> {
         super::power_off(&self.place)?;
         self.reap();
-        Ok(())
+        super::remove_folder(&self.run_folder())
     }
 
     /// Polls the cluster through the observer `through` until this member has `status`, such as `Offline`.

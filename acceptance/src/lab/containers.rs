@@ -1,23 +1,26 @@
 //! Finds the containers of a lab in `/proc`. Unlike a request to Incus, that works while a daemon is paused or cut off.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::net::{Ipv4Addr, TcpStream};
 use std::path::Path;
 use std::time::Duration;
 
-use crate::lab::Lab;
+use anyhow::{Context as _, Result};
+
+use super::Lab;
 use crate::process;
 
 #[derive(Debug)]
-pub(super) struct Container {
-    pub(super) name: String,
+pub(crate) struct Container {
+    pub(crate) name: String,
     /// The index of its member.
-    pub(super) member: usize,
+    pub(crate) member: usize,
     /// The pid of its init process.
-    pub(super) pid: u32,
+    pub(crate) pid: u32,
 }
 
-pub(super) fn running(lab: &Lab) -> Vec<Container> {
+pub(crate) fn running(lab: &Lab) -> Vec<Container> {
     let all = process::all();
     let monitored_by = |monitor: &u32| {
         let title = fs::read_to_string(format!("/proc/{monitor}/cmdline")).ok()?;
@@ -45,18 +48,32 @@ pub(super) fn running(lab: &Lab) -> Vec<Container> {
 }
 
 impl Container {
-    pub(super) fn is_of(&self, app: &str) -> bool {
+    pub(crate) fn is_of(&self, app: &str) -> bool {
         self.name.starts_with(&format!("{app}-"))
     }
 
-    pub(super) fn listens_on(&self, port: u16) -> bool {
-        let connect = || {
-            Ok(TcpStream::connect_timeout(
-                &(Ipv4Addr::LOCALHOST, port).into(),
-                Duration::from_secs(1),
-            )?)
+    /// Connects to a port of the container from its member. That also works while the member has no cable.
+    pub(crate) fn connect(&self, lab: &Lab, port: u16) -> Result<TcpStream> {
+        let addresses = self.addresses()?;
+        let connect = |address: &Ipv4Addr| {
+            TcpStream::connect_timeout(&(*address, port).into(), Duration::from_secs(1)).ok()
         };
-        process::in_network(Path::new(&format!("/proc/{}/ns/net", self.pid)), connect).is_ok()
+        process::in_network(&lab.members()[self.member].network(), || {
+            let stream = addresses.iter().find_map(connect);
+            stream.with_context(|| format!("{} doesn't answer at {addresses:?}", self.name))
+        })
+    }
+
+    fn addresses(&self) -> Result<BTreeSet<Ipv4Addr>> {
+        let routes = fs::read_to_string(format!("/proc/{}/net/fib_trie", self.pid))?;
+        // The kind of a route is on the line after its address.
+        Ok(routes
+            .lines()
+            .zip(routes.lines().skip(1))
+            .filter(|(_, kind)| kind.trim() == "/32 host LOCAL")
+            .filter_map(|(line, _)| line.rsplit(' ').next()?.parse::<Ipv4Addr>().ok())
+            .filter(|address| !address.is_loopback())
+            .collect())
     }
 
     /// Thaws the container if cgroup v1 has frozen it, because SIGKILL doesn't end such processes.

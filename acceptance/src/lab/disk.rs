@@ -5,8 +5,7 @@ use std::fs::File;
 use anyhow::Result;
 use serde_json::{Value, json};
 
-use super::fleet::POOL;
-use crate::lab::{Lab, Member};
+use super::{Lab, Member};
 use crate::process::{run, tool};
 
 const SIZE: u64 = 4 << 30;
@@ -17,13 +16,13 @@ for size in 1G 64M 4M 256K 4K; do
     while count=$((count + 1)); fallocate --length $size filler/$count; do :; done
 done";
 
-pub(super) struct Disk {
+pub(crate) struct Disk {
     device: String,
     _open: File,
 }
 
 impl Disk {
-    pub(super) fn new(lab: &Lab) -> Result<Disk> {
+    pub(crate) fn new(lab: &Lab) -> Result<Disk> {
         let image = tempfile::NamedTempFile::new_in(lab.directory())?;
         image.as_file().set_len(SIZE)?;
         let device = run(tool("losetup", &["--find", "--show"]).arg(image.path()))?
@@ -39,40 +38,40 @@ impl Disk {
     }
 
     /// Creates the pool in the cluster, on a new disk for each member.
-    pub(super) fn for_all_members(lab: &Lab) -> Result<[Disk; 3]> {
+    pub(crate) fn for_all_members(lab: &Lab, pool: &str) -> Result<[Disk; 3]> {
         let disks = [Disk::new(lab)?, Disk::new(lab)?, Disk::new(lab)?];
         for (member, disk) in lab.members().iter().zip(&disks) {
             lab.observer().post(
                 &format!("/1.0/storage-pools?target={}", member.name()),
-                &disk.pool(),
+                &disk.pool(pool),
             )?;
         }
         lab.observer().post(
             "/1.0/storage-pools",
-            &json!({ "name": POOL, "driver": "btrfs" }),
+            &json!({ "name": pool, "driver": "btrfs" }),
         )?;
         Ok(disks)
     }
 
     /// Creates the pool on a machine that is about to join.
-    pub(super) fn give_to(&self, member: &Member) -> Result<()> {
-        member.observer().post("/1.0/storage-pools", &self.pool())
+    pub(crate) fn give_to(&self, member: &Member, pool: &str) -> Result<()> {
+        member.observer().post("/1.0/storage-pools", &self.pool(pool))
     }
 
-    fn pool(&self) -> Value {
-        json!({ "name": POOL, "driver": "btrfs", "config": { "source": self.device } })
+    fn pool(&self, pool: &str) -> Value {
+        json!({ "name": pool, "driver": "btrfs", "config": { "source": self.device } })
     }
 
-    pub(super) fn fill(&self) -> Result<()> {
+    pub(crate) fn fill(&self) -> Result<()> {
         self.run(FILL, &[]).map(drop)
     }
 
-    pub(super) fn free(&self) -> Result<()> {
+    pub(crate) fn free(&self) -> Result<()> {
         self.run("rm -r filler; sync -f .", &[]).map(drop)
     }
 
     /// Runs a script in a private mount of the disk, also while its member is off.
-    pub(super) fn run(&self, script: &str, arguments: &[&str]) -> Result<String> {
+    pub(crate) fn run(&self, script: &str, arguments: &[&str]) -> Result<String> {
         let script = format!("mount -o user_subvol_rm_allowed \"$0\" /mnt; cd /mnt\n{script}");
         run(tool("unshare", &["--mount", "sh", "-ec", &script, &self.device]).args(arguments))
     }

@@ -33,24 +33,24 @@ impl Site {
         self.journal
             .note(&format!("{fault:?} of {} begins.", member.name()));
         match fault {
-            Fault::PowerCut => self.cut_power_for(index, time)?,
+            Fault::PowerCut => self.allowing_failover(index, || self.cut_power_for(index, time))?,
             Fault::Blackout => thread::scope(|scope| {
                 for index in 0..self.machines.len() {
                     scope.spawn(move || self.report(self.cut_power_for(index, time)));
                 }
             }),
-            Fault::PulledCable => {
+            Fault::PulledCable => self.allowing_failover(index, || {
                 self.unplug(index)?;
                 sleep(time);
-                self.plug(index)?;
-            }
-            Fault::Failover => {
+                self.plug(index)
+            })?,
+            Fault::Failover => self.allowing_failover(index, || {
                 self.power_off(index)?;
                 self.confirm_outage(member)?;
                 sleep(time);
-                self.power_on(index)?;
-            }
-            Fault::Removal => self.replace(index)?,
+                self.power_on(index)
+            })?,
+            Fault::Removal => self.allowing_failover(index, || self.replace(index))?,
             Fault::PausedDaemon => {
                 let daemon = socket_peercred(UnixStream::connect(member.socket())?)?.pid;
                 pause(&[daemon.as_raw_nonzero().get().try_into()?], time);
@@ -116,7 +116,9 @@ impl Site {
 
     fn power_off(&self, index: usize) -> Result<()> {
         self.unplug(index)?;
-        eventually("the member is off", || self.lab.cut_power(&[self.member(index)]))
+        eventually("the member is off", || {
+            self.lab.cut_power(&[self.member(index)])
+        })
     }
 
     fn power_on(&self, index: usize) -> Result<()> {

@@ -1,4 +1,6 @@
-//! The fleet of a chaos run: agents, a web app, PostgreSQL with a standby and backups, and a stack with a standby.
+//! The fleet of a chaos run: agents, a web app, PostgreSQL with an automatic failover and backups, and a stack with a standby.
+
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -10,6 +12,9 @@ use crate::scenarios::service::address::{DB, WEB};
 
 /// The btrfs pool with the volumes.
 pub(super) const POOL: &str = "data";
+
+/// The longest span of writes that an automatic failover of PostgreSQL may lose.
+pub(super) const MAX_LOSS: Duration = Duration::from_secs(90);
 
 const NOTES: &str = "10.99.0.222";
 
@@ -125,6 +130,7 @@ impl Configuration {
         let agent = agent(&format!(
             "  health = {{ {times} }}\n  image_check_interval = \"20s\"\n"
         ));
+        let max_loss = MAX_LOSS.as_secs();
         // No backup expires, so the product has no reason to delete a value.
         let backup = backup("5m", PASSWORD, 1).replace("last = 2", "daily = 7");
         format!(
@@ -149,7 +155,7 @@ resource "homelab_app" "db" {{
   workload  = {{ {nic}, environment = {{ POSTGRES_HOST_AUTH_METHOD = "trust", REVISION = "{db_revision}" }} }}
   service   = {{ address = "{DB}", ports = ["5432"] }}
   health    = {{ check = {{ exec = {{ command = ["pg_isready", "-h", "127.0.0.1"] }} }}, {times} }}
-  standby   = {{ every = "1m" }}
+  standby   = {{ every = "10s", failover = "auto", max_loss = "{max_loss}s" }}
   snapshot_before_upgrade = true
   {backup}
 }}

@@ -1,4 +1,5 @@
 //! The commands that may start an app on older data. The judge accepts that only once the command has printed it.
+//! For an automatic failover, the configuration has announced the span.
 
 use std::time::Duration;
 
@@ -7,7 +8,7 @@ use jiff::{SignedDuration, Timestamp};
 use serde::Deserialize;
 
 use super::event::{Mishap, PointKind};
-use super::fleet::Unit;
+use super::fleet::{MAX_LOSS, Unit};
 use super::site::Site;
 use super::witness::{Promise, Witness};
 use super::{SECOND, lock};
@@ -102,6 +103,22 @@ impl Site {
                 Some(witness.data_at(unit, since.checked_sub(age_of_copy(printed, unit.app())?)?))
             },
         )
+    }
+
+    /// Runs a fault that silences a member. If PostgreSQL is there, it may fail over once, and lose at most [`MAX_LOSS`].
+    pub(super) fn allowing_failover(
+        &self,
+        member: usize,
+        fault: impl FnOnce() -> Result<()>,
+    ) -> Result<()> {
+        let announced = {
+            let mut witness = lock(&self.witness);
+            let promise = witness.data_since(Unit::Db, now() - MAX_LOSS);
+            (witness.home(Unit::Db) == member).then(|| witness.announce(promise))
+        };
+        let result = fault();
+        lock(&self.witness).end_command(announced.into_iter().flatten());
+        result
     }
 
     /// Runs `homelabctl`. `promised` finds in its output so far which data a unit will have.

@@ -11,10 +11,10 @@ use judge::{Place, Store, Values};
 
 use super::clients::{LIST_ROWS, parse_values};
 use super::fleet::{Unit, VOLUMES, Volume};
+use super::lock;
 use super::losses::Point;
 use super::site::Site;
 use super::witness::Promise;
-use super::lock;
 use crate::lab::{Lab, Member, containers};
 use crate::process::{run, run_with_input, tool};
 use crate::scenarios::protection::site::PASSWORD;

@@ -83,6 +83,15 @@ impl Witness {
         unit.volumes().map(held).collect()
     }
 
+    /// Returns the unit's data at a time, without the values that a restore has removed since.
+    pub(super) fn data_since(&self, unit: Unit, time: Duration) -> Promise {
+        let mut promise = self.data_at(unit, time);
+        for (volume, values) in &mut promise {
+            *values = &*values & &self.judge.held_at(volume.name, now());
+        }
+        promise
+    }
+
     pub(super) fn replaced_data(&self, unit: Unit) -> Promise {
         unit.volumes()
             .filter_map(|volume| Some((volume, self.replaced.get(volume.name)?.clone())))

@@ -8,6 +8,7 @@ mod chores;
 mod copies;
 mod devices;
 mod domain;
+mod failover;
 mod health;
 mod join;
 mod many;
@@ -73,6 +74,7 @@ const BENCHMARKS: &[(&str, Benchmark)] = &[
     ("rollout", |context| on_one_server(context, rollout::run)),
     ("upgrade", upgrade::run),
     ("moves", moves::run),
+    ("failover", failover::run),
     ("copies", copies::run),
     ("backups", backups::run),
     ("plan", |context| on_one_server(context, plan::run)),

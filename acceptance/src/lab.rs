@@ -219,6 +219,15 @@ impl Lab {
             .map(drop)
     }
 
+    /// Sets after how many seconds of silence Incus lists a member as offline.
+    pub fn set_offline_threshold(&self, seconds: u32) -> Result<()> {
+        let config =
+            serde_json::json!({ "config": { "cluster.offline_threshold": seconds.to_string() } });
+        self.observer()
+            .request("PATCH", "/1.0", Some(&config))
+            .map(drop)
+    }
+
     /// Creates a further pool on every member. `config` has the keys that belong to one member, such as `size`.
     pub fn add_pool(&self, name: &str, driver: &str, config: &serde_json::Value) -> Result<()> {
         let pool = serde_json::json!({ "name": name, "driver": driver, "config": config });

@@ -30,7 +30,7 @@ const USAGE: &str = "usage:
                                                   reads CHAOS_SEED, CHAOS_MINUTES and CHAOS_EVENTS
   acceptance bench [NAME]...                      measure the product against baselines from the same run;
                                                   names: start size seeds decide media join service rollout upgrade
-                                                  copies plan scale create agent status-page tunnel agent-scale
+                                                  failover copies plan scale create agent status-page tunnel agent-scale
 ";
 
 fn main() -> ExitCode {

@@ -4,6 +4,7 @@
 mod adoption;
 pub(crate) mod agent;
 mod app;
+pub(crate) mod auto_failover;
 pub(crate) mod chores;
 mod collector;
 pub(crate) mod containers;
@@ -113,6 +114,7 @@ pub fn all() -> Vec<Scenario> {
         later::SCENARIOS,
         moves::SCENARIOS,
         protection::SCENARIOS,
+        auto_failover::SCENARIOS,
         shared_storage::SCENARIOS,
         reboots::SCENARIOS,
         operation::SCENARIOS,

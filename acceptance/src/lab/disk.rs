@@ -55,7 +55,9 @@ impl Disk {
 
     /// Creates the pool on a machine that is about to join.
     pub(crate) fn give_to(&self, member: &Member, pool: &str) -> Result<()> {
-        member.observer().post("/1.0/storage-pools", &self.pool(pool))
+        member
+            .observer()
+            .post("/1.0/storage-pools", &self.pool(pool))
     }
 
     fn pool(&self, pool: &str) -> Value {

@@ -120,7 +120,10 @@ impl Member {
             done
             nft -f -"
         );
-        self.run(&["sh", "-ec", &script], &format!("flush ruleset\n{FIREWALL}\n"))?;
+        self.run(
+            &["sh", "-ec", &script],
+            &format!("flush ruleset\n{FIREWALL}\n"),
+        )?;
         add_veth(self.place())
     }
 

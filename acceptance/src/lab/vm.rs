@@ -48,6 +48,11 @@ impl Machines {
         Ok(Machines { folder, guard })
     }
 
+    /// Boots the machines with AppArmor from now on, as Debian does. That costs the emulator time.
+    pub fn enable_apparmor(&self) -> Result<()> {
+        Ok(std::fs::write(self.folder.join("apparmor"), "")?)
+    }
+
     pub fn folder(&self) -> &Path {
         &self.folder
     }

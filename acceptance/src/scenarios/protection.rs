@@ -24,7 +24,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "data",
         needs: WITH_BACKUPS,
         seconds: 240,
-        tier: Tier::Test,
+        tier: Tier::Scenarios,
         run: upgrade::and_power_cut,
     },
     Scenario {

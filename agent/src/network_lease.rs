@@ -15,8 +15,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use domain::agent::role::Role;
 use domain::agent::{FleetView, Pass};
-use domain::app::observation::Workload;
+use domain::app::observation::{Member, Workload};
 use domain::app::spec::agent::GATE_NIC;
 use domain::network_lease::{BEAT_INTERVAL, Hearing, LeaseMember, Step};
 use reconcile::cluster::Cluster;
@@ -42,6 +43,8 @@ struct Observed {
     is_used: bool,
     /// Whether the agent app is being destroyed.
     is_leaving: bool,
+    /// The members, if this agent may create the bridge: it acts, and none is offline.
+    bridge_members: Option<Vec<Member>>,
     has_gate: bool,
     has_hook: bool,
     /// This member's state as Incus has it.
@@ -156,6 +159,8 @@ impl NetworkLeases {
             app: pass.app.clone(),
             is_used,
             is_leaving,
+            bridge_members: (matches!(pass.role, Role::Act(_)) && view.outages.is_empty())
+                .then(|| view.members.to_vec()),
             has_gate: nics.is_some_and(|nics| nics.has(GATE_NIC, "")),
             has_hook: agents.guarded.contains_key(&pass.own.name),
             published: view.fleet.lease_members.get(member).cloned(),

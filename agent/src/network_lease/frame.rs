@@ -22,8 +22,8 @@ const COMMAND: &[u8] = &[0x08, 0x06, 0, 1, 0, 0, 6, 4, 0, 24];
 /// The EtherType 0x88B5 (local experimental), and a word that no frame of the address election has. JSON follows.
 const MESSAGE: &[u8] = b"\x88\xb5hl-lease";
 
-/// `gate` sends the command, and `ordinary` receives the answer.
-pub(super) fn command(gate: Mac, ordinary: Mac, command: Command) -> Vec<u8> {
+/// `gate` sends the command, and `echo` receives the answer.
+pub(super) fn command(gate: Mac, echo: Mac, command: Command) -> Vec<u8> {
     let (code, ticket, card) = match command {
         Command::Store(ticket) => (1, ticket.to_bytes(), [0; 6]),
         Command::Open(ticket, card) => (2, ticket.to_bytes(), card.octets()),
@@ -31,7 +31,7 @@ pub(super) fn command(gate: Mac, ordinary: Mac, command: Command) -> Vec<u8> {
         Command::Probe(card) => (5, [0; 6], card.octets()),
     };
     [
-        &ordinary[..],
+        &echo[..],
         &gate,
         COMMAND,
         &ticket,
@@ -42,12 +42,9 @@ pub(super) fn command(gate: Mac, ordinary: Mac, command: Command) -> Vec<u8> {
     .concat()
 }
 
-/// Parses a frame on the ordinary card. The bridge also floods the commands of another agent to it.
-pub(super) fn answer(frame: &[u8], ordinary: Mac) -> Option<Input> {
-    let body = frame
-        .strip_prefix(&ordinary)?
-        .get(6..)?
-        .strip_prefix(COMMAND)?;
+/// Parses a frame on the echo card. The bridge also floods the commands of another agent to it.
+pub(super) fn answer(frame: &[u8], echo: Mac) -> Option<Input> {
+    let body = frame.strip_prefix(&echo)?.get(6..)?.strip_prefix(COMMAND)?;
     let (ticket, body) = body.split_first_chunk::<6>()?;
     let (code, body) = body.split_first_chunk::<4>()?;
     let (card, body) = body.split_first_chunk::<6>()?;

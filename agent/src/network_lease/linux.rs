@@ -9,7 +9,7 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use domain::address::lan::Mac;
-use domain::app::spec::agent::{BRIDGE_NIC, GATE_NIC, LAN_NIC};
+use domain::app::spec::agent::{ECHO_NIC, GATE_NIC, LAN_NIC};
 use domain::network_lease::guard::ERROR_FILE;
 use domain::network_lease::message::Output;
 use pnet_datalink::DataLinkSender;
@@ -32,7 +32,7 @@ pub struct LinuxHost(Mutex<State>);
 struct State {
     lock: Option<File>,
     gate: Option<Port>,
-    ordinary: Option<Port>,
+    echo: Option<Port>,
     lan: Option<Port>,
 }
 
@@ -134,14 +134,11 @@ impl LeaseHost for LinuxHost {
 
     fn connect(&self, inputs: &mpsc::Sender<Input>) {
         let State {
-            gate,
-            ordinary,
-            lan,
-            ..
+            gate, echo, lan, ..
         } = &mut *self.state();
         let ports: [(_, _, Parser); 3] = [
             (gate, GATE_NIC, |_, _| None),
-            (ordinary, BRIDGE_NIC, frame::answer),
+            (echo, ECHO_NIC, frame::answer),
             (lan, LAN_NIC, frame::read),
         ];
         for (port, name, parse) in ports {
@@ -157,9 +154,9 @@ impl LeaseHost for LinuxHost {
         let state = &mut *self.state();
         match output {
             Output::Kernel(command) => {
-                let ordinary = state.ordinary.as_ref().map(|port| port.mac);
+                let echo = state.echo.as_ref().map(|port| port.mac);
                 Port::send(&mut state.gate, |own| {
-                    Some(frame::command(own, ordinary?, *command))
+                    Some(frame::command(own, echo?, *command))
                 });
             }
             Output::Lan(message) => Port::send(&mut state.lan, |own| frame::message(own, message)),

@@ -15,7 +15,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 /// After a boot, the bridge and the cards come one by one. So only a lasting failure is a problem.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// The agent replaces its card only when all leases have ended anyway.
+/// The agent replaces its cards only when all leases have ended anyway.
 const DEAD_GATE_BEATS: u32 = LEASE_TIME.as_secs() as u32 + 5;
 
 #[derive(Default)]
@@ -83,7 +83,10 @@ impl Setup {
         });
         let is_recent = self.attached_at.is_some_and(|at| at.elapsed() < PATIENCE);
         if (!observed.has_gate || unanswered > DEAD_GATE_BEATS) && !is_recent {
-            equipment::attach_gate(cluster, own, &equipment::bridge(cluster, app).await?).await?;
+            if let Some(members) = &observed.bridge_members {
+                equipment::create_bridge(cluster, app, members).await?;
+            }
+            equipment::attach_cards(cluster, own, app).await?;
             self.attached_at = Some(Instant::now());
         }
         if !has_folder {
@@ -91,8 +94,7 @@ impl Setup {
             leases.with(|keeper| keeper.lock());
         }
         if !self.has_hook {
-            let bridge = equipment::bridge(cluster, app).await?;
-            let is_new = equipment::add_hook(cluster, own, &bridge).await?;
+            let is_new = equipment::add_hook(cluster, own, app).await?;
             leases.with(|keeper| keeper.has_new_hook |= is_new);
             leases.changed.notify_one();
             self.has_hook = true;
@@ -118,7 +120,7 @@ fn diagnose(leases: &NetworkLeases) -> Option<String> {
         Some(node)
             if node.table() == Table::Unknown || node.unanswered_beats() > DEAD_GATE_BEATS =>
         {
-            Some("no frame passes the agents' bridge".to_owned())
+            Some("no frame passes the bridge for leases".to_owned())
         }
         Some(_) => None,
     })

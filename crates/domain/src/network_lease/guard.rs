@@ -34,6 +34,14 @@ pub fn folder(fleet_project: &str) -> String {
     format!("{FOLDERS}/{:08x}", stable_hash(fleet_project))
 }
 
+/// Returns the owner and the config of the bridge between an agent's two cards. It has no address. The agents' other
+/// bridge won't do, because Incus refuses two cards of one instance on a bridge with DNS.
+pub fn bridge(agent_app: &str) -> (String, BTreeMap<String, String>) {
+    let keys = ["ipv4.address", "ipv6.address", "dns.mode"];
+    let config = keys.map(|key| (key.to_owned(), "none".to_owned()));
+    (format!("{agent_app}.lease"), config.into())
+}
+
 /// Returns the name on the member of the card through which an agent commands the table.
 pub fn gate_name(project: &str, agent: &str) -> String {
     format!("hlgate{:08x}", stable_hash(&format!("{project}/{agent}")))
@@ -90,6 +98,7 @@ pub fn for_workload(config: &BTreeMap<String, String>, devices: &Devices) -> Res
 }
 
 /// Returns the change that makes an agent's start load the tables, and create its [`folder`]. That hook always succeeds.
+/// `bridge` is the one through which the agents reach the network.
 pub fn for_agent(
     config: &BTreeMap<String, String>,
     fleet_project: &str,

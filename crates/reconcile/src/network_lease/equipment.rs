@@ -1,7 +1,7 @@
-//! Gives an agent's own container what leases need: the hook, the member's folder, and the card to the kernel's table.
+//! Gives an agent's own container what leases need: the hook, the member's folder, and the cards to the kernel's table.
 
-use domain::app::observation::Workload;
-use domain::app::spec::agent::{GATE_NIC, LEASE_DEVICE};
+use domain::app::observation::{Member, Workload};
+use domain::app::spec::agent::{ECHO_NIC, GATE_NIC, LEASE_DEVICE};
 use domain::network_lease::guard;
 
 use crate::agent::devices;
@@ -12,22 +12,17 @@ use crate::service::bridge;
 /// Where the container has the member's folder.
 pub const MOUNT: &str = "/homelab/lease";
 
-/// Returns the name of the agents' bridge.
-pub async fn bridge(cluster: &Cluster, app: &str) -> Result<String, Error> {
-    let bridge = bridge::get(cluster, app).await?.ok_or_else(|| {
-        Error::refused(
-            "the agents have no bridge yet; Incus creates one only while all members are online"
-                .to_owned(),
-        )
-    })?;
-    Ok(bridge.name)
+/// Creates the bridge of the agents' cards, unless it exists. Incus refuses this while a member is offline.
+pub async fn create_bridge(cluster: &Cluster, app: &str, members: &[Member]) -> Result<(), Error> {
+    let (owner, config) = guard::bridge(app);
+    bridge::create(cluster, &owner, &config, members).await
 }
 
 /// Returns whether the hook is new. It runs at the agent's next start.
-pub async fn add_hook(cluster: &Cluster, own: &Workload, bridge: &str) -> Result<bool, Error> {
+pub async fn add_hook(cluster: &Cluster, own: &Workload, app: &str) -> Result<bool, Error> {
     super::patch(cluster, &own.name, |instance| {
         let config = instance.expanded_config.clone().unwrap_or_default();
-        guard::for_agent(&config, &cluster.fleet_project, bridge)
+        guard::for_agent(&config, &cluster.fleet_project, &bridge::name(cluster, app))
     })
     .await
 }
@@ -44,25 +39,33 @@ pub async fn mount_folder(cluster: &Cluster, own: &Workload) -> Result<(), Error
     Ok(devices::add(cluster, own, LEASE_DEVICE, &disk).await?)
 }
 
-/// Adds the card, or replaces it.
-pub async fn attach_gate(cluster: &Cluster, own: &Workload, bridge: &str) -> Result<(), Error> {
-    devices::remove(cluster, own, |name| name == GATE_NIC).await?;
-    let nic = [
-        ("type", "nic"),
-        ("nictype", "bridged"),
-        ("parent", bridge),
-        ("name", GATE_NIC),
-        ("host_name", &guard::gate_name(&cluster.project, &own.name)),
-        // Incus refuses a second card on a bridge with DNS, unless it names another VLAN. This is the default one.
-        ("vlan", "1"),
-    ];
-    Ok(devices::add(cluster, own, GATE_NIC, &nic).await?)
+/// Adds the two cards, or replaces them.
+pub async fn attach_cards(cluster: &Cluster, own: &Workload, app: &str) -> Result<(), Error> {
+    let (owner, _) = guard::bridge(app);
+    let bridge = bridge::get(cluster, &owner).await?.ok_or_else(|| {
+        Error::refused(
+            "the agents have no bridge for leases yet; Incus creates one only while all members are online".to_owned(),
+        )
+    })?;
+    devices::remove(cluster, own, |name| [GATE_NIC, ECHO_NIC].contains(&name)).await?;
+    let gate = guard::gate_name(&cluster.project, &own.name);
+    for (name, host_name) in [(ECHO_NIC, None), (GATE_NIC, Some(("host_name", &*gate)))] {
+        let nic = [
+            ("type", "nic"),
+            ("nictype", "bridged"),
+            ("parent", &*bridge.name),
+            ("name", name),
+        ];
+        let nic = Vec::from_iter(nic.into_iter().chain(host_name));
+        devices::add(cluster, own, name, &nic).await?;
+    }
+    Ok(())
 }
 
 /// The tables stay until the member reboots. They guard nothing.
 pub async fn remove(cluster: &Cluster, own: &Workload) -> Result<(), Error> {
     devices::remove(cluster, own, |name| {
-        [GATE_NIC, LEASE_DEVICE].contains(&name)
+        [GATE_NIC, ECHO_NIC, LEASE_DEVICE].contains(&name)
     })
     .await?;
     super::remove_hook(cluster, &own.name).await

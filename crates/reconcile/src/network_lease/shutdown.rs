@@ -3,13 +3,14 @@
 use core::time::Duration;
 
 use domain::app::observation::Status;
-use domain::network_lease::LEASE_TIME;
+use domain::network_lease::{LEASE_TIME, guard};
 use tokio::time::{Instant, sleep};
 
 use crate::cluster::Cluster;
 use crate::context::retry::retry_transient;
 use crate::error::{Error, ignore_not_found};
 use crate::observe::snapshot;
+use crate::service::bridge;
 use crate::store;
 
 /// An agent that still guards a card after this time doesn't work.
@@ -34,8 +35,12 @@ pub(crate) async fn wait_for_agents(cluster: &Cluster, app: &str) -> Result<(), 
 }
 
 /// Removes the hooks that a stopped agent has left, so that its workloads are open after their member's next boot.
-pub(crate) async fn clean_up(cluster: &Cluster) -> Result<(), Error> {
+/// Deletes the bridge and the members' states.
+pub(crate) async fn clean_up(cluster: &Cluster, app: &str) -> Result<(), Error> {
     let fleet = store::read_fleet(cluster).await?;
+    if !fleet.holders.is_empty() || !fleet.lease_members.is_empty() {
+        bridge::delete(cluster, &guard::bridge(app).0).await;
+    }
     if fleet.lease_members.is_empty() {
         return Ok(());
     }

@@ -89,7 +89,7 @@ pub(crate) async fn set_check_proxy(
     Ok(())
 }
 
-fn name(cluster: &Cluster, app: &str) -> String {
+pub(crate) fn name(cluster: &Cluster, app: &str) -> String {
     bridge::name(&owner(&cluster.project, app))
 }
 

@@ -36,6 +36,9 @@ pub const BRIDGE_NIC: &str = "homelab-nat";
 /// The NIC through which an agent sends commands to the kernel's table of network leases.
 pub const GATE_NIC: &str = "homelab-gate";
 
+/// The NIC on which the answers of that table arrive.
+pub const ECHO_NIC: &str = "homelab-echo";
+
 /// The disk with the folder in which a member's agents keep their network leases.
 pub const LEASE_DEVICE: &str = "homelab-lease";
 
@@ -56,6 +59,7 @@ pub fn is_runtime_device(name: &str) -> bool {
         LAN_NIC,
         BRIDGE_NIC,
         GATE_NIC,
+        ECHO_NIC,
         LEASE_DEVICE,
         SANLOCK_DEVICE,
         STATUS_DEVICE,

@@ -85,7 +85,8 @@ impl Rollout<'_> {
         if self.spec.r#type == AppType::Agent {
             retry_transient(|| store::lead::clear(self.cluster())).await?;
             retry_transient(|| Box::pin(protection::autostart::restore(self.context))).await?;
-            retry_transient(|| Box::pin(shutdown::clean_up(self.cluster()))).await?;
+            retry_transient(|| Box::pin(shutdown::clean_up(self.cluster(), &self.spec.name)))
+                .await?;
         }
         if !self.spec.volumes.is_empty() {
             let unit = &Unit::of(self.spec);

@@ -1,4 +1,5 @@
 # A web app that answers at http://192.168.1.220 while one of three members is evacuated or has no power.
+# feeds.tf adds an app with data, and HTTPS.
 
 terraform {
   required_providers {

@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use super::getting_started::objects;
 use super::page::{blocks, exports};
 use crate::lab::{Incus, Lab, Member, Mirror};
+use crate::process::wait_until;
 use crate::scenario::Context;
 use crate::scenarios::packaging::installed::Installed;
 use crate::workspace::{Run, Workspace};
@@ -52,6 +53,7 @@ pub(super) fn rebuild(context: &Context) -> Result<()> {
 
     tutorial.shell("sed -i.old s/password-of/typo-of/ backup_override.tf; tofu plan; mv backup_override.tf.old backup_override.tf")?.says("stack feeds has other secrets than the configuration: RESTIC_PASSWORD")?;
 
+    tutorial.await_automatic_failovers()?;
     let survivor = lab.observer().only_workload("feeds-db")?.location;
     lab.members()
         .iter()
@@ -59,7 +61,10 @@ pub(super) fn rebuild(context: &Context) -> Result<()> {
         .try_for_each(Member::power_off)?;
     let [forget, restore] = blocks("docs/guides/incusos.md", "sh")?;
     tutorial
-        .shell("homelabctl status || echo no quorum; curl --fail 10.99.0.221:8080/healthcheck")?
+        .shell(&format!(
+            "homelabctl status || echo no quorum; sleep 20; homelabctl release-leases {survivor} --yes; \
+             curl --fail --max-time 5 --retry 12 --retry-all-errors 10.99.0.221:8080/healthcheck"
+        ))?
         .says_all(&["no quorum", "OK"])?;
     tutorial.shell(&forget)?;
     lab.members().iter().try_for_each(Member::wipe)?;
@@ -146,7 +151,20 @@ impl Tutorial {
             this.lab.observer().workloads("agent")?.len() == 3,
             "not every member has an agent"
         );
+        this.await_automatic_failovers()?;
         Ok(this)
+    }
+
+    /// Waits until the stack and the proxy would fail over without a person.
+    fn await_automatic_failovers(&self) -> Result<()> {
+        wait_until(
+            "the failovers are automatic",
+            Duration::from_secs(300),
+            || {
+                let status = self.shell("homelabctl status --json || true")?.output;
+                Ok(status.matches("\"is_automatic\": true").count() == 2)
+            },
+        )
     }
 
     fn shell(&self, script: &str) -> Result<Run> {

@@ -7,6 +7,7 @@ mod abort;
 mod check;
 mod evacuation;
 mod lock;
+mod loss;
 mod old_data;
 mod pin;
 mod plan;

@@ -133,8 +133,8 @@ impl MoveRecord {
         }
     }
 
-    /// Returns the event for the history, once the clean-up begins.
-    pub fn event(&self, at: Moment) -> Event {
+    /// Returns the event for the history, once the clean-up begins. `print` formats a time.
+    pub fn event(&self, at: Moment, print: fn(Moment) -> String) -> Event {
         let VolumeCopy { from, to, .. } = &self.copy;
         let (kind, text) = match &self.error {
             None if self.abandons() => (
@@ -161,8 +161,12 @@ impl MoveRecord {
             name: self.by.clone(),
             at,
         };
-        author
+        let event = author
             .event(kind, self.unit.to_string(), text)
-            .because(self.error.as_ref().unwrap_or(&self.reason))
+            .because(self.error.as_ref().unwrap_or(&self.reason));
+        Event {
+            reason: self.loss(print).or(event.reason),
+            ..event
+        }
     }
 }

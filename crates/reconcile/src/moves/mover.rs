@@ -73,7 +73,11 @@ impl<'a> Mover<'a> {
             let phase = self.record.phase;
             let next = self.record.advance(outcome, clock::unique());
             if phase != Phase::CleaningUp && self.record.phase == Phase::CleaningUp {
-                history::add(&self.context.cluster, self.record.event(clock::now())).await;
+                history::add(
+                    &self.context.cluster,
+                    self.record.event(clock::now(), clock::rfc3339),
+                )
+                .await;
             }
             match next {
                 Next::Continue => continue,

@@ -56,10 +56,22 @@ async fn the_old_data_becomes_a_rescue_volume_even_on_hold_and_the_members_swap_
     );
     site.expect_in_status("The app db has a rescue volume")
         .await;
+    let history = site.history().await;
+    assert!(history.contains("app db: has failed over from m1 to m2"));
+    let mut volumes = site.control.stored_volumes().into_iter();
+    let rescue = volumes.find(|one| one.name.starts_with("homelab.rescue."));
+    let fleet = site.fleet().await;
+    let failover = fleet
+        .history
+        .values()
+        .find(|event| event.text.contains("failed over"));
+    let loss = failover
+        .and_then(|event| event.reason.clone())
+        .expect("a reason");
     assert!(
-        site.history()
-            .await
-            .contains("app db: has failed over from m1 to m2")
+        loss.contains("Z until m1 failed are lost")
+            && loss.ends_with(&rescue.expect("a volume").name),
+        "{loss}"
     );
 }
 

@@ -51,8 +51,7 @@ pub(super) async fn what_if(args: WhatIf) -> Result<String> {
         .outages
         .contains_key(member)
         .then(|| domain::recovery::next_step(&view, member));
-    let ages =
-        domain::protection::report::ages(view.fleet, &view.fleet.protected_units(), view.now);
+    let ages = domain::protection::report::forecasts(&view, &view.fleet.protected_units());
     let usage = Meter::new(&cluster, &view, None)
         .all(&[], &Usage::default())
         .await;
@@ -111,12 +110,15 @@ pub(super) async fn confirm(args: FenceConfirm) -> Result<String> {
     for (_, name, fate) in Outlook::of(&snapshot.view(&cluster.project), member).workloads {
         match fate {
             Fate::RestartsWhenFenced(to) => lines.push(format!("  {name} {}", Fate::Restarts(to))),
-            Fate::FailsOver { to, age, .. } => lines.push(format!(
+            Fate::FailsOver {
+                to, age, readiness, ..
+            } => lines.push(format!(
                 "  {name} {}",
                 Fate::FailsOver {
                     to,
                     age,
-                    is_confirmed: true
+                    is_confirmed: true,
+                    readiness,
                 }
             )),
             Fate::Restarts(_) | Fate::Waits(_) => lines.push(format!("  {name} {fate}")),

@@ -19,6 +19,7 @@ pub mod inventory;
 pub mod lost;
 mod matching;
 mod point;
+pub mod readiness;
 mod record;
 pub mod renames;
 pub mod report;

@@ -111,31 +111,32 @@ pub(crate) fn destination(inputs: &Inputs<'_>, workload: &Workload) -> Result<St
 
 /// Returns the apps that can restart on another member only once `member` is fenced.
 pub fn waiting_apps(view: &FleetView<'_>, member: &str) -> Vec<String> {
-    let waiting = Outlook::of(view, member)
-        .workloads
-        .into_iter()
-        .filter(|(.., fate)| {
-            matches!(
-                fate,
-                Fate::RestartsWhenFenced(_)
-                    | Fate::FailsOver {
-                        is_confirmed: false,
-                        ..
-                    }
-            )
-        });
-    Vec::from_iter(waiting.map(|(app, ..)| app).collect::<BTreeSet<_>>())
+    apps_with(&Outlook::of(view, member), Fate::needs_confirmation)
+}
+
+fn apps_with(outlook: &Outlook, matches: fn(&Fate) -> bool) -> Vec<String> {
+    let found = outlook.workloads.iter().filter(|(.., fate)| matches(fate));
+    Vec::from_iter(found.map(|(app, ..)| app.clone()).collect::<BTreeSet<_>>())
 }
 
 /// Returns what a person should do about a member that is not online.
 pub fn next_step(view: &FleetView<'_>, member: &str) -> String {
-    let apps = waiting_apps(view, member);
-    match fence(view, member).filter(|_| apps.is_empty()) { Some(fence) => format!("{} has confirmed that the member is off. Repair it, and switch it on again.", fence.by),
+    let outlook = Outlook::of(view, member);
+    let apps = apps_with(&outlook, Fate::needs_confirmation);
+    let step = match fence(view, member).filter(|_| apps.is_empty()) {
+        Some(fence) => format!(
+            "{} has confirmed that the member is off. Repair it, and switch it on again.",
+            fence.by
+        ),
         None if apps.is_empty() => "Check the member's power and network. `incus cluster list` shows why the member is not online.".to_owned(),
         None => format!(
             "Check the member's power and network. If it is really off, run `homelabctl fence-confirm {member}`, so that {} can restart on another member.",
             apps.join(", ")
         ),
+    };
+    match apps_with(&outlook, Fate::is_automatic_failover).join(", ") {
+        automatic if automatic.is_empty() => step,
+        automatic => format!("The agent is about to restart {automatic} on another member. {step}"),
     }
 }
 

@@ -10,13 +10,14 @@ use domain::agent::report::{self, Object, Report};
 use domain::app::observation::{self, MemberStatus};
 use domain::moves::Unit;
 use domain::protection::Activity;
+use domain::protection::readiness::Readiness;
 use domain::protection::report::{last_backup, last_copy, overdue_since};
 use domain::recovery;
 use domain::value::moment::Moment;
 use jiff::Timestamp;
 
 use crate::model::{
-    Change, DataCopy, Event, Finding, FleetStatus, Join, Member, MemberState, RestoreTest,
+    Change, DataCopy, Event, Failover, Finding, FleetStatus, Join, Member, MemberState, RestoreTest,
 };
 
 impl FleetStatus {
@@ -235,7 +236,24 @@ fn data_copy(view: &FleetView<'_>, unit: &Unit, activity: Activity) -> Option<Da
         has_failed: fleet
             .data_of(unit)
             .is_some_and(|record| record.failures.contains_key(&activity)),
+        failover: (activity == Activity::Copy).then(|| failover(view, unit)),
     })
+}
+
+fn failover(view: &FleetView<'_>, unit: &Unit) -> Failover {
+    let readiness = Readiness::of(view, unit);
+    let standby = view
+        .fleet
+        .standby(unit)
+        .filter(|_| readiness != Readiness::Manual);
+    Failover {
+        is_automatic: readiness == Readiness::Automatic,
+        max_loss_seconds: standby.map(|standby| standby.max_loss().as_secs()),
+        obstacle: match readiness {
+            Readiness::Blocked(reason) => Some(reason),
+            Readiness::Manual | Readiness::Automatic => None,
+        },
+    }
 }
 
 fn restore_test(view: &FleetView<'_>, unit: &Unit) -> Option<RestoreTest> {

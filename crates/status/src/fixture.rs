@@ -17,6 +17,7 @@ pub(crate) fn status(text: &str) -> AgentStatus {
     let finding = json!({ "object": text, "summary": text, "reason": text, "help": text });
     let copy = json!({
         "object": text, "every_seconds": 900, "last": READ_AT, "member": text, "is_overdue": true, "has_failed": false,
+        "failover": { "is_automatic": false, "obstacle": text },
     });
     let member = json!({ "name": text, "state": "offline", "fenced_by": text, "waiting_apps": [text], "workloads": 2 });
     let app = json!({

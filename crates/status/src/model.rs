@@ -132,6 +132,9 @@ pub struct Workload {
     pub status: String,
     /// Whether the workload runs, has passed its check, and has not failed it since.
     pub is_healthy: bool,
+    /// Whether the workload runs, but its network lease has ended.
+    #[serde(default)]
+    pub is_cut_off: bool,
     /// The start of the current run.
     #[serde(default)]
     pub started_at: Option<Timestamp>,
@@ -191,6 +194,20 @@ pub struct DataCopy {
     pub is_overdue: bool,
     /// Whether the last attempt has failed.
     pub has_failed: bool,
+    /// `None` for a backup.
+    #[serde(default)]
+    pub failover: Option<Failover>,
+}
+
+/// What happens if the member of an app or a stack fails now.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Failover {
+    /// Whether the agents would restart it from its copy without a person.
+    pub is_automatic: bool,
+    /// Why a declared automatic failover can't happen now.
+    pub obstacle: Option<String>,
+    /// `None` if the declared failover is manual.
+    pub max_loss_seconds: Option<u64>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -5,7 +5,9 @@
 use core::time::Duration;
 
 use super::inventory::Inventory;
-use super::{Activity, DataRecord, Point, PointKind, duty, failover, repository, restore_test};
+use super::{
+    Activity, DataRecord, Point, PointKind, duty, failover, readiness, repository, restore_test,
+};
 use crate::agent::FleetView;
 use crate::agent::report::{Finding, Object, Report, in_seconds};
 use crate::moves::Unit;
@@ -54,6 +56,22 @@ pub fn ages<'a>(
     lines
 }
 
+/// Like [`ages`], and also says whether each failover needs a person.
+pub fn forecasts<'a>(
+    view: &FleetView<'_>,
+    units: impl IntoIterator<Item = &'a Unit>,
+) -> Vec<String> {
+    let of_unit = |unit| {
+        let mut lines = ages(view.fleet, [unit], view.now);
+        if let Some(sentence) = readiness::sentence(view, unit) {
+            // The first line is the age of the copy.
+            lines.insert(1, sentence);
+        }
+        lines
+    };
+    units.into_iter().flat_map(of_unit).collect()
+}
+
 /// Adds the ages, problems and notes of the fleet, or of one unit.
 pub fn add(report: &mut Report, view: &FleetView<'_>, inventory: &Inventory, only: Option<&Unit>) {
     let is_wanted = |unit: &Unit| only.is_none_or(|only| only == unit);
@@ -63,7 +81,10 @@ pub fn add(report: &mut Report, view: &FleetView<'_>, inventory: &Inventory, onl
         .into_iter()
         .filter(|unit| is_wanted(unit) && duty::is_own(view, unit))
         .collect();
-    report.data = ages(view.fleet, &units, view.now);
+    report.data = forecasts(view, &units);
+    report
+        .problems
+        .extend(readiness::problems(view, &units, only));
     for unit in &units {
         let record = view.fleet.data_of(unit).cloned().unwrap_or_default();
         // Copies and backups fail without the volume, and their advice would mislead.

@@ -11,6 +11,7 @@ use crate::member::{Voter, has_quorum};
 use crate::moves::Unit;
 use crate::operation::{self, Kind, Target};
 use crate::protection::failover;
+use crate::protection::readiness::Readiness;
 use crate::store::AppRecord;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -34,9 +35,31 @@ pub enum Fate {
         to: String,
         age: String,
         is_confirmed: bool,
+        readiness: Readiness,
     },
     /// The workload waits for its member, for this reason.
     Waits(String),
+}
+
+impl Fate {
+    /// Whether the workload restarts only after `homelabctl fence-confirm`.
+    pub(super) fn needs_confirmation(&self) -> bool {
+        match self {
+            Self::RestartsWhenFenced(_) => true,
+            Self::FailsOver { is_confirmed, .. } => !is_confirmed && !self.is_automatic_failover(),
+            _ => false,
+        }
+    }
+
+    pub(super) fn is_automatic_failover(&self) -> bool {
+        matches!(
+            self,
+            Self::FailsOver {
+                readiness: Readiness::Automatic,
+                ..
+            }
+        )
+    }
 }
 
 impl fmt::Display for Fate {
@@ -53,15 +76,22 @@ impl fmt::Display for Fate {
                 to,
                 age,
                 is_confirmed,
+                readiness,
             } => {
-                let condition = if *is_confirmed {
-                    ""
-                } else {
-                    " after `homelabctl fence-confirm`"
+                let by_hand = " after `homelabctl fence-confirm`";
+                let (how, condition, why) = match readiness {
+                    _ if *is_confirmed => ("", "", String::new()),
+                    Readiness::Automatic => (" automatically", "", String::new()),
+                    Readiness::Manual => ("", by_hand, String::new()),
+                    Readiness::Blocked(reason) => (
+                        "",
+                        by_hand,
+                        format!("; not automatically, because {reason}"),
+                    ),
                 };
                 write!(
                     formatter,
-                    "restarts on {to} from a copy that is {age} old{condition}, without the changes since"
+                    "restarts{how} on {to} from a copy that is {age} old{condition}, without the changes since{why}"
                 )
             }
             Self::Waits(reason) => write!(formatter, "waits: {reason}"),
@@ -196,6 +226,7 @@ fn fate(view: &FleetView<'_>, inputs: &Inputs<'_>, workload: &Workload) -> Fate 
             to,
             age: in_seconds(view.now, point.at),
             is_confirmed: failover::is_confirmed(view, home),
+            readiness: Readiness::of(view, &unit),
         },
         Ok(to) if is_stateless || super::fence(view, home).is_some() => Fate::Restarts(to),
         Ok(to) => Fate::RestartsWhenFenced(to),

@@ -7,6 +7,7 @@ mod failover;
 mod losses;
 mod overlaps;
 mod problems;
+mod readiness;
 mod records;
 mod restore;
 mod stuck;

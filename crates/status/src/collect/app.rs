@@ -6,6 +6,7 @@ use domain::agent::FleetView;
 use domain::app::observation::{Observation, Status, Workload};
 use domain::app::rollout::{Inputs, phase};
 use domain::app::spec::{AppSpec, Check};
+use domain::protection::readiness::is_cut_off;
 use domain::service::{Transport, routes};
 use domain::store::{self, AppRecord};
 
@@ -54,6 +55,7 @@ impl<'a> App<'a> {
             member: one.member.clone(),
             status: one.status.word().to_owned(),
             is_healthy: self.is_healthy(one),
+            is_cut_off: is_cut_off(self.view, one),
             started_at: one
                 .started_at
                 .parse()
@@ -131,6 +133,7 @@ impl<'a> App<'a> {
         workload.status == Status::Running
             && workload.healthy_since.is_some()
             && self.seen.health.failure(&workload.name).is_none()
+            && !is_cut_off(self.view, workload)
     }
 
     /// Counts the declared replicas that have a workload for which `matches` holds.

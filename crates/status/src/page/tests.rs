@@ -108,6 +108,12 @@ fn a_long_list_shows_its_worst_item_before_the_fold() {
 }
 
 #[test]
+fn a_copy_says_why_its_failover_is_not_automatic() {
+    let page = page(&status("x"), 0);
+    assert!(page.contains("no automatic failover now: x"), "{page}");
+}
+
+#[test]
 fn a_sync_shows_its_state_and_its_applied_commit() {
     let page = page(&status("x"), 0);
     assert!(

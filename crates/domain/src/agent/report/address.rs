@@ -4,6 +4,7 @@ use super::state::unknown_members;
 use super::{Finding, Report};
 use crate::address;
 use crate::agent::FleetView;
+use crate::protection::readiness;
 
 pub(super) fn report(
     view: &FleetView<'_>,
@@ -11,6 +12,15 @@ pub(super) fn report(
     address: std::net::Ipv4Addr,
     report: &mut Report,
 ) {
+    // The app has that problem already, and the advice below would mislead.
+    let mut workloads = view
+        .apps
+        .get(app)
+        .into_iter()
+        .flat_map(|seen| &seen.workloads);
+    if workloads.any(|one| readiness::is_cut_off(view, one)) {
+        return;
+    }
     let agents = view.fleet.agent().and_then(|(name, _)| view.apps.get(name));
     let holders = Vec::from_iter(
         agents

@@ -12,7 +12,7 @@ use crate::app::rollout::phase::{self, Phase};
 use crate::app::rollout::placement;
 use crate::app::rollout::slot::{self, Slot};
 use crate::app::spec::AppSpec;
-use crate::protection::failed_upgrade;
+use crate::protection::{failed_upgrade, readiness};
 use crate::recovery;
 use crate::store::hold::Hold;
 use crate::store::rollout_record::StopCause;
@@ -111,7 +111,14 @@ pub(super) fn report(
         .extend(crate::usage::forecast::killed(name, &record.work, view.now));
     if !record.is_destroyed() && record.stopped().is_none() {
         problems.extend(app.workload_problems());
-        problems.extend(health::problems(spec, seen, is_kept));
+        let cut_off = seen
+            .workloads
+            .iter()
+            .filter(|one| readiness::is_cut_off(view, one));
+        match Vec::from_iter(cut_off.map(readiness::cut_off)) {
+            none if none.is_empty() => problems.extend(health::problems(spec, seen, is_kept)),
+            cut_off => problems.extend(cut_off),
+        }
         report
             .notes
             .extend(health::notes(seen, &record.work, view.now));

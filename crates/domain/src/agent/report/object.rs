@@ -10,6 +10,8 @@ pub enum Object {
     #[default]
     Fleet,
     Member(String),
+    /// The network lease of a member.
+    Lease(String),
     /// A machine that has not joined yet.
     Join(String),
     /// An agent, by its instance name.
@@ -37,6 +39,7 @@ impl fmt::Display for Object {
         match self {
             Self::Fleet => write!(formatter, "fleet"),
             Self::Member(name) => write!(formatter, "member {name}"),
+            Self::Lease(name) => write!(formatter, "network lease of {name}"),
             Self::Join(name) => write!(formatter, "join of {name}"),
             Self::Agent(name) => write!(formatter, "agent {name}"),
             Self::App(name) => write!(formatter, "app {name}"),

@@ -1,7 +1,9 @@
 //! Decides which notifications the agent sends, and words them.
 
 mod backoff;
+mod events;
 mod message;
+mod news;
 mod receiver;
 mod record;
 #[cfg(test)]
@@ -10,9 +12,10 @@ mod tracker;
 
 pub use backoff::Backoff;
 pub use message::{Message, MessageKind, Payload};
+pub use news::News;
 pub use receiver::{DeclaredReceiver, Format, Receiver};
 pub use record::NotifyRecord;
-pub use tracker::{News, Tracker};
+pub use tracker::Tracker;
 
 /// The program in the agent's container that sends a test message.
 pub const NOTIFY_TEST: &str = "/sbin/notify-test";

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::Format;
 use crate::agent::report::Finding;
-use crate::store::history::Event;
+use crate::store::history::{Event, EventKind};
 use crate::value::duration;
 use crate::value::output::without_output;
 
@@ -124,6 +124,10 @@ impl Message {
         };
         let title = with_count(&sentence(events.first()?), events.len() - 1, "change");
         let line = |event: &&Event| match &event.reason {
+            // We have written this reason ourselves, and its end names the rescue volume.
+            Some(reason) if event.kind == EventKind::Failover => {
+                format!("{}: {reason}.", sentence(event))
+            }
             Some(reason) => format!("{} ({}).", sentence(event), shorten(reason)),
             None => format!("{}.", sentence(event)),
         };
@@ -132,6 +136,26 @@ impl Message {
             &title,
             events.iter().map(line),
         ))
+    }
+
+    /// Returns one message with these events, and with the `problems` that have the same cause.
+    pub(super) fn with_problems(self, problems: Self) -> Self {
+        let listed = problems
+            .problems
+            .iter()
+            .map(|problem| format!("- {}.", problem.summary));
+        let help = problems.problems.first().map(|first| first.help.clone());
+        let lines = self
+            .text
+            .lines()
+            .map(str::to_owned)
+            .chain(listed)
+            .chain(help);
+        let message = Self::new(MessageKind::Problem, &self.title, lines);
+        Self {
+            problems: problems.problems,
+            ..message
+        }
     }
 
     /// Joins as many lines as fit.

@@ -139,6 +139,51 @@ fn a_lasting_problem_hides_neither_another_one_nor_its_end() {
 }
 
 #[test]
+fn the_failure_of_a_member_and_its_automatic_failovers_are_one_message() {
+    let mut agent = Agent::default();
+    agent.news.is_failing_over = true;
+    let reason = format!("{} the rescue volume", "lost ".repeat(50));
+    for subject in ["stack feeds", "app proxy"] {
+        assert_eq!(agent.run(70, [member(), app(0)]), []);
+        let author = Author {
+            name: "agent".to_owned(),
+            at: agent.now(),
+        };
+        let mut event = author.event(EventKind::Failover, subject, "has failed over");
+        event.reason = Some(reason.clone());
+        agent.news.events.push(event);
+    }
+    agent.news.is_failing_over = false;
+    let sent = agent.run(600, [member()]);
+    let [Message { title, text, .. }] = &sent[..] else {
+        panic!("{sent:#?}");
+    };
+    assert!(title.starts_with("Stack feeds has failed over"), "{title}");
+    for part in [
+        "App proxy has failed over",
+        &reason,
+        "Member m2 is not online",
+    ] {
+        assert!(text.contains(part), "{text}");
+    }
+    assert_eq!(
+        titles(&agent.run(100, [])),
+        ["Everything is as declared again"]
+    );
+}
+
+#[test]
+fn a_failover_that_does_not_come_delays_the_message_by_two_minutes() {
+    let mut agent = Agent::default();
+    agent.news.is_failing_over = true;
+    assert_eq!(agent.run(180, [member()]), []);
+    assert_eq!(
+        titles(&agent.run(10, [member()])),
+        ["Member m2 is not online"]
+    );
+}
+
+#[test]
 fn a_new_acting_agent_repeats_nothing_and_reports_the_end() {
     let mut agent = Agent::default();
     agent.news.events.push(

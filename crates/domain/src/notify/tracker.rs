@@ -3,96 +3,19 @@
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::events::{announce, unsent};
+use super::news::PATIENCE;
 use super::record::{Incident, QUIET_TIME};
-use super::{Message, NotifyRecord};
-use crate::agent::FleetView;
-use crate::agent::report::{Finding, Object, Report};
-use crate::store::history::{Event, EventKind};
+use super::{Message, News, NotifyRecord};
+use crate::agent::report::{Finding, Object};
+use crate::store::history::EventKind;
 use crate::value::moment::Moment;
 
-/// How long a problem lasts before it is reported.
-const PATIENCE: Duration = Duration::from_secs(60);
-
-/// The same during a rollout, a move, a join or a reboot, where problems are expected.
-const PATIENCE_IN_CHANGE: Duration = Duration::from_secs(30 * 60);
-
-/// The same for an agent that can't read the cluster. A new database leader takes up to a minute.
-const PATIENCE_WITHOUT_CLUSTER: Duration = Duration::from_secs(3 * 60);
+/// How long messages wait for the automatic failovers that are under way, so that one message covers them all.
+pub(super) const PATIENCE_IN_FAILOVER: Duration = Duration::from_secs(3 * 60);
 
 /// How long events are worth a message, and how long earlier reports count.
-const MEMORY: Duration = Duration::from_secs(24 * 60 * 60);
-
-/// What one pass has found.
-#[derive(Debug, Clone, Default)]
-pub struct News {
-    /// Each problem, with the time that it must last.
-    pub(super) problems: Vec<(Finding, Duration)>,
-    pub(super) events: Vec<Event>,
-}
-
-impl News {
-    /// Leaves out the apps that a person has put on hold.
-    pub fn of(view: &FleetView<'_>, report: &Report) -> Self {
-        let fleet = view.fleet;
-        let is_held = |finding: &&Finding| matches!(&finding.object, Object::App(app) if fleet.hold(app, view.now).is_some());
-        let is_expected = |finding: &Finding| match &finding.object {
-            Object::Join(member) => !fleet
-                .joins
-                .get(member)
-                .is_some_and(|record| record.is_refusal()),
-            Object::Member(member) => fleet.rebooting() == Some(member),
-            Object::App(app) => fleet.is_changing(app) || fleet.rebooting().is_some(),
-            _ => false,
-        };
-        let forecasts = report
-            .notes
-            .iter()
-            .filter(|note| matches!(note.object, Object::Resource(_)));
-        let problems = report
-            .problems
-            .iter()
-            .filter(|finding| !is_held(finding))
-            .chain(forecasts);
-        let events = fleet.history.values().filter(|event| {
-            matches!(
-                event.kind,
-                EventKind::Failover | EventKind::Update | EventKind::Reboot | EventKind::Sync
-            )
-        });
-        Self {
-            problems: problems
-                .map(|one| {
-                    (
-                        one.clone(),
-                        if is_expected(one) {
-                            PATIENCE_IN_CHANGE
-                        } else {
-                            PATIENCE
-                        },
-                    )
-                })
-                .collect(),
-            events: events.cloned().collect(),
-        }
-    }
-
-    /// Returns the news of an agent whose pass has failed.
-    pub fn without_cluster(agent: &str, error: &str) -> Self {
-        let help = "The agent changes nothing until it can. Check that most members are on, and that they reach each other.";
-        let finding = Finding::new(format!("Agent {agent} can't read the cluster"), help)
-            .about(Object::Agent(agent.to_owned()));
-        Self {
-            problems: vec![(
-                Finding {
-                    reason: Some(error.to_owned()),
-                    ..finding
-                },
-                PATIENCE_WITHOUT_CLUSTER,
-            )],
-            events: Vec::new(),
-        }
-    }
-}
+pub(super) const MEMORY: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// The times at which problems began and ended, by the agent's uptime. Losing them only delays a message.
 #[derive(Debug, Default)]
@@ -136,7 +59,8 @@ impl Tracker {
         next.reports
             .retain(|object, reports| record.is_open(object) || now.since(reports.at) < MEMORY);
         let message = self
-            .open(&mut next, news, uptime, now)
+            .failovers(&mut next, news, uptime, now)
+            .or_else(|| self.open(&mut next, news, false, uptime, now))
             .or_else(|| announce(&mut next, news, now))
             .or_else(|| self.close(&mut next, news, uptime, now));
         // The first record is stored even without a message, because it has the time from which events count.
@@ -181,28 +105,57 @@ impl Tracker {
             .collect();
     }
 
-    /// Reports the new problems, once one of them has lasted. Younger ones go along, as they likely share its cause.
-    fn open(
+    /// Reports new failovers together with the failure of their member, if no message has reported that yet.
+    fn failovers(
         &self,
         record: &mut NotifyRecord,
         news: &News,
         uptime: Duration,
         now: Moment,
     ) -> Option<Message> {
+        let is_new_failure = |(finding, patience): &(Finding, Duration)| {
+            is_member_down(finding, *patience) && !record.is_open(&finding.object.to_string())
+        };
+        let has_failover = unsent(record, news, now).any(|event| event.kind == EventKind::Failover);
+        if !has_failover || !news.problems.iter().any(is_new_failure) {
+            return None;
+        }
+        let events = announce(record, news, now)?;
+        Some(match self.open(record, news, true, uptime, now) {
+            Some(problems) => events.with_problems(problems),
+            None => events,
+        })
+    }
+
+    /// Reports the new problems, once one of them has lasted or `at_once`. Younger ones go along, as they likely share
+    /// its cause.
+    fn open(
+        &self,
+        record: &mut NotifyRecord,
+        news: &News,
+        at_once: bool,
+        uptime: Duration,
+        now: Moment,
+    ) -> Option<Message> {
+        let least = if news.is_failing_over {
+            PATIENCE_IN_FAILOVER
+        } else {
+            Duration::ZERO
+        };
         let has_lasted = |(finding, patience): &(Finding, Duration)| {
             self.sightings
                 .get(&(finding.object.to_string(), *patience))
-                .is_some_and(|sighting| uptime >= sighting.since + *patience)
+                .is_some_and(|sighting| uptime >= sighting.since + least.max(*patience))
         };
         let mut new = Vec::from_iter(
             news.problems
                 .iter()
                 .filter(|(finding, _)| !record.is_open(&finding.object.to_string())),
         );
-        new.iter().find(|problem| has_lasted(problem))?;
-        let is_member_down = new.iter().any(|(finding, patience)| {
-            matches!(finding.object, Object::Member(_)) && *patience == PATIENCE
-        });
+        new.iter().find(|problem| at_once || has_lasted(problem))?;
+        let is_member_down = new
+            .iter()
+            .any(|(finding, patience)| is_member_down(finding, *patience));
         new.retain(|problem| {
             problem.1 == PATIENCE
                 || has_lasted(problem)
@@ -264,21 +217,6 @@ impl Tracker {
     }
 }
 
-/// Reports the failovers, automatic updates, reboots and applied commits that were not sent yet.
-fn announce(record: &mut NotifyRecord, news: &News, now: Moment) -> Option<Message> {
-    let id = |event: &Event| format!("{} {}", event.at.0, event.subject);
-    let recent = Vec::from_iter(
-        news.events
-            .iter()
-            .filter(|event| event.at >= record.since && now.since(event.at) < MEMORY),
-    );
-    let new = Vec::from_iter(
-        recent
-            .iter()
-            .copied()
-            .filter(|event| !record.events.contains(&id(event))),
-    );
-    let message = Message::events(&new)?;
-    record.events = recent.into_iter().map(id).collect();
-    Some(message)
+fn is_member_down(finding: &Finding, patience: Duration) -> bool {
+    matches!(finding.object, Object::Member(_)) && patience == PATIENCE
 }

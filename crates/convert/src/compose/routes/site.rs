@@ -48,7 +48,7 @@ pub(super) fn connect(app: &mut App<'_>, sites: &[&Site], context: &mut Context<
             }
             site.port.clone()
         });
-        let own = Expr::Template(vec![address.clone(), ":".into(), listen]);
+        let own = Expr::Template([vec![address.clone(), ":".into()], listen.pieces()].concat());
         endpoints.push(Expr::if_null(&address, site.on_bridge(app), own));
     }
     if published.is_empty() {

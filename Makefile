@@ -43,6 +43,7 @@ STORY_SEEDS ?= 0..2000
 stories: ## Play stories that mix all operations and faults, with the real agents [STORY_SEEDS=0..2000]
 	@STORY_SEEDS=$(STORY_SEEDS) nice cargo test --profile sim --package simulator --test stories --quiet -- --nocapture
 	@STORY_SEEDS=$(STORY_SEEDS) nice cargo test --profile sim --package domain --test device_stories --quiet
+	@STORY_SEEDS=$(STORY_SEEDS) nice cargo test --profile sim --package domain --test lease_stories --quiet -- --nocapture
 
 # `make check` fails while one of these pages is stale. The provider's tests come last, because they check the links of all pages.
 docs: ## Regenerate the reference pages in docs/ from the schemas, the examples and the help of homelabctl

@@ -8,6 +8,9 @@ use super::{BootId, Cards, HolderRecord, LeaseId, Situation, Voters};
 use crate::moves::Unit;
 use crate::value::mac::Mac;
 
+/// Incus may still remove a hook after the agent has given that request up. So the holder arms only this many beats later.
+const BEATS_AFTER_UNHOOKING: u32 = 120;
+
 /// A request to Incus. It may fail, or take effect much later.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Step {
@@ -33,6 +36,8 @@ pub(super) struct Holding {
     pub(super) workloads: Cards,
     /// The cards that must stay guarded. The holder opens all of them.
     pub(super) macs: BTreeSet<Mac>,
+    /// The beats until no removal of a hook is on its way any more.
+    pub(super) unhooking: u32,
     /// The grants of the current beat, while it still needs some.
     #[serde(skip)]
     pub(super) grants: Option<BTreeSet<BootId>>,
@@ -52,6 +57,7 @@ impl Holding {
             is_released: false,
             workloads: Cards::new(),
             macs,
+            unhooking: 0,
             grants: None,
             has_won: false,
         }
@@ -97,7 +103,7 @@ impl Holding {
         is_open: impl Fn(&Mac) -> bool,
     ) -> Option<HolderRecord> {
         let wanted = match &situation.voters {
-            voters if self.holds && !self.is_released => voters.clone(),
+            voters if self.holds && !self.is_released && self.unhooking == 0 => voters.clone(),
             _ => Voters::default(),
         };
         let is_current = record.voters == wanted && record.workloads == situation.guarded;
@@ -122,12 +128,13 @@ impl Holding {
     }
 
     /// Returns the changes of the workloads' hooks.
-    pub(super) fn hook_steps(&self, situation: &Situation) -> Vec<Step> {
+    pub(super) fn hook_steps(&mut self, situation: &Situation) -> Vec<Step> {
         if !self.holds {
             Vec::new()
         } else if situation.needs_guard {
             Vec::from_iter(situation.unguarded.iter().cloned().map(Step::AddHook))
-        } else if self.needs.is_empty() {
+        } else if self.needs.is_empty() && !situation.guarded.is_empty() {
+            self.unhooking = BEATS_AFTER_UNHOOKING;
             Vec::from_iter(situation.guarded.keys().cloned().map(Step::RemoveHook))
         } else {
             Vec::new()

@@ -83,6 +83,7 @@ impl Node {
         self.unanswered_beats = self.unanswered_beats.saturating_add(1);
         for holding in self.memory.holdings.values_mut() {
             holding.grants = None;
+            holding.unhooking = holding.unhooking.saturating_sub(1);
         }
         let probes = self.macs().into_iter().map(Command::Probe);
         let commands = probes.chain([Command::Store(self.ticket)]);
@@ -275,9 +276,11 @@ impl Node {
         closed.map(|(name, _)| name.clone()).collect()
     }
 
-    /// Counts what the holders wait for before they write a record: won beats and open cards. A change needs a new read.
+    /// Counts what the holders wait for before they write a record: won beats, removals of hooks and open cards. A change
+    /// needs a new read.
     pub fn progress(&self) -> (usize, usize) {
-        let won = self.memory.holdings.values().filter(|one| one.has_won);
+        let holdings = self.memory.holdings.values();
+        let won = holdings.filter(|one| one.has_won || one.unhooking > 0);
         let open = self.cards.values().filter(|one| **one == CardState::Open);
         (won.count(), open.count())
     }

@@ -26,7 +26,7 @@ pub(super) struct Holding {
     pub(super) id: LeaseId,
     /// The highest epoch that a read has shown.
     pub(super) epoch: u64,
-    /// The highest epoch that this member has tried to write.
+    /// The highest epoch of an armed record that this member has tried to write.
     attempted: u64,
     pub(super) holds: bool,
     /// The voters of any record of this member that is the highest one, or may still become it.
@@ -123,7 +123,9 @@ impl Holding {
             let is_proven = self.has_won && situation.guarded.values().flatten().all(is_open);
             is_proven.then_some(wanted)?
         };
-        self.attempted = self.epoch + 1;
+        if !voters.is_empty() {
+            self.attempted = self.epoch + 1;
+        }
         Some(situation.record(self.id, boot, voters))
     }
 

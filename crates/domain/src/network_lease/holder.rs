@@ -89,7 +89,8 @@ impl Holding {
         }
         self.workloads.clone_from(&situation.guarded);
         self.macs.extend(self.workloads.values().flatten());
-        if record.boot == boot && record.is_armed() {
+        // After a reboot, a hook may have guarded a card of the record for a workload that is gone by now.
+        if record.member == situation.member && (record.is_armed() || situation.may_claim) {
             self.macs.extend(record.workloads.values().flatten());
         }
     }

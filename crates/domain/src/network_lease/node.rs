@@ -102,6 +102,8 @@ impl Node {
                 self.cards.remove(&mac);
                 self.is_changed |= self.memory.retired.remove(&mac);
             }
+            // A late answer about a retired card must not pass for the state of a later guard.
+            Answer::Card(mac, _) if self.memory.retired.contains(&mac) => {}
             Answer::Card(mac, state) => drop(self.cards.insert(mac, state)),
             Answer::TableGone => {
                 self.table = Table::Gone;

@@ -166,6 +166,6 @@ impl NetworkLeases {
             published: view.fleet.lease_members.get(member).cloned(),
             steps,
         }));
-        address.filter(|_| is_used)
+        address.filter(|_| is_used && self.with(|keeper| keeper.host.needs_lan_nic()))
     }
 }

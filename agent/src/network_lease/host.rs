@@ -43,6 +43,11 @@ pub trait LeaseHost: Send + Sync {
     /// Returns what nft has printed in the agent's hook.
     fn hook_error(&self) -> String;
 
+    /// Whether the frames of the LAN need a NIC in the agent's container.
+    fn needs_lan_nic(&self) -> bool {
+        true
+    }
+
     /// Starts to pass frames to `inputs`, as far as the NICs exist. The agent calls it before each beat.
     fn connect(&self, inputs: &mpsc::Sender<Input>);
 

@@ -140,11 +140,12 @@ impl NetworkLeases {
             .keys()
             .filter_map(|name| Some((port(name)?, boot(name))));
         let address = port(member).map(|port| *port.ip());
+        let is_rolling_out = view.fleet.is_changing(&pass.app) || is_on_trial(view, pass);
         let (is_used, steps, needs_restart) = self.with(|keeper| {
             keeper.peers.set_members(members.collect());
             keeper.desk.set_member(member, address);
             let steps = keeper.observe(view, member);
-            let needs_restart = keeper.needs_restart(view.fleet.is_changing(&pass.app));
+            let needs_restart = keeper.needs_restart(is_rolling_out);
             (keeper.is_used, steps, needs_restart)
         });
         let is_leaving = view.fleet.agent().is_none();
@@ -168,4 +169,16 @@ impl NetworkLeases {
         }));
         address.filter(|_| is_used && self.with(|keeper| keeper.host.needs_lan_nic()))
     }
+}
+
+/// Whether a rollout has yet to accept this agent. A repair, such as on a new member, changes no revision.
+fn is_on_trial(view: &FleetView<'_>, Pass { app, own, .. }: &Pass) -> bool {
+    let slot = view
+        .fleet
+        .apps
+        .get(app)
+        .and_then(|record| record.work.slots.get(&own.place));
+    slot.is_some_and(|slot| {
+        slot.generation == own.generation && slot.serving != Some(own.generation)
+    })
 }

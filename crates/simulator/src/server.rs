@@ -44,7 +44,7 @@ use http::Listener;
 use state::State;
 
 pub use control::Control;
-pub use control::truth::TrueInstance;
+pub use control::truth::{LiveInstance, TrueInstance};
 pub use fate::{Fate, FaultInjector, RequestView};
 pub use machine::{Certificate, Host, JoinStage, Lan, Machine, System};
 pub use pool::Driver;

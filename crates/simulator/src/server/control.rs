@@ -63,6 +63,11 @@ impl Control {
         state.trust_member(name, trust::fingerprint(name));
     }
 
+    /// Adds a bridge without a subnet. An agent that finds it as its own configures no NIC on the test's machine.
+    pub fn add_bare_bridge(&self, name: &str) {
+        self.0.state().bare_bridges.insert(name.to_owned());
+    }
+
     /// Claims the support for OCI containers that backups need, which Incus 6.0.4 lacks.
     pub fn allow_restic(&self) {
         self.0.state().later_extensions = vec!["instance_oci_entrypoint"];

@@ -41,6 +41,8 @@ pub(super) struct Instance {
     pub(super) pid: u64,
     /// The number of starts.
     pub(super) starts: u64,
+    /// The value of `raw.lxc` at the last start. A later change has no effect until the next one.
+    pub(super) started_lxc: String,
     /// The files written through the API, by path.
     pub(super) files: BTreeMap<String, inside::File>,
     /// The recorded output of commands, by log file name.

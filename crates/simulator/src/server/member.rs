@@ -48,6 +48,7 @@ pub(super) struct Member {
     pub(super) silent_since: Option<Instant>,
     /// Whether the member has no power, and so boots when it comes back.
     is_off: bool,
+    booted_at: Option<Instant>,
     /// Whether the member's local pools have no space left.
     pub(super) is_full: bool,
 }
@@ -59,6 +60,7 @@ impl Member {
             groups: vec!["default".to_owned()],
             failure_domain: "default".to_owned(),
             machine,
+            booted_at: Some(Instant::now()),
             ..Self::default()
         }
     }
@@ -69,6 +71,11 @@ impl Member {
             Some(machine) => machine.address.clone(),
             None => format!("192.0.2.{}:8443", self.name.trim_start_matches('m')),
         }
+    }
+
+    /// Returns when the member has booted; `None` while it has no power.
+    pub(super) fn boot(&self) -> Option<Instant> {
+        self.booted_at.filter(|_| !self.is_off)
     }
 
     pub(super) fn is_offline(&self) -> bool {

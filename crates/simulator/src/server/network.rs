@@ -44,12 +44,15 @@ pub(super) fn list(incus: &Incus, call: &Call) -> HandlerResult {
 pub(super) fn create(incus: &Incus, call: &Call) -> HandlerResult {
     let post: Value = call.json()?;
     let name = post["name"].as_str().unwrap_or_default();
-    if call.target().is_none() {
+    let has_acl = post["config"]["security.acls"].is_string();
+    if call.target().is_none() && !has_acl && post["config"]["ipv4.address"] == "none" {
+        incus.state().bare_bridges.insert(name.to_owned());
+    } else if call.target().is_none() {
         let acl = post["config"]["security.acls"].as_str().unwrap_or_default();
         if !incus.state().acls.contains(acl) {
             return Err(ApiError::new(
                 400,
-                "The simulator creates only bridges with an ACL",
+                "The simulator creates only bridges with an ACL or without a subnet",
             ));
         }
         incus.state().networks.insert(name.to_owned());
@@ -58,12 +61,18 @@ pub(super) fn create(incus: &Incus, call: &Call) -> HandlerResult {
 }
 
 pub(super) fn delete(incus: &Incus, name: &str) -> HandlerResult {
-    let deleted = incus.state().networks.take(name);
+    let mut state = incus.state();
+    let deleted = state.networks.take(name).or(state.bare_bridges.take(name));
     deleted.ok_or_else(|| ApiError::new(404, "Network not found"))?;
     Ok(Answer::done())
 }
 
 pub(super) fn get(incus: &Incus, name: &str) -> HandlerResult {
+    if incus.state().bare_bridges.contains(name) {
+        let mut bridge = shown(&incus.state(), name);
+        bridge["config"] = json!({ "ipv4.address": "none", "ipv6.address": "none" });
+        return Ok(Answer::sync(&bridge));
+    }
     find(name)?;
     Ok(Answer::sync(&shown(&incus.state(), name)))
 }

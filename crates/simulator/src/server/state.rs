@@ -57,6 +57,8 @@ pub(super) struct State {
     /// The id of the newest volume or snapshot.
     pub(super) last_storage_id: u64,
     pub(super) networks: BTreeSet<String>,
+    /// The bridges without a subnet. No list shows them.
+    pub(super) bare_bridges: BTreeSet<String>,
     pub(super) acls: BTreeSet<String>,
     pub(super) forwards: Vec<Forward>,
     pub(super) instances: BTreeMap<Key, Instance>,

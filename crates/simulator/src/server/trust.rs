@@ -24,6 +24,16 @@ pub(super) fn fingerprint(certificate: impl AsRef<[u8]>) -> String {
     digest.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
+impl Trusted {
+    /// Incus takes base64 of the DER encoding, and lists PEM.
+    fn pem(&self) -> String {
+        match self.certificate.as_str() {
+            "" => String::new(),
+            text => format!("-----BEGIN CERTIFICATE-----\n{text}\n-----END CERTIFICATE-----\n"),
+        }
+    }
+}
+
 impl State {
     pub(super) fn trust_member(&mut self, name: &str, fingerprint: String) {
         let trusted = Trusted {
@@ -47,7 +57,7 @@ pub(super) fn list(incus: &Incus, call: &Call) -> HandlerResult {
             return json!(format!("/1.0/certificates/{fingerprint}"));
         }
         json!({
-            "name": one.name, "type": one.r#type, "restricted": false, "projects": [], "certificate": "",
+            "name": one.name, "type": one.r#type, "restricted": false, "projects": [], "certificate": one.pem(),
             "fingerprint": fingerprint, "description": "",
         })
     });

@@ -6,12 +6,13 @@ use std::sync::{Arc, Mutex};
 
 use homelab_agent::Config;
 use reconcile::cluster::Settings;
-use serde_json::{Value, json};
+use serde_json::Value;
 use simulator::server::{Control, Fate, FaultInjector, RequestView, Server};
 use tempfile::TempDir;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::sleep;
 
+use crate::lan::Lan;
 use crate::site::seconds;
 
 /// The true state of an instance in the simulator.
@@ -33,6 +34,7 @@ pub(crate) struct Machines {
     folder: TempDir,
     server: Mutex<(Server, usize)>,
     pub(crate) control: Control,
+    pub(crate) lan: Lan,
     pub(crate) notes: Mutex<Notes>,
 }
 
@@ -70,6 +72,7 @@ impl Machines {
         let machines = Arc::new(Self {
             folder,
             control: server.control(),
+            lan: Lan::new(server.control()),
             server: Mutex::new((server, 0)),
             notes: Mutex::default(),
         });
@@ -115,6 +118,7 @@ impl Machines {
 
     fn judge(&self, all: &[Instance]) {
         let databases = all.iter().filter(|one| one.app == "db" && one.runs);
+        let databases = databases.filter(|one| !self.lan.is_cut_off(&one.member, &one.name));
         let agents = || all.iter().filter(|one| one.app == "agent");
         let is_third =
             |one: &Instance| agents().filter(|other| other.member == one.member).count() > 2;
@@ -167,20 +171,14 @@ impl Machines {
                     own.fleet.clone().filter(|_| name == "fleet_project")
                 }),
             },
-            Arc::new(homelab_agent::LinuxHost::default()),
+            self.lan.host(&own.member, &own.name),
             core::future::pending(),
         ));
         match own.image.as_str() {
-            "ends" => {}
-            "ends-later" => {
-                let _ = tokio::time::timeout(seconds(20), agent).await;
-                // Imitate `boot.autorestart`.
-                let line = format!("PUT /1.0/instances/{}/state", own.name);
-                self.control
-                    .ask(&line, &json!({ "action": "restart" }))
-                    .await;
-            }
+            "ends" => return,
+            "ends-later" => drop(tokio::time::timeout(seconds(20), agent).await),
             _ => agent.await,
         }
+        self.lan.restart(&own.name).await;
     }
 }

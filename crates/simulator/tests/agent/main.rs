@@ -5,6 +5,7 @@
 mod archive;
 #[path = "../executor/fixtures.rs"]
 mod fixtures;
+mod lan;
 mod machines;
 mod site;
 
@@ -13,6 +14,7 @@ mod health;
 mod images;
 mod members;
 mod moves;
+mod network_leases;
 mod people;
 mod power;
 mod protection;

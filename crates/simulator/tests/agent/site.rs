@@ -27,6 +27,7 @@ use tokio_util::sync::CancellationToken;
 use tracing_subscriber::fmt::format::Writer;
 
 use crate::fixtures::{declare, ensure_images};
+use crate::lan::Lan;
 use crate::machines::{Instance, Machines};
 
 pub(crate) const fn seconds(count: u64) -> Duration {
@@ -104,6 +105,10 @@ impl Site {
             machines,
             cluster: Cluster::new(client, Settings::read(|_| None)),
         }
+    }
+
+    pub(crate) fn lan(&self) -> &Lan {
+        &self.machines.lan
     }
 
     /// Returns the connection of a new provider process.

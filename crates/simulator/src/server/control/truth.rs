@@ -19,7 +19,44 @@ pub struct TrueInstance {
     pub started_at: String,
 }
 
+/// What a member's kernel knows of an instance that runs or is frozen.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LiveInstance {
+    pub name: String,
+    pub started_at: String,
+    /// The value of `raw.lxc` with which it has started.
+    pub raw_lxc: String,
+    /// The names of its devices, each with its MAC address.
+    pub devices: BTreeMap<String, Option<String>>,
+}
+
 impl Control {
+    /// Returns when a member has booted; `None` if it has no power, or was removed.
+    pub fn booted_at(&self, member: &str) -> Option<tokio::time::Instant> {
+        self.0.state().member(member)?.boot()
+    }
+
+    /// Returns the instances of the default project that have a process on a member.
+    pub fn live_instances(&self, member: &str) -> Vec<LiveInstance> {
+        let state = self.0.state();
+        state
+            .instances_of(Some("default"))
+            .filter(|(_, instance)| instance.location == member && instance.power != Power::Stopped)
+            .map(|((_, name), instance)| {
+                let devices = instance.expanded.1.iter().map(|(name, device)| {
+                    let chosen = instance.config.get(&format!("volatile.{name}.hwaddr"));
+                    (name.clone(), device.get("hwaddr").or(chosen).cloned())
+                });
+                LiveInstance {
+                    name: name.clone(),
+                    started_at: instance.last_used_at.clone(),
+                    raw_lxc: instance.started_lxc.clone(),
+                    devices: devices.collect(),
+                }
+            })
+            .collect()
+    }
+
     /// Returns the instances of the default project whose config has this key and value.
     pub fn instances_with(&self, key: &str, value: &str) -> Vec<TrueInstance> {
         let state = self.0.state();

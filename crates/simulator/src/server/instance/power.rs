@@ -1,6 +1,7 @@
 //! Starts and stops instances. Two image properties simulate broken images: `simulator.ends` makes the instance exit
 //! soon after it starts, and `simulator.fails` makes the start fail.
 
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -236,6 +237,23 @@ impl Instance {
         self.set("volatile.last_state.power", "RUNNING");
         if self.kind == "container" {
             self.set("volatile.idmap.current", ID_MAP);
+        }
+        self.started_lxc = self.expanded.0.get("raw.lxc").cloned().unwrap_or_default();
+        self.choose_hwaddrs();
+    }
+
+    /// Gives each NIC without a MAC address one that it keeps.
+    fn choose_hwaddrs(&mut self) {
+        for (name, device) in &self.expanded.1 {
+            if device.get("type").is_some_and(|kind| kind == "nic")
+                && !device.contains_key("hwaddr")
+            {
+                let mut hasher = DefaultHasher::new();
+                (self.config.get("volatile.uuid"), name).hash(&mut hasher);
+                let [a, b, c, ..] = hasher.finish().to_le_bytes();
+                let hwaddr = self.config.entry(format!("volatile.{name}.hwaddr"));
+                hwaddr.or_insert_with(|| format!("10:66:6a:{a:02x}:{b:02x}:{c:02x}"));
+            }
         }
     }
 

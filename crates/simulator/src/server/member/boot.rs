@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use tokio::time::Instant;
+
 use super::super::Incus;
 use super::super::instance::{Instance, Power, power};
 use super::super::state::{Key, State};
@@ -17,6 +19,9 @@ pub(in super::super) fn come_back(incus: &Arc<Incus>, name: &str) {
         };
         member.silent_since = None;
         let boots = std::mem::take(&mut member.is_off);
+        if boots {
+            member.booted_at = Some(Instant::now());
+        }
         if !boots || member.is_evacuated {
             return;
         }

@@ -1,0 +1,97 @@
+//! Tests when the agents fail over by themselves, and when they don't.
+
+use domain::protection::Failover;
+use simulator::server::Fate;
+use tokio::time::sleep;
+
+use super::{armed, declared};
+use crate::site::{play, seconds};
+
+#[test]
+fn a_power_cut_fails_over_without_a_person_and_the_new_member_arms() {
+    play(async {
+        let site = armed().await;
+        assert!(site.control.write("db-g0", [1]));
+        sleep(seconds(70)).await;
+        site.control.power_off("m1");
+        site.expect_serving(&["m2"], 60).await;
+        assert_eq!(site.control.read("db-g1"), [[1].into()]);
+        site.control.bring_back("m1");
+        site.keep_serving(&["m2"], 60).await;
+        site.expect_armed().await;
+        assert_eq!(site.lan().guards(), 1);
+    });
+}
+
+#[test]
+fn a_pulled_cable_cuts_the_old_workload_off_before_the_new_one_starts() {
+    play(async {
+        let site = armed().await;
+        site.control.cut_off("m1");
+        site.expect_serving(&[], 18).await;
+        site.expect_serving(&["m2"], 60).await;
+        assert_eq!(site.describe("db"), ["db-g0 v1", "db-g1 v1"]);
+        site.control.bring_back("m1");
+        site.keep_serving(&["m2"], 60).await;
+        assert_eq!(site.describe("db"), ["db-g1 v1"]);
+    });
+}
+
+#[test]
+fn a_holder_that_is_still_heard_does_not_fail_over() {
+    play(async {
+        let site = armed().await;
+        site.lan().keep_connected("m1");
+        site.control.cut_off("m1");
+        site.keep_serving(&["m1"], 120).await;
+        assert_eq!(site.describe("db"), ["db-g0 v1"]);
+    });
+}
+
+#[test]
+fn an_app_on_hold_keeps_its_network_and_does_not_fail_over() {
+    play(async {
+        let site = armed().await;
+        site.hold("db", None).await;
+        sleep(seconds(5)).await;
+        site.control.cut_off("m1");
+        site.keep_serving(&["m1"], 120).await;
+        assert_eq!(site.describe("db"), ["db-g0 v1"]);
+    });
+}
+
+#[test]
+fn a_failover_that_could_lose_more_than_max_loss_waits_for_a_person() {
+    play(async {
+        let site = armed().await;
+        site.lan().keep_connected("m1");
+        site.control.cut_off("m1");
+        site.keep_serving(&["m1"], 300).await;
+        site.control.power_off("m1");
+        site.keep_serving(&[], 90).await;
+        let report = format!("{:#?}", site.report().await);
+        assert!(report.contains("fence-confirm m1"), "{report}");
+    });
+}
+
+#[test]
+fn a_new_generation_fails_over_only_once_it_is_guarded() {
+    play(async {
+        let site = armed().await;
+        site.disturb(|who, line| {
+            if who.starts_with("agent-m1") && line.starts_with("PATCH /1.0/instances/db-") {
+                Fate::Held(seconds(3600))
+            } else {
+                Fate::Answered
+            }
+        });
+        site.apply(&declared("v2", Failover::Auto))
+            .await
+            .expect("an upgrade");
+        site.control.cut_off("m1");
+        sleep(seconds(90)).await;
+        assert_eq!(site.member_of("db"), "m1");
+        let obstacle = site.obstacle_to_failover().await.expect("an obstacle");
+        assert!(obstacle.contains("has not guarded db-g1"), "{obstacle}");
+    });
+}

@@ -1,6 +1,7 @@
 //! The clients of the apps. They write numbered values, and tell the judge what they see.
 
 mod copies;
+mod leases;
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -59,6 +60,7 @@ pub(crate) struct Checks {
     /// The workloads that still run, although the user has confirmed that their member is off.
     survivors: Vec<TrueInstance>,
     announcements: Vec<Announcement>,
+    leases: leases::Leases,
 }
 
 struct Announcement {
@@ -131,6 +133,9 @@ impl Checks {
 
     /// Reads the app's data, and writes the next value.
     fn visit(&mut self, world: &World, app: App) -> Result<(), Failure> {
+        if app == App::Db && world.setup.has_auto_failover {
+            self.check_lease(world)?;
+        }
         let Some(workload) = self.connect(world, app)? else {
             return Ok(());
         };
@@ -170,6 +175,9 @@ impl Checks {
         if world.control.write(&workload.name, [self.last_value]) {
             for volume in &volumes {
                 self.judge.confirm(volume, self.last_value, now);
+            }
+            if app == App::Db {
+                self.leases.written_at = now;
             }
         }
 

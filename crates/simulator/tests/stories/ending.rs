@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::checks::{Failure, fail};
 use crate::faults::Cause;
+use crate::fleet::AGENT;
 use crate::seconds;
 use crate::story::{App, Command};
 use crate::user::advice::{self, Advice};
@@ -167,7 +168,8 @@ async fn recover(world: &Rc<World>) -> Result<(), Failure> {
         problems.retain(|problem| is_rescue(problem) == is_well);
         let texts = Vec::from_iter(problems.iter().map(text));
         tracing::info!("status: {texts:?}");
-        if is_well && problems.is_empty() && has_copy_after(world, last_value) {
+        let is_armed = world.is_armed() || !can_arm(world);
+        if is_well && problems.is_empty() && has_copy_after(world, last_value) && is_armed {
             return Ok(());
         }
         if began.elapsed() > RECOVERY_TIMEOUT {
@@ -179,6 +181,7 @@ async fn recover(world: &Rc<World>) -> Result<(), Failure> {
                 .map_err(|violation| attempts.failure(violation.into(), problems.first()))?;
             return match commands.first() {
                 Some(command) => fail("a command never ends", &command.name),
+                None if !is_armed => fail("status has no problem, but the lease is not armed", ""),
                 None => fail(
                     "status has no problem, but the standby gets no new data",
                     "",
@@ -194,6 +197,13 @@ async fn recover(world: &Rc<World>) -> Result<(), Failure> {
         }
         sleep(seconds(10) + began.elapsed() / 6).await;
     }
+}
+
+/// Two members have no quorum without one of them, so their holder never arms.
+fn can_arm(world: &World) -> bool {
+    world.setup.has_auto_failover
+        && world.control.members().len() > 2
+        && !world.instances(AGENT).is_empty()
 }
 
 fn has_copy_after(world: &World, value: u64) -> bool {

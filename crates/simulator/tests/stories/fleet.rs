@@ -3,7 +3,7 @@
 use domain::app::spec::{AppSpec, AppType, Placement, Replicas, Volume};
 use domain::image::{self, ImageReference, Track};
 use domain::moves::Unit;
-use domain::protection::{Backup, Protection, Standby};
+use domain::protection::{Backup, Failover, Protection, Standby};
 
 use crate::fixtures::{declare, stacks};
 use crate::seconds;
@@ -100,6 +100,11 @@ impl Setup {
         spec.protection = Protection {
             standby: Some(Standby {
                 member: self.is_pinned.then(|| "m2".to_owned()),
+                failover: if self.has_auto_failover {
+                    Failover::Auto
+                } else {
+                    Failover::Manual
+                },
                 ..Standby::new(60)
             }),
             backup: Some(Backup {
@@ -114,6 +119,9 @@ impl Setup {
             }),
             ..snapshots()
         };
+        if self.has_auto_failover {
+            crate::lan::add_nic(&mut spec);
+        }
         if self.has_two_volumes {
             let log = Volume {
                 path: "/log".to_owned(),

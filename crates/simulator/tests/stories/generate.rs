@@ -1,6 +1,7 @@
 //! Draws a story from a seed. An episode begins an operation, and aims faults and other operations at moments inside it.
 
 mod data;
+mod leases;
 mod power;
 
 use domain::protection::PointKind;
@@ -30,10 +31,11 @@ struct Generator {
 
 pub(crate) fn story(seed: u64) -> Story {
     let mut random = Random::new(seed);
-    let setup = Setup {
+    let mut setup = Setup {
         driver: random.pick(&[Driver::Dir, Driver::Btrfs, Driver::Zfs]),
         is_pinned: random.below(4) == 0,
         has_two_volumes: random.below(2) == 0,
+        has_auto_failover: false,
     };
     let focus = random.pick(&[App::Db, App::Db, App::Store]);
     let mut generator = Generator {
@@ -55,6 +57,10 @@ pub(crate) fn story(seed: u64) -> Story {
     }
     if generator.random.below(3) == 0 {
         generator.power();
+    }
+    if generator.random.below(4) == 0 {
+        setup.has_auto_failover = true;
+        generator.end_lease();
     }
     Story {
         setup,

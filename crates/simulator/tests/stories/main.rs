@@ -10,6 +10,9 @@ mod archive;
 #[path = "../executor/fixtures.rs"]
 #[expect(dead_code, reason = "other test programs use the rest")]
 mod fixtures;
+#[path = "../agent/lan.rs"]
+#[expect(dead_code, reason = "the agent's tests use the rest")]
+mod lan;
 #[path = "../executor/random.rs"]
 mod random;
 

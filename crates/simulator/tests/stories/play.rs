@@ -100,7 +100,7 @@ async fn direct(world: &Rc<World>, story: &Story) -> Result<(), Failure> {
     result
 }
 
-/// Applies the fleet, and waits for its first backup. The agents come last, because each change makes them read.
+/// Applies the fleet, and waits for its first backup and its lease. The agents come last, because each change makes them read.
 async fn deploy(world: &Rc<World>) -> Outcome {
     ensure_images(
         &world.user().context.cluster.client,
@@ -115,8 +115,11 @@ async fn deploy(world: &Rc<World>) -> Outcome {
     for apps in App::ALL.chunks(2) {
         try_join_all(apps.iter().copied().map(&apply)).await?;
     }
+    if world.setup.has_auto_failover {
+        world.lan.add_agents_bridge();
+    }
     world.user().run(Command::AddAgent).await?;
-    while world.control.backups().is_empty() {
+    while world.control.backups().is_empty() || world.setup.has_auto_failover && !world.is_armed() {
         sleep(seconds(1)).await;
     }
     Ok(())

@@ -17,6 +17,9 @@ pub(crate) struct Setup {
     /// Whether `db` declares m1 as its member, and m2 for its standby.
     pub(crate) is_pinned: bool,
     pub(crate) has_two_volumes: bool,
+    /// Whether `db` declares `failover = "auto"`.
+    #[serde(default)]
+    pub(crate) has_auto_failover: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

@@ -53,10 +53,15 @@ impl World {
     /// Returns the workloads that answer a client.
     pub(crate) fn reachable(&self, app: App) -> Vec<TrueInstance> {
         let mut all = self.instances(app.name());
-        all.retain(|workload| {
-            workload.is_running && !workload.is_broken && self.control.answers(&workload.member)
-        });
+        all.retain(|workload| self.is_serving(workload) && self.control.answers(&workload.member));
         all
+    }
+
+    /// Whether a workload answers at least the clients on its own member.
+    pub(crate) fn is_serving(&self, workload: &TrueInstance) -> bool {
+        workload.is_running
+            && !workload.is_broken
+            && !self.lan.is_cut_off(&workload.member, &workload.name)
     }
 
     /// Returns the revision and the config of the latest profile `<kind>.<unit>.r<N>`, unless it is an end mark.

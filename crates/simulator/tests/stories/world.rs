@@ -21,6 +21,7 @@ use tokio_util::sync::CancellationToken;
 use crate::checks::{Checks, Failure};
 use crate::faults::Outage;
 use crate::fleet::AGENT;
+use crate::lan::Lan;
 use crate::process::Process;
 use crate::seconds;
 use crate::story::{App, Driver, Image, Setup};
@@ -35,6 +36,7 @@ pub(crate) const COMMAND_TIMEOUT: Duration = seconds(300);
 pub(crate) struct World {
     pub(crate) setup: Setup,
     pub(crate) control: Control,
+    pub(crate) lan: Lan,
     pub(crate) traffic: Arc<Traffic>,
     pub(crate) stops: RefCell<crate::user::power::Stops>,
     pub(crate) checks: RefCell<Checks>,
@@ -76,6 +78,7 @@ impl World {
         Rc::new(Self {
             setup,
             control: server.control(),
+            lan: Lan::new(server.control()),
             traffic: Arc::default(),
             checks: RefCell::default(),
             stops: RefCell::default(),
@@ -167,12 +170,16 @@ impl World {
             settings: Settings::read(|_| None),
         };
         let (own, traffic) = (Arc::clone(&process), Arc::clone(&self.traffic));
+        let (host, lan, instance) = (
+            self.lan.host(member, instance),
+            self.lan.clone(),
+            instance.to_owned(),
+        );
         spawn_local(async move {
-            let agent = Box::pin(homelab_agent::run(
-                config,
-                Arc::new(homelab_agent::LinuxHost::default()),
-                std::future::pending(),
-            ));
+            let agent = Box::pin(async {
+                homelab_agent::run(config, host, std::future::pending()).await;
+                lan.restart(&instance).await;
+            });
             own.run(|| traffic.clocks().offset(&own.member), agent)
                 .await
         });

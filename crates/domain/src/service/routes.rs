@@ -1,6 +1,7 @@
 //! Decides which workload each member's network forward should target, and which forwards must change.
 //! Each member forwards to one of its own healthy replicas, because a forward can't leave its bridge.
 
+mod arrival;
 mod targets;
 
 use core::ops::RangeInclusive;

@@ -2,6 +2,7 @@
 //! the new workload, then waits for open connections to close, and only then deletes the old workload.
 
 use core::time::Duration;
+use std::collections::BTreeSet;
 
 use super::Pass;
 use crate::app::observation::Workload;
@@ -92,6 +93,7 @@ impl Pass<'_> {
                 }
             }
         }
+        self.forward_early(service_state, &mut decision);
         decision.work.has_forwards = has_forwards;
         if decision.next == Next::Converged {
             decision.next = if service_state.awaits_lease {
@@ -101,6 +103,27 @@ impl Pass<'_> {
             };
         }
         decision
+    }
+
+    /// Lets the forward of a moved address be written while its workload is created and started.
+    fn forward_early(&self, service_state: &ServiceState, decision: &mut Decision) {
+        let router = Router {
+            inputs: self,
+            service_state,
+            work: &decision.work,
+            leaving: BTreeSet::new(),
+        };
+        let Some(route) = decision.steps.iter().find_map(|step| router.arrival(step)) else {
+            return;
+        };
+        if let Some(Step::Forward { routes }) = decision.steps.last_mut() {
+            return routes.push(route);
+        }
+        let step = Step::Forward {
+            routes: vec![route],
+        };
+        decision.work.decided.push(step.to_string());
+        decision.steps.push(step);
     }
 
     /// Extends a rollback decision so that each replica keeps its IP and MAC address.

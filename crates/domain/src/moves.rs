@@ -18,6 +18,7 @@ mod restore_content;
 mod restore_plan;
 mod restore_report;
 mod restore_volumes;
+mod round;
 mod switch;
 mod volumes;
 
@@ -40,6 +41,7 @@ pub use record::{MoveRecord, Next, Outcome, Phase};
 pub use restore::Restore;
 pub use restore_plan::{RestoreOptions, RestoreRequest};
 pub use restore_volumes::NewVolume;
+pub use round::Round;
 pub use volumes::Rename;
 
 /// What moves as a whole.

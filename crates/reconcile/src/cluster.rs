@@ -111,7 +111,7 @@ pub(crate) struct Shared {
     /// One lock per stack for writing its hosts files.
     pub(crate) stacks: crate::stack::hosts::Locks,
     pub(crate) builds: crate::image::Builds,
-    /// The set of copies and the image that this process has last prepared on another member, by app.
+    /// The set of copies and the workload whose image this process has last prepared on another member, by app.
     pub(crate) preloaded: Mutex<std::collections::BTreeMap<String, (String, String)>>,
     /// The stream of instance events.
     pub(crate) events: SharedEvents,

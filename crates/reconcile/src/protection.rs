@@ -18,7 +18,7 @@ pub mod restore_test;
 pub(crate) mod retire;
 mod scratch;
 mod snapshot;
-mod standby;
+pub(crate) mod standby;
 pub(crate) mod upgrade;
 
 use domain::moves::Unit;

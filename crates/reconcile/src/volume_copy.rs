@@ -1,6 +1,6 @@
 //! Takes, copies, clones and deletes the snapshots of custom volumes, and changes the roles of volumes.
 
-use domain::moves::Rename;
+use domain::moves::{Rename, Round};
 use domain::volume_config::{SIZE, size_of_copy};
 use domain::volume_copy::{Role, StoredVolume, VolumeCopy};
 use futures_util::future::try_join_all;
@@ -37,16 +37,15 @@ pub(crate) fn location(volume: &StoredVolume) -> Location<'_> {
 
 /// Takes the snapshots of a move's next round, and refreshes the copies. The snapshots of several volumes show the
 /// same moment only if the caller has stopped the workloads.
-pub(crate) async fn run_round(fence: &Fence<'_>, job: &VolumeCopy) -> Result<(), Error> {
-    let (project, snapshot) = (&fence.cluster().project, &job.snapshot(job.rounds + 1));
+pub(crate) async fn run_round(fence: &Fence<'_>, round: &Round<'_>) -> Result<(), Error> {
+    let (project, set) = (&fence.cluster().project, round.set);
     let copy_one = |index: usize| async move {
-        let source = &job.volumes[index];
-        fence
-            .finish(copy::snapshot(project, &source.pool, &source.name, snapshot).target(&job.from))
-            .await?;
-        refresh(fence, job, Role::Copy, index).await
+        let source = &set.volumes[index];
+        let snapshot = copy::snapshot(project, &source.pool, &source.name, &round.snapshot);
+        fence.finish(snapshot.target(&set.from)).await?;
+        refresh(fence, set, round.role, index).await
     };
-    try_join_all((0..job.volumes.len()).map(copy_one))
+    try_join_all((0..set.volumes.len()).map(copy_one))
         .await
         .map(drop)
 }
@@ -79,9 +78,14 @@ pub(crate) async fn refresh(
 }
 
 /// Clones the snapshots of a move's `round` on the new member.
-pub(crate) async fn clone(fence: &Fence<'_>, job: &VolumeCopy, round: u32) -> Result<(), Error> {
-    let clone_one = |index| async move {
-        let name = format!("{}/{}", job.name(Role::Copy, index), job.snapshot(round));
+pub(crate) async fn clone(
+    fence: &Fence<'_>,
+    job: &VolumeCopy,
+    round: &Round<'_>,
+) -> Result<(), Error> {
+    let clone_one = |index: usize| async move {
+        let name = round.copied_snapshot(&job.volumes[index]);
+        let name = name.map_err(Error::refused)?;
         copy_with_live_config(
             fence,
             job,

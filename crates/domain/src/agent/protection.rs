@@ -60,7 +60,11 @@ impl Agent {
                 String::new(),
                 expired.map(|freeze| task(Duty::Thaw(freeze))),
             ));
-            if view.fleet.standby(&unit).is_some() && duty::check_in_place(view, &unit).is_ok() {
+            // Without its order, a running round ends at once.
+            let moving = view.fleet.moves.get(&unit);
+            let may_run = duty::check_in_place(view, &unit).is_ok()
+                || moving.is_some_and(|(_, moving)| moving.lets_round_finish(view.now));
+            if view.fleet.standby(&unit).is_some() && may_run {
                 let is_due = duty::next_copy(view, &unit)
                     .is_some_and(|at| self.timers.has_elapsed(at.since(view.now)));
                 // End a round whose target has failed. Incus would let it hang for minutes.

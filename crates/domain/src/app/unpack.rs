@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::observation::{Observation, Status};
-use super::preflight::Facts;
+use super::preflight::{Facts, devices_of_profiles};
 use super::render::{RenderContext, is_root};
 use super::spec::{AppSpec, Strategy};
 use crate::service::stable_hash;
@@ -30,6 +30,13 @@ pub fn root_disk<'a>(
     let disk = devices.find(|device| is_root(device))?;
     let pool = facts.pools.get(disk.get("pool")?)?;
     (spec.strategy() == Strategy::StopReplace && is_copy_on_write(&pool.driver)).then_some(disk)
+}
+
+/// Returns the pool of the root disk that the app or one of its profiles declares. Each pool unpacks an image itself.
+pub fn declared_root_pool(spec: &AppSpec, facts: &Facts) -> Option<String> {
+    let of_profiles = devices_of_profiles(spec, &facts.profiles);
+    let mut devices = spec.workload.devices.values().chain(of_profiles.values());
+    devices.find(|device| is_root(device))?.get("pool").cloned()
 }
 
 /// Returns the members on which an outdated workload runs. Incus doesn't say whether they have unpacked the image.

@@ -98,28 +98,23 @@ impl MoveRecord {
         }
     }
 
-    /// Returns the renames that are left to make the clones live. The old volumes give up their names first.
-    pub fn renames(&self, site: &Site) -> Vec<Rename> {
-        let copy = &self.copy;
+    /// Returns the renames that are left to make the clones live, in two groups. The old volumes give up their names first.
+    pub fn renames(&self, site: &Site) -> [Vec<Rename>; 2] {
         // A fenced member must return first.
-        let mut renames = if self.abandons() {
+        let retirements = if self.abandons() {
             Vec::new()
         } else {
             self.retirements(site)
         };
-        renames.extend(
-            copy.volumes
-                .iter()
-                .enumerate()
-                .filter_map(|(index, source)| {
-                    Some(Rename {
-                        volume: self.clone_of(index, site)?.clone(),
-                        keys: source.activation(),
-                        name: source.name.clone(),
-                    })
-                }),
-        );
-        renames
+        let activate = |(index, source): (usize, &Source)| {
+            Some(Rename {
+                volume: self.clone_of(index, site)?.clone(),
+                keys: source.activation(),
+                name: source.name.clone(),
+            })
+        };
+        let sources = self.copy.volumes.iter().enumerate();
+        [retirements, sources.filter_map(activate).collect()]
     }
 
     /// Returns the renames that are left to turn the old volumes into rescue volumes.

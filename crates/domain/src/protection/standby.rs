@@ -3,6 +3,9 @@
 //! A refresh may destroy its target, so a round continues a set of copies only if that is known to be safe. Otherwise
 //! it begins a new set. The old set stays until the new one has two good snapshots.
 
+mod loan;
+mod retention;
+
 use serde::{Deserialize, Serialize};
 
 use super::{Activity, DataRecord, Point, PointKind, Standby};
@@ -11,8 +14,7 @@ use crate::app::rollout::placement::supports_architecture;
 use crate::moves::{Site, Unit};
 use crate::volume_copy::{DATA_OF, Role, StoredVolume, VolumeCopy};
 
-/// Incus doesn't sync a copy to disk, so a power cut can damage the newest snapshot.
-const KEPT_COPIES: usize = 2;
+pub use loan::{Loan, ROUND_WAIT};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StandbyState {
@@ -236,7 +238,7 @@ impl DataRecord {
         self.pending.remove(&PointKind::Copy);
         if took_ms.is_some() {
             self.failures.remove(&Activity::Copy);
-            self.add_point(good, KEPT_COPIES, &[]);
+            self.add_copy(good);
         }
     }
 
@@ -269,6 +271,14 @@ impl DataRecord {
             .filter(|(volume, is_rescue)| *is_rescue || may_delete || is_known(volume))
             .collect()
     }
+}
+
+/// Whether the unit has copies that don't belong to `set`.
+pub fn has_other_sets(site: &Site, set: &VolumeCopy) -> bool {
+    site.volumes.iter().any(|volume| {
+        volume.config.get(DATA_OF) == Some(&set.owner)
+            && Role::Standby.set_of(volume).is_some_and(|id| id != set.id)
+    })
 }
 
 /// Returns why the live volume `name` must not be created empty: a copy still has its data.

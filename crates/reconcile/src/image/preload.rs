@@ -1,10 +1,11 @@
 //! Brings the images of a unit to another member before a move or a failover needs them there.
 
-use domain::app::observation::BASE_IMAGE;
+use domain::app::observation::{BASE_IMAGE, Observation};
+use domain::app::unpack;
 use domain::helper::Helper;
 use domain::moves::Site;
 use domain::service::stable_hash;
-use domain::volume_copy::{DATA_OF, VolumeCopy};
+use domain::volume_copy::{DATA_OF, Role, VolumeCopy};
 use incus::instance::{self, InstancePost, Source};
 
 use crate::context::fence::Fence;
@@ -16,11 +17,22 @@ pub(crate) async fn preload(
     fence: &Fence<'_>,
     site: &Site,
     copy: &VolumeCopy,
+    role: Role,
 ) -> Result<(), Error> {
     let cluster = fence.cluster();
+    // A new set of copies may be on a new machine with an old name.
+    let state = |seen: &Observation| Some((copy.id.clone(), seen.workloads.last()?.name.clone()));
+    let done = cluster.reads.preloaded.lock().await.clone();
+    let mut apps = Vec::from_iter(&site.apps);
+    apps.retain(|(app, seen)| done.get(app) != state(seen).as_ref());
+    if apps.is_empty() {
+        return Ok(());
+    }
+    // A move may begin while a round of the standby still has its instance.
+    let suffix = if role == Role::Copy { " move" } else { "" };
     let name = format!(
         "homelab-preload-{:08x}",
-        stable_hash(&format!("{} {}", copy.owner, copy.to))
+        stable_hash(&format!("{} {}{suffix}", copy.owner, copy.to))
     );
     let delete = || fence.finish(instance::delete(&cluster.project, &name));
     let listing = observe::list(cluster).await?;
@@ -29,7 +41,7 @@ pub(crate) async fn preload(
     if listed(&name).is_some() {
         delete().await?;
     }
-    for (app, seen) in &site.apps {
+    for (app, seen) in apps {
         let image = seen
             .workloads
             .last()
@@ -39,15 +51,11 @@ pub(crate) async fn preload(
         else {
             continue;
         };
-        // A new set of copies may be on a new machine with an old name.
-        let state = (copy.id.clone(), image.clone());
-        if cluster.reads.preloaded.lock().await.get(app) == Some(&state) {
-            continue;
-        }
+        let pool = unpack::declared_root_pool(spec, &site.facts);
         let root = [
             ("type", "disk"),
             ("path", "/"),
-            ("pool", &info.storage_pool),
+            ("pool", pool.as_ref().unwrap_or(&info.storage_pool)),
         ]
         .map(|(key, value)| (key.to_owned(), value.to_owned()));
         let post = InstancePost {
@@ -70,7 +78,7 @@ pub(crate) async fn preload(
                     .preloaded
                     .lock()
                     .await
-                    .insert(app.clone(), state);
+                    .extend(state(seen).map(|state| (app.clone(), state)));
             }
             Err(error) => tracing::warn!(
                 "member {} has not unpacked the image of app {app}: {}",

@@ -3,6 +3,7 @@
 use core::time::Duration;
 
 use domain::moves::{MoveRecord, Next, Outcome, Phase, Site};
+use domain::protection::standby::Loan;
 use domain::store::entry::{Kind, RevisionName};
 use tokio::time::Instant;
 
@@ -19,6 +20,8 @@ const START_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 pub(super) struct Mover<'a> {
     pub(super) context: Context,
     pub(super) record: MoveRecord,
+    /// The standby's copies, while the move refreshes them instead of its own.
+    pub(super) loan: Option<Loan>,
     latest: RevisionName,
     is_stopped: bool,
     pub(super) on_progress: OnProgress<'a>,
@@ -41,6 +44,7 @@ impl<'a> Mover<'a> {
                 .iter()
                 .all(|app| fleet.apps[app].stopped().is_some()),
             record,
+            loan: None,
             latest,
             on_progress,
         }
@@ -97,8 +101,9 @@ impl<'a> Mover<'a> {
         }
     }
 
-    async fn work(&self) -> Result<(), Error> {
-        let (deadline, name) = (&self.context.deadline, self.record.unit.name());
+    async fn work(&mut self) -> Result<(), Error> {
+        let deadline = self.context.deadline.clone();
+        let name = &self.record.unit.name().to_owned();
         match self.record.phase {
             Phase::Copying => deadline.wait_for(name, "being copied", self.copy()).await?,
             Phase::Switching => {

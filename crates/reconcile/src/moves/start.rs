@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use domain::app::observation::Status;
 use domain::app::rollout::PROBE_INTERVAL;
 use domain::moves::{MoveRecord, Site, Starter, Unit};
+use domain::store::AppRecord;
 use domain::store::rollout_record::RolloutRecord;
 use futures_util::future::join_all;
 use tokio::sync::watch;
@@ -20,7 +21,7 @@ impl Mover<'_> {
     /// Starts the apps. Pauses the move if they have lost their volumes, before or meanwhile.
     pub(super) async fn start(&self) -> Result<(), Error> {
         let site = self.site_with_data().await?;
-        let started = self.start_apps(self.record.starter(&site)).await;
+        let started = self.start_apps(&site).await;
         self.site_with_data().await?;
         started.and_then(|()| {
             self.record
@@ -39,23 +40,25 @@ impl Mover<'_> {
     }
 
     /// Starts each app once the app before it is healthy, because it may need that app.
-    async fn start_apps(&self, starter: Starter) -> Result<(), Error> {
-        let cluster = &self.context.cluster;
-        let fleet = retry_transient(|| store::read_fleet(cluster)).await?;
-        self.fence().check_now().await?;
+    async fn start_apps(&self, site: &Site) -> Result<(), Error> {
+        let (cluster, fleet) = (&self.context.cluster, &site.fleet);
+        let starter = self.record.starter(site);
         if let Unit::Stack(name) = &self.record.unit
             && let Some(entry) = fleet.stack(name).filter(|entry| entry.is_locked())
         {
+            self.fence().check_now().await?;
             store::publish(cluster, name, &entry.settled_on(self.record.home())).await?;
         }
-        let apps = self.record.unit.apps(&fleet);
+        let apps = self.record.unit.apps(fleet);
         let turn = &watch::Sender::new(0);
         let start = |index: usize| {
             let (app, is_last) = (&apps[index], index + 1 == apps.len());
             let pass_turn = move || turn.send_modify(|turn| *turn = (index + 1).max(*turn));
             async move {
                 let _ = turn.subscribe().wait_for(|turn| *turn >= index).await;
-                let mut rollout = Box::pin(self.start_app(app, starter));
+                // The first app hasn't waited, so its record is still fresh.
+                let known = (index == 0).then(|| fleet.app(app));
+                let mut rollout = Box::pin(self.start_app(app, known, starter));
                 let result = tokio::select! {
                     biased;
                     result = &mut rollout => result,
@@ -74,11 +77,19 @@ impl Mover<'_> {
             .collect()
     }
 
-    async fn start_app(&self, app: &str, starter: Starter) -> Result<(), Error> {
+    async fn start_app(
+        &self,
+        app: &str,
+        known: Option<AppRecord>,
+        starter: Starter,
+    ) -> Result<(), Error> {
         let cluster = &self.context.cluster;
-        let mut record = retry_transient(|| store::read_fleet(cluster))
-            .await?
-            .app(app);
+        let mut record = match known.filter(AppRecord::is_locked) {
+            Some(record) => record,
+            None => retry_transient(|| store::read_fleet(cluster))
+                .await?
+                .app(app),
+        };
         if let Some(entry) = record.entry.as_mut().filter(|entry| entry.is_locked()) {
             *entry = self.record.unlocked(app, entry, starter);
             self.fence().check_now().await?;
@@ -109,9 +120,11 @@ impl Mover<'_> {
     /// that case it may need an app that starts after it.
     async fn until_healthy(&self, app: &str) {
         let mut starts = BTreeSet::new();
+        let mut pause = PROBE_INTERVAL;
         // An old workload and the first start account for two start times.
         while starts.len() <= 2 {
-            sleep(PROBE_INTERVAL).await;
+            sleep(pause).await;
+            pause = PROBE_INTERVAL;
             let Ok(listing) = observe::list(&self.context.cluster).await else {
                 continue;
             };
@@ -124,6 +137,10 @@ impl Mover<'_> {
                 .any(|one| one.status == Status::Running && one.healthy_since.is_some())
             {
                 return;
+            }
+            // The next app waits, so don't add a whole interval to that of the health check.
+            if workloads.iter().any(|one| one.status == Status::Running) {
+                pause = PROBE_INTERVAL / 4;
             }
             starts.extend(workloads.into_iter().map(|one| one.started_at));
         }

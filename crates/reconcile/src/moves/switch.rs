@@ -6,31 +6,55 @@ use domain::app::observation::Workload;
 use domain::app::rollout::grace::grace_period;
 use domain::app::rollout::step::Step;
 use domain::moves::{Site, Unit};
+use domain::volume_copy::Role;
+use futures_util::future::join_all;
 
 use super::mover::Mover;
 use crate::app::rollout::{Rollout, execute};
 use crate::context::clock;
 use crate::context::retry::retry_transient;
 use crate::error::{Error, RolloutError};
+use crate::protection::standby::loan;
 use crate::{image, store, volume_copy};
 
 impl Mover<'_> {
-    pub(super) async fn copy(&self) -> Result<(), Error> {
+    pub(super) async fn copy(&mut self) -> Result<(), Error> {
         if let Some(restore) = &self.record.restore {
             return Box::pin(self.fetch(restore)).await;
         }
         if self.record.copy.rounds == 0 {
             // The stop then doesn't cover the download.
-            image::preload(&self.fence(), &self.site().await?, &self.record.copy).await?;
+            image::preload(
+                &self.fence(),
+                &self.site().await?,
+                &self.record.copy,
+                Role::Copy,
+            )
+            .await?;
+            self.loan = Box::pin(loan::borrow(&self.fence(), &self.record)).await?;
         }
-        volume_copy::run_round(&self.fence(), &self.record.copy).await
+        match self.run_round().await {
+            // Each further refresh of the standby's copies would fail too.
+            Err(Error::Incus(error)) if error.lacks_parent_snapshot() && self.loan.is_some() => {
+                self.loan = None;
+                self.run_round().await
+            }
+            result => result,
+        }
     }
 
-    pub(super) async fn switch(&self) -> Result<(), Error> {
+    async fn run_round(&self) -> Result<(), Error> {
+        let round = self.record.next_round(self.loan.as_ref());
+        volume_copy::run_round(&self.fence(), &round).await
+    }
+
+    pub(super) async fn switch(&mut self) -> Result<(), Error> {
         if let Some(restore) = &self.record.restore {
             return Box::pin(self.give_way(restore)).await;
         }
-        let (fence, copy) = (self.fence(), &self.record.copy);
+        // A move back must not use the loan.
+        let loan = self.loan.take();
+        let (fence, round) = (self.fence(), self.record.next_round(loan.as_ref()));
         let site = self.site().await?;
         self.record.check_lock(&site).map_err(Error::refused)?;
         self.lock(&site).await?;
@@ -38,8 +62,8 @@ impl Mover<'_> {
         for (app, workload) in self.record.old_workloads(&locked) {
             self.stop(&locked, app, workload).await?;
         }
-        volume_copy::run_round(&fence, copy).await?;
-        volume_copy::clone(&fence, copy, copy.rounds + 1).await?;
+        volume_copy::run_round(&fence, &round).await?;
+        volume_copy::clone(&fence, &self.record.copy, &round).await?;
         self.record
             .check_commit(&locked, &self.site().await?)
             .map_err(Error::refused)
@@ -120,17 +144,21 @@ impl Mover<'_> {
             .map_err(RolloutError::MoveLost)?;
         self.record.check_clones(&site).map_err(Error::refused)?;
         self.record_switch(&site).await?;
-        for (_, workload) in self
-            .record
-            .old_workloads(&site)
-            .into_iter()
-            .filter(|_| !self.record.abandons())
-        {
-            execute::delete(&fence, &workload.name, Duration::ZERO).await?;
-        }
-        for rename in self.record.renames(&site) {
-            volume_copy::rename(&fence, &rename).await?;
+        let mut old = self.record.old_workloads(&site);
+        old.retain(|_| !self.record.abandons());
+        let delete = |name| execute::delete(&fence, name, Duration::ZERO);
+        let deletions = Vec::from_iter(old.iter().map(|(_, one)| delete(&one.name)));
+        all(deletions).await?;
+        for renames in self.record.renames(&site) {
+            let rename = |one| volume_copy::rename(&fence, one);
+            all(renames.iter().map(rename).collect()).await?;
         }
         Ok(())
     }
+}
+
+/// Runs the changes concurrently. Each one runs to its end, so that a retry overlaps none of them.
+async fn all<T>(changes: Vec<impl Future<Output = Result<T, Error>>>) -> Result<(), Error> {
+    let mut results = join_all(changes).await.into_iter();
+    results.try_for_each(|result| result.map(drop))
 }

@@ -1,9 +1,11 @@
 //! Runs one round of a standby copy: takes a snapshot, refreshes the copies, and records the snapshot as good.
 
-use domain::moves::{Rename, Unit};
+pub(crate) mod loan;
+
+use domain::moves::{Rename, Site, Unit};
 use domain::protection::standby::{self, SnapshotLists};
 use domain::protection::{Point, PointKind};
-use domain::volume_copy::{ROLE, Role, VolumeCopy};
+use domain::volume_copy::{ROLE, Role, StoredVolume, VolumeCopy};
 use futures_util::future::{join_all, try_join_all};
 use tokio::time::Instant;
 
@@ -67,7 +69,13 @@ async fn run_round(context: &Context, unit: &Unit) -> Result<(), Error> {
     if result.is_ok() {
         log_leftover(
             unit,
-            Box::pin(image::preload(&Fence::new(context), &subject.site, &copy)).await,
+            Box::pin(image::preload(
+                &Fence::new(context),
+                &subject.site,
+                &copy,
+                Role::Standby,
+            ))
+            .await,
         );
     }
     result
@@ -87,14 +95,25 @@ async fn prepare(
     subject
         .check_space(context, &copy.to, u64::from(is_new))
         .await?;
-    for (index, live) in subject.volumes.iter().enumerate() {
+    resize(context, &subject.site, &subject.volumes, copy).await?;
+    subject.take(context, unit, point).await?;
+    match_snapshots(context, copy).await
+}
+
+/// Gives the existing copies room for the data of the live `volumes`.
+async fn resize(
+    context: &Context,
+    site: &Site,
+    volumes: &[StoredVolume],
+    copy: &VolumeCopy,
+) -> Result<(), Error> {
+    for (index, live) in volumes.iter().enumerate() {
         let name = copy.name(Role::Standby, index);
-        if let Some(existing) = subject.site.volumes.iter().find(|one| one.name == name) {
+        if let Some(existing) = site.volumes.iter().find(|one| one.name == name) {
             volume_copy::resize_copy(&Fence::new(context), existing, live).await?;
         }
     }
-    subject.take(context, unit, point).await?;
-    match_snapshots(context, copy).await
+    Ok(())
 }
 
 /// Refreshes all copies. The outer error means that no round may continue this set: a refresh may still be running,
@@ -135,7 +154,10 @@ async fn clean_up(
 ) -> Result<(), Error> {
     snapshot::prune(context, unit, &subject.volumes).await?;
     match_snapshots(context, copy).await?;
-    drop_unused(context, unit, subject).await
+    if standby::has_other_sets(&subject.site, copy) {
+        drop_unused(context, unit, subject).await?;
+    }
+    Ok(())
 }
 
 async fn snapshot_lists(cluster: &Cluster, copy: &VolumeCopy) -> Result<Vec<SnapshotLists>, Error> {

@@ -1,0 +1,59 @@
+//! Lets a move wait for a running round, and borrow the standby's set of copies.
+
+use core::time::Duration;
+
+use domain::moves::{MoveRecord, Unit};
+use domain::protection::standby::{Loan, ROUND_WAIT};
+use tokio::time::{Instant, sleep};
+
+use super::{match_snapshots, resize, snapshot_lists};
+use crate::context::Context;
+use crate::context::fence::Fence;
+use crate::context::retry::retry_transient;
+use crate::error::Error;
+use crate::protection::{record, snapshot};
+use crate::{moves, store};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Returns the standby's set, if the move can continue it. The move's record must exist, so that no new round begins.
+pub(crate) async fn borrow(fence: &Fence<'_>, moving: &MoveRecord) -> Result<Option<Loan>, Error> {
+    let (context, unit) = (fence.context, &moving.unit);
+    wait_for_round(context, unit).await?;
+    let site = moves::site(&context.cluster, unit).await?;
+    let Some(set) = moving.standby_set(&site) else {
+        return Ok(None);
+    };
+    // The last round may still be deleting snapshots, and a refresh must not overlap that.
+    let volumes = site.data_volumes(unit);
+    let lists = async {
+        snapshot::prune(context, unit, &volumes).await?;
+        match_snapshots(context, set).await?;
+        snapshot_lists(&context.cluster, set).await
+    };
+    let lists = match lists.await {
+        Ok(lists) => lists,
+        Err(error) => {
+            tracing::warn!("the move sends all data again: {}", error.describe());
+            return Ok(None);
+        }
+    };
+    fence.check_now().await?;
+    let loan = record::update(context, unit, |record| record.lend(moving, set, &lists)).await?;
+    if loan.is_some() {
+        resize(context, &site, &volumes, set).await?;
+    }
+    Ok(loan)
+}
+
+async fn wait_for_round(context: &Context, unit: &Unit) -> Result<(), Error> {
+    let began = Instant::now();
+    while began.elapsed() < ROUND_WAIT {
+        let fleet = retry_transient(|| store::read_fleet(&context.cluster)).await?;
+        if fleet.running_round(unit).is_none() {
+            break;
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+    Ok(())
+}

@@ -121,7 +121,7 @@ impl Jobs {
         if self
             .running
             .keys()
-            .all(|key| !matches!(key, JobKey::App(_) | JobKey::Move(_)))
+            .all(|key| !matches!(key, JobKey::App(_) | JobKey::Move(_) | JobKey::Reboot))
             && let Err(error) = self.tunnels.close(cluster, own).await
         {
             tracing::debug!("{}", error.describe());

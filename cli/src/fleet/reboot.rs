@@ -50,20 +50,27 @@ pub(super) async fn run(args: Reboot) -> Result<String> {
     if args.json {
         let object = |member: &String| {
             let apps = interrupted_apps(&snapshot, &cluster.project, member);
-            json!({ "name": member, "interrupted_apps": apps })
+            let moved = moved_apps(&snapshot, &cluster.project, member);
+            json!({ "name": member, "interrupted_apps": apps, "moved_apps": moved })
         };
         return Ok(output::json(
             &json!({ "members": Vec::from_iter(members.iter().map(object)) }),
         )?);
     }
     let lines = members.iter().map(|member| {
-        match interrupted_apps(&snapshot, &cluster.project, member).as_slice() {
-            [] => format!("Reboot {member}."),
-            apps => format!(
-                "Reboot {member}. These apps run only there, and are down meanwhile: {}.",
-                apps.join(", ")
-            ),
-        }
+        let sentence = |text: &str, apps: Vec<String>| match apps.as_slice() {
+            [] => String::new(),
+            apps => format!(" {text}: {}.", apps.join(", ")),
+        };
+        let moved = sentence(
+            "These apps first move to their standby, and stop briefly",
+            moved_apps(&snapshot, &cluster.project, member),
+        );
+        let interrupted = sentence(
+            "These apps run only there, and are down meanwhile",
+            interrupted_apps(&snapshot, &cluster.project, member),
+        );
+        format!("Reboot {member}.{moved}{interrupted}")
     });
     text::print(lines)?;
     if args.dry_run {
@@ -83,7 +90,14 @@ pub(super) async fn run(args: Reboot) -> Result<String> {
     ))
 }
 
-/// Returns the apps whose running workloads are all on `member`.
+/// Returns the apps that move off `member` before it reboots.
+fn moved_apps(snapshot: &Snapshot, project: &str, member: &str) -> Vec<String> {
+    let units = domain::reboot::leaving(&snapshot.view(project), member);
+    let apps = units.iter().flat_map(|unit| unit.apps(&snapshot.fleet));
+    apps.collect()
+}
+
+/// Returns the apps that stay on `member`, and have no running workload elsewhere.
 fn interrupted_apps(snapshot: &Snapshot, project: &str, member: &str) -> Vec<String> {
     let view = snapshot.view(project);
     let only_there = view.apps.iter().filter(|(_, seen)| {
@@ -95,5 +109,7 @@ fn interrupted_apps(snapshot: &Snapshot, project: &str, member: &str) -> Vec<Str
         running.peek().is_some()
             && running.all(|one| one.member.as_deref().is_none_or(|name| name == member))
     });
-    only_there.map(|(app, _)| (*app).to_owned()).collect()
+    let moved = moved_apps(snapshot, project, member);
+    let names = only_there.map(|(app, _)| (*app).to_owned());
+    names.filter(|app| !moved.contains(app)).collect()
 }

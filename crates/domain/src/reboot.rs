@@ -5,6 +5,7 @@
 mod conditions;
 mod os_update;
 mod owner;
+mod switchover;
 pub mod window;
 
 use core::time::Duration;
@@ -14,11 +15,14 @@ pub use conditions::{blocker, may_begin_by_itself, obstacles};
 pub use os_update::{OsUpdate, due_members};
 pub use owner::Claim;
 use serde::{Deserialize, Serialize};
+pub use switchover::leaving;
 
 use crate::agent::FleetView;
 use crate::agent::report::Finding;
 use crate::app::observation::{MemberStatus, Status};
+use crate::moves::Request;
 use crate::operation::Kind;
+use crate::protection::standby::ROUND_WAIT;
 use crate::store::Fleet;
 use crate::store::unreadable::UnknownFields;
 use crate::value::moment::Moment;
@@ -59,7 +63,7 @@ pub struct RebootRecord {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Phase {
-    /// Waits until all members are online and all apps are healthy.
+    /// Waits until all members are online and all apps are healthy. Moves the units with `failover = "auto"` away.
     Checking,
     Rebooting,
     Failed(String),
@@ -85,6 +89,8 @@ pub struct Sighting {
 pub enum Next {
     /// Look again soon. The text says what the round waits for.
     Wait(String),
+    /// Move a unit off the member, and store the record again.
+    Move(Request),
     /// Hand over the member's addresses, and reboot it.
     Reboot(String),
     /// Store this record.
@@ -131,11 +137,21 @@ impl RebootRecord {
             (Some(previous), _) if seen.healthy_for < SETTLE_TIME => Next::Wait(format!(
                 "Member {previous} is back, and its apps must stay healthy for 20 seconds"
             )),
-            (_, Some(member)) if !self.is_scheduled || is_allowed(view) => Next::Store(Self {
+            (_, Some(member)) if !self.is_scheduled || is_allowed(view) => self
+                .switch_over(view, member)
+                .unwrap_or_else(|| self.begin_reboot(view, member, seen)),
+            _ => Next::End,
+        }
+    }
+
+    fn begin_reboot(&self, view: &FleetView<'_>, member: &str, seen: &Sighting) -> Next {
+        // The acting agent may lose its role in the next phase. That ends its rounds, and the next ones send all data.
+        match switchover::running_round(view, None) {
+            Some(round) if seen.healthy_for < SETTLE_TIME + ROUND_WAIT => Next::Wait(round),
+            _ => Next::Store(Self {
                 agent_start: agent_start(view, member),
                 ..self.in_phase(Phase::Rebooting, view.now)
             }),
-            _ => Next::End,
         }
     }
 
@@ -192,7 +208,7 @@ impl RebootRecord {
             ));
         }
         // Another operation may have begun between the check and the record of this phase.
-        if blocker(view, Kind::MemberReboot).is_some() {
+        if blocker(view, Kind::MemberReboot).is_some() || !leaving(view, member).is_empty() {
             return Next::Store(self.in_phase(Phase::Checking, view.now));
         }
         if elapsed < ROLE_TIMEOUT
@@ -202,7 +218,10 @@ impl RebootRecord {
         {
             return Next::Wait(format!("The agent on {member} passes its role on"));
         }
-        Next::Reboot(member.to_owned())
+        match switchover::running_round(view, Some(member)) {
+            Some(round) if elapsed < ROUND_WAIT => Next::Wait(round),
+            _ => Next::Reboot(member.to_owned()),
+        }
     }
 
     #[must_use]

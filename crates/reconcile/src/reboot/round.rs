@@ -2,6 +2,7 @@
 
 use core::time::Duration;
 
+use domain::moves::Request;
 use domain::reboot::{Claim, Next, Phase, RebootRecord, Sighting, obstacles};
 use domain::store::entry::{Kind, RevisionName};
 use domain::store::history::{Author, EventKind, of_member};
@@ -13,7 +14,7 @@ use crate::app::rollout::execute::unguarded;
 use crate::context::fence::Fence;
 use crate::context::{Context, clock};
 use crate::error::Error;
-use crate::moves::{Activity, OnProgress};
+use crate::moves::{self, Activity, OnProgress};
 use crate::observe::snapshot::{self, Snapshot};
 use crate::store::{history, task};
 
@@ -120,6 +121,12 @@ impl<'a> Round<'a> {
                 }
                 result => result?,
             },
+            Next::Move(request) => {
+                let phase = self.move_unit(&request).await?;
+                return self
+                    .advance(&record, record.in_phase(phase, clock::now()))
+                    .await;
+            }
             Next::Store(next) => return self.advance(&record, next).await,
             Next::End => {
                 if let Some((name, _)) = &self.stored {
@@ -132,6 +139,20 @@ impl<'a> Round<'a> {
             }
         }
         Ok(None)
+    }
+
+    /// Returns the phase that follows the move.
+    async fn move_unit(&mut self, request: &Request) -> Result<Phase, Error> {
+        let Request { unit, to, .. } = request;
+        self.say(format!("Moving {unit} to its standby {to}"));
+        match Box::pin(moves::run(self.context, request, self.on_progress)).await {
+            Err(error) if error.is_transient() || error.is_overtaken() => Err(error),
+            Err(error) if !self.context.deadline.is_expired() => Ok(Phase::Failed(format!(
+                "{unit} could not move to {to}: {}",
+                error.describe()
+            ))),
+            _ => Ok(Phase::Checking),
+        }
     }
 
     async fn look(&mut self, snapshot: &Snapshot, record: &RebootRecord) {

@@ -2,7 +2,7 @@
 
 mod aborted;
 mod blockers;
-mod interrupted;
+pub(crate) mod interrupted;
 
 use crate::fixtures::stacks::{app, apply_stack, names_in};
 use crate::site::{Site, seconds, spec};
@@ -32,12 +32,12 @@ fn db() -> Unit {
     Unit::App("db".to_owned())
 }
 
-async fn move_to(site: &Site, unit: Unit, to: &str) -> Result<(), Error> {
+pub(crate) async fn move_to(site: &Site, unit: Unit, to: &str) -> Result<(), Error> {
     Box::pin(moves::run(&site.person(), &request(unit, to), &|_| {})).await
 }
 
 /// Writes to `db` ten times a second while `change` runs. Then checks that `db` runs once, with every confirmed write.
-async fn with_writes<T>(site: &Site, change: impl Future<Output = T>) -> T {
+pub(crate) async fn with_writes<T>(site: &Site, change: impl Future<Output = T>) -> T {
     let mut confirmed = BTreeSet::new();
     let write = async {
         for record in 0.. {

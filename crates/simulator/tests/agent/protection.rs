@@ -8,9 +8,11 @@ mod losses;
 mod overlaps;
 mod problems;
 mod readiness;
+mod reboots;
 mod records;
 mod restore;
 mod stuck;
+mod switches;
 mod upgrades;
 
 use std::collections::BTreeSet;

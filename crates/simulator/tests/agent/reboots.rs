@@ -22,7 +22,7 @@ async fn with_web() -> Site {
 }
 
 /// Reboots all members, and calls `on_request` for each member that the command asks for.
-async fn reboot_all(
+pub(crate) async fn reboot_all(
     site: &Site,
     person: &Context,
     on_request: impl AsyncFn(&str),
@@ -43,7 +43,7 @@ async fn reboot_all(
     }
 }
 
-async fn power_cycle(site: &Site, member: &str, time: Duration) {
+pub(crate) async fn power_cycle(site: &Site, member: &str, time: Duration) {
     site.control.power_off(member);
     sleep(time).await;
     site.control.bring_back(member);

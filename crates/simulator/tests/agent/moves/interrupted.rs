@@ -16,7 +16,7 @@ use crate::site::{Site, play, seconds};
 use crate::stride;
 
 /// Lets the person's request number `at` have this fate, and notifies the returned value then.
-pub(super) fn at_request(site: &Site, at: usize, fate: Fate) -> Arc<Notify> {
+pub(crate) fn at_request(site: &Site, at: usize, fate: Fate) -> Arc<Notify> {
     let (reached, count) = (Arc::new(Notify::new()), AtomicUsize::new(0));
     let notify = Arc::clone(&reached);
     site.disturb(move |who, line| {
@@ -48,7 +48,7 @@ fn for_each_request(usual_stride: usize, story: impl AsyncFn(&Site, usize) -> bo
     assert!(count.count() * stride > 30);
 }
 
-pub(super) async fn wait_for_the_agent(site: &Site) {
+pub(crate) async fn wait_for_the_agent(site: &Site) {
     for _ in 0..60 {
         if site.fleet().await.moves.is_empty() {
             return site.settles_within(60).await;

@@ -17,7 +17,7 @@ use crate::site::{Site, seconds};
 type Watch = Box<dyn Fn(Activity<'_>) + Sync>;
 pub(super) type Command<'a> = LocalBoxFuture<'a, Result<(), Error>>;
 
-fn move_db<'a>(site: &'a Site, to: &str, watch: Watch) -> Command<'a> {
+pub(super) fn move_db<'a>(site: &'a Site, to: &str, watch: Watch) -> Command<'a> {
     let request = Request {
         unit: db(),
         to: to.to_owned(),

@@ -160,8 +160,9 @@ pub(crate) enum Command {
     ReleaseLeases(release::ReleaseLeases),
     /// Reboot members one at a time
     ///
-    /// Before each reboot, all members must be online and all apps healthy. The command moves the addresses of apps off
-    /// the member first. The first failure stops it. On other systems than IncusOS it waits while you reboot the member.
+    /// Before each reboot, all members must be online and all apps healthy. The command first moves the addresses of apps,
+    /// and the apps with an automatic failover, off the member. The first failure stops it. On other systems than IncusOS it
+    /// waits while you reboot the member.
     Reboot(reboot::Reboot),
     /// Save the recovery keys of each IncusOS member's disks, encrypted with age
     ///

@@ -65,18 +65,7 @@ impl Agent {
             };
             (key, order)
         };
-        let mut orders: BTreeMap<_, _> = tasks.into_iter().map(order).collect();
-        // A reboot moves units. If such a move fails, it must start their workloads again.
-        if let Some(order) = orders.get_mut(&JobKey::Reboot) {
-            let moving = view.fleet.moving_units();
-            let moving = moving.filter(|_| view.fleet.reboot.is_some());
-            for app in moving.flat_map(|unit| unit.apps(view.fleet)) {
-                if let Some(seen) = view.apps.get(app.as_str()) {
-                    self.check_stops(&view.fleet.apps[&app], seen, &mut order.limits, view.now);
-                }
-            }
-        }
-        orders
+        tasks.into_iter().map(order).collect()
     }
 
     fn reboot_task(&mut self, view: &FleetView<'_>) -> Option<Task> {

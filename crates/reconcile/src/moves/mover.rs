@@ -17,11 +17,16 @@ use crate::store::{Fleet, history, task};
 /// The time limit of a phase that brings stopped apps up again. Neither Ctrl-C nor the caller's time limit ends it.
 const START_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 
+/// A phase reads the cluster again if the last read of the phase before it is older than this.
+const MAX_SITE_AGE: Duration = Duration::from_secs(2);
+
 pub(super) struct Mover<'a> {
     pub(super) context: Context,
     pub(super) record: MoveRecord,
     /// The standby's copies, while the move refreshes them instead of its own.
     pub(super) loan: Option<Loan>,
+    /// The state that the last phase has checked at its end.
+    pub(super) checked: Option<Site>,
     latest: RevisionName,
     is_stopped: bool,
     pub(super) on_progress: OnProgress<'a>,
@@ -45,6 +50,7 @@ impl<'a> Mover<'a> {
                 .all(|app| fleet.apps[app].stopped().is_some()),
             record,
             loan: None,
+            checked: None,
             latest,
             on_progress,
         }
@@ -104,6 +110,8 @@ impl<'a> Mover<'a> {
     async fn work(&mut self) -> Result<(), Error> {
         let deadline = self.context.deadline.clone();
         let name = &self.record.unit.name().to_owned();
+        let is_fresh = |site: &Site| clock::now().since(site.now) < MAX_SITE_AGE;
+        let checked = self.checked.take().filter(is_fresh);
         match self.record.phase {
             Phase::Copying => deadline.wait_for(name, "being copied", self.copy()).await?,
             Phase::Switching => {
@@ -111,8 +119,8 @@ impl<'a> Mover<'a> {
                     .wait_for(name, "being copied", self.switch())
                     .await?
             }
-            Phase::Committed => self.activate().await,
-            Phase::Starting | Phase::RollingBack => self.start().await,
+            Phase::Committed => self.activate(checked).await,
+            Phase::Starting | Phase::RollingBack => self.start(checked).await,
             Phase::CleaningUp => {
                 deadline
                     .wait_for(name, "being cleaned up", self.clean_up())
@@ -168,6 +176,13 @@ impl<'a> Mover<'a> {
 
     pub(super) fn fence(&self) -> Fence<'_> {
         Fence::new(&self.context).with_task(&self.latest)
+    }
+
+    pub(super) async fn site_unless(&self, known: Option<Site>) -> Result<Site, Error> {
+        match known {
+            Some(site) => Ok(site),
+            None => self.site().await,
+        }
     }
 
     pub(super) async fn site(&self) -> Result<Site, Error> {

@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use domain::app::observation::Status;
 use domain::app::rollout::PROBE_INTERVAL;
 use domain::moves::{MoveRecord, Site, Starter, Unit};
-use domain::store::AppRecord;
 use domain::store::rollout_record::RolloutRecord;
 use futures_util::future::join_all;
 use tokio::sync::watch;
@@ -19,8 +18,8 @@ use crate::{observe, store};
 
 impl Mover<'_> {
     /// Starts the apps. Pauses the move if they have lost their volumes, before or meanwhile.
-    pub(super) async fn start(&self) -> Result<(), Error> {
-        let site = self.site_with_data().await?;
+    pub(super) async fn start(&self, checked: Option<Site>) -> Result<(), Error> {
+        let site = self.with_data(self.site_unless(checked).await?)?;
         let started = self.start_apps(&site).await;
         self.site_with_data().await?;
         started.and_then(|()| {
@@ -32,7 +31,10 @@ impl Mover<'_> {
 
     /// Reads the site, and fails if only the old volumes still have the data.
     pub(super) async fn site_with_data(&self) -> Result<Site, Error> {
-        let site = self.site().await?;
+        self.with_data(self.site().await?)
+    }
+
+    fn with_data(&self, site: Site) -> Result<Site, Error> {
         self.record
             .check_not_stranded(&site)
             .map_err(RolloutError::MoveStranded)?;
@@ -56,9 +58,7 @@ impl Mover<'_> {
             let pass_turn = move || turn.send_modify(|turn| *turn = (index + 1).max(*turn));
             async move {
                 let _ = turn.subscribe().wait_for(|turn| *turn >= index).await;
-                // The first app hasn't waited, so its record is still fresh.
-                let known = (index == 0).then(|| fleet.app(app));
-                let mut rollout = Box::pin(self.start_app(app, known, starter));
+                let mut rollout = Box::pin(self.start_app(app, starter));
                 let result = tokio::select! {
                     biased;
                     result = &mut rollout => result,
@@ -77,19 +77,11 @@ impl Mover<'_> {
             .collect()
     }
 
-    async fn start_app(
-        &self,
-        app: &str,
-        known: Option<AppRecord>,
-        starter: Starter,
-    ) -> Result<(), Error> {
+    async fn start_app(&self, app: &str, starter: Starter) -> Result<(), Error> {
         let cluster = &self.context.cluster;
-        let mut record = match known.filter(AppRecord::is_locked) {
-            Some(record) => record,
-            None => retry_transient(|| store::read_fleet(cluster))
-                .await?
-                .app(app),
-        };
+        let mut record = retry_transient(|| store::read_fleet(cluster))
+            .await?
+            .app(app);
         if let Some(entry) = record.entry.as_mut().filter(|entry| entry.is_locked()) {
             *entry = self.record.unlocked(app, entry, starter);
             self.fence().check_now().await?;

@@ -12,7 +12,7 @@ use futures_util::future::join_all;
 use super::mover::Mover;
 use crate::app::rollout::{Rollout, execute};
 use crate::context::clock;
-use crate::context::retry::retry_transient;
+use crate::context::retry::{RetryBudget, retry_transient};
 use crate::error::{Error, RolloutError};
 use crate::protection::standby::loan;
 use crate::{image, store, volume_copy};
@@ -64,9 +64,12 @@ impl Mover<'_> {
         }
         volume_copy::run_round(&fence, &round).await?;
         volume_copy::clone(&fence, &self.record.copy, &round).await?;
+        let site = self.site().await?;
         self.record
-            .check_commit(&locked, &self.site().await?)
-            .map_err(Error::refused)
+            .check_commit(&locked, &site)
+            .map_err(Error::refused)?;
+        self.checked = Some(site);
+        Ok(())
     }
 
     pub(super) async fn lock(&self, site: &Site) -> Result<(), Error> {
@@ -118,11 +121,15 @@ impl Mover<'_> {
         execute::detach_volumes(&self.fence(), name).await
     }
 
-    pub(super) async fn activate(&self) -> Result<(), Error> {
-        retry_transient(|| self.activate_once()).await?;
-        self.record
-            .check_start(&self.site().await?)
-            .map_err(Error::refused)
+    pub(super) async fn activate(&mut self, mut checked: Option<Site>) -> Result<(), Error> {
+        let mut retries = RetryBudget::default();
+        while let Err(error) = self.activate_once(checked.take()).await {
+            retries.backoff(error).await?;
+        }
+        let site = self.site().await?;
+        self.record.check_start(&site).map_err(Error::refused)?;
+        self.checked = Some(site);
+        Ok(())
     }
 
     /// Notes a restore in the record of the unit's data. Does nothing for a move.
@@ -137,8 +144,8 @@ impl Mover<'_> {
         Ok(())
     }
 
-    async fn activate_once(&self) -> Result<(), Error> {
-        let (fence, site) = (self.fence(), self.site().await?);
+    async fn activate_once(&self, checked: Option<Site>) -> Result<(), Error> {
+        let (fence, site) = (self.fence(), self.site_unless(checked).await?);
         self.record
             .check_not_lost(&site)
             .map_err(RolloutError::MoveLost)?;
@@ -148,12 +155,16 @@ impl Mover<'_> {
         old.retain(|_| !self.record.abandons());
         let delete = |name| execute::delete(&fence, name, Duration::ZERO);
         let deletions = Vec::from_iter(old.iter().map(|(_, one)| delete(&one.name)));
-        all(deletions).await?;
-        for renames in self.record.renames(&site) {
-            let rename = |one| volume_copy::rename(&fence, one);
-            all(renames.iter().map(rename).collect()).await?;
-        }
-        Ok(())
+        let renaming = async {
+            for renames in self.record.renames(&site) {
+                let rename = |one| volume_copy::rename(&fence, one);
+                all(renames.iter().map(rename).collect()).await?;
+            }
+            Ok(())
+        };
+        // The stop has detached the volumes. No new workload starts before this phase has ended.
+        let (deleted, renamed) = tokio::join!(all(deletions), renaming);
+        deleted.and(renamed)
     }
 }
 

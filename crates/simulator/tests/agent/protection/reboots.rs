@@ -91,7 +91,7 @@ async fn a_reboot_waits_for_a_running_round() {
     let site = with_copy(Driver::Zfs).await;
     site.disturb(|_, line| {
         if line.starts_with("POST /1.0/storage-pools") {
-            Fate::Held(seconds(20))
+            Fate::Late(seconds(20))
         } else {
             Fate::Answered
         }

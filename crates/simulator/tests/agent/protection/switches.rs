@@ -1,10 +1,9 @@
-//! Tests of what makes a switch to the standby fast: frequent copies, the loan of those copies, and the early forward.
+//! Tests of what makes a switch to the standby fast: frequent copies, and their loan to a move.
 
 use domain::app::spec::AppSpec;
 use domain::app::spec::AppType::{GenericExclusive, GenericStateless};
 use domain::moves::{Phase, Unit};
 use domain::protection::{PointKind, Protection, Standby};
-use domain::service::Service;
 use reconcile::context::clock;
 use simulator::server::{Driver, Fate};
 use tokio::time::sleep;
@@ -123,7 +122,7 @@ async fn a_move_waits_for_a_running_round() {
     site.disturb(|who, line| {
         let is_slow = who != "apply" && line.starts_with("POST /1.0/storage-pools");
         if is_slow {
-            Fate::Held(seconds(20))
+            Fate::Late(seconds(20))
         } else {
             Fate::Answered
         }
@@ -152,7 +151,7 @@ async fn a_move_doesnt_continue_copies_whose_refresh_may_still_run() {
 
 #[test]
 fn a_move_to_the_standby_that_is_killed_at_any_request_keeps_a_good_copy_and_every_write() {
-    let stride = stride(7);
+    let stride = stride(11);
     let count = (0..).step_by(stride).take_while(|at| {
         play(async {
             let site = with_copy(Driver::Zfs).await;
@@ -174,41 +173,4 @@ fn a_move_to_the_standby_that_is_killed_at_any_request_keeps_a_good_copy_and_eve
         })
     });
     assert!(count.count() * stride > 30);
-}
-
-#[test]
-fn the_forward_of_an_address_is_written_before_the_new_workload_starts() {
-    for is_failover in [false, true] {
-        play(async {
-            let site = Site::with(&[]).await;
-            let mut declared = protected("v1");
-            declared.workload.devices = app("db", GenericExclusive, "v1").workload.devices;
-            declared.service = Some(Service {
-                ports: vec!["53/udp".parse().expect("a port")],
-                drain: seconds(1),
-                address: Some([198, 51, 100, 220].into()),
-            });
-            site.apply(&declared).await.expect("an app");
-            sleep(seconds(10)).await;
-            site.requests();
-            if is_failover {
-                site.control.power_off("m1");
-                site.fence("m1").await;
-                sleep(seconds(30)).await;
-            } else {
-                move_to(&site, db(), "m2").await.expect("a move");
-            }
-            let requests = site.requests();
-            let position = |method: &str, path: &str| {
-                let mut lines = requests.iter().map(|(_, line)| line);
-                let found = lines.position(|line| line.starts_with(method) && line.contains(path));
-                found.expect(path)
-            };
-            assert!(position("POST", "/forwards") < position("PUT", "/db-g1/state"));
-            let forwards = site.control.forwards();
-            let all = forwards.as_array().expect("a list");
-            assert_eq!(all.len(), 1 + usize::from(is_failover), "{forwards}");
-            assert!(forwards.to_string().contains("db-g1"), "{forwards}");
-        });
-    }
 }

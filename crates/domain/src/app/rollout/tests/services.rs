@@ -433,3 +433,30 @@ fn a_rollout_spreads_replicas_only_if_the_app_takes_its_address_along() {
         assert!(steps.starts_with(expected), "{steps}");
     }
 }
+
+#[test]
+fn an_address_that_nothing_serves_gets_its_forward_while_the_workload_is_created() {
+    let is_forwarded_early = |address: Option<Ipv4Addr>, declared: &str| {
+        let mut spec = spec_with_service(declared, "80");
+        spec.placement = Some(crate::app::spec::Placement::on_member("m1"));
+        spec.service.as_mut().expect("a service").address = address;
+        let mut there = service_fixture(declared, SERVES, "web-0-g0");
+        let forwards = &mut Arc::make_mut(&mut service_state(&mut there).network).forwards;
+        let (mut listen, forward) = forwards.pop_first().expect("a forward");
+        listen.address = address.unwrap_or(listen.address);
+        forwards.insert(listen, forward);
+        if declared.contains("x1") {
+            // A move has deleted the old workload.
+            there.observation.workloads.clear();
+            there.observation.nics.clear();
+        }
+        let steps = steps(&spec, &there);
+        assert!(steps.contains("create on m1"), "{steps}");
+        steps.contains("m1 to web-")
+    };
+    let address = Some(Ipv4Addr::new(192, 0, 2, 220));
+    assert!(is_forwarded_early(address, "v1 x1 alone"));
+    assert!(is_forwarded_early(address, "v1 x1"));
+    assert!(!is_forwarded_early(address, "v1 x2"));
+    assert!(!is_forwarded_early(None, "v1 x1 alone"));
+}

@@ -5,6 +5,8 @@ use core::time::Duration;
 use domain::moves::{MoveRecord, Next, Outcome, Phase, Site};
 use domain::protection::standby::Loan;
 use domain::store::entry::{Kind, RevisionName};
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 
 use super::{Activity, OnProgress, observe};
@@ -72,7 +74,7 @@ impl<'a> Mover<'a> {
                 }
                 _ => Deadline::new(Default::default(), START_TIMEOUT),
             };
-            let outcome = match Box::pin(self.work()).await {
+            let outcome = match self.work().await {
                 Ok(()) => Outcome::Done(began.elapsed()),
                 Err(error) => {
                     // Stop here if another process has taken over the move.
@@ -107,26 +109,20 @@ impl<'a> Mover<'a> {
         }
     }
 
-    async fn work(&mut self) -> Result<(), Error> {
+    /// Not `async`: a debug build would keep the futures of all phases on the stack during a rollout, and overflow it.
+    fn work(&mut self) -> BoxFuture<'_, Result<(), Error>> {
         let deadline = self.context.deadline.clone();
-        let name = &self.record.unit.name().to_owned();
+        let name = self.record.unit.name().to_owned();
         let is_fresh = |site: &Site| clock::now().since(site.now) < MAX_SITE_AGE;
         let checked = self.checked.take().filter(is_fresh);
-        match self.record.phase {
-            Phase::Copying => deadline.wait_for(name, "being copied", self.copy()).await?,
-            Phase::Switching => {
-                deadline
-                    .wait_for(name, "being copied", self.switch())
-                    .await?
-            }
-            Phase::Committed => self.activate(checked).await,
-            Phase::Starting | Phase::RollingBack => self.start(checked).await,
-            Phase::CleaningUp => {
-                deadline
-                    .wait_for(name, "being cleaned up", self.clean_up())
-                    .await?
-            }
-        }
+        let (doing, work) = match self.record.phase {
+            Phase::Copying => ("being copied", self.copy().boxed()),
+            Phase::Switching => ("being copied", self.switch().boxed()),
+            Phase::Committed => return self.activate(checked).boxed(),
+            Phase::Starting | Phase::RollingBack => return self.start(checked).boxed(),
+            Phase::CleaningUp => ("being cleaned up", self.clean_up().boxed()),
+        };
+        async move { deadline.wait_for(&name, doing, work).await? }.boxed()
     }
 
     pub(super) async fn store(&mut self) -> Result<(), Error> {

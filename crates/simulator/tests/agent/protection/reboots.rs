@@ -6,7 +6,7 @@ use reconcile::reboot::{self, RebootError};
 use simulator::server::{Driver, Fate};
 use tokio::time::{sleep, timeout};
 
-use super::switches::until_a_round_runs;
+use super::switches::begin_slow_round;
 use super::{db, protected, with_copy};
 use crate::moves::interrupted::at_request;
 use crate::moves::with_writes;
@@ -89,14 +89,7 @@ async fn no_member_reboots_without_a_good_copy() {
 #[tokio::test(start_paused = true)]
 async fn a_reboot_waits_for_a_running_round() {
     let site = with_copy(Driver::Zfs).await;
-    site.disturb(|_, line| {
-        if line.starts_with("POST /1.0/storage-pools") {
-            Fate::Late(seconds(20))
-        } else {
-            Fate::Answered
-        }
-    });
-    until_a_round_runs(&site).await;
+    begin_slow_round(&site).await;
     let before = site.points(&db(), PointKind::Copy).await;
     let (person, members) = (site.person(), vec!["m1".to_owned()]);
     tokio::select! {

@@ -50,7 +50,15 @@ async fn sends_everything(site: &Site, change: impl Future<Output = ()>) -> bool
     has_copied
 }
 
-pub(super) async fn until_a_round_runs(site: &Site) {
+/// Slows the agent's storage requests down, and waits until a round runs.
+pub(super) async fn begin_slow_round(site: &Site) {
+    site.disturb(|who, line| {
+        if who != "apply" && line.contains("/storage-pools/") {
+            Fate::Late(seconds(3))
+        } else {
+            Fate::Answered
+        }
+    });
     for _ in 0..200 {
         if site.fleet().await.running_round(&db()).is_some() {
             return;
@@ -119,15 +127,7 @@ async fn a_stack_continues_the_copies_of_all_its_volumes() {
 #[tokio::test(start_paused = true)]
 async fn a_move_waits_for_a_running_round() {
     let site = with_frequent_copies(Driver::Zfs).await;
-    site.disturb(|who, line| {
-        let is_slow = who != "apply" && line.starts_with("POST /1.0/storage-pools");
-        if is_slow {
-            Fate::Late(seconds(20))
-        } else {
-            Fate::Answered
-        }
-    });
-    until_a_round_runs(&site).await;
+    begin_slow_round(&site).await;
     let moving = async { move_to(&site, db(), "m2").await.expect("a move") };
     assert!(!sends_everything(&site, moving).await);
 }

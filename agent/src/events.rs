@@ -48,6 +48,8 @@ pub(crate) enum AgentEvent {
     Published(String),
     /// Another declaration or a hold has changed, or an instance was renamed or restored.
     Changed,
+    /// The record of a unit's copies and backups has changed.
+    Data,
     /// A cluster member has changed, or the lead record, which names the acting agent, has changed.
     Role,
     /// A network forward has changed, or a network was created.
@@ -140,13 +142,11 @@ fn classify(event: &Event, settings: &Settings) -> Option<AgentEvent> {
         ("profile", action) if event.project == settings.fleet_project => {
             match (action, RevisionName::parse(&name).map(|name| name.kind)) {
                 ("created", Some(Kind::Lead)) => AgentEvent::Role,
+                ("created", Some(Kind::Data)) => AgentEvent::Data,
                 ("created", Some(Kind::App)) => {
                     AgentEvent::Published(RevisionName::parse(&name)?.name)
                 }
-                (
-                    "created",
-                    Some(Kind::Member | Kind::Reboot | Kind::Stack | Kind::Data | Kind::Holder),
-                )
+                ("created", Some(Kind::Member | Kind::Reboot | Kind::Stack | Kind::Holder))
                 | ("deleted", Some(Kind::Move)) => AgentEvent::Changed,
                 ("created" | "updated", _)
                     if FenceRecord::member_of(&name)

@@ -12,6 +12,9 @@ use crate::events::{AgentEvent, Events};
 /// A pass follows this long after a workload on the agent's member has changed, so that its checks begin.
 const CHECK_DELAY: Duration = Duration::from_secs(3);
 
+/// A standby agent reads the records of copies this long after a change, because frequent copies write several each.
+const DATA_DELAY: Duration = Duration::from_secs(10);
+
 impl Controller<'_> {
     /// Waits for the end of `pause`, or until something happens that needs a pass.
     pub(super) async fn wait(&mut self, events: &mut Events, pause: Pause) {
@@ -21,7 +24,9 @@ impl Controller<'_> {
                 biased;
                 Some(event) = events.next() => {
                     let is_here = self.is_here(&event);
-                    self.handle(event).then_some(DEBOUNCE).or(is_here.then_some(CHECK_DELAY))
+                    let is_data = matches!(event, AgentEvent::Data) && self.addresses.are_used();
+                    let later = is_here.then_some(CHECK_DELAY).or(is_data.then_some(DATA_DELAY));
+                    self.handle(event).then_some(DEBOUNCE).or(later)
                 }
                 Some((key, version, action)) = self.jobs.next() => {
                     self.agent.schedule.finish(key, version, action, self.started_at.elapsed());
@@ -70,6 +75,7 @@ impl Controller<'_> {
                 is_concerned && instance.starts_with(&self.prefix)
             }
             AgentEvent::Changed => is_concerned,
+            AgentEvent::Data => self.is_acting || self.reporter.has_page(),
             // The agent app has the settings that every agent needs.
             AgentEvent::Published(app) => {
                 is_concerned || self.prefix.strip_suffix('-') == Some(&app)

@@ -61,6 +61,14 @@ impl HolderRecord {
         !self.voters.is_empty()
     }
 
+    /// Returns the record without the workloads that are gone, if it is armed and lists any. A later app may get their
+    /// names, and this record doesn't cover its workloads.
+    pub fn without_deleted(&self, exists: impl Fn(&str) -> bool) -> Option<Self> {
+        let mut next = self.clone();
+        next.workloads.retain(|name, _| exists(name));
+        (self.is_armed() && next != *self).then_some(next)
+    }
+
     /// Returns the record that ends this one's lease.
     #[must_use]
     pub fn to_fence(&self) -> Self {

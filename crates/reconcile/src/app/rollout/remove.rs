@@ -88,8 +88,9 @@ impl Rollout<'_> {
             retry_transient(|| Box::pin(shutdown::clean_up(self.cluster(), &self.spec.name)))
                 .await?;
         }
+        let unit = &Unit::of(self.spec);
+        retry_transient(|| Box::pin(shutdown::forget_workloads(self.cluster(), unit))).await?;
         if !self.spec.volumes.is_empty() {
-            let unit = &Unit::of(self.spec);
             retry_transient(|| {
                 Box::pin(protection::lifecycle::after_destroy(
                     self.context,

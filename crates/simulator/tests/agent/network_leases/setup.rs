@@ -104,3 +104,14 @@ fn without_a_table_on_its_member_the_app_keeps_running_and_stays_manual() {
         site.keep_serving(&["m1"], 90).await;
     });
 }
+
+#[test]
+fn the_record_of_a_destroyed_app_covers_no_successor_although_its_agent_is_stopped() {
+    play(async {
+        let site = armed().await;
+        site.hold("agent", None).await;
+        site.power("agent-m1-g0", "stop").await;
+        site.destroy("db").await.expect("no app");
+        assert_eq!(site.fleet().await.holders[&db()].1.workloads, [].into());
+    });
+}

@@ -66,7 +66,7 @@ pub async fn run(config: Config, host: Arc<dyn LeaseHost>, stop: impl Future<Out
     let report = watch::Sender::new(HealthReport::default());
     let leases = NetworkLeases::new(host, &config.settings.fleet_project);
     let addresses = Addresses::start(report.clone(), leases.closed.subscribe());
-    let (polls, requests) = mpsc::unbounded_channel();
+    let (polls, requests) = mpsc::channel(1);
     let jobs = Jobs::new(polls);
     let reporter = Reporter::start(&config, Arc::clone(&jobs.nic), report.clone());
     let monitor = Monitor::start(

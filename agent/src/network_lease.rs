@@ -74,7 +74,7 @@ impl NetworkLeases {
     }
 
     /// Runs until the container must restart, so that its hook loads the kernel's table.
-    pub(crate) async fn run(&self, polls: mpsc::UnboundedReceiver<PollRequest>) {
+    pub(crate) async fn run(&self, polls: mpsc::Receiver<PollRequest>) {
         tokio::select! {
             biased;
             () = self.restart.notified() => {}
@@ -84,7 +84,7 @@ impl NetworkLeases {
         }
     }
 
-    async fn beat(&self, mut polls: mpsc::UnboundedReceiver<PollRequest>) {
+    async fn beat(&self, mut polls: mpsc::Receiver<PollRequest>) {
         let (sender, mut inputs) = mpsc::channel(BACKLOG);
         let (mut beats, mut observed) = (interval(BEAT_INTERVAL), self.observed.subscribe());
         beats.set_missed_tick_behavior(MissedTickBehavior::Delay);

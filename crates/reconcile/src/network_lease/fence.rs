@@ -21,7 +21,7 @@ pub struct PollRequest {
     pub silence: oneshot::Sender<Duration>,
 }
 
-pub type Polls = mpsc::UnboundedSender<PollRequest>;
+pub type Polls = mpsc::Sender<PollRequest>;
 
 /// Fails unless the voters are silent, and the failover to `copy` loses no more than `max_loss`.
 pub(crate) async fn poll(
@@ -37,11 +37,12 @@ pub(crate) async fn poll(
         return Err(Error::refused(format!("the failover of {unit} is manual")));
     };
     let (sender, silence) = oneshot::channel();
-    let _ = agent.polls.send(PollRequest {
+    let request = PollRequest {
         record: record.clone(),
         fence,
         silence: sender,
-    });
+    };
+    let _ = agent.polls.send(request).await;
     let silence = silence.await.ok();
     let age = clock::now().since(copy.at);
     fence::check_proof(&record.member, silence, age, standby.max_loss())

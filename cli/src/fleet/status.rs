@@ -74,7 +74,7 @@ pub(super) async fn run(args: Status) -> Result<ExitCode> {
         watch::run(&cluster, &args.scope, args.json, args.interval).await?;
         return Ok(ExitCode::SUCCESS);
     }
-    let look = snapshot::read_for_status(&cluster).await?;
+    let look = snapshot::read_for_status(&cluster).await.map_err(explain)?;
     let mut reading = args.scope.select(&cluster, &look).await?;
     let usage = reading.add_forecasts(&cluster, &look, &args.scope).await;
     let mut parts = vec![if args.json {
@@ -91,6 +91,19 @@ pub(super) async fn run(args: Status) -> Result<ExitCode> {
     } else {
         NOT_AS_DECLARED.into()
     })
+}
+
+/// Adds the next step to the error of a cluster without a quorum.
+fn explain(error: reconcile::error::Error) -> Box<dyn std::error::Error> {
+    match &error {
+        reconcile::error::Error::Incus(cause) if cause.is_unreachable() && !cause.may_be_no_cluster() => format!(
+            "{}\nThe cluster needs more than half of its members. Switch them on. Until then, apps with `failover = \"auto\"` \
+             are cut off, unless you run `homelabctl release-leases MEMBER`",
+            error.describe()
+        )
+        .into(),
+        _ => error.into(),
+    }
 }
 
 impl Scope {

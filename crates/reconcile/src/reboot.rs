@@ -23,7 +23,9 @@ pub enum RebootError {
     Blocked(Operation),
     #[error("the rolling reboot has stopped, because {0}")]
     Failed(String),
-    #[error("the rolling reboot was cancelled. No further member reboots")]
+    #[error(
+        "the rolling reboot was cancelled. No further member reboots. If one was about to, moves wait until it is back, or for 20 minutes"
+    )]
     Cancelled,
     #[error("{}", .0.describe())]
     Cluster(#[from] Error),

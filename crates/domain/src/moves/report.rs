@@ -42,10 +42,10 @@ impl MoveRecord {
 
     /// Returns the problem of an app that the move may have stopped.
     pub(crate) fn finding(&self, app: &str, view: &FleetView<'_>) -> Finding {
-        let what = if self.restore.is_some() {
-            "gets other data"
-        } else {
-            "is being moved"
+        let what = match &self.restore {
+            Some(restore) if restore.is_failover => "is failing over",
+            Some(_) => "gets other data",
+            None => "is being moved",
         };
         self.describe(format!("App {app} {what}. {}", self.activity()), view)
     }

@@ -1,7 +1,7 @@
 //! Notes in a unit's [`DataRecord`] that a restore or a failover has replaced its volumes.
 
 use super::{MoveRecord, Site};
-use crate::protection::{DataRecord, Point, PointKind, Stale, Workloads};
+use crate::protection::{Activity, DataRecord, Point, PointKind, Stale, Workloads};
 use crate::store::run::HEARTBEAT_TIMEOUT;
 use crate::value::moment::Moment;
 
@@ -77,6 +77,9 @@ impl DataRecord {
         (self.switched_to, self.freeze) = (Some(rescue.id.clone()), None);
         // A round that is still running copies the replaced data.
         self.pending.remove(&PointKind::Copy);
+        if restore.is_failover {
+            self.failures.remove(&Activity::Copy);
+        }
         self.points
             .extend(Some(rescue).filter(|point| !point.volumes.is_empty()));
     }

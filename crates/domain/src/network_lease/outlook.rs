@@ -1,7 +1,7 @@
 //! Says whether a unit would fail over by itself now, and otherwise why not.
 
 use super::situation::workloads_on;
-use super::{HolderRecord, LONGEST_LEASE, Voters};
+use super::{HolderRecord, LONGEST_LEASE, LeaseMember, Voters};
 use crate::agent::FleetView;
 use crate::app::observation::MemberStatus;
 use crate::moves::Unit;
@@ -21,9 +21,8 @@ pub fn outlook<'a>(view: &FleetView<'a>, unit: &Unit) -> Result<&'a Point, Strin
     let Err(reason) = check_armed(record, home, names()) else {
         return Ok(copy);
     };
-    let Some(member) = view.fleet.lease_members.get(home) else {
-        return Err(reason);
-    };
+    let unknown = LeaseMember::default();
+    let member = view.fleet.lease_members.get(home).unwrap_or(&unknown);
     if let Some(problem) = &member.problem {
         Err(format!("the lease doesn't work on {home}: {problem}"))
     } else if let Some((name, why)) =
@@ -35,8 +34,10 @@ pub fn outlook<'a>(view: &FleetView<'a>, unit: &Unit) -> Result<&'a Point, Strin
         Err(format!(
             "the agent of {home} doesn't hear {unheard} on the LAN"
         ))
-    } else {
+    } else if duty::is_offline(view, home) {
         Err(reason)
+    } else {
+        Err(format!("{reason}, which takes up to three minutes"))
     }
 }
 
@@ -47,7 +48,8 @@ pub fn check_armed<'a, 'b>(
     mut workloads: impl Iterator<Item = &'b str>,
 ) -> Result<&'a HolderRecord, String> {
     let record = record.filter(|record| record.member == home && record.is_armed());
-    let record = record.ok_or_else(|| format!("the agent of {home} has not armed its lease"))?;
+    let record =
+        record.ok_or_else(|| format!("the agent of {home} has not armed its lease yet"))?;
     match workloads.find(|name| !record.workloads.contains_key(*name)) {
         Some(name) => Err(format!("the agent of {home} has not guarded {name} yet")),
         None => Ok(record),
@@ -64,7 +66,9 @@ pub(super) fn check_possible<'a>(
     let standby = fleet.standby(unit).ok_or("it has no standby")?;
     let apps = unit.apps(fleet);
     if let Some(app) = apps.iter().find(|app| fleet.hold(app, view.now).is_some()) {
-        return Err(format!("app {app} is on hold"));
+        return Err(format!(
+            "app {app} is on hold until you run `homelabctl unhold {app}`"
+        ));
     }
     let copy = failover::copy(view, unit, home)?;
     let others = view.members.iter().filter(|one| one.name != home);

@@ -71,6 +71,10 @@ pub(super) fn sentence(view: &FleetView<'_>, unit: &Unit) -> Option<String> {
         }
         (Readiness::Blocked(reason), by_hand) => {
             let first = format!("The {unit} can't fail over automatically now: {reason}.");
+            // Any other obstacle passes, or names its own remedy.
+            let state = view.fleet.lease_members.get(home);
+            let is_broken = state.is_some_and(|state| state.problem.is_some());
+            let by_hand = by_hand.filter(|_| is_broken || duty::is_offline(view, home));
             Vec::from_iter([first].into_iter().chain(by_hand)).join(" ")
         }
         (Readiness::Manual, by_hand) => format!("The failover of {unit} is manual. {}", by_hand?),

@@ -149,6 +149,10 @@ fn problems(view: &FleetView<'_>, unit: &Unit, record: &DataRecord) -> Vec<Findi
         let help = "Earlier copies are kept. Correct the cause, and the agent tries again.";
         found.extend(
             failed(Activity::Copy, help)
+                // The member's failure has ended that round, and the user has nothing to correct.
+                .filter(|_| {
+                    !fleet.has_auto_failover(unit) || duty::check_in_place(view, unit).is_ok()
+                })
                 .or_else(|| overdue(Activity::Copy, last_copy(fleet, unit), standby.every())),
         );
         let help = format!(

@@ -54,6 +54,8 @@ fn an_app_on_hold_keeps_its_network_and_does_not_fail_over() {
         let site = armed().await;
         site.hold("db", None).await;
         sleep(seconds(5)).await;
+        let obstacle = site.obstacle_to_failover().await.expect("an obstacle");
+        assert!(obstacle.contains("homelabctl unhold db"), "{obstacle}");
         site.control.cut_off("m1");
         site.keep_serving(&["m1"], 120).await;
         assert_eq!(site.describe("db"), ["db-g0 v1"]);

@@ -76,14 +76,22 @@ pub async fn run(config: Config, host: Arc<dyn LeaseHost>, stop: impl Future<Out
         leases.closed.subscribe(),
     );
     let tunnels = Arc::clone(&jobs.tunnels);
-    // Cancelling a pass is safe, because the agent records each decision before it acts.
+    let work = async {
+        // Cancelling a pass is safe, because the agent records each decision before it acts.
+        tokio::select! {
+            biased;
+            () = stop => {}
+            // The health checks of a rollout may need the agent's proxy devices. If those break, the container must restart.
+            () = tunnels.broken() => tracing::warn!("Incus has lost the devices of this container; the agent exits, so that Incus restarts it"),
+            () = leases.needs_restart() => tracing::info!("the agent exits, so that its next start loads the table of network leases"),
+            () = controller::run(config, jobs, monitor, reporter, &addresses, &leases) => {}
+        }
+        addresses.shut_down().await;
+    };
+    // The leases go on while the addresses drain.
     tokio::select! {
         biased;
-        () = stop => {}
-        // The health checks of a rollout may need the agent's proxy devices. If those break, the container must restart.
-        () = tunnels.broken() => tracing::warn!("Incus has lost the devices of this container; the agent exits, so that Incus restarts it"),
-        () = Box::pin(leases.run(requests)) => tracing::info!("the agent exits, so that its next start loads the table of network leases"),
-        () = controller::run(config, jobs, monitor, reporter, &addresses, &leases) => {}
+        () = Box::pin(leases.run(requests)) => {}
+        () = Box::pin(work) => {}
     }
-    addresses.shut_down().await;
 }

@@ -73,11 +73,15 @@ impl NetworkLeases {
         }
     }
 
-    /// Runs until the container must restart, so that its hook loads the kernel's table.
+    /// Completes when the container must restart, so that its hook loads the kernel's table.
+    pub(crate) async fn needs_restart(&self) {
+        self.restart.notified().await;
+    }
+
+    /// Runs for ever.
     pub(crate) async fn run(&self, polls: mpsc::Receiver<PollRequest>) {
         tokio::select! {
             biased;
-            () = self.restart.notified() => {}
             () = self.beat(polls) => {}
             _ = Box::pin(setup::run(self)) => {}
             _ = Box::pin(steps::run(self)) => {}

@@ -110,6 +110,10 @@ impl Keeper {
     }
 
     pub(super) fn beat(&mut self, inputs: &mpsc::Sender<Input>) {
+        // The fleet may have stopped using leases since this beat was scheduled.
+        if !self.is_active() {
+            return;
+        }
         self.lock();
         self.host.connect(inputs);
         let now = self.now();

@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use domain::moves::Unit;
 use domain::network_lease::release::{Reply, Request};
+use domain::store::history::{Author, Event, EventKind};
 use incus::certificate_store::TrustedCertificate;
+use reconcile::context::clock;
 
 use super::{Datagram, LeaseHost};
 
@@ -16,6 +18,8 @@ pub(super) struct Desk {
     fleet_project: String,
     member: Option<(String, Ipv4Addr)>,
     pub(super) trusted: Vec<TrustedCertificate>,
+    /// The releases that the history doesn't have yet. Incus stores nothing without its quorum.
+    pub(super) events: Vec<Event>,
     /// The challenge, and when it expires.
     challenge: (u64, Duration),
 }
@@ -26,6 +30,7 @@ impl Desk {
             fleet_project: fleet_project.to_owned(),
             member: None,
             trusted: Vec::new(),
+            events: Vec::new(),
             challenge: (0, Duration::ZERO),
         }
     }
@@ -62,6 +67,18 @@ impl Desk {
                         "the certificate {:?} has released the leases of {units:?}",
                         signer.name
                     );
+                    let author = Author {
+                        name: signer.name.clone(),
+                        at: clock::now(),
+                    };
+                    let text = format!(
+                        "may use the network on {} without a majority",
+                        request.member
+                    );
+                    let event = |unit: &Unit| {
+                        author.event(EventKind::Confirmation, unit.to_string(), &text)
+                    };
+                    self.events = units.iter().map(event).collect();
                     Reply::Released(units)
                 })
             }

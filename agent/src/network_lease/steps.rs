@@ -7,6 +7,7 @@ use domain::network_lease::Step;
 use incus::certificate_store;
 use reconcile::error::Error;
 use reconcile::network_lease::{execute, publish};
+use reconcile::store::history;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{NetworkLeases, Observed};
@@ -74,6 +75,9 @@ async fn send(leases: &NetworkLeases, observed: &Observed) -> Result<bool, Error
                 result = result.map(|_| true);
             }
         }
+    }
+    for event in leases.with(|keeper| core::mem::take(&mut keeper.desk.events)) {
+        history::add(cluster, event).await;
     }
     let state = leases.with(|keeper| keeper.state.clone());
     if state.is_some()

@@ -98,6 +98,8 @@ fn a_release_opens_the_survivor_and_no_second_writer_follows() {
         site.control.bring_back("m1");
         site.keep_serving(&["m1"], 30).await;
         site.expect_armed().await;
+        let history = site.history().await;
+        assert!(history.contains("on m1 without a majority"), "{history}");
     });
 }
 

@@ -11,7 +11,7 @@ use reconcile::context::clock;
 
 use super::{Datagram, LeaseHost};
 
-/// A signature is valid for at most this long, so that nobody can use it for a later outage.
+/// The agent accepts a signature for at most this long. So a recorded one is useless in a later outage.
 const CHALLENGE_TIME: Duration = Duration::from_secs(10);
 
 pub(super) struct Desk {

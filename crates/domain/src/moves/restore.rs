@@ -33,7 +33,7 @@ pub struct Restore {
     /// The outage in which the old member was fenced; `None` if that member answers.
     pub outage: Option<String>,
     pub is_failover: bool,
-    /// Whether nobody has confirmed the outage, so that the failover must end the old member's network lease first.
+    /// Whether the agent has begun this failover without `fence-confirm`. It must then end the old member's network lease.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub is_automatic: bool,
 }

@@ -19,7 +19,7 @@ pub(crate) struct Incus {
     pub(crate) state: State,
     pub(crate) leader: Option<usize>,
     deposed: Option<Deposed>,
-    /// The generation that somebody is starting, and when they give up.
+    /// The generation that is being started, and the deadline of that start.
     pub(crate) starting: (u8, Millis),
 }
 

@@ -91,7 +91,7 @@ pub(crate) enum Fault {
     CardLoss,
     /// The card loses some commands and answers.
     CardNoise,
-    /// Somebody flushes nftables.
+    /// An administrator flushes nftables.
     Flush,
     Hold,
     /// Turns the automatic failover off.

@@ -3,9 +3,9 @@
 //!
 //! The beats never wait for Incus. The requests to Incus run beside them, in `setup` and `steps`.
 
+mod driver;
 mod frame;
 mod host;
-mod keeper;
 mod linux;
 mod release;
 mod setup;
@@ -25,8 +25,8 @@ use reconcile::network_lease::PollRequest;
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::{MissedTickBehavior, interval};
 
+use driver::LeaseDriver;
 pub use host::{Datagram, Input, LeaseHost};
-use keeper::Keeper;
 pub use linux::LinuxHost;
 
 /// The inputs that may wait. The host drops further ones, and each message is repeated.
@@ -53,7 +53,7 @@ struct Observed {
 }
 
 pub(crate) struct NetworkLeases {
-    keeper: Mutex<Keeper>,
+    driver: Mutex<LeaseDriver>,
     observed: watch::Sender<Option<Observed>>,
     /// The workloads that are cut off.
     pub(crate) closed: watch::Sender<BTreeSet<String>>,
@@ -65,7 +65,7 @@ pub(crate) struct NetworkLeases {
 impl NetworkLeases {
     pub(crate) fn new(host: Arc<dyn LeaseHost>, fleet_project: &str) -> Self {
         Self {
-            keeper: Mutex::new(Keeper::new(host, fleet_project)),
+            driver: Mutex::new(LeaseDriver::new(host, fleet_project)),
             observed: watch::Sender::new(None),
             closed: watch::Sender::default(),
             changed: Notify::new(),
@@ -93,17 +93,17 @@ impl NetworkLeases {
         let (mut beats, mut observed) = (interval(BEAT_INTERVAL), self.observed.subscribe());
         beats.set_missed_tick_behavior(MissedTickBehavior::Delay);
         // An agent that restarts finds the member's memory, and needs no pass.
-        self.with(Keeper::lock);
+        self.with(LeaseDriver::lock);
         loop {
-            let is_active = self.with(|keeper| keeper.is_active());
+            let is_active = self.with(|driver| driver.is_active());
             tokio::select! {
                 biased;
-                _ = beats.tick(), if is_active => self.with(|keeper| keeper.beat(&sender)),
-                Some(poll) = polls.recv() => self.with(|keeper| keeper.begin_poll(poll)),
-                Some(input) = inputs.recv() => self.with(|keeper| keeper.on_input(input)),
+                _ = beats.tick(), if is_active => self.with(|driver| driver.beat(&sender)),
+                Some(poll) = polls.recv() => self.with(|driver| driver.begin_poll(poll)),
+                Some(input) = inputs.recv() => self.with(|driver| driver.on_input(input)),
                 _ = observed.changed() => {}
             }
-            let (is_changed, closed) = self.with(|keeper| (keeper.take_news(), keeper.closed()));
+            let (is_changed, closed) = self.with(|driver| (driver.take_news(), driver.closed()));
             if *self.closed.borrow() != closed {
                 if closed.is_empty() {
                     tracing::info!("no workload of this member is cut off any more");
@@ -118,12 +118,12 @@ impl NetworkLeases {
         }
     }
 
-    fn with<T>(&self, change: impl FnOnce(&mut Keeper) -> T) -> T {
-        change(&mut self.keeper.lock().unwrap_or_else(PoisonError::into_inner))
+    fn with<T>(&self, change: impl FnOnce(&mut LeaseDriver) -> T) -> T {
+        change(&mut self.driver.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     pub(crate) fn hearing(&self) -> Hearing {
-        self.with(|keeper| keeper.hearing())
+        self.with(|driver| driver.hearing())
     }
 
     /// Takes in a complete pass. `urls` has the address of each member. Returns this member's address if the agent needs
@@ -145,12 +145,12 @@ impl NetworkLeases {
             .filter_map(|name| Some((port(name)?, boot(name))));
         let address = port(member).map(|port| *port.ip());
         let is_rolling_out = view.fleet.is_changing(&pass.app) || is_on_trial(view, pass);
-        let (is_used, steps, needs_restart) = self.with(|keeper| {
-            keeper.peers.set_members(members.collect());
-            keeper.desk.set_member(member, address);
-            let steps = keeper.observe(view, member);
-            let needs_restart = keeper.needs_restart(is_rolling_out);
-            (keeper.is_used, steps, needs_restart)
+        let (is_used, steps, needs_restart) = self.with(|driver| {
+            driver.peers.set_members(members.collect());
+            driver.releases.set_member(member, address);
+            let steps = driver.observe(view, member);
+            let needs_restart = driver.needs_restart(is_rolling_out);
+            (driver.is_used, steps, needs_restart)
         });
         let is_leaving = view.fleet.agent().is_none();
         if needs_restart && is_used && !is_leaving {
@@ -171,7 +171,7 @@ impl NetworkLeases {
             published: view.fleet.lease_members.get(member).cloned(),
             steps,
         }));
-        address.filter(|_| is_used && self.with(|keeper| keeper.host.needs_lan_nic()))
+        address.filter(|_| is_used && self.with(|driver| driver.host.needs_lan_nic()))
     }
 }
 

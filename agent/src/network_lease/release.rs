@@ -14,7 +14,7 @@ use super::{Datagram, LeaseHost};
 /// The agent accepts a signature for at most this long. So a recorded one is useless in a later outage.
 const CHALLENGE_TIME: Duration = Duration::from_secs(10);
 
-pub(super) struct Desk {
+pub(super) struct ReleaseHandler {
     fleet_project: String,
     member: Option<(String, Ipv4Addr)>,
     pub(super) trusted: Vec<TrustedCertificate>,
@@ -24,7 +24,7 @@ pub(super) struct Desk {
     challenge: (u64, Duration),
 }
 
-impl Desk {
+impl ReleaseHandler {
     pub(super) fn new(fleet_project: &str) -> Self {
         Self {
             fleet_project: fleet_project.to_owned(),

@@ -38,7 +38,7 @@ pub(super) async fn run(leases: &NetworkLeases) -> Option<()> {
         let observed = updates.wait_for(has_work).await.ok()?.clone()?;
         if !observed.is_used {
             setup = Setup::default();
-            leases.with(|keeper| keeper.unlock());
+            leases.with(|driver| driver.unlock());
             if let Ok(Err(error)) = timeout(REQUEST_TIMEOUT, remove(&observed)).await {
                 tracing::debug!("{}", error.describe());
             }
@@ -61,7 +61,7 @@ pub(super) async fn run(leases: &NetworkLeases) -> Option<()> {
                 .is_some_and(|at| at.elapsed() > PATIENCE)
         });
         if leases
-            .with(|keeper| core::mem::replace(&mut keeper.problem, problem.clone()))
+            .with(|driver| core::mem::replace(&mut driver.problem, problem.clone()))
             .is_none()
             && let Some(problem) = &problem
         {
@@ -77,9 +77,9 @@ impl Setup {
         let Observed {
             cluster, own, app, ..
         } = observed;
-        let (has_folder, unanswered) = leases.with(|keeper| {
-            let unanswered = keeper.node.as_ref().map_or(0, Node::unanswered_beats);
-            (keeper.has_folder, unanswered)
+        let (has_folder, unanswered) = leases.with(|driver| {
+            let unanswered = driver.node.as_ref().map_or(0, Node::unanswered_beats);
+            (driver.has_folder, unanswered)
         });
         let is_recent = self.attached_at.is_some_and(|at| at.elapsed() < PATIENCE);
         if (!observed.has_gate || unanswered > DEAD_GATE_BEATS) && !is_recent {
@@ -91,15 +91,15 @@ impl Setup {
         }
         if !has_folder {
             equipment::mount_folder(cluster, own).await?;
-            leases.with(|keeper| keeper.lock());
+            leases.with(|driver| driver.lock());
         }
         if !self.has_hook {
             let is_new = equipment::add_hook(cluster, own, app).await?;
-            leases.with(|keeper| keeper.has_new_hook |= is_new);
+            leases.with(|driver| driver.has_new_hook |= is_new);
             leases.changed.notify_one();
             self.has_hook = true;
         }
-        if leases.with(|keeper| keeper.has_new_hook && !keeper.has_folder) {
+        if leases.with(|driver| driver.has_new_hook && !driver.has_folder) {
             // Only a restart creates the folder, and that waits for the end of the agents' rollout.
             sleep(5 * BEAT_INTERVAL).await;
             leases.changed.notify_one();
@@ -110,12 +110,12 @@ impl Setup {
 
 /// Returns why leases don't work, although the container has its equipment.
 fn diagnose(leases: &NetworkLeases) -> Option<String> {
-    leases.with(|keeper| match &keeper.node {
-        None if keeper.has_folder => None,
+    leases.with(|driver| match &driver.node {
+        None if driver.has_folder => None,
         None => Some("the agent can't use its folder in the member's /run".to_owned()),
         Some(node) if node.table() == Table::Gone => Some(format!(
             "nft has not loaded the table ({})",
-            keeper.host.hook_error()
+            driver.host.hook_error()
         )),
         Some(node)
             if node.table() == Table::Unknown || node.unanswered_beats() > DEAD_GATE_BEATS =>

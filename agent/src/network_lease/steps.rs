@@ -47,7 +47,7 @@ pub(super) async fn run(leases: &NetworkLeases) -> Option<()> {
         if observed.is_used && trust_read_at.is_none_or(|at| at.elapsed() >= RESYNC_INTERVAL) {
             let read = observed.cluster.client.send(certificate_store::list());
             if let Ok(Ok(trusted)) = timeout(RETRY_PAUSE * 5, read).await {
-                leases.with(|keeper| keeper.desk.trusted = trusted);
+                leases.with(|driver| driver.releases.trusted = trusted);
                 trust_read_at = Some(Instant::now());
             }
         }
@@ -60,8 +60,8 @@ async fn send(leases: &NetworkLeases, observed: &Observed) -> Result<bool, Error
     for step in &observed.steps {
         match (step, execute(cluster, step).await) {
             (Step::AddHook(workload), Err(error)) if is_lasting(&error) => {
-                leases.with(|keeper| {
-                    keeper
+                leases.with(|driver| {
+                    driver
                         .unguardable
                         .insert(workload.clone(), error.describe())
                 });
@@ -70,16 +70,16 @@ async fn send(leases: &NetworkLeases, observed: &Observed) -> Result<bool, Error
             (_, Ok(())) => {
                 log(step);
                 if let Step::AddHook(workload) = step {
-                    leases.with(|keeper| keeper.unguardable.remove(workload));
+                    leases.with(|driver| driver.unguardable.remove(workload));
                 }
                 result = result.map(|_| true);
             }
         }
     }
-    for event in leases.with(|keeper| core::mem::take(&mut keeper.desk.events)) {
+    for event in leases.with(|driver| core::mem::take(&mut driver.releases.events)) {
         history::add(cluster, event).await;
     }
-    let state = leases.with(|keeper| keeper.state.clone());
+    let state = leases.with(|driver| driver.state.clone());
     if state.is_some()
         && state != observed.published
         && (observed.is_used || observed.published.is_some())

@@ -22,7 +22,7 @@ pub use holder::Step;
 pub use node::{Memory, Node, Table};
 pub use peers::{Hearing, Peers};
 pub use record::{BootId, Cards, HolderRecord, LeaseId, LeaseMember, Voters};
-pub use situation::{Local, Situation, situations};
+pub use situation::{LocalState, Situation, situations};
 
 use crate::moves::Unit;
 use crate::store::Fleet;

@@ -1,7 +1,7 @@
 //! Says where the next round of a move sends its data: to the move's own copies, or to those of the standby.
 
 use super::MoveRecord;
-use crate::protection::standby::Loan;
+use crate::protection::standby::StandbyLoan;
 use crate::volume_copy::{Role, Source, VolumeCopy};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -14,7 +14,7 @@ pub struct Round<'a> {
 }
 
 impl MoveRecord {
-    pub fn next_round<'a>(&'a self, loan: Option<&'a Loan>) -> Round<'a> {
+    pub fn next_round<'a>(&'a self, loan: Option<&'a StandbyLoan>) -> Round<'a> {
         let number = self.copy.rounds + 1;
         let (set, role, snapshot) = match loan {
             Some(loan) => (&loan.set, Role::Standby, loan.snapshot(number)),

@@ -45,7 +45,7 @@ impl Situation {
 
 /// What an agent knows without Incus.
 #[derive(Debug, Clone, Copy)]
-pub struct Local<'a> {
+pub struct LocalState<'a> {
     pub member: &'a str,
     pub boot: BootId,
     pub hearing: &'a Hearing,
@@ -56,7 +56,7 @@ pub struct Local<'a> {
     pub unguardable: &'a BTreeMap<String, String>,
 }
 
-impl Local<'_> {
+impl LocalState<'_> {
     /// Returns what the member's agent publishes.
     pub fn state(&self, view: &FleetView<'_>, node: &Node, problem: Option<String>) -> LeaseMember {
         let voters = outlook::voters(view).0;
@@ -79,7 +79,7 @@ impl Local<'_> {
 }
 
 /// Returns the situation of each unit that has a record, or needs one.
-pub fn situations(view: &FleetView<'_>, local: &Local<'_>) -> Vec<Situation> {
+pub fn situations(view: &FleetView<'_>, local: &LocalState<'_>) -> Vec<Situation> {
     let mut units = view.fleet.protected_units();
     units.retain(|unit| view.fleet.needs_network_lease(unit));
     units.extend(view.fleet.holders.keys().cloned());
@@ -108,7 +108,7 @@ pub(super) fn workloads_on<'a>(
     found
 }
 
-fn situation(view: &FleetView<'_>, local: &Local<'_>, unit: Unit) -> Situation {
+fn situation(view: &FleetView<'_>, local: &LocalState<'_>, unit: Unit) -> Situation {
     let (fleet, member) = (view.fleet, local.member);
     let (epoch, record) = fleet.holders.get(&unit).cloned().unzip();
     let (mut guarded, mut unguarded, mut is_covered) = (Cards::new(), BTreeSet::new(), true);

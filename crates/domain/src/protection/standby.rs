@@ -14,7 +14,7 @@ use crate::app::rollout::placement::supports_architecture;
 use crate::moves::{Site, Unit};
 use crate::volume_copy::{DATA_OF, Role, StoredVolume, VolumeCopy};
 
-pub use loan::{Loan, ROUND_WAIT};
+pub use loan::{ROUND_WAIT, StandbyLoan};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StandbyState {

@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use domain::moves::{MoveRecord, Next, Outcome, Phase, Site};
-use domain::protection::standby::Loan;
+use domain::protection::standby::StandbyLoan;
 use domain::store::entry::{Kind, RevisionName};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
@@ -26,7 +26,7 @@ pub(super) struct Mover<'a> {
     pub(super) context: Context,
     pub(super) record: MoveRecord,
     /// The standby's copies, while the move refreshes them instead of its own.
-    pub(super) loan: Option<Loan>,
+    pub(super) loan: Option<StandbyLoan>,
     /// The state that the last phase has checked at its end.
     pub(super) checked: Option<Site>,
     latest: RevisionName,

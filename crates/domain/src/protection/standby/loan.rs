@@ -20,12 +20,12 @@ const MARK: &str = "-move-";
 
 /// A set of copies that only one move refreshes. It ends with the process, because a takeover rolls the move back.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Loan {
+pub struct StandbyLoan {
     pub set: VolumeCopy,
     prefix: String,
 }
 
-impl Loan {
+impl StandbyLoan {
     /// Returns the name of the snapshots of a round. On btrfs, Incus sends only the changes if the name sorts right
     /// after that of the last copied snapshot.
     pub fn snapshot(&self, round: u32) -> String {
@@ -71,7 +71,7 @@ impl DataRecord {
         moving: &MoveRecord,
         set: &VolumeCopy,
         lists: &[SnapshotLists],
-    ) -> Option<Loan> {
+    ) -> Option<StandbyLoan> {
         let base = self.newest(PointKind::Copy).next()?.snapshot.as_ref()?;
         let prefix = format!("{base}{MARK}{}", moving.copy.id);
         let live = |old: &Source| {
@@ -89,7 +89,7 @@ impl DataRecord {
         let continued = lent.begin_round(&moving.unit, &round, &moving.copy.to, lists);
         (continued.id == set.id).then(|| {
             *self = lent;
-            Loan {
+            StandbyLoan {
                 set: continued,
                 prefix,
             }

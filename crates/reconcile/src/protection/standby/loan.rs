@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use domain::moves::{MoveRecord, Unit};
-use domain::protection::standby::{Loan, ROUND_WAIT};
+use domain::protection::standby::{ROUND_WAIT, StandbyLoan};
 use tokio::time::{Instant, sleep};
 
 use super::{match_snapshots, resize, snapshot_lists};
@@ -17,7 +17,10 @@ use crate::{moves, store};
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Returns the standby's set, if the move can continue it. The move's record must exist, so that no new round begins.
-pub(crate) async fn borrow(fence: &Fence<'_>, moving: &MoveRecord) -> Result<Option<Loan>, Error> {
+pub(crate) async fn borrow(
+    fence: &Fence<'_>,
+    moving: &MoveRecord,
+) -> Result<Option<StandbyLoan>, Error> {
     let (context, unit) = (fence.context, &moving.unit);
     wait_for_round(context, unit).await?;
     let site = moves::site(&context.cluster, unit).await?;

@@ -9,19 +9,19 @@ use domain::agent::FleetView;
 use domain::network_lease::fence::Poll;
 use domain::network_lease::message::{Message, Output, Ticket};
 use domain::network_lease::{
-    BootId, Hearing, LeaseId, LeaseMember, Local, Memory, Node, Peers, Step, Table, situations,
+    BootId, Hearing, LeaseId, LeaseMember, LocalState, Memory, Node, Peers, Step, Table, situations,
 };
 use reconcile::network_lease::PollRequest;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
-use super::release::Desk;
+use super::release::ReleaseHandler;
 use super::{Input, LeaseHost};
 
 /// A poll repeats its question, because a frame may be lost.
 const QUESTIONS: usize = 3;
 
-pub(super) struct Keeper {
+pub(super) struct LeaseDriver {
     pub(super) host: Arc<dyn LeaseHost>,
     started_at: Instant,
     /// `None` without the member's lock.
@@ -29,7 +29,7 @@ pub(super) struct Keeper {
     /// Whether the member's folder was there at the last attempt to lock it.
     pub(super) has_folder: bool,
     pub(super) peers: Peers,
-    pub(super) desk: Desk,
+    pub(super) releases: ReleaseHandler,
     polls: Vec<(Poll, oneshot::Sender<Duration>)>,
     /// Whether the last pass has found a need for leases.
     pub(super) is_used: bool,
@@ -51,7 +51,7 @@ struct News {
     problem: Option<String>,
 }
 
-impl Keeper {
+impl LeaseDriver {
     pub(super) fn new(host: Arc<dyn LeaseHost>, fleet_project: &str) -> Self {
         Self {
             host,
@@ -59,7 +59,7 @@ impl Keeper {
             node: None,
             has_folder: false,
             peers: Peers::default(),
-            desk: Desk::new(fleet_project),
+            releases: ReleaseHandler::new(fleet_project),
             polls: Vec::new(),
             is_used: false,
             has_new_hook: false,
@@ -138,7 +138,7 @@ impl Keeper {
                 let present = self.hearing().present;
                 let Some(node) = &mut self.node else { return };
                 let release = || node.release(|boot| present.contains(boot));
-                let reply = self.desk.answer(&datagram, &*self.host, now, release);
+                let reply = self.releases.answer(&datagram, &*self.host, now, release);
                 if let Some((address, reply)) = reply.filter(|_| self.store()) {
                     self.host.reply(address, &reply);
                 }
@@ -222,7 +222,7 @@ impl Keeper {
                 });
             return Vec::new();
         };
-        let local = Local {
+        let local = LocalState {
             member,
             boot: node.boot(),
             hearing: &hearing,

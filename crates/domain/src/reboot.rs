@@ -35,6 +35,8 @@ const SETTLE_TIME: Duration = Duration::from_secs(20);
 pub const PHASE_TIMEOUT: Duration = Duration::from_secs(20 * 60);
 /// How long the round waits for another agent to take the acting role. Agents of older releases never pass it on.
 const ROLE_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long a member may take to go down after Ctrl-C. If it still answers then, its reboot was never begun.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2 * 60);
 /// How long a failed round keeps the agent from beginning another one.
 const FAILURE_RETENTION: Duration = Duration::from_secs(20 * 60 * 60);
 
@@ -56,6 +58,9 @@ pub struct RebootRecord {
     pub run: Option<String>,
     /// The project of the workloads.
     pub project: String,
+    /// When a person has cancelled the round.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cancelled_at: Option<Moment>,
     #[serde(flatten)]
     pub unknown: UnknownFields,
 }
@@ -191,7 +196,15 @@ impl RebootRecord {
                 view.now,
             ));
         }
-        if seen.is_requested || !seen.answers {
+        if seen.answers
+            && !seen.was_down
+            && self
+                .cancelled_at
+                .is_some_and(|at| view.now.since(at) > SHUTDOWN_TIMEOUT)
+        {
+            return Next::End;
+        }
+        if seen.is_requested || self.cancelled_at.is_some() || !seen.answers {
             return Next::Wait(format!(
                 "Member {member} has not come back from its reboot yet"
             ));
@@ -234,7 +247,7 @@ impl RebootRecord {
     }
 
     /// Returns the record that a cancelled process leaves: the agent sees a member that is going down back, and stops.
-    pub fn cancelled(&self) -> Option<Self> {
+    pub fn cancelled(&self, now: Moment) -> Option<Self> {
         let member = self
             .members
             .first()
@@ -242,6 +255,7 @@ impl RebootRecord {
         Some(Self {
             members: vec![member.clone()],
             run: None,
+            cancelled_at: Some(now),
             ..self.clone()
         })
     }

@@ -24,7 +24,7 @@ pub enum RebootError {
     #[error("the rolling reboot has stopped, because {0}")]
     Failed(String),
     #[error(
-        "the rolling reboot was cancelled. No further member reboots. If one was about to, moves wait until it is back, or for 20 minutes"
+        "the rolling reboot was cancelled. No further member reboots. If one was about to, moves wait until it is back, or for two minutes if it stays up"
     )]
     Cancelled,
     #[error("{}", .0.describe())]
@@ -96,6 +96,7 @@ async fn begin(context: &Context, snapshot: &Snapshot, members: Vec<String>) -> 
         by: context.author().name,
         run: (!is_scheduled).then(|| context.cluster.run.id.clone()),
         project: context.cluster.project.clone(),
+        cancelled_at: None,
         unknown: Default::default(),
     };
     task::write(

@@ -66,7 +66,10 @@ impl<'a> Round<'a> {
             }
         }
         if let (None, Some((mut name, record))) = (self.context.agent(), self.stored) {
-            match record.cancelled().filter(|_| self.seen.is_requested) {
+            match record
+                .cancelled(clock::now())
+                .filter(|_| self.seen.is_requested)
+            {
                 Some(rest) => {
                     task::write(self.context, &mut name, RebootRecord::KEY, &rest).await?
                 }

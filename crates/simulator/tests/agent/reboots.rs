@@ -135,3 +135,15 @@ async fn after_ctrl_c_the_agent_waits_for_the_rebooting_member_and_reboots_no_ot
     assert_eq!(site.fleet().await.reboot, None);
     assert_eq!(site.history().await.matches("has rebooted").count(), 2);
 }
+
+#[tokio::test(start_paused = true)]
+async fn after_ctrl_c_a_member_that_stays_up_soon_blocks_nothing() {
+    let site = with_web().await;
+    let person = site.person();
+    let result = reboot_all(&site, &person, async |_| person.deadline.stop.cancel()).await;
+    assert!(matches!(result, Err(RebootError::Cancelled)), "{result:?}");
+    sleep(seconds(60)).await;
+    assert_eq!(site.fleet().await.rebooting(), Some("m1"));
+    sleep(seconds(120)).await;
+    assert_eq!(site.fleet().await.reboot, None);
+}

@@ -97,3 +97,22 @@ fn a_new_generation_fails_over_only_once_it_is_guarded() {
         assert!(obstacle.contains("has not guarded db-g1"), "{obstacle}");
     });
 }
+
+#[test]
+fn a_renamed_volume_fails_over_with_its_own_data() {
+    play(async {
+        let site = armed().await;
+        assert!(site.control.write("db-g0", [1]));
+        let mut spec = declared("v1", Failover::Auto);
+        let volume = spec.volumes.remove("data").expect("a volume");
+        spec.volumes.insert("files".to_owned(), volume);
+        site.apply(&spec).await.expect("a rename");
+        assert!(site.control.write("db-g1", [2]));
+        sleep(seconds(130)).await;
+        site.expect_armed().await;
+        site.control.power_off("m1");
+        site.expect_serving(&["m2"], 60).await;
+        let data = site.control.read_volume("db-g2", "db-files");
+        assert_eq!(data, Some([2].into()));
+    });
+}

@@ -3,6 +3,7 @@
 
 pub mod equipment;
 pub(crate) mod fence;
+pub(crate) mod removal;
 pub(crate) mod shutdown;
 
 use domain::network_lease::guard::{self, Patch};

@@ -1,10 +1,8 @@
-//! Ends the leases of a destroyed app, and all leases when the agent app is destroyed. Without an agent, a guarded workload
-//! would be cut off for good.
+//! Ends all leases when the agent app is destroyed. Without an agent, a guarded workload would be cut off for good.
 
 use core::time::Duration;
 
 use domain::app::observation::Status;
-use domain::moves::Unit;
 use domain::network_lease::{LEASE_TIME, guard};
 use tokio::time::{Instant, sleep};
 
@@ -17,42 +15,6 @@ use crate::store;
 
 /// An agent that still guards a card after this time doesn't work.
 const TIMEOUT: Duration = LEASE_TIME.saturating_mul(8);
-
-/// The holder and a destroy may write a record at the same time.
-const ATTEMPTS: usize = 5;
-
-/// Takes the deleted workloads out of the unit's record. The holder does that too, but its agent may be stopped.
-pub(crate) async fn forget_workloads(cluster: &Cluster, unit: &Unit) -> Result<(), Error> {
-    let mut result = Ok(());
-    if !store::known_fleet(cluster)
-        .await?
-        .holders
-        .contains_key(unit)
-    {
-        return result;
-    }
-    for _ in 0..ATTEMPTS {
-        let snapshot = snapshot::read_basic(cluster).await?;
-        let exists = |name: &str| {
-            snapshot
-                .listing
-                .instances
-                .iter()
-                .any(|one| one.name == name)
-        };
-        let next = snapshot.fleet.holders.get(unit);
-        let next =
-            next.and_then(|(epoch, record)| Some((epoch + 1, record.without_deleted(exists)?)));
-        let Some((epoch, record)) = next else {
-            return Ok(());
-        };
-        result = store::holder::write(cluster, unit, epoch, &record).await;
-        if !result.as_ref().is_err_and(Error::is_overtaken) {
-            break;
-        }
-    }
-    result
-}
 
 /// Waits until the running agents of `app` have seen its tombstone, and have ended their guards.
 pub(crate) async fn wait_for_agents(cluster: &Cluster, app: &str) -> Result<(), Error> {

@@ -89,7 +89,13 @@ impl Rollout<'_> {
                 .await?;
         }
         let unit = &Unit::of(self.spec);
-        retry_transient(|| Box::pin(shutdown::forget_workloads(self.cluster(), unit))).await?;
+        retry_transient(|| {
+            Box::pin(crate::network_lease::removal::forget_workloads(
+                self.cluster(),
+                unit,
+            ))
+        })
+        .await?;
         if !self.spec.volumes.is_empty() {
             retry_transient(|| {
                 Box::pin(protection::lifecycle::after_destroy(

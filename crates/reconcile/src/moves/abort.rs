@@ -1,7 +1,5 @@
 //! Ends a move on the member where it began. `domain::moves::Abort` makes the decisions.
 
-use core::time::Duration;
-
 use domain::moves::{Abort, MoveRecord, Site, Unit};
 use domain::store::history::Author;
 use domain::volume_copy::Role;
@@ -72,7 +70,7 @@ impl Mover<'_> {
         let (fence, site) = (self.fence(), self.site().await?);
         self.record_switch(&site).await?;
         for (_, workload) in abort.old_workloads(&site) {
-            execute::delete(&fence, &workload.name, Duration::ZERO).await?;
+            execute::delete_and_verify(&fence, &workload.name).await?;
         }
         for rename in abort.retirements(&site) {
             volume_copy::rename(&fence, &rename).await?;

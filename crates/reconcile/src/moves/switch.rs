@@ -1,7 +1,5 @@
 //! The phases of a move that copy the data, stop the workloads, and give the new volumes their live names.
 
-use core::time::Duration;
-
 use domain::app::observation::Workload;
 use domain::app::rollout::grace::grace_period;
 use domain::app::rollout::step::Step;
@@ -153,8 +151,10 @@ impl Mover<'_> {
         self.record_switch(&site).await?;
         let mut old = self.record.old_workloads(&site);
         old.retain(|_| !self.record.abandons());
-        let delete = |name| execute::delete(&fence, name, Duration::ZERO);
-        let deletions = Vec::from_iter(old.iter().map(|(_, one)| delete(&one.name)));
+        let deletions = Vec::from_iter(
+            old.iter()
+                .map(|(_, one)| execute::delete_and_verify(&fence, &one.name)),
+        );
         let renaming = async {
             for renames in self.record.renames(&site) {
                 let rename = |one| volume_copy::rename(&fence, one);

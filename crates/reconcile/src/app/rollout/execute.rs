@@ -34,7 +34,7 @@ use crate::{agent, service, stack, store};
 
 pub(crate) use files::write as write_files;
 use owners::Owners;
-pub(crate) use power::{delete, start, stop};
+pub(crate) use power::{delete, delete_and_verify, start, stop};
 
 /// The number of bytes kept from the end of a workload's output.
 const LONGEST_OUTPUT: usize = 2000;

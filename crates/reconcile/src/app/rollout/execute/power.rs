@@ -2,13 +2,17 @@
 
 use core::time::Duration;
 
+use domain::app::rollout::PROBE_INTERVAL;
 use domain::app::rollout::grace::Grace;
 use domain::app::rollout::step::StepOutput;
 use incus::instance::{self, Action};
+use tokio::time::sleep;
 
 use super::unguarded::{self, Termination};
 use crate::context::fence::Fence;
+use crate::context::retry::RetryBudget;
 use crate::error::Error;
+use crate::observe;
 
 pub(crate) async fn start(fence: &Fence<'_>, name: &str) -> Result<(), Error> {
     let (project, no_limit) = (&fence.cluster().project, Duration::ZERO);
@@ -58,6 +62,24 @@ pub(crate) async fn delete(
         Ok(_) => Ok(stopped),
         Err(Error::Incus(error)) if error.is_not_found() || error.is_interrupted() => Ok(stopped),
         Err(error) => Err(error),
+    }
+}
+
+/// Kills and deletes a workload, and checks that it is gone. [`delete`] counts a request whose answer was lost as done, and
+/// only a rollout looks again by itself.
+pub(crate) async fn delete_and_verify(fence: &Fence<'_>, name: &str) -> Result<(), Error> {
+    let mut retries = RetryBudget::default();
+    loop {
+        delete(fence, name, Duration::ZERO).await?;
+        if !observe::has_any(fence.cluster(), &[name.to_owned()]).await? {
+            return Ok(());
+        }
+        if retries.is_exhausted() {
+            return Err(Error::refused(format!(
+                "Incus doesn't delete the instance {name}"
+            )));
+        }
+        sleep(PROBE_INTERVAL).await;
     }
 }
 

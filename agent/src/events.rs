@@ -146,7 +146,17 @@ fn classify(event: &Event, settings: &Settings) -> Option<AgentEvent> {
                 ("created", Some(Kind::App)) => {
                     AgentEvent::Published(RevisionName::parse(&name)?.name)
                 }
-                ("created", Some(Kind::Member | Kind::Reboot | Kind::Stack | Kind::Holder))
+                (
+                    "created",
+                    Some(
+                        Kind::Member
+                        | Kind::Reboot
+                        | Kind::Stack
+                        | Kind::Holder
+                        | Kind::Job
+                        | Kind::Runs,
+                    ),
+                )
                 | ("deleted", Some(Kind::Move)) => AgentEvent::Changed,
                 ("created" | "updated", _)
                     if FenceRecord::member_of(&name)

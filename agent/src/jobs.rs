@@ -16,7 +16,7 @@ use tokio::task::{Id, JoinSet};
 use tokio_util::sync::CancellationToken;
 
 const MAX_JOBS: usize = 64;
-/// Copies and backups get only a part of the jobs, so that they never delay a repair.
+/// The limit for each class of background jobs.
 const MAX_BACKGROUND_JOBS: usize = 16;
 
 /// The running jobs. Dropping this aborts them.
@@ -79,10 +79,10 @@ impl Jobs {
             let background = self
                 .running
                 .keys()
-                .filter(|key| key.is_background())
+                .filter(|other| other.background() == key.background())
                 .count();
             if self.running.len() == MAX_JOBS
-                || key.is_background() && background == MAX_BACKGROUND_JOBS
+                || key.background().is_some() && background == MAX_BACKGROUND_JOBS
             {
                 continue;
             }

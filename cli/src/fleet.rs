@@ -25,6 +25,7 @@ mod recovery_keys;
 mod release;
 mod replica;
 mod restore;
+mod run;
 mod stack;
 mod status;
 mod steps;
@@ -75,12 +76,13 @@ pub(crate) enum Command {
     /// List the apps with their state, image, member, endpoint, uptime, restarts, CPU, memory and disk
     ///
     /// CPU is in percent of one core. Memory leaves the file cache out. Disk is the size of the app's own volumes. A dash means
-    /// that Incus has no figure.
+    /// that Incus has no figure. A second table lists the jobs.
     Ps(ps::Ps),
-    /// Print the output of an app or a stack
+    /// Print the output of an app, a stack or a job
     ///
     /// A kept log stays across reads, crashes and upgrades. The marks of restarts, upgrades and gaps go to stderr. Incus
-    /// clears a console, which has up to 128 KiB, at each read. `workload.logs` chooses between the two.
+    /// clears a console, which has up to 128 KiB, at each read. `workload.logs` chooses between the two. Of a job, the command prints
+    /// the last 64 KiB of the running or last run, without times.
     Logs(logs::Logs),
     /// Restart an app or a stack, and wait until it is healthy
     ///
@@ -105,7 +107,11 @@ pub(crate) enum Command {
     /// The command gets a terminal if both stdin and stdout are terminals. Without --replica it runs in the first
     /// running replica.
     Exec(exec::Exec),
-    /// Put an app on hold, so that the agent does not change it
+    /// Run a job now, print its output, and exit with its exit code
+    ///
+    /// The command refuses while the job is running. After Ctrl-C the run goes on. The schedule stays as it is.
+    Run(run::Run),
+    /// Put an app on hold, so that the agent does not change it. For a job, this pauses its schedule
     Hold {
         #[command(flatten)]
         target: Target,
@@ -222,6 +228,7 @@ pub(crate) fn run(command: Command) -> Result<ExitCode> {
             Command::Device(command) => return Box::pin(device::run(command)).await,
             Command::Files(args) => return Box::pin(files::run(args)).await,
             Command::Logs(logs) => return logs::run(logs).await,
+            Command::Run(args) => return Box::pin(run::run(args)).await,
             Command::Exec(exec) => return exec::run(exec).await,
             Command::Hold {
                 target,
@@ -271,13 +278,11 @@ pub(crate) fn run(command: Command) -> Result<ExitCode> {
 }
 
 async fn set_hold(cluster: &Cluster, hold: &Hold) -> Result<String> {
-    check_known(
-        cluster,
-        &*store::read_fleet(cluster).await?,
-        hold.app.as_deref(),
-    )?;
+    let fleet = store::read_fleet(cluster).await?;
+    check_app_or_job(cluster, &fleet, hold.app.as_deref())?;
     hold::set(cluster, hold).await?;
     let (what, target) = match &hold.app {
+        Some(job) if fleet.has_job(job) => (format!("job {job}"), job.as_str()),
         Some(app) => (format!("app {app}"), app.as_str()),
         None => ("all apps".to_owned(), "--all"),
     };
@@ -302,7 +307,7 @@ async fn end_hold(cluster: &Cluster, app: Option<&str>) -> Result<String> {
     })
     .await?;
     if ended == 0 {
-        check_known(cluster, &fleet, app)?;
+        check_app_or_job(cluster, &fleet, app)?;
     }
     let of_all = fleet
         .holds
@@ -310,6 +315,7 @@ async fn end_hold(cluster: &Cluster, app: Option<&str>) -> Result<String> {
         .find(|hold| hold.app.is_none() && !hold.is_expired(clock::now()));
     match (app, of_all) {
         (None, _) => Ok("No app is on hold now.".to_owned()),
+        (Some(job), None) if fleet.has_job(job) => Ok(format!("Job {job} is not on hold now.")),
         (Some(app), None) => Ok(format!("App {app} is not on hold now.")),
         (Some(app), Some(hold)) => Err(format!("app {app} stays on hold, because {} has put all apps on hold. Run `homelabctl unhold --all`", hold.by).into()),
     }
@@ -322,6 +328,11 @@ async fn deploy(cluster: &Cluster) -> Result<String> {
     Ok("The agents are running. `homelabctl status` shows the acting agent.".to_owned())
 }
 
+/// Like [`check_known`], for a command that also takes the name of a job.
+fn check_app_or_job(cluster: &Cluster, fleet: &Fleet, name: Option<&str>) -> Result<()> {
+    check_known(cluster, fleet, name.filter(|name| !fleet.has_job(name)))
+}
+
 /// Fails if `app` is unknown or the fleet project has no apps. Otherwise a mistyped name would be reported as healthy.
 fn check_known(cluster: &Cluster, fleet: &Fleet, app: Option<&str>) -> Result<()> {
     let present = fleet
@@ -329,10 +340,14 @@ fn check_known(cluster: &Cluster, fleet: &Fleet, app: Option<&str>) -> Result<()
         .iter()
         .filter(|(_, record)| record.progress() != Progress::Gone);
     let names: Vec<&str> = present.map(|(name, _)| name.as_str()).collect();
-    if names.is_empty() {
+    if names.is_empty() && fleet.live_jobs().next().is_none() {
         return Err(format!("the fleet project {:?} has no apps. Run `tofu apply` first. If your provider block sets `fleet_project`, pass the same name with --fleet-project", cluster.fleet_project).into());
     }
     match app.filter(|app| !names.contains(app)) {
+        Some(job) if fleet.has_job(job) => Err(format!(
+            "{job} is a job, and this command takes an app. Use `homelabctl ps`, `homelabctl logs {job}` or `homelabctl run {job}`"
+        )
+        .into()),
         Some(app) if fleet.stack(app).is_some() => Err(format!(
             "the fleet has no app {app:?}, but a stack. Use --stack {app}, or name one of its apps"
         )

@@ -4,6 +4,7 @@
 mod agent;
 mod connection;
 mod image;
+pub(crate) mod job;
 mod kept;
 mod member;
 mod refusal;

@@ -112,3 +112,13 @@ pub(crate) fn attributes_json(object: &Value, names: &[&str]) -> Json {
     let attribute = |name: &&str| Some(((*name).to_owned(), object.attr(name).to_json()?));
     Json::Object(names.iter().filter_map(attribute).collect())
 }
+
+/// Builds a state from the JSON of [`attributes_json`]. All other attributes are null.
+pub(crate) fn from_declaration(schema: &tfplugin::Schema, declaration: &Json) -> Value {
+    let read = |attribute: &tfplugin::Attribute| {
+        let kept = declaration.get(&attribute.name).unwrap_or(&Json::Null);
+        let value = Value::from_json(kept, &attribute.value_type());
+        (attribute.name.clone(), value.unwrap_or(Value::Null))
+    };
+    Value::Object(schema.attributes.iter().map(read).collect())
+}

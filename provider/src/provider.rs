@@ -16,7 +16,7 @@ use crate::data_sources::{AgentsSource, ClusterSource, RecoverySource};
 use crate::ephemeral::{JoinToken, Keypair};
 use crate::functions;
 use crate::resources::{
-    App, ClusterMember, Device, DeviceApp, Instance, MemberPlanTracker, NatsServer, Network,
+    App, ClusterMember, Device, DeviceApp, Instance, Job, MemberPlanTracker, NatsServer, Network,
     Outputs, RecordResource, Seed, Stack,
 };
 use crate::session::{NoCluster, Session};
@@ -149,6 +149,7 @@ impl Provider for Homelab {
                 )),
             ),
             ("homelab_app", Arc::new(App::new(Arc::clone(&self.session)))),
+            ("homelab_job", Arc::new(Job::new(Arc::clone(&self.session)))),
             (
                 "homelab_stack",
                 Arc::new(Stack::new(Arc::clone(&self.session))),

@@ -27,7 +27,12 @@ const STACK_SIZE: usize = 256 << 20;
 const STRICT: [&str; 3] = ["files.*", "mounts.*", "workload.tmpfs.*"];
 
 /// The resources in which every misspelled key is an error.
-const STRICT_TYPES: [&str; 3] = ["homelab_stack", "homelab_device", "homelab_device_app"];
+const STRICT_TYPES: [&str; 4] = [
+    "homelab_stack",
+    "homelab_job",
+    "homelab_device",
+    "homelab_device_app",
+];
 
 /// The typos in a configuration that haven't been reported yet.
 pub(crate) struct Spelling(Mutex<Typos>);

@@ -20,7 +20,10 @@ fn conformance(folder: &tempfile::TempDir) -> Conformance {
     let endpoints = Value::List(vec![nobody.as_str().into()]);
     let run = Conformance::new(launch).configured(Value::object([("endpoints", endpoints)]));
     let run = run.hint("provider", "endpoints.*", [nobody.as_str(), other.as_str()]);
-    let run = devices(stack(app(member(seed(instance(network(run)), folder)))));
+    let run = devices(job(stack(app(member(seed(
+        instance(network(run)),
+        folder,
+    ))))));
     protection(protection(run, "homelab_app", false), "homelab_stack", true)
 }
 
@@ -185,6 +188,35 @@ fn stack(run: Conformance) -> Conformance {
         .hint(name, "timeouts.create", durations)
         .hint(name, "timeouts.update", durations)
         .hint(name, "timeouts.delete", durations)
+}
+
+fn job(run: Conformance) -> Conformance {
+    let name = "homelab_job";
+    let images =
+        ["postgres:17", "postgres:18"].map(|text| Value::object([("reference", text.into())]));
+    let run = run
+        .walk(name, Walk::ValidateAndPlan)
+        .hint(name, "image", images);
+    let unset = [
+        "exec",
+        "workload",
+        "volumes",
+        "files",
+        "mounts",
+        "placement",
+        "timezone",
+        "timeouts",
+    ];
+    let run = unset
+        .into_iter()
+        .fold(run, |run, path| run.hint(name, path, [Value::Null]));
+    run.hint(name, "name", ["migrate", "dump", "report", "prune"])
+        .hint(name, "stack", ["media"])
+        .hint(name, "schedule", ["30 3 * * *", "@daily"])
+        .hint(name, "timeout", ["1h", "60m", "10s"])
+        .keys(name, "secrets_wo", ["PGPASSWORD"])
+        .hint(name, "secrets_wo.*", ["secret"])
+        .hint(name, "secrets_wo_version", [1_u64, 2])
 }
 
 fn devices(run: Conformance) -> Conformance {
@@ -380,6 +412,7 @@ async fn the_provider_keeps_to_every_rule() {
         "homelab_cluster_member",
         "homelab_app",
         "homelab_stack",
+        "homelab_job",
         "homelab_device",
         "homelab_device_app",
     ] {

@@ -8,7 +8,7 @@ use reconcile::store;
 use serde_json::json;
 
 use super::connection::Connection;
-use super::{Result, check_known, text};
+use super::{Result, check_app_or_job, text};
 use crate::output;
 
 #[derive(Args)]
@@ -26,7 +26,7 @@ pub(super) async fn run(args: History) -> Result<String> {
     let cluster = args.connection.cluster()?;
     let fleet = store::read_fleet(&cluster).await?;
     if args.app.is_some() || fleet.history.is_empty() {
-        check_known(&cluster, &fleet, args.app.as_deref())?;
+        check_app_or_job(&cluster, &fleet, args.app.as_deref())?;
     }
     let events = fleet.events(args.app.as_deref());
     if args.json {

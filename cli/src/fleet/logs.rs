@@ -1,6 +1,7 @@
 //! `homelabctl logs`: prints the output of an app or a stack. With `--follow`, it continues across rollouts.
 
 mod console;
+mod job;
 mod printer;
 mod sources;
 
@@ -9,16 +10,20 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
+use domain::moves::Unit;
 use domain::store::Progress;
 use domain::value::duration;
 use domain::value::moment::Moment;
 use jiff::tz::TimeZone;
+use reconcile::cluster::Cluster;
 use reconcile::context::clock;
 use reconcile::observe::snapshot;
 
 use super::connection::Connection;
 use super::replica::Selection;
 use super::{Apps, Result};
+pub(super) use job::JobOutput;
+pub(super) use printer::note;
 use printer::{Filter, Printer};
 use sources::Sources;
 
@@ -89,8 +94,13 @@ pub(super) async fn run(logs: Logs) -> Result<ExitCode> {
 }
 
 async fn print(logs: Logs) -> Result<ExitCode> {
-    let cluster = logs.connection.cluster()?;
+    let cluster = logs.connection.clone().cluster()?;
     let mut look = snapshot::read_basic(&cluster).await?;
+    if let Unit::App(name) = logs.apps.unit()
+        && look.fleet.has_job(&name)
+    {
+        return print_job(&logs, &cluster, &name).await;
+    }
     let apps = logs.apps.resolve(&cluster, &look.fleet)?;
     let selections = Vec::from_iter(apps.iter().map(|app| Selection {
         app: app.clone(),
@@ -143,5 +153,37 @@ async fn print(logs: Logs) -> Result<ExitCode> {
         sources.refresh(&look).await;
     }
     sources.note(format!("app {} was destroyed.", apps.join(", ")));
+    Ok(ExitCode::SUCCESS)
+}
+
+async fn print_job(logs: &Logs, cluster: &Cluster, name: &str) -> Result<ExitCode> {
+    if logs.timestamps || logs.since.is_some() || logs.replica.is_some() {
+        return Err("a job has no replicas, and its output has no times. Leave out --replica, --since and --timestamps".into());
+    }
+    let (mut output, mut tail, mut reported) = (JobOutput::new(name), logs.tail, None);
+    while let Some(job) = output.print(cluster, tail.take()).await? {
+        let last = job
+            .runs
+            .last
+            .as_ref()
+            .filter(|_| job.runs.current.is_none());
+        if let Some((run, outcome)) = last.and_then(|run| Some((run, run.outcome()?)))
+            && reported.replace(run.number) != Some(run.number)
+        {
+            let time = jiff::Timestamp::from_millisecond(run.ended_at().unwrap_or_default().0)?;
+            note(&format!(
+                "{time:.0} run {} of job {name} {outcome}.",
+                run.number
+            ));
+        }
+        if !logs.follow {
+            if job.runs.last.is_none() && job.runs.current.is_none() {
+                note(&format!("job {name} has not run yet."));
+            }
+            return Ok(ExitCode::SUCCESS);
+        }
+        tokio::time::sleep(READ_INTERVAL * 4).await;
+    }
+    note(&format!("job {name} was destroyed."));
     Ok(ExitCode::SUCCESS)
 }

@@ -1,4 +1,6 @@
-//! `homelabctl ps`: one line for each app.
+//! `homelabctl ps`: one line for each app and each job.
+
+mod jobs;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -32,7 +34,10 @@ pub(crate) struct Ps {
     /// Measure the CPU for ten seconds. Otherwise it is the average since the app's start
     #[arg(long)]
     sample: bool,
-    /// Print a JSON list
+    /// List only the jobs
+    #[arg(long, conflicts_with = "sample")]
+    jobs: bool,
+    /// Print a JSON list of the apps, or with --jobs of the jobs
     #[arg(long)]
     json: bool,
     #[command(flatten)]
@@ -57,6 +62,15 @@ pub(super) async fn run(args: Ps) -> Result<String> {
         .map(|name| stack::apps_of(&look.fleet, name))
         .transpose()?;
     let (view, only) = (look.view(&cluster.project), only.as_deref());
+    let jobs = jobs::rows(&view, args.stack.as_deref());
+    let job_table = jobs::table(&jobs, Timestamp::from_millisecond(view.now.0)?);
+    if args.jobs {
+        return Ok(if args.json {
+            output::json(&jobs)?
+        } else {
+            job_table
+        });
+    }
     let (meter, mut first) = (Meter::new(&cluster, &view, only), Usage::default());
     if args.sample {
         first = meter.apps(&[], &first).await;
@@ -75,12 +89,17 @@ pub(super) async fn run(args: Ps) -> Result<String> {
     if args.json {
         return Ok(output::json(&rows)?);
     }
-    Ok(text::table(
+    let table = text::table(
         [COLUMNS.map(str::to_uppercase)]
             .into_iter()
             .chain(rows.iter().map(|row| row.cells(status.read_at)))
             .collect(),
-    ))
+    );
+    Ok(if jobs.is_empty() {
+        table
+    } else {
+        format!("{table}\n\n{job_table}")
+    })
 }
 
 impl Row<'_> {

@@ -21,7 +21,7 @@ use reconcile::usage::Meter;
 use status::FleetStatus;
 
 use super::connection::Connection;
-use super::{Result, check_known, stack};
+use super::{Result, stack};
 use crate::output::{self, Palette};
 
 /// The exit code if the cluster differs from the declarations.
@@ -120,14 +120,23 @@ impl Scope {
                 )),
             ),
             None => {
-                check_known(cluster, &look.fleet, app)?;
+                super::check_app_or_job(cluster, &look.fleet, app)?;
                 let unit = |app: &str| {
                     let spec = look.fleet.apps.get(app).and_then(|record| record.spec());
                     spec.map_or_else(|| Unit::App(app.to_owned()), Unit::of)
                 };
                 (
                     report::for_fleet(&view, app),
-                    app.map(|app| format!("App {app}")),
+                    app.map(|app| {
+                        format!(
+                            "{} {app}",
+                            if look.fleet.has_job(app) {
+                                "Job"
+                            } else {
+                                "App"
+                            }
+                        )
+                    }),
                     app.map(unit),
                     app.map(|app| vec![app]),
                 )

@@ -89,6 +89,7 @@ fn declared(app: Reader<'_>) -> Declared {
 
 fn workload(workload: Reader<'_>) -> DeclaredWorkload {
     DeclaredWorkload {
+        devices_everywhere: Given::Absent,
         kind: workload.text("kind"),
         config: workload.object("config", |config| config.map(text)),
         devices: workload.objects("devices", |device| device.map(text)),

@@ -4,6 +4,7 @@
 
 pub mod compatibility;
 pub mod delays;
+mod jobs;
 mod members;
 mod moves;
 pub mod order;
@@ -55,6 +56,8 @@ pub struct FleetView<'a> {
     pub fleet: &'a Fleet,
     /// The observed state of each app that is registered in the fleet project, by app name.
     pub apps: BTreeMap<&'a str, Observation>,
+    /// The containers of each job in the project of the workloads, also of a destroyed one.
+    pub jobs: BTreeMap<&'a str, Observation>,
     /// The instances whose config keys name an app that has no entry in the fleet project.
     pub strays: Vec<&'a str>,
     /// The members; none where Incus is not clustered.

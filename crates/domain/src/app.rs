@@ -2,6 +2,7 @@
 //! A workload is an Incus instance that runs one generation of an app.
 
 pub mod adoption;
+pub mod hardware;
 pub mod observation;
 pub mod oci;
 pub mod preflight;

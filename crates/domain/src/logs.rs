@@ -49,6 +49,10 @@ impl LogId {
         (can_keep && mode == Some(LogMode::Kept)).then(|| Self(format!("{owner} {}", spec.name)))
     }
 
+    pub fn of_job(name: &str, owner: &str) -> Self {
+        Self(format!("{owner} {name}"))
+    }
+
     /// Returns the name of the segments of a place, without their generation.
     fn stem(&self, place: &Place) -> String {
         let hash = Sha256::digest(format!("{} {}", self.0, place.key()));

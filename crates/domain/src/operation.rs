@@ -53,6 +53,10 @@ pub enum Kind {
     Restart,
     /// `homelabctl cp` reads or writes the files of an app.
     FileCopy,
+    /// An apply or a person runs a job.
+    Job,
+    /// The agent runs a job at a time of its schedule.
+    ScheduledJob,
 }
 
 /// What an operation changes or needs.
@@ -92,6 +96,8 @@ pub enum State {
     Interrupted,
     /// An app that `homelabctl stop` has stopped.
     Stopped,
+    /// A run of a job.
+    Job,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -191,6 +197,7 @@ impl Operation {
                 "Use the release that has written it; `homelabctl status` has the details"
             }
             State::Stopped => "Use `homelabctl start` instead",
+            State::Job => "Try again when `homelabctl ps` no longer shows it as running",
             _ => "Try again when `homelabctl status` no longer shows it",
         };
         format!("{self} is in the way. {advice}")

@@ -37,6 +37,7 @@ pub struct Fleet {
     pub apps: BTreeMap<String, AppRecord>,
     pub members: BTreeMap<String, MemberEntry>,
     pub stacks: BTreeMap<String, Entry<StackSpec>>,
+    pub jobs: BTreeMap<String, crate::job::JobRecord>,
     /// The record that says which agent may change the cluster; `None` if the record is missing or can't be parsed.
     pub lead: Option<LeadRecord>,
     /// The revision of `lead`; 0 if there is none.
@@ -82,7 +83,7 @@ pub struct Fleet {
     pub syncs: BTreeMap<String, crate::sync::SyncRecord>,
     /// The backups that an agent has begun, and not ended.
     pub uploads: BTreeMap<Unit, crate::protection::upload::Upload>,
-    /// The number of the last record of each move, reboot and unit's data, also if it is unreadable or marks an end.
+    /// The number of the last record of each move, reboot, job's runs and unit's data, also if it is unreadable or marks an end.
     pub record_numbers: BTreeMap<(entry::Kind, String), u64>,
     pub unreadable: Vec<unreadable::Unreadable>,
     /// The units that have a locked entry.

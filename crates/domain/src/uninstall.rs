@@ -64,7 +64,8 @@ pub fn check<'a>(
         .keys()
         .filter(|name| fleet.stack(name).is_some())
         .map(|name| format!("stack {name}"));
-    let declared = Vec::from_iter(apps.chain(stacks));
+    let jobs = fleet.live_jobs().map(|(name, _)| format!("job {name}"));
+    let declared = Vec::from_iter(apps.chain(jobs).chain(stacks));
     if !declared.is_empty() {
         return Err(format!(
             "the fleet still has {}. Destroy them first, as the guide \"Uninstall\" shows",

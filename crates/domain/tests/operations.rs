@@ -46,6 +46,8 @@ fn table() -> String {
         Kind::Start => "`start`",
         Kind::Restart => "`restart`",
         Kind::FileCopy => "`cp`",
+        Kind::Job => "job",
+        Kind::ScheduledJob => "scheduled job",
     };
     let states = labels! {
         State::Rollout => "A rollout or a destroy",
@@ -60,6 +62,7 @@ fn table() -> String {
         State::Copy => "A copy",
         State::Backup => "A backup",
         State::RestoreTest => "A restore test",
+        State::Job => "A job",
         State::RollingReboot => "A rolling reboot",
         State::MemberReboot => "The reboot of one member",
         State::Hold => "`homelabctl hold`",

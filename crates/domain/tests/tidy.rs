@@ -111,6 +111,7 @@ fn only_incus_imports_an_http_client() {
 fn domain_imports_only_pure_crates() {
     let pure = [
         "base64",
+        "croner",
         "ipnet",
         "percent-encoding",
         "schemars",

@@ -2,6 +2,7 @@
 
 mod attached;
 mod captured;
+pub mod recorded;
 
 use serde_json::Value;
 
@@ -10,7 +11,8 @@ use crate::envelope::{self, ResponseError, malformed};
 use crate::error::Error;
 use crate::instance::{self, Command};
 use crate::operation::{self, Operation};
-use crate::request::{Request, path};
+use crate::request::Request;
+use recorded::Stream;
 
 pub use attached::{Control, Streams, WindowSize, exec_attached};
 pub use captured::{exec_captured, exec_streamed};
@@ -29,8 +31,7 @@ pub struct ExecOutcome {
     pub stderr: String,
 }
 
-/// The suffixes of the two files in which the server records a command's output.
-const OUTPUTS: [&str; 2] = ["stdout", "stderr"];
+const OUTPUTS: [Stream; 2] = [Stream::Stdout, Stream::Stderr];
 
 /// Runs a command and waits for it to exit. A non-zero exit code is not an error.
 ///
@@ -61,7 +62,7 @@ pub async fn exec_recorded_up_to(
     let ended = client.follow(&doing, &operation).await;
     let outcome = outcome(client, project, name, &doing, &operation, ended, size).await;
     for output in OUTPUTS {
-        let request = delete_output(project, name, &operation.id, output);
+        let request = recorded::delete(project, name, &operation.id, output);
         // Ignore a failed delete. It only leaves a small file behind, and the caller needs the command's outcome.
         let _ = client.send(request).await;
     }
@@ -139,19 +140,9 @@ fn get_return_code(operation: &Operation) -> Request<i64> {
     })
 }
 
-fn output(project: &str, name: &str, id: &str, output: &str) -> Request<String> {
+fn output(project: &str, name: &str, id: &str, output: Stream) -> Request<String> {
     let doing = format!("reading the output of a command in instance {name}");
-    Request::get(output_path(name, id, output), doing, envelope::text)
+    Request::get(recorded::file(name, id, output), doing, envelope::text)
         .project(project)
         .with_size_limit(OUTPUT_SIZE)
-}
-
-fn delete_output(project: &str, name: &str, id: &str, output: &str) -> Request<()> {
-    let doing = format!("deleting the output of a command in instance {name}");
-    Request::delete(output_path(name, id, output), doing, envelope::nothing).project(project)
-}
-
-fn output_path(name: &str, id: &str, output: &str) -> String {
-    let file = format!("exec_{id}.{output}");
-    path(&["instances", name, "logs", "exec-output", &file])
 }

@@ -34,17 +34,16 @@ pub fn list(project: &str, instance: &str) -> Request<Vec<String>> {
 }
 
 pub fn read(project: &str, instance: &str, file: &str, range: Range) -> Request<Part> {
+    let doing = format!("reading the log of instance {instance}");
+    read_range(path(&["instances", instance, "logs", file]), doing, range).project(project)
+}
+
+pub(crate) fn read_range(path: String, doing: String, range: Range) -> Request<Part> {
     let range = match range {
         Range::From(offset) => format!("bytes={offset}-"),
         Range::Last(count) => format!("bytes=-{count}"),
     };
-    Request::get(
-        path(&["instances", instance, "logs", file]),
-        format!("reading the log of instance {instance}"),
-        part,
-    )
-    .project(project)
-    .header("range", &range)
+    Request::get(path, doing, part).header("range", &range)
 }
 
 fn part(reply: &Reply) -> Result<Part, ResponseError> {

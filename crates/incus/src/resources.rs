@@ -1,5 +1,7 @@
 //! The processors and the memory of a member: `/1.0/resources`.
 
+pub mod hardware;
+
 use serde::Deserialize;
 
 use crate::envelope;

@@ -72,7 +72,7 @@ pub async fn run_job(
         | Task::Restart { record, .. }
         | Task::Update { record, .. } => attempt_deadline(Some(record), stop),
         Task::Move { .. } | Task::Protect { .. } => Deadline::new(stop, moves::TIMEOUT),
-        Task::Join(_) | Task::ContinueReboot => Deadline::new(stop, Duration::MAX),
+        Task::Join(_) | Task::ContinueReboot | Task::Run(_) => Deadline::new(stop, Duration::MAX),
         _ => attempt_deadline(None, stop),
     };
     let actor = Actor::Agent(Box::new(acting));
@@ -152,6 +152,11 @@ async fn execute(
             Box::pin(update::run(context, &record, step)).await,
             "updating an app".to_owned(),
         ),
+        Task::Run(job) => {
+            return Box::pin(crate::job::attend(context, &job))
+                .await
+                .map_err(|error| error.to_string());
+        }
         Task::Log { events } => {
             for event in events {
                 crate::store::history::add(&context.cluster, event).await;

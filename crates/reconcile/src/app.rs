@@ -13,6 +13,7 @@ pub(crate) mod agents;
 pub mod arrival;
 mod destroy;
 mod follow;
+pub(crate) mod hardware;
 mod moves;
 pub mod power;
 pub mod preflight;

@@ -110,6 +110,7 @@ pub(crate) struct Shared {
     pub(crate) placing: Mutex<()>,
     /// One lock per stack for writing its hosts files.
     pub(crate) stacks: crate::stack::hosts::Locks,
+    pub(crate) hardware: crate::app::hardware::Answers,
     pub(crate) builds: crate::image::Builds,
     /// The set of copies and the workload whose image this process has last prepared on another member, by app.
     pub(crate) preloaded: Mutex<std::collections::BTreeMap<String, (String, String)>>,

@@ -12,6 +12,7 @@ pub mod doctor;
 pub mod error;
 pub mod health;
 pub mod image;
+pub mod job;
 pub mod logs;
 pub mod member;
 pub mod moves;

@@ -8,6 +8,7 @@ mod document;
 pub mod history;
 pub mod hold;
 pub(crate) mod holder;
+pub(crate) mod job;
 pub mod lead;
 pub(crate) mod note;
 pub mod project;
@@ -71,12 +72,22 @@ pub async fn publish<D: Document>(
     name: &str,
     entry: &Entry<D>,
 ) -> Result<(), Error> {
+    publish_with(cluster, name, entry, Keys::new()).await
+}
+
+/// Like [`publish`], with further `keys` in the profile.
+async fn publish_with<D: Document>(
+    cluster: &Cluster,
+    name: &str,
+    entry: &Entry<D>,
+    mut keys: Keys,
+) -> Result<(), Error> {
     let name = RevisionName {
         kind: D::KIND,
         name: name.to_owned(),
         revision: entry.revision,
     };
-    let mut keys = document::write_entry(entry)?;
+    keys.extend(document::write_entry(entry)?);
     keys.insert(WRITER.to_owned(), clock::writer());
     let names = claim_revision(cluster, &name, keys).await?;
     prune(cluster, &names, &name).await

@@ -46,6 +46,7 @@ use state::State;
 pub use control::Control;
 pub use control::truth::{LiveInstance, TrueInstance};
 pub use fate::{Fate, FaultInjector, RequestView};
+pub use instance::program::ProgramStart;
 pub use machine::{Certificate, Host, JoinStage, Lan, Machine, System};
 pub use pool::Driver;
 pub use restic::StoredBackup;

@@ -4,7 +4,7 @@
 mod agent;
 mod change;
 mod data_checks;
-mod defaults;
+pub(super) mod defaults;
 mod import;
 pub(super) mod model;
 mod plan;

@@ -127,6 +127,6 @@ impl Printer {
     }
 }
 
-pub(super) fn note(text: &str) {
+pub(in crate::fleet) fn note(text: &str) {
     let _ = writeln!(io::stderr(), "homelabctl: {}", plain(text));
 }

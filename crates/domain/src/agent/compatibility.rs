@@ -44,6 +44,13 @@ pub fn required_by_stack(spec: &StackSpec, published: Option<&StackSpec>) -> Set
     added(settings(spec), &published.map(settings).unwrap_or_default())
 }
 
+/// Returns what the agents must know for a job: jobs, and the settings of its container.
+pub fn required_by_job(spec: &crate::job::JobSpec) -> Settings {
+    let mut required = spec.container().map(settings).unwrap_or_default();
+    required.insert("homelab_job", "0.3.0");
+    required
+}
+
 /// Returns the `settings` that need a newer agent than the `published` settings do. An agent that is too old for
 /// `published` already ignores the app, so refusing the other settings would only keep the user from repairing the app.
 fn added(mut settings: Settings, published: &Settings) -> Settings {

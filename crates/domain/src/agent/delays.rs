@@ -34,7 +34,8 @@ impl Task {
                 duty: Duty::FailOver | Duty::RestoreTest | Duty::Sweep(_),
                 ..
             }
-            | Self::LookUp(_) => (Some(SHORT_PAUSE), backoff),
+            | Self::LookUp(_)
+            | Self::Run(_) => (Some(SHORT_PAUSE), backoff),
             // The records have the retry delays of copies, backups and updates.
             Self::Protect { .. } | Self::Update { .. } => (Some(SHORT_PAUSE), RETRY_INTERVAL),
             Self::SetAutostart(_) | Self::ContinueReboot | Self::Log { .. } => {

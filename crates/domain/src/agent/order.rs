@@ -102,6 +102,8 @@ pub enum Task {
         record: Box<AppRecord>,
         step: crate::update::Step,
     },
+    /// Follows the current run of a `homelab_job`, or else begins the one that its schedule asks for.
+    Run(String),
     /// Adds events to the history.
     Log {
         events: Vec<crate::store::history::Event>,
@@ -132,6 +134,7 @@ impl Agent {
             | JobKey::Autostart
             | JobKey::Lookups => true,
             JobKey::Update(unit) => !unit.apps(view.fleet).is_empty(),
+            JobKey::Run(job) => view.fleet.jobs.contains_key(job),
             JobKey::Join(member) => view.fleet.members.contains_key(member),
             JobKey::Restart | JobKey::History | JobKey::Reboot | JobKey::RebootCheck => true,
         });

@@ -154,6 +154,7 @@ pub fn for_apps(view: &FleetView<'_>, only: Option<&[&str]>) -> Report {
             });
         }
     }
+    crate::job::report::add(&mut report, view, only);
     report
 }
 

@@ -48,12 +48,24 @@ pub enum JobKey {
     RestoreTest,
     /// The clean-up after a person's restore test or `homelabctl files` that was killed.
     Sweep,
+    /// The runs of a `homelab_job`.
+    Run(String),
+}
+
+/// A class of jobs that can run for hours. Each class gets only a part of the agent's jobs, so it never delays a repair.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Background {
+    Transfer,
+    Run,
 }
 
 impl JobKey {
-    /// Whether the job can run for hours, and no app waits for it.
-    pub fn is_background(&self) -> bool {
-        matches!(self, Self::Copy(_) | Self::Backup(_))
+    pub fn background(&self) -> Option<Background> {
+        match self {
+            Self::Copy(_) | Self::Backup(_) => Some(Background::Transfer),
+            Self::Run(_) => Some(Background::Run),
+            _ => None,
+        }
     }
 }
 

@@ -46,6 +46,7 @@ impl Agent {
         tasks.extend(self.protection_jobs(view));
         tasks.extend(self.scratch_jobs(view));
         tasks.extend(self.update_jobs(view));
+        tasks.extend(self.run_jobs(view));
         tasks.push((JobKey::Reboot, String::new(), self.reboot_task(view)));
         tasks.push((
             JobKey::RebootCheck,

@@ -273,9 +273,12 @@ pub struct Observation {
     /// The failure domain of each member that is not in the default one.
     #[serde(skip)]
     pub failure_domains: BTreeMap<String, String>,
-    /// Members on which the app's Incus project may not create instances.
+    /// Members on which the app's Incus project may not create instances, and those in `lacking`.
     #[serde(skip)]
     pub forbidden: BTreeSet<String>,
+    /// Members that lack a device of `workload.devices_everywhere`, each with the name of one.
+    #[serde(skip)]
+    pub lacking: BTreeMap<String, String>,
     /// Members on which another instance already uses a host port or an address that this app needs.
     #[serde(skip)]
     pub occupied: BTreeSet<String>,

@@ -160,6 +160,9 @@ pub struct AppSpec {
     /// The snapshots, copies and backups of the volumes.
     #[serde(default, skip_serializing_if = "Protection::is_default")]
     pub protection: Protection,
+    /// The devices of the workload that other members have too. A change starts no new generation.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub devices_everywhere: BTreeSet<String>,
 }
 
 /// The restrictions on the members that run an app.
@@ -307,6 +310,7 @@ impl AppSpec {
             stack_volumes: BTreeMap::new(),
             has_own_bridge: false,
             protection: Protection::default(),
+            devices_everywhere: BTreeSet::new(),
         }
     }
 

@@ -150,7 +150,12 @@ fn app(
             "Choose a member of that group, or change `placement.group`.",
         );
     }
-    if seen.forbidden.contains(to) {
+    if let Some(device) = seen.lacking.get(to) {
+        refuse(
+            format!("Member {to} doesn't have the device {device} of app {name}"),
+            "Choose another member.",
+        );
+    } else if seen.forbidden.contains(to) {
         refuse(
             format!("The project may not use member {to}"),
             "The member is in none of the project's `restricted.cluster.groups`.",
@@ -169,7 +174,7 @@ fn app(
     for tie in ties(spec) {
         refuse(
             format!("App {name} uses {tie} of its member"),
-            "A move copies only volumes. Remove the device first, or set `same_everywhere = true` on a folder that all members share.",
+            "A move copies only volumes. Set `same_everywhere = true` on a folder that all members share, and list a device that other members have in `workload.devices_everywhere`.",
         );
     }
     if plan.method != Method::Live {
@@ -200,9 +205,11 @@ pub(super) fn protected<'a>(site: &Site, workloads: impl Iterator<Item = &'a Wor
 /// Returns an issue for each foreign instance that uses `volume`. Incus renames no volume that is in use.
 pub(super) fn other_users(site: &Site, volume: &StoredVolume) -> Found {
     let is_own = |name: &&String| {
-        site.apps
-            .iter()
-            .any(|(_, seen)| seen.workload(name).is_some())
+        // The table of operations decides about running jobs.
+        let mut runs = site.fleet.current_runs();
+        let mut observed = site.apps.iter().chain(&site.jobs);
+        observed.any(|(_, seen)| seen.workload(name).is_some())
+            || runs.any(|(_, run)| run.instance == **name)
     };
     let issue = |user| {
         (
@@ -231,6 +238,7 @@ pub(crate) fn ties(spec: &AppSpec) -> Vec<String> {
             _ => is_passthrough(device, spec.workload.kind),
         }
     });
+    let devices = devices.filter(|(name, _)| !spec.devices_everywhere.contains(*name));
     let folders = folders.map(|mount| format!("the folder {}", mount.source));
     folders
         .chain(devices.map(|(name, _)| format!("the device {name}")))

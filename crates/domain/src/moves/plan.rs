@@ -36,6 +36,8 @@ pub struct Site {
     pub members: Vec<Member>,
     /// The unit's apps, in the order of [`Unit::apps`].
     pub apps: Vec<(String, Observation)>,
+    /// The jobs of a stack that mount one of its volumes.
+    pub jobs: Vec<(String, Observation)>,
     /// All custom volumes of the project, except the superseded ones.
     pub volumes: Vec<StoredVolume>,
     /// The volumes that a failover has replaced, and that still have the live name.

@@ -64,7 +64,7 @@ impl MoveRecord {
         }
     }
 
-    /// Returns why the apps must not stop: another operation, such as a reboot, has claimed a member meanwhile.
+    /// Returns why the apps must not stop: another operation, such as a reboot, has claimed a member meanwhile, or a job has begun.
     pub(super) fn check_members_stay(&self, site: &Site) -> Result<(), String> {
         let kind = match &self.restore {
             _ if self.error.is_some() => Kind::Resume,
@@ -76,7 +76,15 @@ impl MoveRecord {
             Target::Member(&self.copy.from),
             Target::Member(&self.copy.to),
         ];
-        operation::check(&site.fleet, kind, &targets, site.now)
+        let of_unit =
+            operation::conflicts(&site.fleet, kind, &[Target::Unit(&self.unit)], site.now);
+        match of_unit
+            .iter()
+            .find(|(_, other)| other.state == operation::State::Job)
+        {
+            Some((_, job)) => Err(job.refusal()),
+            None => operation::check(&site.fleet, kind, &targets, site.now),
+        }
     }
 
     /// Returns why the last copy may lack data: an old workload may have run since `stopped` was read.

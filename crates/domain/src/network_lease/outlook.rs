@@ -16,7 +16,10 @@ pub fn outlook<'a>(view: &FleetView<'a>, unit: &Unit) -> Result<&'a Point, Strin
     let home = failover::home(view, unit).ok_or("it has no workload yet")?;
     let copy = check_possible(view, unit, home)?;
     let workloads = workloads_on(view, unit, home);
-    let names = || workloads.iter().map(|(_, _, one)| one.name.as_str());
+    let names = || {
+        let of_apps = workloads.iter().map(|(_, _, one)| one.name.as_str());
+        of_apps.chain(view.fleet.started_jobs(unit, home))
+    };
     let record = view.fleet.holders.get(unit).map(|(_, record)| record);
     let Err(reason) = check_armed(record, home, names()) else {
         return Ok(copy);

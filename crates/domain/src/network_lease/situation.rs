@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{BootId, Cards, Hearing, HolderRecord, LeaseId, LeaseMember, Node, Voters, outlook};
 use crate::agent::FleetView;
 use crate::app::observation::{Observation, Status, Workload};
+use crate::job::Stage;
 use crate::moves::{Phase, Unit};
 use crate::protection::{duty, failover};
 
@@ -121,6 +122,22 @@ fn situation(view: &FleetView<'_>, local: &LocalState<'_>, unit: Unit) -> Situat
             || workload.status == Status::Stopped && !fleet.is_changing(app);
         let cards = seen.nics.get(name).map(|nics| nics.hwaddrs());
         if hooked != cards && workload.ever_started && is_settled && local.has_table {
+            unguarded.insert(name.clone());
+        }
+    }
+    for (job, run) in fleet.job_containers(&unit) {
+        let found = view.jobs.get(job).zip(run.workload(view, job));
+        let Some((seen, workload)) = found.filter(|(_, one)| one.member.as_deref() == Some(member))
+        else {
+            continue;
+        };
+        let (name, hooked) = (&workload.name, seen.guarded.get(&workload.name));
+        guarded.extend(hooked.map(|macs| (name.clone(), macs.clone())));
+        // The container of a job gets its guard before it starts, but only once it is complete.
+        if matches!(run.stage, Stage::Guarding | Stage::Running)
+            && hooked.is_none()
+            && local.has_table
+        {
             unguarded.insert(name.clone());
         }
     }

@@ -30,7 +30,7 @@ impl News {
     /// Leaves out the apps that a person has put on hold.
     pub fn of(view: &FleetView<'_>, report: &Report) -> Self {
         let fleet = view.fleet;
-        let is_held = |finding: &&Finding| matches!(&finding.object, Object::App(app) if fleet.hold(app, view.now).is_some());
+        let is_held = |finding: &&Finding| matches!(&finding.object, Object::App(app) | Object::Job(app) if fleet.hold(app, view.now).is_some());
         let is_expected = |finding: &Finding| match &finding.object {
             Object::Join(member) => !fleet
                 .joins
@@ -38,6 +38,7 @@ impl News {
                 .is_some_and(|record| record.is_refusal()),
             Object::Member(member) => fleet.rebooting() == Some(member),
             Object::App(app) => fleet.is_changing(app) || fleet.rebooting().is_some(),
+            Object::Job(_) => fleet.reboot.is_some(),
             _ => false,
         };
         let forecasts = report
@@ -52,7 +53,11 @@ impl News {
         let events = fleet.history.values().filter(|event| {
             matches!(
                 event.kind,
-                EventKind::Failover | EventKind::Update | EventKind::Reboot | EventKind::Sync
+                EventKind::Failover
+                    | EventKind::Update
+                    | EventKind::Reboot
+                    | EventKind::Sync
+                    | EventKind::Missed
             )
         });
         Self {

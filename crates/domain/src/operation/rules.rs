@@ -42,7 +42,9 @@ pub fn rule(kind: Kind, state: State) -> Rule {
             | Stop
             | Kind::Start
             | Restart
-            | FileCopy => Wait,
+            | FileCopy
+            | Job
+            | ScheduledJob => Wait,
         },
         State::Move(Stage::Preparing) => match kind {
             Move | Resume | Restore => TakeOver,
@@ -60,7 +62,9 @@ pub fn rule(kind: Kind, state: State) -> Rule {
             | Stop
             | Kind::Start
             | Restart
-            | FileCopy => Wait,
+            | FileCopy
+            | Job
+            | ScheduledJob => Wait,
         },
         State::Move(Stage::Stopping) => match kind {
             Apply | Move | Resume | Restore => TakeOver,
@@ -80,7 +84,9 @@ pub fn rule(kind: Kind, state: State) -> Rule {
             | Stop
             | Kind::Start
             | Restart
-            | FileCopy => Wait,
+            | FileCopy
+            | Job
+            | ScheduledJob => Wait,
         },
         State::Move(Stage::Renaming) => match kind {
             Apply | Move | Resume | Restore => TakeOver,
@@ -101,7 +107,9 @@ pub fn rule(kind: Kind, state: State) -> Rule {
             | Stop
             | Kind::Start
             | Restart
-            | FileCopy => Wait,
+            | FileCopy
+            | Job
+            | ScheduledJob => Wait,
         },
         State::Move(Stage::Starting) => match kind {
             // The entries are unlocked, but the move must still learn whether the apps work.
@@ -120,7 +128,9 @@ pub fn rule(kind: Kind, state: State) -> Rule {
             | Stop
             | Kind::Start
             | Restart
-            | FileCopy => Wait,
+            | FileCopy
+            | Job
+            | ScheduledJob => Wait,
         },
         State::Move(Stage::Paused) => match kind {
             // The move may be waiting for the member that has failed.
@@ -138,7 +148,9 @@ pub fn rule(kind: Kind, state: State) -> Rule {
             | Stop
             | Kind::Start
             | Restart
-            | FileCopy => Wait,
+            | FileCopy
+            | Job
+            | ScheduledJob => Wait,
         },
         State::Move(Stage::CleaningUp) => match kind {
             // The next clean-up also deletes what this one has left.
@@ -157,7 +169,9 @@ pub fn rule(kind: Kind, state: State) -> Rule {
             | Stop
             | Kind::Start
             | Restart
-            | FileCopy => Start,
+            | FileCopy
+            | Job
+            | ScheduledJob => Start,
         },
         State::MoveOnMember => match kind {
             // The load of the members is about to change.
@@ -182,17 +196,19 @@ pub fn rule(kind: Kind, state: State) -> Rule {
             | Stop
             | Kind::Start
             | Restart
-            | FileCopy => Start,
+            | FileCopy
+            | Job
+            | ScheduledJob => Start,
         },
         State::Rollout => match kind {
             // A newer revision or rollout record stops the running rollout.
             Apply | Destroy | Sync | Repair | Restore | Failover | Stop | Kind::Start | Restart => {
                 TakeOver
             }
-            Resume | Retire | Removal | FileCopy => Start,
+            Resume | Retire | Removal | FileCopy | Job => Start,
             // A freeze or a stop would break the health trial.
             Spread | Update | Move | Copy | Backup | RestoreTest | RollingReboot
-            | ScheduledReboot | MemberReboot => Wait,
+            | ScheduledReboot | MemberReboot | ScheduledJob => Wait,
         },
         State::Update => match kind {
             Apply | Destroy | Sync | Restore | Failover => TakeOver,
@@ -200,7 +216,8 @@ pub fn rule(kind: Kind, state: State) -> Rule {
             Update | Stop | Kind::Start | Restart => Wait,
             // The rollout of an update counts separately.
             Repair | Spread | Move | Resume | Retire | Copy | Backup | RestoreTest
-            | RollingReboot | ScheduledReboot | MemberReboot | Removal | FileCopy => Start,
+            | RollingReboot | ScheduledReboot | MemberReboot | Removal | FileCopy | Job
+            | ScheduledJob => Start,
         },
         State::Copy => match kind {
             // The agent cancels the round, or repeats one that was interrupted.
@@ -223,7 +240,9 @@ pub fn rule(kind: Kind, state: State) -> Rule {
             | Stop
             | Kind::Start
             | Restart
-            | FileCopy => Start,
+            | FileCopy
+            | Job
+            | ScheduledJob => Start,
         },
         State::Backup => match kind {
             // The agent repeats a backup that was interrupted.
@@ -249,7 +268,9 @@ pub fn rule(kind: Kind, state: State) -> Rule {
             | Stop
             | Kind::Start
             | Restart
-            | FileCopy => Start,
+            | FileCopy
+            | Job
+            | ScheduledJob => Start,
         },
         State::RestoreTest => match kind {
             // A reboot would make the test fail.
@@ -274,10 +295,12 @@ pub fn rule(kind: Kind, state: State) -> Rule {
             | Stop
             | Kind::Start
             | Restart
-            | FileCopy => Start,
+            | FileCopy
+            | Job
+            | ScheduledJob => Start,
         },
         State::RollingReboot => match kind {
-            RollingReboot | ScheduledReboot => Wait,
+            RollingReboot | ScheduledReboot | ScheduledJob => Wait,
             // The round waits for the others before it takes its next member down.
             Apply
             | Destroy
@@ -298,7 +321,8 @@ pub fn rule(kind: Kind, state: State) -> Rule {
             | Stop
             | Kind::Start
             | Restart
-            | FileCopy => Start,
+            | FileCopy
+            | Job => Start,
         },
         State::MemberReboot => match kind {
             // These would fail half-way. A removal could cost the quorum.
@@ -313,14 +337,16 @@ pub fn rule(kind: Kind, state: State) -> Rule {
             | Removal
             | Stop
             | Kind::Start
-            | Restart => Wait,
+            | Restart
+            | Job
+            | ScheduledJob => Wait,
             // These bring apps back. The agent changes nothing on the rebooting member.
             Repair | Resume | Failover | Retire | FileCopy => Start,
             // A destroy can be repeated, and a sync runs an apply. `State::RollingReboot` decides about further reboots.
             Destroy | Sync | RollingReboot | ScheduledReboot | MemberReboot => Start,
         },
         State::Hold => match kind {
-            Sync | Repair | Spread | Update | Failover | ScheduledReboot => Wait,
+            Sync | Repair | Spread | Update | Failover | ScheduledReboot | ScheduledJob => Wait,
             // A hold stops neither a person nor the protection of data.
             Apply
             | Destroy
@@ -337,7 +363,8 @@ pub fn rule(kind: Kind, state: State) -> Rule {
             | Stop
             | Kind::Start
             | Restart
-            | FileCopy => Start,
+            | FileCopy
+            | Job => Start,
         },
         State::Stopped => match kind {
             Kind::Start => TakeOver,
@@ -345,10 +372,33 @@ pub fn rule(kind: Kind, state: State) -> Rule {
             // The app stays off through all of these.
             Apply | Destroy | Sync | Repair | Move | Resume | Restore | Failover | Retire
             | Copy | Backup | RestoreTest | RollingReboot | ScheduledReboot | MemberReboot
-            | Removal | Stop | FileCopy => Start,
+            | Removal | Stop | FileCopy | Job | ScheduledJob => Start,
+        },
+        State::Job => match kind {
+            // These would stop the job, or take its volumes away.
+            Move | Restore | Spread | Update | ScheduledReboot | MemberReboot => Wait,
+            // A snapshot freezes the job together with the apps. Each job has its own record, which allows one run at a time.
+            Apply
+            | Destroy
+            | Sync
+            | Repair
+            | Resume
+            | Failover
+            | Retire
+            | Copy
+            | Backup
+            | RestoreTest
+            | RollingReboot
+            | Removal
+            | Stop
+            | Kind::Start
+            | Restart
+            | FileCopy
+            | Job
+            | ScheduledJob => Start,
         },
         State::Interrupted => match kind {
-            Sync | Repair | Spread | Update | ScheduledReboot => Wait,
+            Sync | Repair | Spread | Update | ScheduledReboot | ScheduledJob => Wait,
             // An interrupted apply sets this hold without an expiry, so it must not delay a failover.
             Apply
             | Destroy
@@ -366,7 +416,8 @@ pub fn rule(kind: Kind, state: State) -> Rule {
             | Stop
             | Kind::Start
             | Restart
-            | FileCopy => Start,
+            | FileCopy
+            | Job => Start,
         },
     }
 }

@@ -19,12 +19,14 @@ pub(super) fn on(fleet: &Fleet, target: Target<'_>, now: Moment) -> Vec<Operatio
         Target::App(app) => {
             found.add_data(&fleet.unit_of(app));
             found.add_app(app);
+            found.add_jobs(|unit| unit == Some(&fleet.unit_of(app)));
             found.add_holds(|hold| hold.applies_to(app, now));
         }
         Target::Unit(unit) => {
             let apps = unit.apps(fleet);
             found.add_data(unit);
             apps.iter().for_each(|app| found.add_app(app));
+            found.add_jobs(|other| other == Some(unit));
             found.add_holds(|hold| apps.iter().any(|app| hold.applies_to(app, now)));
         }
         Target::Member(member) => found.add_members(|name| name == member),
@@ -35,6 +37,7 @@ pub(super) fn on(fleet: &Fleet, target: Target<'_>, now: Moment) -> Vec<Operatio
             units.iter().for_each(|unit| found.add_data(unit));
             found.add_unreadable(|one| one.unit.as_ref().is_none_or(|unit| !units.contains(unit)));
             fleet.apps.keys().for_each(|app| found.add_app(app));
+            found.add_jobs(|_| true);
             found.add_holds(|hold| !hold.is_expired(now));
             found.add_members(|_| true);
         }
@@ -130,6 +133,22 @@ impl Collector<'_> {
             "rollout"
         };
         self.add(State::Rollout, format!("the {noun} of app {app}"), run);
+    }
+
+    fn add_jobs(&mut self, is_wanted: impl Fn(Option<&Unit>) -> bool) {
+        let fleet = self.fleet;
+        for (job, run) in fleet.current_runs() {
+            // Without an agent, no process ends the run of a command that was killed.
+            let is_attended =
+                || fleet.agent().is_some() || self.now.since(run.began_at) < run.timeout();
+            if is_wanted(run.unit.as_ref()) && is_attended() {
+                self.add(
+                    State::Job,
+                    format!("the run of job {job}"),
+                    run.process.as_deref(),
+                );
+            }
+        }
     }
 
     fn add_holds(&mut self, is_wanted: impl Fn(&Hold) -> bool) {

@@ -131,7 +131,8 @@ pub fn check_stack(stack: &StackSpec, fleet: &Fleet, facts: &Facts) -> Vec<Issue
     // OpenTofu applies a stack before its apps, so a refusal at other times would block the correction of an app.
     if stack.protection.has_auto_failover() && !fleet.has_auto_failover(&unit) {
         issues.extend(lease::check_project(&unit, facts));
-        let of_apps = apps.iter().flat_map(|app| lease::check_app(app, facts));
+        let containers = apps.iter().copied().chain(fleet.jobs_of(&stack.name));
+        let of_apps = containers.flat_map(|app| lease::check_app(app, facts));
         issues.extend(of_apps.map(|issue| {
             let detail = format!(
                 "{} Apply that first, and then set `standby.failover`.",

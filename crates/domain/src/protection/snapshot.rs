@@ -81,7 +81,7 @@ pub fn needs_freeze(site: &Site, volumes: &[StoredVolume]) -> bool {
     volumes.len() > 1 || !volumes.iter().all(is_atomic)
 }
 
-/// Returns the running workloads that mount a volume.
+/// Returns the running workloads and jobs that mount a volume.
 pub fn writers(site: &Site) -> Workloads {
     let running = |(app, seen): &(String, Observation)| {
         let running = seen
@@ -90,7 +90,7 @@ pub fn writers(site: &Site) -> Workloads {
             .filter(|one| one.status == Status::Running);
         (app.clone(), running.map(|one| one.name.clone()).collect())
     };
-    with_volumes(site).map(running).collect()
+    with_volumes(site).chain(&site.jobs).map(running).collect()
 }
 
 /// Returns why the snapshots may be torn: a workload has started or was thawed while they were taken.
@@ -201,6 +201,7 @@ impl DataRecord {
                 .apps
                 .get(app.as_str())
                 .into_iter()
+                .chain(view.jobs.get(app.as_str()))
                 .flat_map(|seen| &seen.workloads);
             workloads.any(|one| one.status == Status::Other && names.contains(&one.name))
         };

@@ -93,7 +93,7 @@ pub fn target(
             Err(format!("the standby {} is offline", one.name))
         }
         Some(one) if !is_suitable(&one) => Err(format!(
-            "the standby {} has another architecture, or is not in an allowed cluster group",
+            "the standby {} has another architecture, lacks a device, or is not in an allowed cluster group",
             one.name
         )),
         Some(one) => Ok(one.name.clone()),

@@ -14,12 +14,13 @@ const KEPT_UPGRADES: usize = 3;
 impl DataRecord {
     /// Adds the snapshot of the apply `run`. The one before a failed upgrade stays until an upgrade succeeds.
     pub fn add_upgrade(&mut self, point: Point, run: &str, fleet: &Fleet, unit: &Unit) {
-        let is_settled = unit.apps(fleet).iter().all(|app| {
-            fleet
-                .apps
-                .get(app)
-                .is_none_or(|record| record.progress() == Progress::Done)
-        });
+        let is_settled = !fleet.has_unfinished_job(unit)
+            && unit.apps(fleet).iter().all(|app| {
+                fleet
+                    .apps
+                    .get(app)
+                    .is_none_or(|record| record.progress() == Progress::Done)
+            });
         if is_settled || self.before_upgrade.is_none() {
             self.before_upgrade = Some(point.id.clone());
         }

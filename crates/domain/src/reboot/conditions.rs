@@ -8,14 +8,18 @@ use crate::operation::{self, Kind, Operation, Target};
 /// Returns every reason why the fleet is not healthy enough for a reboot, each as a sentence without a full stop.
 pub fn obstacles(view: &FleetView<'_>) -> Vec<String> {
     let fleet = view.fleet;
-    // A machine that has not joined yet runs nothing, and apps run without their registries and their git repository.
+    // A machine that has not joined yet runs nothing, and apps run without their registries, their git repository and their jobs.
     let problems = report::for_fleet(view, None)
         .problems
         .into_iter()
         .filter(|problem| {
             !matches!(
                 problem.object,
-                Object::Join(_) | Object::Image(_) | Object::Sync(_) | Object::Commit(_)
+                Object::Join(_)
+                    | Object::Image(_)
+                    | Object::Sync(_)
+                    | Object::Commit(_)
+                    | Object::Job(_)
             )
         });
     let mut found: Vec<String> = problems.map(|problem| problem.summary).collect();

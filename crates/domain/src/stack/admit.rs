@@ -133,7 +133,12 @@ pub fn rename_warning(name: &str, fleet: &Fleet) -> Option<Issue> {
 
 /// Returns the issue that blocks a destroy while the stack still has apps.
 pub fn check_no_apps(name: &str, fleet: &Fleet) -> Option<Issue> {
-    let apps: Vec<&str> = fleet.apps_of(name).map(|(app, _)| app).collect();
+    let jobs = fleet.jobs_of(name).map(|job| job.name.as_str());
+    let apps: Vec<&str> = fleet
+        .apps_of(name)
+        .map(|(app, _)| app)
+        .chain(jobs)
+        .collect();
     (!apps.is_empty()).then(|| {
         Issue::new(
             [],

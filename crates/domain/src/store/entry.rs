@@ -45,6 +45,9 @@ pub enum Kind {
     App,
     Member,
     Stack,
+    Job,
+    /// The record of a job's runs.
+    Runs,
     /// The rollout record of an app.
     Work,
     /// The secrets of an app.
@@ -88,6 +91,8 @@ impl RevisionName {
             "app" => Kind::App,
             "member" => Kind::Member,
             "stack" => Kind::Stack,
+            "job" => Kind::Job,
+            "runs" => Kind::Runs,
             "work" => Kind::Work,
             "secret" => Kind::Secret,
             "move" => Kind::Move,
@@ -118,6 +123,7 @@ impl RevisionName {
             Kind::App | Kind::Work | Kind::Secret => format!("app {}", self.name),
             Kind::Member => format!("member {}", self.name),
             Kind::Stack => format!("stack {}", self.name),
+            Kind::Job | Kind::Runs => format!("job {}", self.name),
             Kind::Move => format!("the move of {}", self.name.replacen('-', " ", 1)),
             Kind::Data => format!("the data of {}", self.name.replacen('-', " ", 1)),
             Kind::Holder => format!("the lease of {}", self.name.replacen('-', " ", 1)),
@@ -133,6 +139,8 @@ impl fmt::Display for RevisionName {
             Kind::App => "app",
             Kind::Member => "member",
             Kind::Stack => "stack",
+            Kind::Job => "job",
+            Kind::Runs => "runs",
             Kind::Work => "work",
             Kind::Secret => "secret",
             Kind::Move => "move",

@@ -60,6 +60,10 @@ pub enum EventKind {
     Sync,
     /// `homelabctl stop`.
     Stop,
+    /// A run of a job has ended.
+    Job,
+    /// A job has run much later than its schedule says.
+    Missed,
     /// A kind that a later version has added.
     #[serde(other)]
     Other,
@@ -120,6 +124,7 @@ impl Fleet {
                 .and_then(|record| record.spec()?.stack.as_ref());
             let subjects = [
                 Some(format!("app {app}")),
+                Some(format!("job {app}")),
                 stack.map(|stack| format!("stack {stack}")),
             ];
             events.retain(|event| subjects.iter().flatten().any(|one| *one == event.subject));

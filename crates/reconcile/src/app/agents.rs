@@ -8,6 +8,7 @@ use core::time::Duration;
 
 use domain::agent::compatibility::{self, OutdatedAgents, Settings};
 use domain::app::spec::AppSpec;
+use domain::job::JobSpec;
 use domain::moves::Unit;
 use domain::store::AppRecord;
 use tokio::time::{Instant, sleep};
@@ -37,6 +38,18 @@ pub(super) async fn wait_for_upgrade(
     let record = record.filter(|record| !record.is_destroyed());
     let settings = compatibility::required(spec, record.and_then(AppRecord::spec));
     wait_for_settings(cluster, &Unit::App(spec.name.clone()), &settings, first).await
+}
+
+/// Waits until every online agent knows jobs. An older one would neither run the job, nor guard it, nor freeze it.
+pub(crate) async fn wait_for_job(
+    cluster: &Cluster,
+    spec: &JobSpec,
+    first: &Snapshot,
+) -> Result<(), Error> {
+    let settings = compatibility::required_by_job(spec);
+    wait_for_settings(cluster, &Unit::App(spec.name.clone()), &settings, first)
+        .await
+        .map(drop)
 }
 
 /// Like [`wait_for_upgrade`], for any `settings` of a unit.

@@ -49,6 +49,7 @@ pub(crate) async fn check(
         (observation.volumes, others) = observe::volumes_and_others(cluster, &spec.name).await?;
     }
     facts.annotate(spec, &mut observation);
+    super::hardware::annotate(cluster, spec, facts, &mut observation).await;
     let (spec, of_stack) = &Box::pin(stack::app::check(cluster, spec, facts, &observation)).await?;
     let mut issues = preflight::check(spec, facts, &observation, work);
     issues.retain(|issue| !stack::app::is_about_placement(spec, issue));

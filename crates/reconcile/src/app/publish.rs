@@ -213,6 +213,7 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
         spec = spec.with_bridge_of(published);
     }
     let mut issues = secret::check_new_names(&spec, &wanted.secrets, predecessor);
+    issues.extend(domain::job::admit::check_app_name(&spec.name, fleet));
     issues.extend(agent::check_only_agent(&spec, published(fleet)));
     issues.extend(domain::update::check_snapshot(&spec, fleet));
     issues.extend(domain::protection::admit::check_app_in_fleet(

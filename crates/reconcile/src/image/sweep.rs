@@ -105,7 +105,7 @@ pub(crate) fn pulled(images: &[image::Image]) -> Vec<(String, String)> {
         .collect()
 }
 
-/// Returns the digests that apps declare, or that a restore may need. `None` if any declaration is unreadable.
+/// Returns the digests that apps and jobs declare, or that a restore may need. `None` if any declaration is unreadable.
 fn declared(fleet: &Fleet) -> Option<BTreeSet<&str>> {
     let entries = fleet.apps.values().filter_map(|app| app.entry.as_ref());
     let live = entries.filter(|entry| entry.deleted.is_none());
@@ -126,9 +126,20 @@ fn declared(fleet: &Fleet) -> Option<BTreeSet<&str>> {
     let restorable = fleet
         .restorable_images()
         .map(|image| image.digest.as_deref());
+    let jobs: Option<Vec<Option<&str>>> = fleet
+        .live_jobs()
+        .map(|(_, job)| {
+            Some(
+                job.spec()?
+                    .container()
+                    .and_then(|spec| spec.image.digest.as_deref()),
+            )
+        })
+        .collect();
     Some(
         digests?
             .into_iter()
+            .chain(jobs?)
             .chain(last_good)
             .chain(restic)
             .chain(restorable)

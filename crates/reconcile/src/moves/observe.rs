@@ -25,13 +25,27 @@ async fn read(cluster: &Cluster, unit: &Unit) -> Result<Site, Error> {
     )?;
     let (volumes, superseded) = observe::stored::split_superseded(volumes);
     let snapshot = snapshot.with_listed_volumes(&cluster.project, volumes);
-    let with_observation = |app: String| {
+    let mut apps = Vec::new();
+    for app in unit.apps(&snapshot.fleet) {
         let mut seen = snapshot.app(&app);
         facts.forbid_members(&mut seen);
-        (app, seen)
-    };
-    let mut stack_volumes = BTreeSet::new();
+        if let Some(spec) = snapshot
+            .fleet
+            .apps
+            .get(&app)
+            .and_then(|record| record.spec())
+        {
+            crate::app::hardware::annotate(cluster, spec, &facts, &mut seen).await;
+        }
+        apps.push((app, seen));
+    }
+    let (mut stack_volumes, mut jobs) = (BTreeSet::new(), Vec::new());
     if let Unit::Stack(name) = unit {
+        let writers = snapshot
+            .fleet
+            .jobs_of(name)
+            .filter(|job| !job.stack_volumes.is_empty());
+        jobs.extend(writers.map(|job| (job.name.clone(), snapshot.job(&job.name))));
         let stack = snapshot.stack(name);
         stack_volumes.extend(stack.volumes.into_iter().map(|one| one.name));
         stack_volumes.extend(stack.app_volumes.into_iter().map(|one| one.name));
@@ -39,11 +53,8 @@ async fn read(cluster: &Cluster, unit: &Unit) -> Result<Site, Error> {
     Ok(Site {
         fenced: failover::confirmations(&snapshot.fleet, &snapshot.listing.outages),
         now: snapshot.at,
-        apps: unit
-            .apps(&snapshot.fleet)
-            .into_iter()
-            .map(with_observation)
-            .collect(),
+        apps,
+        jobs,
         members: snapshot.listing.members.clone(),
         fleet: snapshot.fleet,
         facts,

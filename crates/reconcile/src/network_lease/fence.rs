@@ -62,7 +62,8 @@ pub(crate) async fn end_lease(
     let workloads = site.apps.iter().flat_map(|(_, seen)| &seen.workloads);
     let names = workloads
         .filter(|one| one.member.as_deref() == Some(member))
-        .map(|one| one.name.as_str());
+        .map(|one| one.name.as_str())
+        .chain(site.fleet.started_jobs(unit, member));
     let record = outlook::check_armed(record.as_ref(), member, names).map_err(Error::refused)?;
     // A new record also makes each late write of the holder fail, so write one even on top of a fenced record.
     let (epoch, record) = (epoch.unwrap_or_default() + 1, record.to_fence());

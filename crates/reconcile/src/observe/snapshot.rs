@@ -12,6 +12,7 @@ use domain::app::rollout::phase;
 use domain::app::spec::key;
 use domain::protection::inventory::Inventory;
 use domain::service::{Network, ServiceState, routes};
+use domain::store::Progress;
 use domain::store::rollout_record::RolloutRecord;
 use domain::value::moment::Moment;
 use domain::volume_copy::StoredVolume;
@@ -186,18 +187,32 @@ impl Snapshot {
             .fleet
             .apps
             .iter()
-            .filter(|(_, record)| record.entry.is_some());
+            // The containers of a job that has the name of a destroyed app are not that app's.
+            .filter(|(name, record)| record.entry.is_some() && !self.fleet.has_job(name));
         let apps: BTreeMap<&str, Observation> = declared
             .map(|(name, _)| (name.as_str(), self.app(name)))
             .collect();
+        // An app may have succeeded a destroyed job of the same name.
+        let jobs = self.fleet.jobs.iter().filter(|(name, job)| {
+            let entry = job.entry.as_ref();
+            let record = self.fleet.apps.get(*name);
+            entry.is_some_and(|entry| entry.project.as_deref() == Some(project))
+                && record.is_none_or(|record| record.progress() == Progress::Gone)
+        });
+        let jobs: BTreeMap<&str, Observation> = jobs
+            .map(|(name, _)| (name.as_str(), self.job(name)))
+            .collect();
         let strays = self.listing.instances.iter().filter(|one| {
             let app = one.config.as_ref().and_then(|config| config.get(key::APP));
-            app.is_some_and(|app| !apps.contains_key(app.as_str()))
+            app.is_some_and(|app| {
+                !apps.contains_key(app.as_str()) && !jobs.contains_key(app.as_str())
+            })
         });
         FleetView {
             fleet: &self.fleet,
             strays: strays.map(|one| one.name.as_str()).collect(),
             apps,
+            jobs,
             members: &self.listing.members,
             blocked: &self.listing.blocked,
             voters: &self.listing.voters,
@@ -231,6 +246,11 @@ impl Snapshot {
         seen.is_misrouted =
             spec.is_some_and(|spec| routes::need_repair(&Inputs::new(spec, &seen, work, self.at)));
         seen
+    }
+
+    /// Returns the containers of a job.
+    pub fn job(&self, name: &str) -> Observation {
+        self.listing.of_app(name, &RolloutRecord::default())
     }
 
     /// Whether an app's workloads differ from its highest revision. Not meaningful for a destroyed or unreadable app.

@@ -36,7 +36,7 @@ pub(crate) async fn update<T>(
         let written = if record == before {
             Ok(())
         } else if record == DataRecord::default() {
-            task::clear(context, &latest).await
+            task::clear(&context.cluster, &latest).await
         } else {
             task::write(context, &mut latest, DataRecord::KEY, &record).await
         };

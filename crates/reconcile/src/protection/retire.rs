@@ -64,6 +64,9 @@ pub(crate) async fn run(context: &Context, unit: &Unit) -> Result<(), Error> {
                 delete_service(fence, app).await?;
             }
         }
+        if !site.fleet.jobs.is_empty() {
+            crate::job::delete_leftovers(context).await?;
+        }
         for rename in stale.renames(unit, &site) {
             volume_copy::rename(fence, &rename).await?;
             let text = format!(

@@ -41,6 +41,18 @@ pub(crate) async fn prepare(
     Ok(())
 }
 
+/// Protects the data of `unit` before an apply runs a job. The apps that this apply upgrades later share the snapshot.
+pub(crate) async fn before_job(context: &Context, unit: &Unit) -> Result<(), Error> {
+    let fleet = crate::operation::before_apply(context, unit).await?;
+    if fleet
+        .protection(unit)
+        .is_some_and(|protection| protection.snapshot_before_upgrade)
+    {
+        take_snapshot(context, unit, &context.cluster.run.id).await?;
+    }
+    Ok(())
+}
+
 /// Records the snapshot before the app's current upgrade, if that has not succeeded. The next revision hides the failure.
 pub(crate) async fn keep_failed(cluster: &Cluster, app: &str, fleet: &Fleet) -> Result<(), Error> {
     let name = FailedUpgrades::profile_name(app);

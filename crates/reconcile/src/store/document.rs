@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use domain::app::spec::secret::Secrets;
 use domain::image::login::Logins;
+use domain::job::{Output, RunRecord};
 use domain::member::pending::JoinRecord;
 use domain::moves::MoveRecord;
 use domain::moves::Unit;
@@ -89,6 +90,21 @@ pub(super) fn fleet(project: &str, profiles: &[Profile]) -> Fleet {
                 let entry = read_entry(name.revision, keys);
                 fleet.stacks.insert(name.name, entry);
             }
+            Kind::Job => {
+                let job = fleet.jobs.entry(name.name).or_default();
+                job.entry = Some(read_entry(name.revision, keys));
+                job.secrets = keys.get(SECRET).and_then(|text| Secrets::from_stored(text));
+            }
+            Kind::Runs => {
+                let job = fleet.jobs.entry(name.name.clone()).or_default();
+                match parse(keys, RunRecord::KEY) {
+                    Ok(runs) => job.runs = runs,
+                    Err(reason) => job.unread = Some(reason),
+                }
+                fleet
+                    .record_numbers
+                    .insert((name.kind, name.name), name.revision);
+            }
             Kind::Work => {
                 let record = fleet.apps.entry(name.name).or_default();
                 record.add_record(name.revision, || read(keys, WORK));
@@ -118,6 +134,8 @@ pub(super) fn fleet(project: &str, profiles: &[Profile]) -> Fleet {
     for Profile { name, config, .. } in profiles {
         if let Some(record) = status::app_of(name).and_then(|app| fleet.apps.get_mut(app)) {
             record.status = read(config, status::KEY);
+        } else if let Some(job) = Output::job_of(name).and_then(|job| fleet.jobs.get_mut(job)) {
+            job.output = read(config, Output::KEY);
         } else if name == domain::store::history::PROFILE {
             fleet.history = config
                 .keys()

@@ -8,6 +8,7 @@ use domain::store::entry::{Kind, RevisionName};
 use serde::Serialize;
 
 use super::{Fleet, WRITER, claim_revision, delete, document, names, prune};
+use crate::cluster::Cluster;
 use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
 use crate::context::{Context, clock};
@@ -53,18 +54,18 @@ pub(crate) async fn write(
 /// Replaces the records of a task with its end mark, unless another process has continued the task.
 pub(crate) async fn end(context: &Context, latest: &RevisionName) -> Result<(), Error> {
     match write(context, &mut latest.clone(), ENDED, &true).await {
-        Ok(()) => clear(context, latest).await,
+        Ok(()) => clear(&context.cluster, latest).await,
         Err(error) if error.is_overtaken() => Ok(()),
         Err(error) => Err(error),
     }
 }
 
 /// Deletes the records up to `latest`, lowest first.
-pub(crate) async fn clear(context: &Context, latest: &RevisionName) -> Result<(), Error> {
-    let names = retry_transient(|| names(&context.cluster)).await?;
+pub(crate) async fn clear(cluster: &Cluster, latest: &RevisionName) -> Result<(), Error> {
+    let names = retry_transient(|| names(cluster)).await?;
     let is_own = |one: &&RevisionName| {
         one.kind == latest.kind && one.name == latest.name && one.revision <= latest.revision
     };
     let own: BTreeSet<RevisionName> = names.iter().filter(is_own).cloned().collect();
-    delete(&context.cluster, own.into_iter().collect()).await
+    delete(cluster, own.into_iter().collect()).await
 }

@@ -18,8 +18,10 @@ pub async fn clear(cluster: &Cluster, kind: Kind, of: &str, tombstone: u64) -> R
     let is_newest = highest(&names, kind, of) == tombstone;
     let is_old = |name: &RevisionName| match name.kind {
         Kind::Work | Kind::Secret => kind == Kind::App && is_newest,
-        Kind::Lead | Kind::Move | Kind::Data | Kind::Holder | Kind::Reboot => false,
-        Kind::App | Kind::Member | Kind::Stack => name.kind == kind && name.revision < tombstone,
+        Kind::Lead | Kind::Move | Kind::Data | Kind::Holder | Kind::Reboot | Kind::Runs => false,
+        Kind::App | Kind::Member | Kind::Stack | Kind::Job => {
+            name.kind == kind && name.revision < tombstone
+        }
     };
     let mut old: Vec<RevisionName> = names
         .iter()
@@ -50,6 +52,18 @@ pub async fn sweep(
             && is_gone(cluster, app, record).await?
         {
             sweep_one(cluster, app, entry).await?;
+        }
+    }
+    for (name, job) in &fleet.jobs {
+        let expired = job
+            .entry
+            .as_ref()
+            .filter(|entry| entry::is_expired(entry, now));
+        if let Some(entry) =
+            expired.filter(|_| job.runs.current.is_none() && own != (Kind::Job, name))
+        {
+            super::task::clear(cluster, &super::task::latest(fleet, Kind::Runs, name)).await?;
+            sweep_one(cluster, name, entry).await?;
         }
     }
     sweep_all(cluster, &fleet.members, own, now).await?;

@@ -163,6 +163,13 @@ impl Control {
         self.0.state().set_full(member, true);
     }
 
+    /// Gives a member a GPU. All members then list their hardware.
+    pub fn add_gpu(&self, member: &str) {
+        let mut state = self.0.state();
+        let named = state.members.iter_mut().filter(|one| one.name == member);
+        named.for_each(|one| one.has_gpu = true);
+    }
+
     /// Undoes [`Self::fill_pool`].
     pub fn free_pool(&self, member: &str) {
         self.0.state().set_full(member, false);

@@ -7,6 +7,7 @@ mod copy;
 pub(super) mod create;
 pub(super) mod inside;
 pub(super) mod power;
+pub(super) mod program;
 mod status;
 
 use std::collections::BTreeMap;
@@ -48,6 +49,7 @@ pub(super) struct Instance {
     /// The recorded output of commands, by log file name.
     pub(super) outputs: BTreeMap<String, Bytes>,
     pub(super) console: String,
+    pub(super) lxc_log: String,
     /// The configuration and devices, merged with those of the profiles.
     pub(super) expanded: (Config, Devices),
     rendered: Bytes,

@@ -51,6 +51,7 @@ pub(super) struct Member {
     booted_at: Option<Instant>,
     /// Whether the member's local pools have no space left.
     pub(super) is_full: bool,
+    pub(super) has_gpu: bool,
 }
 
 impl Member {

@@ -33,6 +33,16 @@ pub(super) fn no_route() -> ApiError {
 async fn dispatch(incus: &Arc<Incus>, call: &Call) -> HandlerResult {
     let path: Vec<&str> = call.path.iter().map(String::as_str).collect();
     let (family, below) = match path.as_slice() {
+        ["1.0", "resources"] if incus.state().members.iter().any(|one| one.has_gpu) => {
+            let has_gpu = incus
+                .state()
+                .member(call.target().unwrap_or_default())
+                .is_some_and(|one| one.has_gpu);
+            let cards = has_gpu.then(|| [serde_json::json!({ "vendor_id": "8086" })]);
+            return Ok(Answer::sync(
+                &serde_json::json!({ "gpu": { "cards": cards } }),
+            ));
+        }
         // The simulated members don't run IncusOS, and have no warnings, processors or memory.
         ["os", ..] | ["1.0", "warnings" | "metrics" | "resources"] => return Err(no_route()),
         ["1.0", family, below @ ..] => (*family, below),

@@ -37,6 +37,7 @@ pub(super) const ARCHITECTURE: &str = "x86_64";
 
 #[derive(Default)]
 pub(super) struct State {
+    pub(super) program_starts: Vec<super::instance::program::ProgramStart>,
     /// The cluster members. With only one member and no `certificate`, the server is standalone.
     pub(super) members: Vec<Member>,
     /// The cluster certificate, if clustering was enabled through the API. With it, even one member forms a cluster.

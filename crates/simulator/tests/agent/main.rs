@@ -10,8 +10,10 @@ mod machines;
 mod site;
 
 mod applies;
+mod hardware;
 mod health;
 mod images;
+mod jobs;
 mod members;
 mod moves;
 mod network_leases;

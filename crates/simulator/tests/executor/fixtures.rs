@@ -1,5 +1,8 @@
 //! Images and app declarations that the rollout tests and the agent tests share.
 
+#[path = "fixtures/jobs.rs"]
+#[allow(dead_code, reason = "the rollout tests declare no jobs")]
+pub(crate) mod jobs;
 #[path = "fixtures/stacks.rs"]
 pub(crate) mod stacks;
 

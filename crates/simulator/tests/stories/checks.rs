@@ -191,6 +191,7 @@ impl World {
         let mut checks = self.checks.borrow_mut();
         checks.last_value += 1;
         self.require(self.check_stops());
+        self.require(self.check_jobs());
         for app in App::WITH_DATA {
             self.require(checks.visit(self, app));
         }

@@ -1,6 +1,7 @@
 //! Draws a story from a seed. An episode begins an operation, and aims faults and other operations at moments inside it.
 
 mod data;
+mod jobs;
 mod leases;
 mod power;
 
@@ -61,6 +62,9 @@ pub(crate) fn story(seed: u64) -> Story {
     if generator.random.below(4) == 0 {
         setup.has_auto_failover = true;
         generator.end_lease();
+    }
+    if generator.random.below(3) == 0 {
+        generator.jobs();
     }
     Story {
         setup,

@@ -70,6 +70,10 @@ pub(crate) enum Command {
     Stop(App),
     Start(App),
     Restart(App),
+    /// Applies a job of the stack that takes this many seconds.
+    Migrate(u64),
+    /// Like `Migrate`, for a job that runs each minute.
+    ScheduleDump(u64),
     Hold(App),
     Unhold,
     RemoveAgent,

@@ -2,6 +2,7 @@
 
 pub(crate) mod advice;
 mod data;
+mod jobs;
 pub(crate) mod power;
 
 use std::rc::Rc;
@@ -86,6 +87,8 @@ impl User {
             Command::Stop(app) => self.power(app, Action::Stop).boxed_local(),
             Command::Start(app) => self.power(app, Action::Start).boxed_local(),
             Command::Restart(app) => self.power(app, Action::Restart).boxed_local(),
+            Command::Migrate(seconds) => self.migrate(seconds).boxed_local(),
+            Command::ScheduleDump(seconds) => self.schedule_dump(seconds).boxed_local(),
             Command::Hold(app) => self.hold(app).boxed_local(),
             Command::Unhold => self.unhold(|hold| !hold.interrupted).boxed_local(),
             Command::RemoveAgent => self.remove_agent().boxed_local(),

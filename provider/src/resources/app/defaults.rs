@@ -21,14 +21,18 @@ pub(super) fn fill(config: &Value, prior: &Value) -> Value {
     if !is_set("replicas") && is_set("stack") {
         filled.set_attr("replicas", "1");
     }
-    // Only a version that the user has written replaces the stored secrets.
-    if !is_set(VERSION) && is_set("secrets_wo") {
+    fill_secrets_version(&mut filled, prior);
+    filled
+}
+
+/// Only a version that the user has written replaces the stored secrets.
+pub(in crate::resources) fn fill_secrets_version(config: &mut Value, prior: &Value) {
+    if config.attr(VERSION).is_null() && !config.attr("secrets_wo").is_null() {
         match prior.attr(VERSION) {
-            Value::Null => filled.set_attr(VERSION, 0_u64),
-            version => filled.set_attr(VERSION, version.clone()),
+            Value::Null => config.set_attr(VERSION, 0_u64),
+            version => config.set_attr(VERSION, version.clone()),
         }
     }
-    filled
 }
 
 /// Refuses a result of [`fill`] that has no `replicas`.

@@ -226,6 +226,7 @@ fn workload(workload: &Value) -> DeclaredWorkload {
         kind: text(workload.attr("kind")),
         config: given(workload.attr("config"), texts),
         devices: given(workload.attr("devices"), |devices| read_map(devices, texts)),
+        devices_everywhere: given(workload.attr("devices_everywhere"), list),
         profiles: given(workload.attr("profiles"), list),
         environment: given(workload.attr("environment"), texts),
         entrypoint: given(workload.attr("entrypoint"), list),

@@ -10,7 +10,7 @@ use tfplugin::{Attribute, Schema, Type, Value, same_duration, timeouts_attribute
 
 use crate::given::validate_no_nulls;
 
-pub(super) fn schema() -> Schema {
+pub(in crate::resources) fn schema() -> Schema {
     Schema::new(
         0,
         "Manages an app: one or more Incus instances (workloads) that run the same image, with health-checked \
@@ -127,6 +127,11 @@ fn workload() -> Attribute {
             "Incus devices by name. If neither these devices nor a profile include a root disk, the provider adds one \
              in the provider block's `storage_pool`. An app with replicated volumes gets its root disk in the pool of \
              those volumes, unless you declare a root disk here.",
+        ),
+        Attribute::list("devices_everywhere", Type::String).optional().validate(validate_no_nulls).describe(
+            "The names of those `devices` that other members have too, such as the GPU of equal machines. Such a device doesn't \
+             tie the workload to its member. It then runs, moves and fails over only to members that really have the device. \
+             A change starts no rollout.",
         ),
         Attribute::list("profiles", Type::String).optional().validate(validate_no_nulls).describe(
             "The Incus profiles to apply, in order. The default is `[\"default\"]`.",

@@ -6,7 +6,7 @@ use domain::stack::observed::ObservedStack;
 use incus::{Fingerprint, KnownCluster};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
-use tfplugin::{Attribute, Value};
+use tfplugin::Value;
 
 use super::schema::schema;
 use crate::given::{attributes_json, given, text};
@@ -61,12 +61,7 @@ pub(super) fn declaration(config: &Value) -> Json {
 
 /// Builds the state of an imported stack, before its first refresh.
 pub(super) fn imported(declaration: &Json, owner: &str) -> Value {
-    let read = |attribute: &Attribute| {
-        let kept = declaration.get(&attribute.name).unwrap_or(&Json::Null);
-        let value = Value::from_json(kept, &attribute.value_type());
-        (attribute.name.clone(), value.unwrap_or(Value::Null))
-    };
-    let mut object = Value::Object(schema().attributes.iter().map(read).collect());
+    let mut object = crate::given::from_declaration(&schema(), declaration);
     // Don't import `delete_volumes = true`. The stored value may be outdated, and would let a destroy delete data.
     if deletes_volumes(&object) {
         object.set_attr("on_destroy", Value::Null);

@@ -17,6 +17,7 @@ pub enum Object {
     /// An agent, by its instance name.
     Agent(String),
     App(String),
+    Job(String),
     /// The copies, backups or failovers of an app or a stack.
     Data(Unit, Activity),
     RestoreTest(Unit),
@@ -43,6 +44,7 @@ impl fmt::Display for Object {
             Self::Join(name) => write!(formatter, "join of {name}"),
             Self::Agent(name) => write!(formatter, "agent {name}"),
             Self::App(name) => write!(formatter, "app {name}"),
+            Self::Job(name) => write!(formatter, "job {name}"),
             Self::Data(unit, activity) => write!(formatter, "{} of {unit}", activity.as_str()),
             Self::RestoreTest(unit) => write!(formatter, "restore test of {unit}"),
             Self::Volume(name) => write!(formatter, "volume {name}"),

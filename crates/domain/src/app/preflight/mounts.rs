@@ -36,37 +36,11 @@ pub fn probes(spec: &AppSpec, facts: &Facts, observation: &Observation) -> Vec<P
         names.filter(|name| placement::is_eligible(observation, name, spec.placement.as_ref()));
     let standalone = observation.members.is_empty().then_some(None);
     let members: Vec<Option<String>> = open.cloned().map(Some).chain(standalone).collect();
-    let profiles = used_profiles(spec);
-    let of_profiles = profiles
-        .iter()
-        .filter_map(|profile| facts.profile_config.get(profile));
-    let config = of_profiles.flatten().chain(&spec.workload.config);
-    let limits = config.filter(|(key, _)| key.starts_with("limits."));
-    let limits: BTreeMap<String, String> = limits
-        .map(|(key, value)| (key.clone(), value.clone()))
-        .collect();
     let mut probes = Vec::new();
     for (name, mount) in &spec.mounts {
-        let absent = format!(
-            "{}/.homelab-probe/absent",
-            mount.source.trim_end_matches('/')
-        );
-        let devices = Devices::from([
-            ("root".to_owned(), root_disk(spec, facts)),
-            (FOLDER.to_owned(), disk(&mount.source, "/a", [])),
-            ("sentinel".to_owned(), disk(&absent, "/b", [])),
-        ]);
-        probes.extend(members.iter().map(|member| Probe {
-            name: format!(
-                "homelab-probe-{:08x}",
-                stable_hash(&format!("{} {name} {member:?}", spec.name))
-            ),
-            member: member.clone(),
-            config: limits.clone(),
-            devices: devices.clone(),
-            mount: name.clone(),
-            source: mount.source.clone(),
-        }));
+        let probe =
+            |member: &Option<String>| Probe::new(spec, facts, member.clone(), name, &mount.source);
+        probes.extend(members.iter().map(probe));
     }
     probes
 }
@@ -92,6 +66,44 @@ fn root_disk(spec: &AppSpec, facts: &Facts) -> BTreeMap<String, String> {
 }
 
 impl Probe {
+    /// Returns the probe for any path on a member, such as a device file.
+    pub fn of_path(spec: &AppSpec, facts: &Facts, member: &str, path: &str) -> Self {
+        Self::new(spec, facts, Some(member.to_owned()), path, path)
+    }
+
+    fn new(
+        spec: &AppSpec,
+        facts: &Facts,
+        member: Option<String>,
+        mount: &str,
+        source: &str,
+    ) -> Self {
+        let profiles = used_profiles(spec);
+        let of_profiles = profiles
+            .iter()
+            .filter_map(|profile| facts.profile_config.get(profile));
+        let config = of_profiles.flatten().chain(&spec.workload.config);
+        let limits = config.filter(|(key, _)| key.starts_with("limits."));
+        let absent = format!("{}/.homelab-probe/absent", source.trim_end_matches('/'));
+        Self {
+            name: format!(
+                "homelab-probe-{:08x}",
+                stable_hash(&format!("{} {mount} {member:?}", spec.name))
+            ),
+            member,
+            config: limits
+                .map(|(key, value)| (key.clone(), value.clone()))
+                .collect(),
+            devices: Devices::from([
+                ("root".to_owned(), root_disk(spec, facts)),
+                (FOLDER.to_owned(), disk(source, "/a", [])),
+                ("sentinel".to_owned(), disk(&absent, "/b", [])),
+            ]),
+            mount: mount.to_owned(),
+            source: source.to_owned(),
+        }
+    }
+
     /// Returns an issue if `error`, the response to this probe, says that the host folder is missing. Ignores other
     /// errors, which the rollout will report.
     pub fn check_error(&self, error: &str) -> Option<Issue> {

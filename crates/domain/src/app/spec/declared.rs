@@ -3,6 +3,7 @@
 
 mod check;
 mod container;
+mod devices_everywhere;
 mod exclusive;
 mod file;
 mod health;
@@ -134,6 +135,7 @@ pub struct DeclaredWorkload {
     pub kind: Given<String>,
     pub config: Given<GivenMap>,
     pub devices: Given<BTreeMap<String, Given<GivenMap>>>,
+    pub devices_everywhere: Given<Vec<Given<String>>>,
     pub profiles: Given<Vec<Given<String>>>,
     pub environment: Given<GivenMap>,
     pub entrypoint: Given<Vec<Given<String>>>,
@@ -253,6 +255,7 @@ impl Declared {
         let aliases = stack::read_aliases(self, r#type, &mut issues);
         let stack_volumes = stack::read_volumes(self, r#type, &mut issues);
         let protection = protection::read(self, replicas, &mut issues);
+        let devices_everywhere = devices_everywhere::read(self, &mut issues);
         let agent_settings = self.agent_settings.read(&mut issues);
         let spec = || {
             agent_settings?;
@@ -281,6 +284,7 @@ impl Declared {
                 stack_volumes: stack_volumes?,
                 has_own_bridge: false,
                 protection: protection?,
+                devices_everywhere: devices_everywhere?,
             })
         };
         (spec(), issues)

@@ -43,6 +43,7 @@ impl AppSpec {
             secrets_revision: _,
             adopts: _,
             protection: _,
+            devices_everywhere: _,
         } = self;
         let required = (r#type, hashed_image(image), workload, hashed_health(health));
         let optional = Optional {

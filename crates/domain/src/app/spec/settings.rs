@@ -78,6 +78,10 @@ impl AppSpec {
             (user.is_some() && !has_user_name, process("workload.user")),
             (has_user_name, recent(process("workload.user"))),
             (self.workload.logs.is_some(), recent(plain("workload.logs"))),
+            (
+                !self.devices_everywhere.is_empty(),
+                recent(plain("workload.devices_everywhere")),
+            ),
             (init.is_some(), recent(plain("workload.init"))),
             (hostname.is_some(), recent(plain("workload.hostname"))),
             (

@@ -75,7 +75,7 @@ pub(super) fn check_app(spec: &AppSpec, facts: &Facts) -> Vec<Issue> {
         found.extend(obstacle.map(|obstacle| (at("workload", "profiles"), obstacle)));
     }
     for tie in ties(&rest) {
-        let help = "Another member may not have it. Remove it, or set `same_everywhere = true` on a folder that all members share.";
+        let help = "Another member may not have it. Remove it, set `same_everywhere = true` on a folder that all members share, or list the device in `workload.devices_everywhere`.";
         found.push((Vec::new(), (format!("uses {tie}"), help)));
     }
     let issue = |(path, (what, help)): (Vec<Step>, Obstacle)| {

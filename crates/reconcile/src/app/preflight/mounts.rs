@@ -34,7 +34,7 @@ pub(crate) async fn check(
     Ok(issues.into_iter().flatten().collect())
 }
 
-async fn run(cluster: &Cluster, probe: Probe) -> Result<Option<Issue>, Error> {
+pub(crate) async fn run(cluster: &Cluster, probe: Probe) -> Result<Option<Issue>, Error> {
     let Cluster {
         client, project, ..
     } = cluster;

@@ -100,6 +100,11 @@ impl Control {
             .collect()
     }
 
+    /// Returns each start of a program that ends by itself, also in instances that are gone.
+    pub fn program_starts(&self) -> Vec<crate::server::ProgramStart> {
+        self.0.state().program_starts.clone()
+    }
+
     /// Whether restic is running in an instance.
     pub fn runs_restic(&self, instance: &str) -> bool {
         let end = self.0.state().repository.busy_until.get(instance).copied();

@@ -129,6 +129,9 @@ async fn switch(incus: Arc<Incus>, of: Key, act: PowerChange) -> Result<Value, A
     });
     send_event(&incus, act.event, &of);
     schedule_exit(&incus, &of);
+    if starts {
+        super::program::start(&incus, &of);
+    }
     Ok(Value::Null)
 }
 
@@ -163,6 +166,7 @@ pub(in super::super) fn switch_on(incus: &Arc<Incus>, of: &Key) -> Result<(), Ap
     incus.state().change(of, Instance::start);
     send_event(incus, "instance-started", of);
     schedule_exit(incus, of);
+    super::program::start(incus, of);
     Ok(())
 }
 
@@ -232,6 +236,7 @@ impl Instance {
         self.starts += 1;
         self.pid = FIRST_PID + self.starts;
         self.console.clear();
+        self.lxc_log.clear();
         self.config.remove("volatile.apply_template");
         self.config.remove("volatile.last_state.ready");
         self.set("volatile.last_state.power", "RUNNING");

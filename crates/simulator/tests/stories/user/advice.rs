@@ -24,6 +24,7 @@ pub(crate) enum Advice {
         starts_again: bool,
     },
     TestRestore,
+    RunJob(String),
     AllowImage(App),
     Unhold(App),
     Start(App),
@@ -75,6 +76,8 @@ fn parse_command(command: &str, sentence: &str, subject: Option<App>) -> Option<
             starts_again: flags == ["--start-again"],
         },
         ["homelabctl", "allow-image", app] => Advice::AllowImage(App::named(app)?),
+        // The user reads the log of a failed job, and runs the job again.
+        ["homelabctl", "logs", job] if App::named(job).is_none() => Advice::RunJob(job.to_owned()),
         ["homelabctl", "start", app] => Advice::Start(App::named(app)?),
         ["homelabctl", "unhold", app] => Advice::Unhold(App::named(app)?),
         ["incus", action @ ("start" | "restart"), instance] => Advice::Power {
@@ -118,6 +121,7 @@ impl User {
             }
             Advice::Backup { starts_again } => self.back_up(starts_again).await?,
             Advice::Start(app) => self.power(app, domain::power::Action::Start).await?,
+            Advice::RunJob(job) => self.run_job(&job).await?,
             Advice::TestRestore => self.test_restore().await?,
             Advice::AllowImage(app) => {
                 restore::allow_image(&self.context, app.name()).await?;

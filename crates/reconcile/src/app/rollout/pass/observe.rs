@@ -78,6 +78,7 @@ impl Passes<'_, '_> {
         observation.pending = pending;
         observation.architecture.clone_from(&target.architecture);
         target.facts.annotate(spec, &mut observation);
+        crate::app::hardware::annotate(cluster, spec, &target.facts, &mut observation).await;
         if !spec.volumes.is_empty() {
             observation.volumes = observe::volumes(cluster, &spec.name).await?;
             // If several pools have a volume of the same name, sort the declared pool first. The others hold backups.

@@ -373,3 +373,38 @@ fn the_settings_after_a_rollout_are_checked_together() {
         ]
     );
 }
+
+#[test]
+fn devices_everywhere_takes_declared_hardware_and_changes_no_hash() {
+    let app = |names: &[&str]| {
+        let device = |pairs: &[(&str, &str)]| {
+            let pairs = pairs.iter();
+            Given::Known(
+                pairs
+                    .map(|(key, value)| ((*key).to_owned(), known(value)))
+                    .collect(),
+            )
+        };
+        let devices = BTreeMap::from([
+            ("gpu".to_owned(), device(&[("type", "gpu")])),
+            (
+                "tpm".to_owned(),
+                device(&[("type", "tpm"), ("path", "/dev/tpm0")]),
+            ),
+        ]);
+        Declared {
+            workload: Given::Known(DeclaredWorkload {
+                devices: Given::Known(devices),
+                devices_everywhere: Given::Known(names.iter().map(|name| known(name)).collect()),
+                ..DeclaredWorkload::default()
+            }),
+            ..of_type("generic-exclusive", "1")
+        }
+    };
+    let hash = |names| app(names).spec().expect("a sound declaration").hash();
+    assert_eq!(hash(&["gpu"]), hash(&[]));
+    assert_eq!(
+        issue_paths(&app(&["tpm", "gpu", "typo"])),
+        [".workload.devices_everywhere"; 2]
+    );
+}

@@ -1,0 +1,207 @@
+//! A job is a container that runs to its end, or a command in a running app. It runs in an apply, on a schedule, or at a
+//! person's request. `docs/decisions/jobs.md` has the design.
+//!
+//! Jobs and apps share one set of names. So the instance of a run has the name and the keys of a workload, and the number of
+//! the run is its generation.
+
+pub mod admit;
+pub mod declared;
+pub mod exec;
+mod record;
+mod render;
+pub mod report;
+mod schedule;
+pub mod start;
+pub mod step;
+#[cfg(test)]
+mod tests;
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+
+use crate::app::spec::secret::Secrets;
+use crate::app::spec::{AppSpec, Owner};
+use crate::moves::Unit;
+use crate::store::Fleet;
+use crate::store::entry::{Document, Entry, Kind};
+use crate::value::hex::hex;
+use crate::value::moment::{InZone, Moment};
+
+pub use record::{Outcome, Output, Run, RunRecord, Stage, Success, Trigger};
+pub use render::render;
+pub use schedule::Schedule;
+
+/// The desired state of a job, as published in `job.<name>.r<N>`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct JobSpec {
+    pub name: String,
+    pub action: Action,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub schedule: Option<Schedule>,
+    pub timeout_seconds: u64,
+    /// Values whose change runs the job again.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub triggers: BTreeMap<String, String>,
+}
+
+impl Document for JobSpec {
+    const KIND: Kind = Kind::Job;
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Action {
+    /// Runs a container, which is rendered like the workload of an exclusive app.
+    Container(Box<AppSpec>),
+    Exec(Exec),
+}
+
+/// A command in a running workload of an app.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Exec {
+    pub app: String,
+    pub command: Vec<String>,
+    /// `None` stands for the user of the app's process.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub user: Option<Owner>,
+}
+
+impl JobSpec {
+    /// Returns a hash of all fields whose change runs a job without a schedule again.
+    pub fn hash(&self) -> String {
+        let action = match &self.action {
+            Action::Container(spec) => serde_json::json!(spec.hash()),
+            Action::Exec(exec) => serde_json::json!(exec),
+        };
+        let text = serde_json::json!([action, self.triggers]).to_string();
+        hex(&Sha256::digest(text)[..16])
+    }
+
+    pub fn container(&self) -> Option<&AppSpec> {
+        match &self.action {
+            Action::Container(spec) => Some(spec),
+            Action::Exec(_) => None,
+        }
+    }
+
+    /// Returns the app or the stack whose data the job can change.
+    pub fn unit(&self, fleet: &Fleet) -> Option<Unit> {
+        match &self.action {
+            Action::Container(spec) => spec.stack.clone().map(Unit::Stack),
+            Action::Exec(exec) => Some(fleet.unit_of(&exec.app)),
+        }
+    }
+
+    pub fn timeout(&self) -> Duration {
+        Duration::from_secs(self.timeout_seconds)
+    }
+}
+
+/// All records of one job in the fleet project.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct JobRecord {
+    /// The highest revision of the job's entry.
+    pub entry: Option<Entry<JobSpec>>,
+    /// The values of `secrets_wo`. Each revision has its own.
+    pub secrets: Option<Secrets>,
+    pub runs: RunRecord,
+    /// Why the record of the runs can't be parsed. No process runs such a job.
+    pub unread: Option<String>,
+    /// The output of the last run that has ended.
+    pub output: Option<Output>,
+}
+
+impl JobRecord {
+    /// Returns the entry, unless the job is destroyed.
+    pub fn live_entry(&self) -> Option<&Entry<JobSpec>> {
+        self.entry.as_ref().filter(|entry| entry.deleted.is_none())
+    }
+
+    /// Returns the spec, unless the job is destroyed.
+    pub fn spec(&self) -> Option<&JobSpec> {
+        self.live_entry()?.spec.as_ref()
+    }
+
+    pub fn revision(&self) -> u64 {
+        self.entry.as_ref().map_or(0, |entry| entry.revision)
+    }
+
+    /// Returns the first time of the schedule that has had no run. It may be in the past.
+    pub fn next_time(&self, in_zone: InZone) -> Option<Moment> {
+        let schedule = self.spec()?.schedule.as_ref()?;
+        schedule.next_after(self.runs.covered.max(schedule.since), in_zone)
+    }
+
+    /// Returns the last run if it has failed, and no other declaration has replaced the one that an apply has run.
+    pub fn failure(&self) -> Option<(&Run, &Outcome)> {
+        let (spec, run) = (self.spec()?, self.runs.last.as_ref()?);
+        let is_relevant = spec.schedule.is_some() || run.hash == spec.hash();
+        let outcome = run.outcome().filter(|one| !one.is_success() && is_relevant);
+        Some((run, outcome?))
+    }
+}
+
+impl Fleet {
+    /// Returns the jobs that are not destroyed.
+    pub fn live_jobs(&self) -> impl Iterator<Item = (&str, &JobRecord)> {
+        let all = self.jobs.iter().map(|(name, job)| (name.as_str(), job));
+        all.filter(|(_, job)| job.live_entry().is_some())
+    }
+
+    pub fn has_job(&self, name: &str) -> bool {
+        self.jobs
+            .get(name)
+            .is_some_and(|job| job.live_entry().is_some())
+    }
+
+    /// Returns the containers of the jobs in a stack.
+    pub fn jobs_of<'a>(&'a self, stack: &'a str) -> impl Iterator<Item = &'a AppSpec> {
+        let all = self.jobs.values().filter_map(|job| job.spec()?.container());
+        all.filter(move |spec| spec.stack.as_deref() == Some(stack))
+    }
+
+    /// Returns the unfinished runs, each with the name of its job.
+    pub fn current_runs(&self) -> impl Iterator<Item = (&str, &Run)> {
+        let all = self.jobs.iter();
+        all.filter_map(|(name, job)| Some((name.as_str(), job.runs.current.as_ref()?)))
+    }
+
+    /// Returns the unfinished runs of `unit` that have a container of their own.
+    pub fn job_containers<'a>(
+        &'a self,
+        unit: &'a Unit,
+    ) -> impl Iterator<Item = (&'a str, &'a Run)> {
+        self.current_runs()
+            .filter(move |(_, run)| run.unit.as_ref() == Some(unit) && run.exec.is_none())
+    }
+
+    /// Returns the instances of the jobs of `unit` that may be running on `member`.
+    pub fn started_jobs<'a>(
+        &'a self,
+        unit: &'a Unit,
+        member: &'a str,
+    ) -> impl Iterator<Item = &'a str> {
+        let runs = self.job_containers(unit).map(|(_, run)| run);
+        runs.filter(move |run| run.started_at.is_some() && run.member.as_deref() == Some(member))
+            .map(|run| run.instance.as_str())
+    }
+
+    /// Whether the last apply of a job of `unit` has failed or was interrupted, and so may have damaged the data.
+    pub fn has_unfinished_job(&self, unit: &Unit) -> bool {
+        let mut entries = self.jobs.values().filter_map(|job| job.entry.as_ref());
+        entries.any(|entry| {
+            // OpenTofu destroys a job whose create has failed before it creates the job again.
+            let is_unfinished = match entry.deleted {
+                Some(_) => entry.created.is_none(),
+                None => !entry.is_idle(),
+            };
+            let of_unit = entry.spec.as_ref().and_then(|spec| spec.unit(self));
+            is_unfinished && of_unit.as_ref() == Some(unit)
+        })
+    }
+}

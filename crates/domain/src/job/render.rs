@@ -1,0 +1,18 @@
+//! Renders the container of a run: the workload of an app that Incus never starts or moves by itself.
+
+use crate::app::render::{self, EVACUATE, RenderContext, Rendered};
+use crate::app::spec::AppSpec;
+use crate::app::spec::place::Place;
+
+pub fn render(spec: &AppSpec, number: u64, context: &RenderContext) -> Rendered {
+    let mut rendered = render::render(spec, &Place::FIRST, number, &[], None, context);
+    rendered.description = format!("Run {number} of job {}, kept by homelab.", spec.name);
+    let keys = [
+        ("boot.autostart", "false"),
+        ("boot.autorestart", "false"),
+        (EVACUATE, "stop"),
+    ];
+    let owned = |(key, value): (&str, &str)| (key.to_owned(), value.to_owned());
+    rendered.config.extend(keys.map(owned));
+    rendered
+}

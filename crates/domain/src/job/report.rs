@@ -1,0 +1,145 @@
+//! Says which jobs have failed or have missed a run, and writes the events of their runs.
+
+use core::time::Duration;
+
+use super::start::obstacle;
+use super::{JobRecord, JobSpec, Outcome, Run, Trigger};
+use crate::agent::FleetView;
+use crate::agent::report::{Finding, Object, Report, in_seconds};
+use crate::store::Fleet;
+use crate::store::history::{Author, Event, EventKind};
+use crate::value::moment::Moment;
+
+/// A run that is this late counts as missed.
+const MISSED_AFTER: Duration = Duration::from_secs(5 * 60);
+
+/// Adds the problems of all jobs, or of those that belong to the apps and jobs in `only`.
+pub(crate) fn add(report: &mut Report, view: &FleetView<'_>, only: Option<&[&str]>) {
+    for (name, job) in view.fleet.live_jobs() {
+        let is_wanted = only.is_none_or(|only| {
+            let unit = job.spec().and_then(|spec| spec.unit(view.fleet));
+            let apps = unit.map(|unit| unit.apps(view.fleet)).unwrap_or_default();
+            only.contains(&name) || apps.iter().any(|app| only.contains(&app.as_str()))
+        });
+        if is_wanted && view.jobs.contains_key(name) {
+            let found = [
+                unreadable(name, job),
+                failed(name, job),
+                delayed(view, name, job),
+            ];
+            let about = |finding: Finding| finding.about(Object::Job(name.to_owned()));
+            report
+                .problems
+                .extend(found.into_iter().flatten().map(about));
+        }
+    }
+}
+
+fn unreadable(name: &str, job: &JobRecord) -> Option<Finding> {
+    let reason = job
+        .entry
+        .as_ref()?
+        .unread
+        .as_ref()
+        .or(job.unread.as_ref())?;
+    Some(Finding {
+        reason: Some(reason.clone()),
+        ..Finding::new(
+            format!("The records of job {name} can't be read"),
+            "Use the release that has written them. This release leaves the job alone.",
+        )
+    })
+}
+
+fn failed(name: &str, job: &JobRecord) -> Option<Finding> {
+    let (run, outcome) = job.failure()?;
+    let again = match run.trigger {
+        Trigger::Apply => "`tofu apply`".to_owned(),
+        Trigger::Schedule(_) | Trigger::Manual => format!("`homelabctl run {name}`"),
+    };
+    let help = format!("Read `homelabctl logs {name}`. Correct the cause, and run {again}.");
+    let finding = match outcome {
+        Outcome::NotStarted(reason) => Finding {
+            reason: Some(reason.clone()),
+            ..Finding::new(format!("Job {name} could not start"), help)
+        },
+        _ => Finding::new(format!("Job {name} {outcome}"), help),
+    };
+    Some(finding.since(run.ended_at()?))
+}
+
+fn delayed(view: &FleetView<'_>, name: &str, job: &JobRecord) -> Option<Finding> {
+    let current = job.runs.current.as_ref();
+    if let Some(member) = current.and_then(|run| run.offline_member(view)) {
+        return Some(Finding::new(
+            format!("Job {name} was running on {member}, which is offline"),
+            format!(
+                "No further run begins until {member} is back. If it is off, run `homelabctl fence-confirm {member}`."
+            ),
+        ));
+    }
+    let schedule = job.spec()?.schedule.as_ref()?;
+    if view.fleet.agent().is_none() {
+        return Some(Finding::new(
+            format!("Job {name} has a schedule, but the fleet has no agent"),
+            "Add a `homelab_app` with `type = \"agent\"` and `replicas = \"per-node\"`.",
+        ));
+    }
+    // The current run covers the times before its start.
+    let time = match current.filter(|run| matches!(run.trigger, Trigger::Schedule(_))) {
+        Some(run) => schedule.next_after(run.started_at?, view.in_zone),
+        None => job.next_time(view.in_zone),
+    };
+    let time = time.filter(|time| view.now.since(*time) > MISSED_AFTER)?;
+    let obstacle = obstacle(view, name, time);
+    let finding = Finding {
+        reason: obstacle.map(|obstacle| obstacle.reason().to_owned()),
+        ..Finding::new(
+            format!("Job {name} has missed a run"),
+            "The agent runs the job once, as soon as it can.",
+        )
+    };
+    Some(finding.since(time))
+}
+
+/// Says how to bring the data back that a failed run of an apply may have damaged.
+pub fn way_back(spec: &JobSpec, fleet: &Fleet) -> Option<String> {
+    let unit = spec.unit(fleet)?;
+    fleet
+        .protection(&unit)
+        .filter(|one| one.snapshot_before_upgrade)?;
+    let point = fleet.data_of(&unit)?.before_upgrade.as_ref()?;
+    Some(format!(
+        "If the job has damaged the data, run `homelabctl restore {} {point}`.",
+        unit.argument()
+    ))
+}
+
+/// Returns the events of a run that has ended. The history would have room for nothing else if it listed each scheduled success.
+pub fn events(name: &str, run: &Run, at: Moment) -> Vec<Event> {
+    let author = Author {
+        name: run.by.clone(),
+        at,
+    };
+    let event = |kind, text: String| author.event(kind, format!("job {name}"), text);
+    let Some(outcome) = run.outcome().filter(|one| **one != Outcome::Abandoned) else {
+        return Vec::new();
+    };
+    let ended = event(EventKind::Job, outcome.to_string());
+    match run.trigger {
+        Trigger::Apply => vec![ended.because("it is declared")],
+        Trigger::Manual => vec![ended.because("`homelabctl run`")],
+        Trigger::Schedule(time) => {
+            let late = (run.began_at.since(time) > MISSED_AFTER).then(|| {
+                let text = format!(
+                    "has missed its time, and has run once, {} late",
+                    in_seconds(run.began_at, time)
+                );
+                event(EventKind::Missed, text)
+            });
+            late.into_iter()
+                .chain((!outcome.is_success()).then_some(ended))
+                .collect()
+        }
+    }
+}

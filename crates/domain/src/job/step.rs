@@ -1,0 +1,174 @@
+//! Decides the next step of a run that any process may follow, and which containers earlier runs have left.
+
+use core::time::Duration;
+
+use super::exec::Progress;
+use super::{Outcome, Run, Stage, Trigger};
+use crate::agent::FleetView;
+use crate::app::observation::{MemberStatus, Observation, Status, Workload};
+use crate::app::oci::exit::{self, ExitCode};
+use crate::moves::Unit;
+use crate::protection::{duty, failover};
+use crate::store::rollout_record::truncate_error;
+
+/// How long a request to start a run may be under way.
+const START_TIME: Duration = Duration::from_secs(60);
+
+/// How long the list of instances may lag behind the record.
+const LIST_LAG: Duration = Duration::from_secs(5);
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Step {
+    Wait,
+    /// Store this outcome.
+    End(Outcome),
+    /// Stop the run, save its output, delete its container, and store [`RunRecord::finished`](super::RunRecord::finished).
+    CleanUp,
+}
+
+/// What the following process knows besides the fleet.
+#[derive(Debug, Clone, Default)]
+pub struct Follower {
+    /// How long it has followed the run.
+    pub elapsed: Duration,
+    /// How long the status of the run's instance has been the same.
+    pub unchanged_for: Duration,
+    /// Only the agent's clock dates the runs of other processes.
+    pub is_agent: bool,
+    /// What the log of a stopped container or the output of a command says.
+    pub progress: Progress,
+}
+
+impl Run {
+    fn observation<'a>(&self, view: &'a FleetView<'_>, job: &str) -> Option<&'a Observation> {
+        match &self.exec {
+            Some((app, _)) => view.apps.get(app.as_str()),
+            None => view.jobs.get(job),
+        }
+    }
+
+    /// Returns the run's container, or the workload of its command.
+    pub fn workload<'a>(&self, view: &'a FleetView<'_>, job: &str) -> Option<&'a Workload> {
+        let workload = self.observation(view, job)?.workload(&self.instance);
+        workload.filter(|one| one.status.is_reachable())
+    }
+
+    /// Returns the member of the run if it is offline.
+    pub fn offline_member<'a>(&'a self, view: &FleetView<'_>) -> Option<&'a str> {
+        let member = self.member.as_deref();
+        member.filter(|member| duty::is_offline(view, member))
+    }
+
+    pub fn next_step(&self, view: &FleetView<'_>, job: &str, follower: &Follower) -> Step {
+        let is_destroyed = !view.fleet.has_job(job);
+        match self.stage {
+            Stage::Ended(..) => return Step::CleanUp,
+            // Only the process that has begun the run starts it, and only after it has stored the next stage.
+            Stage::Preparing | Stage::Guarding => return Step::End(Outcome::Abandoned),
+            Stage::Running => {}
+        }
+        let lost = |reason: String| Step::End(Outcome::Lost(reason));
+        if let Some(member) = self.offline_member(view) {
+            // A member that has only lost its cable still runs the job.
+            return if is_destroyed || self.is_cut_off(view, member) {
+                lost(format!("member {member} has failed"))
+            } else {
+                Step::Wait
+            };
+        }
+        if let Progress::Exited(code) = follower.progress {
+            return Step::End(Outcome::Exited(code));
+        }
+        let Some(workload) = self.workload(view, job) else {
+            return if follower.unchanged_for < LIST_LAG || self.is_silent(view, job) {
+                Step::Wait
+            } else {
+                lost(format!("{} is gone", self.instance))
+            };
+        };
+        let is_off = matches!(workload.status, Status::Stopped | Status::Evacuated);
+        let (has_started, is_interrupted) = match &self.exec {
+            Some((_, start)) => (
+                follower.progress != Progress::Unknown,
+                is_off || workload.started_at != *start,
+            ),
+            None => (workload.ever_started, is_off),
+        };
+        let age = self.started_at.filter(|_| follower.is_agent);
+        let age = age.map_or(Duration::ZERO, |at| view.now.since(at));
+        match (has_started, is_interrupted) {
+            (false, _) if follower.elapsed < START_TIME => Step::Wait,
+            // The output of a command may have been deleted.
+            (false, _) if self.exec.is_some() => lost("its start was interrupted".to_owned()),
+            (false, _) => Step::End(Outcome::Abandoned),
+            // Incus lists a container as stopped while it starts.
+            (true, true) if self.exec.is_none() && follower.unchanged_for < START_TIME => {
+                Step::Wait
+            }
+            (true, true) => lost(format!("{} was interrupted", self.instance)),
+            (true, false) if age.max(follower.elapsed) > self.timeout() => {
+                Step::End(Outcome::TimedOut(self.timeout_seconds))
+            }
+            // A migration must not stop half-way. OpenTofu also destroys a job to repeat its interrupted create.
+            (true, false) if is_destroyed && self.trigger != Trigger::Apply => {
+                Step::End(Outcome::Cancelled)
+            }
+            (true, false) => Step::Wait,
+        }
+    }
+
+    /// Whether the run can no longer reach anything, although its member is only known to be offline.
+    fn is_cut_off(&self, view: &FleetView<'_>, member: &str) -> bool {
+        let has_failed_over = |unit: &Unit| {
+            let data = view.fleet.data_of(unit);
+            data.is_some_and(|data| data.stale.iter().any(|stale| stale.member == member))
+        };
+        failover::is_confirmed(view, member) || self.unit.as_ref().is_some_and(has_failed_over)
+    }
+
+    /// Whether Incus on the member of the run doesn't answer, so that the list says nothing about the instance.
+    fn is_silent(&self, view: &FleetView<'_>, job: &str) -> bool {
+        let seen = self.observation(view, job);
+        let mut members = view.members.iter();
+        members
+            .any(|one| Some(&one.name) == self.member.as_ref() && one.status == MemberStatus::Other)
+            || seen.is_some_and(|seen| {
+                seen.unclear.contains(&self.instance) || seen.workload(&self.instance).is_some()
+            })
+    }
+}
+
+impl Outcome {
+    /// Judges a start that Incus has reported as failed. It also does that for a program that exits at once.
+    pub fn of_failed_start(error: &str, log: &str) -> Option<Self> {
+        match exit::exec_error(log) {
+            Some(reason) => Some(Self::NotStarted(reason)),
+            None if ExitCode::from_log(log).is_some() => None,
+            None => Some(Self::NotStarted(truncate_error(
+                format!("{error}\n{}", exit::start_errors(log)).trim(),
+            ))),
+        }
+    }
+}
+
+impl Progress {
+    /// Reads the log of a stopped container.
+    pub fn from_log(log: &str) -> Self {
+        ExitCode::from_log(log).map_or(Self::Unknown, Self::Exited)
+    }
+}
+
+/// Returns the containers of the runs of `job` that have ended. Their member was offline at that time.
+pub fn leftovers<'a>(view: &'a FleetView<'_>, job: &str) -> Vec<&'a str> {
+    let Some((record, seen)) = view.fleet.jobs.get(job).zip(view.jobs.get(job)) else {
+        return Vec::new();
+    };
+    let current = record.runs.current.as_ref().map(|run| run.number);
+    // The list may be newer than the record, and so have the container of a later run.
+    let ended = seen.workloads.iter().filter(|one| {
+        one.status.is_reachable()
+            && one.generation <= record.runs.count
+            && Some(one.generation) != current
+    });
+    ended.map(|one| one.name.as_str()).collect()
+}

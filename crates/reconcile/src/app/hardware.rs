@@ -1,0 +1,116 @@
+//! Asks the members whether they have the devices in `workload.devices_everywhere`. `domain::app::hardware` compares.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
+
+use domain::app::hardware::{self, Bus, Listed, Requirement};
+use domain::app::observation::Observation;
+use domain::app::preflight::Facts;
+use domain::app::preflight::mounts::Probe;
+use domain::app::spec::AppSpec;
+use futures_util::future::join_all;
+use incus::resources::hardware::{self as request, Device};
+use tokio::time::{Instant, timeout};
+
+use super::preflight::mounts;
+use crate::cluster::Cluster;
+use crate::error::Error;
+
+/// How long an answer counts. Rollouts and copies ask often, and hardware rarely changes.
+const MAX_AGE: Duration = Duration::from_secs(5 * 60);
+
+/// A member that has just failed must not delay the failover.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Whether each member meets each requirement, and when it has answered.
+#[derive(Default)]
+pub(crate) struct Answers(Mutex<BTreeMap<(String, Requirement), (bool, Instant)>>);
+
+/// Excludes the members that lack one of the app's devices. A member that doesn't answer keeps its last answer. Sends no
+/// request for an app without `devices_everywhere`.
+pub(crate) async fn annotate(
+    cluster: &Cluster,
+    spec: &AppSpec,
+    facts: &Facts,
+    seen: &mut Observation,
+) {
+    let (members, mut lacking) = (hardware::members_to_ask(seen), BTreeMap::new());
+    for (device, requirement) in hardware::requirements(spec) {
+        let asked = members
+            .iter()
+            .map(|member| Box::pin(is_met(cluster, (spec, facts), member, &requirement)));
+        for (member, answer) in members.iter().zip(join_all(asked).await) {
+            if answer == Some(false) {
+                lacking.insert(member.clone(), device.to_owned());
+            }
+        }
+    }
+    seen.exclude_lacking(lacking);
+}
+
+async fn is_met(
+    cluster: &Cluster,
+    (spec, facts): (&AppSpec, &Facts),
+    member: &str,
+    requirement: &Requirement,
+) -> Option<bool> {
+    let answers = || {
+        cluster
+            .reads
+            .hardware
+            .0
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+    };
+    let key = (member.to_owned(), requirement.clone());
+    let known = answers().get(&key).copied();
+    if let Some((is_met, _)) = known.filter(|(_, at)| at.elapsed() < MAX_AGE) {
+        return Some(is_met);
+    }
+    let ask = async {
+        Ok::<_, Error>(match requirement {
+            Requirement::Listed(..) => requirement.is_met_by(&list(cluster, member).await?),
+            Requirement::Path(path) => {
+                mounts::run(cluster, Probe::of_path(spec, facts, member, path))
+                    .await?
+                    .is_none()
+            }
+        })
+    };
+    let Ok(Ok(is_met)) = timeout(TIMEOUT, ask).await else {
+        return known.map(|(is_met, _)| is_met);
+    };
+    answers().insert(key, (is_met, Instant::now()));
+    Some(is_met)
+}
+
+async fn list(cluster: &Cluster, member: &str) -> Result<Vec<Listed>, Error> {
+    let found = cluster.client.send(request::get().target(member)).await?;
+    let buses = [
+        (Bus::Gpu, found.gpu.cards),
+        (Bus::Usb, found.usb.devices),
+        (Bus::Pci, found.pci.devices),
+    ];
+    let listed = |bus, device: Device| {
+        let values = [
+            ("vendorid", device.vendor_id),
+            ("productid", device.product_id),
+            ("serial", device.serial),
+            ("pci", device.pci_address.clone()),
+            ("address", device.pci_address),
+            (
+                "id",
+                device.drm.map(|drm| drm.id.to_string()).unwrap_or_default(),
+            ),
+        ];
+        (bus, values.into())
+    };
+    let of_bus = |(bus, devices): (Bus, Option<Vec<Device>>)| {
+        devices
+            .into_iter()
+            .flatten()
+            .map(move |device| listed(bus, device))
+    };
+    Ok(buses.into_iter().flat_map(of_bus).collect())
+}

@@ -1,0 +1,108 @@
+//! The entry points for jobs. `domain::job` makes the decisions.
+//!
+//! ```text
+//! apply    wait for a running run, take a snapshot, publish a revision, run the job if it has changed
+//! destroy  publish a tombstone, end the run, delete the records
+//! run      run the job now, for a person
+//! ```
+//!
+//! Each call may be interrupted at any request. The next call, or the agent, follows the run to its end.
+
+mod apply;
+mod container;
+mod destroy;
+mod exec;
+mod follow;
+mod output;
+mod start;
+
+use domain::job::start::Obstacle;
+use domain::job::{Outcome, Run, Trigger, step};
+use domain::value::issue::Issue;
+
+use crate::app::rollout::execute;
+use crate::context::fence::Fence;
+use crate::context::{Context, clock};
+use crate::error::Error;
+use crate::observe::snapshot;
+use crate::store::{self, run::with_heartbeat};
+
+pub use apply::{ApplyError, ApplyRequest, apply};
+pub use destroy::{Destroyed, destroy};
+pub use output::current_output;
+
+#[derive(Debug, thiserror::Error)]
+pub enum JobError {
+    /// Nothing was changed.
+    #[error("{}", Vec::from_iter(.0.iter().map(|issue| issue.summary.as_str())).join("; "))]
+    Refused(Vec<Issue>),
+    #[error("job {job} can't run now, because {}", obstacle.reason())]
+    Blocked { job: String, obstacle: Obstacle },
+    #[error("job {job} {outcome}")]
+    Failed {
+        job: String,
+        outcome: Outcome,
+        /// The last lines of the run.
+        output: String,
+    },
+    #[error(
+        "job {0} was not awaited to its end. A run that has started goes on, and `homelabctl ps` shows it"
+    )]
+    Interrupted(String),
+    #[error("{}", .0.describe())]
+    Cluster(#[from] Error),
+}
+
+impl From<Issue> for JobError {
+    fn from(issue: Issue) -> Self {
+        Self::Refused(vec![issue])
+    }
+}
+
+/// Runs a job for a person, and returns the run once it has ended. Refuses while another run is under way.
+pub async fn run(context: &Context, name: &str) -> Result<Run, JobError> {
+    let running = async {
+        // The process of an earlier run may have been killed.
+        if !follow::follow(context, name, follow::Until::Blocked).await? {
+            return Err(JobError::Blocked {
+                job: name.to_owned(),
+                obstacle: Obstacle::Busy("its previous run has not ended".to_owned()),
+            });
+        }
+        start::run_to_end(context, name, Trigger::Manual).await
+    };
+    with_heartbeat(&context.cluster, Box::pin(running)).await
+}
+
+/// Follows the current run of a job as the agent, or else makes the run that is due.
+pub(crate) async fn attend(context: &Context, name: &str) -> Result<(), JobError> {
+    delete_leftovers(context).await?;
+    let fleet = store::read_fleet(&context.cluster).await?;
+    let Some(job) = fleet.jobs.get(name) else {
+        return Ok(());
+    };
+    if job.runs.current.is_some() {
+        return follow::follow(context, name, follow::Until::Ended)
+            .await
+            .map(drop);
+    }
+    match job
+        .next_time(clock::in_zone)
+        .filter(|time| *time <= clock::now())
+    {
+        Some(time) => start::attempt(context, name, Trigger::Schedule(time))
+            .await
+            .map(drop),
+        None => Ok(()),
+    }
+}
+
+/// Deletes the containers that runs have left on a member that was offline.
+pub(crate) async fn delete_leftovers(context: &Context) -> Result<(), Error> {
+    let snapshot = snapshot::read_basic(&context.cluster).await?;
+    let view = snapshot.view(&context.cluster.project);
+    for name in view.jobs.keys().flat_map(|job| step::leftovers(&view, job)) {
+        execute::delete_and_verify(&Fence::new(context), name).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,280 @@
+//! Publishes a job, and runs it if it has no schedule and has changed.
+
+use core::time::Duration;
+
+use domain::app::oci::ProcessModel;
+use domain::app::spec::secret::{self, Secrets};
+use domain::app::spec::{AppSpec, file};
+use domain::job::admit::{self, Applier};
+use domain::job::declared::about_job;
+use domain::job::start::Obstacle;
+use domain::job::{Action, JobRecord, JobSpec, Run, RunRecord, Trigger};
+use domain::store::entry::{Applied, Entry, Executor, Kind, ResumeInfo, RevisionName};
+use domain::store::rollout_record::RolloutRecord;
+use serde_json::Value as Json;
+use tokio::time::sleep;
+
+use super::follow::{Until, follow};
+use super::{JobError, container, start};
+use crate::app::rollout::execute::tail;
+use crate::app::{agents, preflight};
+use crate::cluster::Cluster;
+use crate::context::fence::Fence;
+use crate::context::retry::retry_transient;
+use crate::context::{Context, clock};
+use crate::error::Error;
+use crate::observe::snapshot::{self, Snapshot};
+use crate::store::{self, AppRecord, Fleet, task};
+use crate::{image, protection};
+
+/// The time between two looks at an operation that the job waits for.
+const PAUSE: Duration = Duration::from_secs(2);
+
+#[derive(Debug, Clone)]
+pub struct ApplyRequest {
+    pub spec: JobSpec,
+    pub secrets: Secrets,
+    /// The random id of the configuration that owns the job.
+    pub owner: String,
+    pub is_new: bool,
+    /// The resource's attributes as the user wrote them, for an import.
+    pub declaration: Json,
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("{error}")]
+pub struct ApplyError {
+    #[source]
+    pub error: JobError,
+    /// The revision that the apply has published before it failed.
+    pub published: Option<Entry<JobSpec>>,
+}
+
+/// Returns the published revision.
+#[tracing::instrument(name = "job", level = "error", skip_all, fields(name = %wanted.spec.name))]
+pub async fn apply(
+    context: &Context,
+    wanted: &ApplyRequest,
+) -> Result<Entry<JobSpec>, Box<ApplyError>> {
+    let mut published = None;
+    let applying = Box::pin(publish_and_run(context, wanted, &mut published));
+    let result = store::run::with_heartbeat(&context.cluster, applying).await;
+    result.map_err(|error| Box::new(ApplyError { error, published }))
+}
+
+async fn publish_and_run(
+    context: &Context,
+    wanted: &ApplyRequest,
+    published: &mut Option<Entry<JobSpec>>,
+) -> Result<Entry<JobSpec>, JobError> {
+    let (cluster, name) = (&context.cluster, &wanted.spec.name);
+    let (spec, secrets) = Box::pin(prepare(cluster, wanted)).await?;
+    let (mut fleet, mut before) = read(cluster, wanted).await?;
+    let awaited = before
+        .runs
+        .current
+        .clone()
+        .filter(|_| spec.schedule.is_none());
+    if awaited.is_some() {
+        tracing::info!("waiting for the run that is under way");
+        Box::pin(follow(context, name, Until::Ended)).await?;
+        (fleet, before) = read(cluster, wanted).await?;
+    }
+    // The run of an interrupted apply counts for this one, also if it fails.
+    let inherited = before.runs.last.clone().filter(|last| {
+        awaited
+            .as_ref()
+            .is_some_and(|run| run.number == last.number)
+            && last.trigger == Trigger::Apply
+            && last.hash == spec.hash()
+    });
+    let needs_run = admit::needs_run(&spec, &before, &fleet, wanted.is_new);
+    if let Some(unit) = spec
+        .unit(&fleet)
+        .filter(|_| needs_run && inherited.is_none())
+    {
+        Box::pin(protection::upgrade::before_job(context, &unit)).await?;
+    }
+    if admit::succeeds_other_job(&before, wanted.is_new)
+        && before.runs != before.runs.without_results()
+    {
+        let mut latest = task::latest(&fleet, Kind::Runs, name);
+        task::write(
+            context,
+            &mut latest,
+            RunRecord::KEY,
+            &before.runs.without_results(),
+        )
+        .await?;
+    }
+    let mut entry = next_entry(cluster, wanted, &before, spec.clone());
+    store::job::publish(cluster, name, &entry, &secrets).await?;
+    *published = Some(entry.clone());
+    let _ = store::sweep(cluster, &fleet, (Kind::Job, name), clock::now()).await;
+    if needs_run {
+        let run = match inherited.filter(|run| !run.outcome().is_some_and(|one| one.is_success())) {
+            Some(failed) => failed,
+            None => Box::pin(run_when_free(context, name)).await?,
+        };
+        check_success(cluster, name, &run).await?;
+    } else if let Some(container) = spec.container() {
+        // A scheduled run must not depend on the registry.
+        Box::pin(container::pull(&Fence::new(context), container)).await?;
+    }
+    let applied = Applied {
+        revision: entry.revision,
+        declaration: (&wanted.declaration).into(),
+    };
+    let created = entry.created.or_else(|| Some(clock::now()));
+    let revision = RevisionName {
+        kind: Kind::Job,
+        name: name.clone(),
+        revision: entry.revision,
+    };
+    retry_transient(|| store::finish(cluster, &revision, Some(&applied), created)).await?;
+    (entry.applied, entry.created) = (Some(applied), created);
+    // The next apply tries again.
+    let _ = image::sweep_after_rollout(cluster).await;
+    Ok(entry)
+}
+
+/// Reads the job's records, and checks that this configuration may change them.
+async fn read(
+    cluster: &Cluster,
+    wanted: &ApplyRequest,
+) -> Result<(std::sync::Arc<Fleet>, JobRecord), JobError> {
+    let fleet = retry_transient(|| store::read_fleet(cluster)).await?;
+    let before = fleet
+        .jobs
+        .get(&wanted.spec.name)
+        .cloned()
+        .unwrap_or_default();
+    let applier = Applier {
+        owner: &wanted.owner,
+        is_new: wanted.is_new,
+        project: &cluster.project,
+    };
+    admit::check_entry(&wanted.spec.name, &before, applier)?;
+    Ok((fleet, before))
+}
+
+/// Runs all checks, and returns the spec with its image resolved, and its secrets. Changes nothing.
+async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<(JobSpec, Secrets), JobError> {
+    cluster.server().await?;
+    let (_, mut before) = read(cluster, wanted).await?;
+    let snapshot = retry_transient(|| snapshot::read_basic(cluster)).await?;
+    agents::wait_for_job(cluster, &wanted.spec, &snapshot).await?;
+    // An interrupted create may be that of another configuration, so only its image counts.
+    before.secrets.take_if(|_| wanted.is_new);
+    let mut spec = admit::continue_from(wanted.spec.clone(), &before, clock::now());
+    let mut issues = admit::check_apps(&spec, &snapshot.fleet);
+    let mut secrets = Secrets::default();
+    if let (Action::Container(container), true) = (&mut spec.action, issues.is_empty()) {
+        let predecessor = admit::predecessor(&before);
+        issues = secret::check_new_names(container, &wanted.secrets, predecessor);
+        secrets = secret::resolve(container, &wanted.secrets, predecessor)
+            .secrets()
+            .cloned()
+            .unwrap_or_default();
+        issues.extend(file::check_secrets(container, &secrets));
+        **container = resolve_image(cluster, (**container).clone()).await?;
+        let found = Box::pin(check_container(cluster, container, &snapshot)).await?;
+        issues.extend(found.into_iter().map(about_job));
+    }
+    if issues.is_empty() {
+        Ok((spec, secrets))
+    } else {
+        Err(JobError::Refused(issues))
+    }
+}
+
+async fn resolve_image(cluster: &Cluster, spec: AppSpec) -> Result<AppSpec, Error> {
+    let mut spec = retry_transient(|| image::pin(cluster, spec.clone())).await?;
+    image::check_login(cluster, &spec, &AppRecord::default()).await?;
+    spec.image.process_model = ProcessModel::for_apply(&spec, &AppRecord::default());
+    if let (None, Some(digest)) = (&spec.image.config, &spec.image.digest) {
+        spec.image.config = image::config(cluster, &spec, digest).await?;
+    }
+    Ok(spec)
+}
+
+async fn check_container(
+    cluster: &Cluster,
+    spec: &AppSpec,
+    snapshot: &Snapshot,
+) -> Result<Vec<domain::value::issue::Issue>, Error> {
+    let (facts, work) = (
+        retry_transient(|| preflight::facts(cluster)).await?,
+        RolloutRecord::default(),
+    );
+    let mut issues =
+        retry_transient(|| preflight::check(cluster, spec, &work, &facts, &snapshot.listing))
+            .await?;
+    issues.extend(domain::protection::admit::check_app_in_fleet(
+        spec,
+        &snapshot.fleet,
+        &facts,
+    ));
+    issues.extend(admit::check_project(spec, &facts));
+    Ok(issues)
+}
+
+fn next_entry(
+    cluster: &Cluster,
+    wanted: &ApplyRequest,
+    before: &JobRecord,
+    spec: JobSpec,
+) -> Entry<JobSpec> {
+    let own = before.live_entry().filter(|_| !wanted.is_new);
+    let resume_info = ResumeInfo {
+        storage_pool: cluster.storage_pool().to_owned(),
+        shared_pool: cluster.shared_pool.clone(),
+        logins: cluster.logins.needed_by(spec.container()),
+        ..ResumeInfo::default()
+    };
+    Entry {
+        revision: before.revision() + 1,
+        spec: Some(spec),
+        unread: None,
+        owner: wanted.owner.clone(),
+        created: own.and_then(|entry| entry.created),
+        applied: own.and_then(|entry| entry.applied.clone()),
+        executor: Executor::Provider,
+        project: Some(cluster.project.clone()),
+        deleted: None,
+        resume_info: Some(Box::new(resume_info)),
+    }
+}
+
+/// Waits for other operations, such as a move, and runs the job.
+async fn run_when_free(context: &Context, name: &str) -> Result<Run, JobError> {
+    loop {
+        match start::run_to_end(context, name, Trigger::Apply).await {
+            Err(JobError::Blocked {
+                obstacle: Obstacle::Busy(reason),
+                ..
+            }) if !context.deadline.is_expired() => {
+                tracing::info!("{reason}");
+                sleep(PAUSE).await;
+                Box::pin(follow(context, name, Until::Ended)).await?;
+            }
+            result => return result,
+        }
+    }
+}
+
+async fn check_success(cluster: &Cluster, name: &str, run: &Run) -> Result<(), JobError> {
+    let Some(outcome) = run.outcome().filter(|outcome| !outcome.is_success()) else {
+        return Ok(());
+    };
+    let fleet = store::known_fleet(cluster).await?;
+    let output = fleet.jobs.get(name).and_then(|job| job.output.as_ref());
+    Err(JobError::Failed {
+        job: name.to_owned(),
+        outcome: outcome.clone(),
+        output: output
+            .filter(|output| output.run == run.number)
+            .map(|output| tail(&output.text))
+            .unwrap_or_default(),
+    })
+}

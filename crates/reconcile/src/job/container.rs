@@ -1,0 +1,140 @@
+//! Creates and starts the container of a run.
+
+use core::time::Duration;
+
+use domain::app::preflight::devices_of_profiles;
+use domain::app::render::{self, RenderContext, root_disk};
+use domain::app::spec::{AppSpec, Kind};
+use domain::job::{JobRecord, Outcome, Run};
+use domain::logs::LogId;
+use domain::stack::apps;
+use incus::instance::{self, InstancePost, Source};
+use tokio::time::sleep;
+
+use crate::app::preflight;
+use crate::app::rollout::execute;
+use crate::cluster::Cluster;
+use crate::context::fence::Fence;
+use crate::context::retry::retry_transient;
+use crate::error::Error;
+use crate::image::{self, PullContext};
+use crate::{stack, store};
+
+/// The time that LXC gets to log the end of a program that has exited during its start.
+const LOG_DELAY: Duration = Duration::from_secs(2);
+
+/// Pulls the image of a job, unless the cluster has it.
+pub(super) async fn pull(fence: &Fence<'_>, spec: &AppSpec) -> Result<image::InUse, Error> {
+    let pull = PullContext {
+        app: &spec.name,
+        kind: Kind::Container,
+        deadline: &fence.context.deadline,
+    };
+    retry_transient(|| image::ensure(fence.cluster(), &spec.image, &pull)).await
+}
+
+/// Creates the stopped container, with its files and the names of its stack.
+pub(super) async fn create(
+    fence: &Fence<'_>,
+    job: &JobRecord,
+    spec: &AppSpec,
+    run: &Run,
+) -> Result<(), Error> {
+    let cluster = fence.cluster();
+    let image = Box::pin(pull(fence, spec)).await?;
+    let context = retry_transient(|| render_context(cluster, job, spec)).await?;
+    let rendered = domain::job::render(spec, run.number, &context);
+    let post = InstancePost {
+        description: rendered.description,
+        config: rendered.config,
+        devices: rendered.devices,
+        profiles: rendered.profiles,
+        ..InstancePost::new(
+            &run.instance,
+            Source::Fingerprint(image.fingerprint.clone()),
+        )
+    };
+    let request = instance::create(&cluster.project, &post);
+    let request = run
+        .member
+        .iter()
+        .fold(request, |request, member| request.target(member));
+    fence.finish(request).await?;
+    retry_transient(|| async {
+        execute::provision(fence, spec, &context, &run.instance, &rendered.files).await?;
+        Box::pin(stack::app::before_start(
+            fence,
+            spec,
+            &context,
+            &run.instance,
+        ))
+        .await
+        .map(drop)
+    })
+    .await
+}
+
+async fn render_context(
+    cluster: &Cluster,
+    job: &JobRecord,
+    spec: &AppSpec,
+) -> Result<RenderContext, Error> {
+    let (facts, fleet) = (
+        preflight::known_facts(cluster).await?,
+        store::known_fleet(cluster).await?,
+    );
+    let stack = spec
+        .stack
+        .as_ref()
+        .map(|name| apps::find(&fleet, name, &cluster.project));
+    let stack = stack
+        .transpose()
+        .map_err(|issue| Error::refused(issue.summary))?;
+    let of_profiles = devices_of_profiles(spec, &facts.profiles);
+    Ok(RenderContext {
+        secrets: job.secrets.clone().unwrap_or_default(),
+        // The run has chosen its member.
+        forbids_volatile: true,
+        root_disk: root_disk(spec, &of_profiles, cluster.storage_pool()),
+        target: render::Target::new(spec, &facts),
+        stack: stack.cloned(),
+        log_id: job
+            .entry
+            .as_ref()
+            .map(|entry| LogId::of_job(&spec.name, &entry.owner)),
+        ..RenderContext::default()
+    })
+}
+
+/// Returns an outcome if the program has certainly not run.
+pub(super) async fn start(fence: &Fence<'_>, run: &Run) -> Result<Option<Outcome>, Error> {
+    match execute::start(fence, &run.instance).await {
+        Ok(()) => Ok(None),
+        Err(error) if error.is_overtaken() => Err(error),
+        Err(error) if error.is_unanswered() => Ok(None),
+        Err(error) => {
+            sleep(LOG_DELAY).await;
+            let cluster = fence.cluster();
+            let state = async || {
+                Ok(cluster
+                    .client
+                    .send(instance::state(&cluster.project, &run.instance))
+                    .await?)
+            };
+            if retry_transient(state).await?.status != "Stopped" {
+                return Ok(None);
+            }
+            let log = retry_transient(|| start_log(cluster, run)).await?;
+            Ok(Outcome::of_failed_start(&error.describe(), &log))
+        }
+    }
+}
+
+/// Returns the log of LXC, which has the exit code.
+pub(super) async fn start_log(cluster: &Cluster, run: &Run) -> Result<String, Error> {
+    let request = instance::log_file(&cluster.project, &run.instance, Kind::Container.start_log());
+    match cluster.client.send(request).await {
+        Err(error) if error.is_not_found() => Ok(String::new()),
+        log => Ok(log?),
+    }
+}

@@ -1,0 +1,61 @@
+//! Destroys a job. Publishes a tombstone first, so that no further run begins.
+
+use domain::app::spec::secret::Secrets;
+use domain::job::Output;
+use domain::job::admit::{self, Applier};
+use domain::store::entry::{Entry, Kind};
+
+use super::JobError;
+use super::follow::{Until, follow};
+use crate::context::retry::retry_transient;
+use crate::context::{Context, clock};
+use crate::image;
+use crate::store::{self, note};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Destroyed {
+    Gone,
+    /// The fleet project has no such job.
+    Absent,
+    /// The job belongs to another configuration, and was left alone.
+    Foreign,
+}
+
+/// Waits for the run of an apply, and stops any other run.
+pub async fn destroy(context: &Context, name: &str, owner: &str) -> Result<Destroyed, JobError> {
+    let cluster = &context.cluster;
+    cluster.server().await?;
+    let fleet = retry_transient(|| store::read_fleet(cluster)).await?;
+    let Some((job, entry)) = fleet
+        .jobs
+        .get(name)
+        .and_then(|job| Some((job, job.entry.as_ref()?)))
+    else {
+        return Ok(Destroyed::Absent);
+    };
+    if entry.owner != owner {
+        return Ok(Destroyed::Foreign);
+    }
+    let applier = Applier {
+        owner,
+        is_new: false,
+        project: &cluster.project,
+    };
+    admit::check_entry(name, job, applier)?;
+    let tombstone = Entry {
+        revision: entry.revision + 1,
+        deleted: entry.deleted.or_else(|| Some(clock::now())),
+        resume_info: None,
+        ..entry.clone()
+    };
+    store::job::publish(cluster, name, &tombstone, &Secrets::default()).await?;
+    Box::pin(follow(context, name, Until::Ended)).await?;
+    super::delete_leftovers(context).await?;
+    let output = Output::profile_name(name);
+    retry_transient(|| note::delete(cluster, &output)).await?;
+    retry_transient(|| store::clear(cluster, Kind::Job, name, tombstone.revision)).await?;
+    // A later apply or destroy tries these again.
+    let _ = store::sweep(cluster, &fleet, (Kind::Job, name), clock::now()).await;
+    let _ = image::sweep(cluster).await;
+    Ok(Destroyed::Gone)
+}

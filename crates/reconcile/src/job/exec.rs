@@ -1,0 +1,195 @@
+//! Starts, finds and stops the command of a job inside an app. `domain::job::exec` has the scripts.
+
+use core::time::Duration;
+
+use domain::app::oci::Container;
+use domain::app::spec::Owner;
+use domain::job::exec::{self, MARK, Progress, SHELL};
+use domain::job::{Exec, Outcome, Run};
+use incus::exec::exec_recorded;
+use incus::exec::recorded::{self, Stream};
+use incus::instance::{self, Command};
+use tokio::time::{Instant, sleep};
+
+use crate::cluster::Cluster;
+use crate::context::fence::Fence;
+use crate::context::retry::retry_transient;
+use crate::error::{Error, ignore_not_found};
+
+/// How long a command may take to stop before it is killed.
+const STOP_GRACE: Duration = Duration::from_secs(10);
+
+/// How long a snapshot may keep the workload frozen.
+const THAW_TIMEOUT: Duration = Duration::from_secs(60);
+
+const PAUSE: Duration = Duration::from_millis(500);
+
+/// Enough for the run's id and the exit code.
+const STDERR_SIZE: usize = 4096;
+
+/// Returns `words` as a command of `user`, or else of the user of the workload's process. Waits while the workload is frozen.
+async fn command(
+    cluster: &Cluster,
+    run: &Run,
+    user: Option<Owner>,
+    words: Vec<String>,
+) -> Result<Command, Error> {
+    let began = Instant::now();
+    let instance = loop {
+        let get = async || {
+            Ok(cluster
+                .client
+                .send(instance::get(&cluster.project, &run.instance))
+                .await?)
+        };
+        let instance = retry_transient(get).await?;
+        if instance.status != "Frozen" || began.elapsed() > THAW_TIMEOUT {
+            break instance;
+        }
+        sleep(PAUSE).await;
+    };
+    let container = Container::of(&instance.expanded_config.unwrap_or_default(), "");
+    let user = user.or(container.as_ref().map(|one| one.user));
+    let (user, group) = user.unwrap_or(Owner::ROOT).ids();
+    Ok(Command {
+        command: words,
+        folder: container.map(|one| one.working_dir).unwrap_or_default(),
+        user,
+        group,
+        ..Command::default()
+    })
+}
+
+pub(super) async fn check_shell(cluster: &Cluster, exec: &Exec, run: &Run) -> Result<(), Error> {
+    let probe = command(
+        cluster,
+        run,
+        exec.user,
+        [SHELL, "-c", ":"].map(str::to_owned).into(),
+    )
+    .await?;
+    match exec_recorded(&cluster.client, &cluster.project, &run.instance, &probe)
+        .await?
+        .return_code
+    {
+        0 => Ok(()),
+        _ => Err(Error::refused(format!(
+            "app {} can't run {SHELL}, which `exec` needs. Run the job as a container: give it the app's `image` instead",
+            exec.app
+        ))),
+    }
+}
+
+/// Returns an outcome if the command has certainly not run.
+pub(super) async fn start(
+    fence: &Fence<'_>,
+    exec: &Exec,
+    run: &Run,
+) -> Result<Option<Outcome>, Error> {
+    let cluster = fence.cluster();
+    let Ok(mut wrapped) = command(cluster, run, exec.user, exec::command(exec, run)).await else {
+        return Ok(Some(Outcome::Abandoned));
+    };
+    wrapped.environment.insert(MARK.to_owned(), run.id.clone());
+    match fence
+        .send(instance::exec(&cluster.project, &run.instance, &wrapped))
+        .await
+    {
+        Err(error) if error.is_overtaken() => Err(error),
+        // The workload has just stopped, or a snapshot has frozen it.
+        Err(error) if !error.is_transient() => Ok(Some(Outcome::Abandoned)),
+        _ => Ok(None),
+    }
+}
+
+/// Returns the id under which Incus has recorded the command, and how far the command has come.
+pub(super) async fn find(
+    cluster: &Cluster,
+    run: &Run,
+) -> Result<Option<(String, Progress)>, Error> {
+    let (client, project) = (&cluster.client, &cluster.project);
+    let ids = match client.send(recorded::list(project, &run.instance)).await {
+        Err(error) if error.is_not_found() => Vec::new(),
+        ids => ids?,
+    };
+    for id in ids {
+        // A health check may have deleted its own output meanwhile.
+        let stderr = match client
+            .send(recorded::tail(
+                project,
+                &run.instance,
+                &id,
+                Stream::Stderr,
+                STDERR_SIZE,
+            ))
+            .await
+        {
+            Err(error) if error.is_not_found() => continue,
+            part => part?.bytes,
+        };
+        match Progress::from_stderr(&String::from_utf8_lossy(&stderr), run) {
+            Progress::Unknown => {}
+            progress => return Ok(Some((id, progress))),
+        }
+    }
+    Ok(None)
+}
+
+/// Asks all processes of the run to stop, and then kills those that are left.
+pub(super) async fn stop(fence: &Fence<'_>, run: &Run) -> Result<(), Error> {
+    let cluster = fence.cluster();
+    if find(cluster, run).await?.is_none() {
+        return Ok(());
+    }
+    let signal = async |name| {
+        fence.check_now().await?;
+        let kill = command(cluster, run, Some(Owner::ROOT), exec::signal(run, name)).await?;
+        Ok::<_, Error>(
+            exec_recorded(&cluster.client, &cluster.project, &run.instance, &kill).await?,
+        )
+    };
+    signal("TERM").await?;
+    let began = Instant::now();
+    while began.elapsed() < STOP_GRACE
+        && matches!(find(cluster, run).await?, Some((_, Progress::Begun)))
+    {
+        sleep(PAUSE).await;
+    }
+    signal("KILL").await.map(drop)
+}
+
+/// Returns up to `size` bytes at the end of the command's output.
+pub(super) async fn output(
+    cluster: &Cluster,
+    run: &Run,
+    size: usize,
+) -> Result<Option<String>, Error> {
+    let Some((id, _)) = find(cluster, run).await? else {
+        return Ok(None);
+    };
+    let request = recorded::tail(&cluster.project, &run.instance, &id, Stream::Stdout, size);
+    match cluster.client.send(request).await {
+        Err(error) if error.is_not_found() => Ok(None),
+        part => Ok(Some(String::from_utf8_lossy(&part?.bytes).into_owned())),
+    }
+}
+
+pub(super) async fn delete_output(cluster: &Cluster, run: &Run) -> Result<(), Error> {
+    if let Some((id, _)) = find(cluster, run).await? {
+        // Only stderr identifies the files, so it goes last.
+        for stream in [Stream::Stdout, Stream::Stderr] {
+            ignore_not_found(
+                cluster
+                    .client
+                    .send(recorded::delete(
+                        &cluster.project,
+                        &run.instance,
+                        &id,
+                        stream,
+                    ))
+                    .await,
+            )?;
+        }
+    }
+    Ok(())
+}

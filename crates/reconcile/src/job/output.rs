@@ -1,0 +1,70 @@
+//! Reads the output of a run, and keeps its end in the fleet project. The container is deleted afterwards.
+
+use domain::app::spec::secret::redact;
+use domain::job::{Output, Run};
+use domain::store::Fleet;
+use incus::instance;
+
+use super::exec;
+use crate::cluster::Cluster;
+use crate::error::Error;
+use crate::logs;
+use crate::store::note;
+
+/// Returns the output of a run that has not been cleaned up; `None` if there is none to read. It has no secrets.
+pub async fn current_output(
+    cluster: &Cluster,
+    fleet: &Fleet,
+    name: &str,
+    run: &Run,
+) -> Result<Option<Output>, Error> {
+    // Read more than stays, so that no secret is cut in half.
+    let text = match run.exec {
+        Some(_) => exec::output(cluster, run, 2 * Output::LIMIT).await?,
+        None => of_container(cluster, run).await?,
+    };
+    let own = fleet.jobs.get(name).and_then(|job| job.secrets.as_ref());
+    let app = run.exec.as_ref().and_then(|(app, _)| fleet.apps.get(app));
+    let secrets = app
+        .into_iter()
+        .flat_map(|app| app.secrets.values().flatten())
+        .chain(own);
+    Ok(text.map(|text| {
+        Output::new(
+            run.number,
+            &secrets.fold(text, |text, secrets| redact(&text, secrets)),
+        )
+    }))
+}
+
+async fn of_container(cluster: &Cluster, run: &Run) -> Result<Option<String>, Error> {
+    if let Some(kept) = logs::last_output(cluster, &run.instance).await? {
+        return Ok(Some(kept));
+    }
+    match cluster
+        .client
+        .send(instance::console_log(&cluster.project, &run.instance))
+        .await
+    {
+        // Incus answers 500 for the console of a container whose kept log has not begun.
+        Err(error) if error.is_not_found() || error.status() == Some(500) => Ok(None),
+        console => Ok(Some(console?)),
+    }
+}
+
+pub(super) async fn save(
+    cluster: &Cluster,
+    fleet: &Fleet,
+    name: &str,
+    run: &Run,
+) -> Result<(), Error> {
+    if run.started_at.is_none() || !fleet.has_job(name) {
+        return Ok(());
+    }
+    match current_output(cluster, fleet, name, run).await? {
+        Some(output) => {
+            note::write(cluster, &Output::profile_name(name), Output::KEY, &output).await
+        }
+        None => Ok(()),
+    }
+}

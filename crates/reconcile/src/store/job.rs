@@ -1,0 +1,23 @@
+//! The entry of a job. Each revision has its own secrets, because older releases take `secret.<name>.r<N>` for a part of an app.
+
+use domain::app::spec::secret::Secrets;
+use domain::job::JobSpec;
+use domain::store::entry::Entry;
+
+use super::document::{self, Keys};
+use crate::cluster::Cluster;
+use crate::error::Error;
+
+pub(crate) async fn publish(
+    cluster: &Cluster,
+    name: &str,
+    entry: &Entry<JobSpec>,
+    secrets: &Secrets,
+) -> Result<(), Error> {
+    let keys = if secrets.is_empty() {
+        Keys::new()
+    } else {
+        document::write_secrets(secrets)
+    };
+    super::publish_with(cluster, name, entry, keys).await
+}

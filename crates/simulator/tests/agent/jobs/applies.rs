@@ -1,0 +1,168 @@
+//! Tests the runs that an apply or a person makes.
+
+use core::time::Duration;
+
+use domain::job::{JobSpec, Outcome};
+use reconcile::job::JobError;
+use tokio::time::{sleep, timeout};
+
+use super::run;
+use crate::fixtures::jobs::job;
+use crate::site::{Site, play, seconds, spec};
+
+#[test]
+fn an_apply_runs_a_job_once_for_each_declaration() {
+    play(async {
+        let site = Site::bare(3).await;
+        let first = job("migrate", 5, 0);
+        let patient = JobSpec {
+            timeout_seconds: 7200,
+            ..first.clone()
+        };
+        let triggered = JobSpec {
+            triggers: [("version".to_owned(), "2".to_owned())].into(),
+            ..first.clone()
+        };
+        for (spec, runs) in [
+            (&first, 1),
+            (&first, 1),
+            (&patient, 1),
+            (&triggered, 2),
+            (&first, 3),
+        ] {
+            site.apply_job(spec).await.expect("a run");
+            assert_eq!(site.job_starts().len(), runs);
+            assert!(site.instances_of("migrate").is_empty());
+        }
+        site.destroy_job("migrate").await;
+        site.apply_job(&first).await.expect("a new job");
+        assert_eq!(site.job_starts().len(), 4);
+    });
+}
+
+#[test]
+fn a_failure_has_its_exit_code_and_output_and_is_a_problem_until_a_run_succeeds() {
+    play(async {
+        let site = Site::with(&[]).await;
+        for runs in [1, 2] {
+            let error = site
+                .apply_job(&job("migrate", 5, 42))
+                .await
+                .expect_err("a failure");
+            assert_eq!(
+                error.to_string(),
+                "job migrate has failed with exit code 42"
+            );
+            assert!(matches!(error, JobError::Failed { output, .. } if output == "the last line"));
+            assert_eq!(site.job_starts().len(), runs);
+        }
+        site.expect_reported("Job migrate has failed with exit code 42")
+            .await;
+        site.apply_job(&job("migrate", 5, 0)).await.expect("a run");
+        site.settles_within(0).await;
+    });
+}
+
+#[test]
+fn after_a_killed_apply_the_next_one_starts_no_second_run() {
+    for milliseconds in (0..900).step_by(crate::stride(3) * 20).chain([10_000]) {
+        play(async {
+            let (site, spec) = (Site::bare(3).await, job("migrate", 30, 0));
+            let killed = timeout(Duration::from_millis(milliseconds), site.apply_job(&spec)).await;
+            assert!(killed.is_err());
+            site.apply_job(&spec).await.expect("the same run");
+            assert_eq!(site.job_starts().len(), 1, "killed after {milliseconds} ms");
+            assert!(site.instances_of("migrate").is_empty());
+        });
+    }
+}
+
+#[test]
+fn the_agent_ends_the_run_of_a_killed_apply_and_the_next_apply_accepts_it() {
+    play(async {
+        let (site, spec) = (Site::with(&[]).await, job("migrate", 30, 0));
+        assert!(timeout(seconds(10), site.apply_job(&spec)).await.is_err());
+        sleep(seconds(180)).await;
+        assert!(site.instances_of("migrate").is_empty());
+        site.apply_job(&spec).await.expect("a success");
+        assert_eq!(site.job_starts().len(), 1);
+    });
+}
+
+#[test]
+fn the_failure_of_a_killed_applys_run_fails_the_apply_that_waits_for_it() {
+    play(async {
+        let (site, spec) = (Site::bare(3).await, job("migrate", 30, 7));
+        assert!(timeout(seconds(10), site.apply_job(&spec)).await.is_err());
+        site.apply_job(&spec).await.expect_err("the same failure");
+        assert_eq!(site.job_starts().len(), 1);
+    });
+}
+
+#[test]
+fn a_run_is_stopped_at_its_timeout() {
+    play(async {
+        let site = Site::bare(3).await;
+        let spec = JobSpec {
+            timeout_seconds: 60,
+            ..job("migrate", 900, 0)
+        };
+        let result = timeout(seconds(90), site.apply_job(&spec))
+            .await
+            .expect("an end");
+        assert!(
+            matches!(
+                result,
+                Err(JobError::Failed {
+                    outcome: Outcome::TimedOut(60),
+                    ..
+                })
+            ),
+            "{result:?}"
+        );
+        assert!(site.instances_of("migrate").is_empty());
+    });
+}
+
+#[test]
+fn a_person_cannot_start_a_job_that_is_running() {
+    play(async {
+        let site = Site::bare(3).await;
+        site.apply_job(&job("report", 30, 0)).await.expect("a run");
+        let (first, second) = (site.person(), site.person());
+        let (one, other) = tokio::join!(run(&first, "report"), async {
+            sleep(seconds(10)).await;
+            run(&second, "report").await
+        });
+        assert!(
+            one.is_ok() && matches!(other, Err(JobError::Blocked { .. })),
+            "{one:?} {other:?}"
+        );
+        assert_eq!(site.job_starts().len(), 2);
+    });
+}
+
+#[test]
+fn a_job_and_an_app_cannot_share_a_name() {
+    play(async {
+        let site = Site::bare(3).await;
+        site.deploy("web", "v1").await;
+        let error = site
+            .apply_job(&job("web", 1, 0))
+            .await
+            .expect_err("a refusal");
+        assert!(error.to_string().contains("already has an app"), "{error}");
+        site.apply_job(&job("report", 1, 0)).await.expect("a run");
+        let error = site
+            .apply(&spec("report", "v1"))
+            .await
+            .expect_err("a refusal");
+        assert!(error.to_string().contains("already has a job"), "{error}");
+
+        // The agent must not take the workload of a destroyed job's successor for a leftover.
+        site.destroy_job("report").await;
+        site.deploy("report", "v1").await;
+        site.deploy("agent", "v1").await;
+        site.expect_quiet(120).await;
+    });
+}

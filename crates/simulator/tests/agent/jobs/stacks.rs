@@ -1,0 +1,130 @@
+//! Tests jobs together with the snapshots, moves and failovers of their stack.
+
+use domain::moves::{Request, Unit};
+use domain::protection::{Failover, PointKind, Protection, Standby};
+use reconcile::moves;
+use simulator::server::Driver;
+use tokio::time::sleep;
+
+use super::store;
+use crate::fixtures::jobs::{scheduled, stack_job};
+use crate::fixtures::stacks::apply_protected_stack;
+use crate::site::{Site, play, seconds};
+
+fn feeds() -> Unit {
+    Unit::Stack("feeds".to_owned())
+}
+
+async fn with_stack(protection: Protection) -> Site {
+    let site = Site::on_driver(3, Driver::Btrfs).await;
+    site.lan().add_agents_bridge();
+    site.deploy("agent", "v1").await;
+    apply_protected_stack(&site.provider(None), "feeds", protection)
+        .await
+        .expect("a stack");
+    site.apply(&store()).await.expect("an app");
+    site
+}
+
+#[test]
+fn the_snapshot_from_before_a_failed_migration_outlasts_further_attempts() {
+    play(async {
+        let protection = Protection {
+            snapshot_before_upgrade: true,
+            ..Protection::default()
+        };
+        let site = with_stack(protection).await;
+        for _ in 0..5 {
+            site.apply_job(&stack_job("migrate", 2, 1))
+                .await
+                .expect_err("a failure");
+        }
+        let fleet = site.fleet().await;
+        let data = fleet.data_of(&feeds()).expect("a record");
+        let oldest = data.newest(PointKind::Upgrade).last().expect("a snapshot");
+        assert!(oldest.at < site.job_starts()[0]);
+        assert_eq!(data.before_upgrade.as_ref(), Some(&oldest.id));
+    });
+}
+
+#[test]
+fn a_move_refuses_during_a_run_and_later_runs_follow_the_stack() {
+    play(async {
+        let site = with_stack(Protection::default()).await;
+        site.apply_job(&scheduled(stack_job("dump", 40, 0), "*/2 * * * *"))
+            .await
+            .expect("a schedule");
+        let (from, person) = (site.member_of("store"), site.person());
+        let request = Request {
+            unit: feeds(),
+            to: site.other_than(&from),
+            from: None,
+            replica: None,
+            allow_stop: true,
+            reason: String::new(),
+        };
+        while site.job_starts().is_empty() {
+            sleep(seconds(1)).await;
+        }
+        let (plan, _) = Box::pin(moves::dry_run(&person.cluster, &request))
+            .await
+            .expect("a plan");
+        assert!(
+            format!("{:?}", plan.issues).contains("the run of job dump"),
+            "{:?}",
+            plan.issues
+        );
+        // The next time of the schedule comes during the move.
+        sleep(seconds(117)).await;
+        Box::pin(moves::run(&person, &request, &|_| {}))
+            .await
+            .expect("a move");
+        sleep(seconds(170)).await;
+        let members = site
+            .control
+            .program_starts()
+            .into_iter()
+            .map(|start| start.member);
+        assert_eq!(
+            Vec::from_iter(members),
+            [from, request.to.clone(), request.to]
+        );
+    });
+}
+
+#[test]
+fn a_job_is_cut_off_with_its_stack_and_delays_no_failover() {
+    play(async {
+        let standby = Standby {
+            failover: Failover::Auto,
+            ..Standby::new(60)
+        };
+        let protection = Protection {
+            standby: Some(standby),
+            ..Protection::default()
+        };
+        let site = with_stack(protection).await;
+        sleep(seconds(90)).await;
+        site.apply_job(&scheduled(stack_job("dump", 900, 0), "* * * * *"))
+            .await
+            .expect("a schedule");
+        while site.job_starts().is_empty() {
+            sleep(seconds(1)).await;
+        }
+        let old = site.member_of("dump");
+        assert!(!site.lan().is_cut_off(&old, "dump-g1"));
+        site.control.cut_off(&old);
+        sleep(seconds(18)).await;
+        assert!(site.lan().is_cut_off(&old, "dump-g1"));
+        sleep(seconds(120)).await;
+        let starts = site.control.program_starts();
+        assert!(
+            matches!(&starts[..], [_, new] if new.member != old),
+            "{starts:?}"
+        );
+        site.control.bring_back(&old);
+        sleep(seconds(90)).await;
+        assert_eq!(site.describe("dump"), ["dump-g2 v1"]);
+        assert_eq!(site.describe("store"), ["store-g1 v1"]);
+    });
+}

@@ -1,0 +1,245 @@
+//! The `homelab_job` resource: a container that runs to its end, or a command in an app.
+
+mod change;
+mod model;
+mod plan;
+mod schema;
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use domain::app::spec::declared::SpecError;
+use domain::app::spec::secret;
+use domain::job::admit::{self, Applier};
+use reconcile::cluster::Cluster;
+use reconcile::observe::snapshot::Snapshot;
+use tfplugin::{
+    Applied, Call, CreateRequest, DeleteRequest, Diagnostic, Diagnostics, ImportRequest, Imported,
+    Plan, ReadRequest, ReadState, Resource, Schema, Severity, UpdateRequest, Value,
+};
+
+use super::app;
+use crate::diagnose;
+use crate::session::{NoCluster, Session};
+use model::{Private, name_of};
+
+pub(crate) struct Job {
+    session: Arc<Session>,
+}
+
+impl Job {
+    pub(crate) fn new(session: Arc<Session>) -> Self {
+        Self { session }
+    }
+
+    /// Returns the job's cluster and disables the snapshot cache, in preparation for a change.
+    async fn cluster_to_write(&self, private: &[u8]) -> Result<Cluster, Diagnostic> {
+        let cluster = self
+            .session
+            .expected_cluster(Private::read(private).cluster());
+        self.session.about_to_write().await;
+        cluster.map_err(NoCluster::diagnostic)
+    }
+
+    async fn import_entry(&self, name: &str) -> Result<Value, Diagnostic> {
+        let cluster = self.session.cluster().map_err(NoCluster::diagnostic)?;
+        let look = self.session.look(&cluster).await;
+        let look = look.map_err(|error| diagnose::job::failed("Importing", name, &error))?;
+        let refused = |detail: String| {
+            Diagnostic::error(format!("Job {name} cannot be imported")).detail(detail)
+        };
+        let entry = look.fleet.jobs.get(name).and_then(|job| job.live_entry());
+        let entry = entry.ok_or_else(|| {
+            refused(format!(
+                "The fleet project {:?} has no job of this name. Expected the `name` of a job.",
+                cluster.fleet_project
+            ))
+        })?;
+        let applied = entry.applied.as_ref().ok_or_else(|| {
+            refused("The job's first apply never finished. Run `tofu apply` to finish creating the job.".to_owned())
+        })?;
+        let mut state =
+            crate::given::from_declaration(&schema::schema(), &applied.declaration.parse());
+        model::set_outputs(&mut state, entry);
+        state.set_attr("revision", applied.revision);
+        Ok(state)
+    }
+
+    /// Warns about secrets that differ from the stored ones.
+    async fn check_secrets(&self, config: &Value, prior: &Value) -> Diagnostics {
+        let find = async {
+            let given = config.attr("secrets_wo");
+            if prior.is_null() || given.is_null() || !given.is_wholly_known() {
+                return None;
+            }
+            let (_, look) = super::protection::look(&self.session).await?;
+            let stored = admit::predecessor(look.fleet.jobs.get(name_of(prior))?)?;
+            let declared = model::declared(&model::with_defaults(config, prior)).container;
+            Some(secret::unapplied(
+                &declared,
+                &app::model::secrets(config),
+                stored,
+            ))
+        };
+        diagnose::warnings(&find.await.unwrap_or_default())
+    }
+}
+
+#[async_trait]
+impl Resource for Job {
+    fn schema(&self) -> Schema {
+        schema::schema()
+    }
+
+    fn validate(&self, config: &Value, diagnostics: &mut Diagnostics) {
+        let config = &model::with_defaults(config, &Value::Null);
+        if let Err(SpecError::Refused(issues)) = model::declared(config).spec() {
+            diagnostics.extend(diagnose::issues(&issues));
+        }
+        diagnostics.extend(diagnose::plain_http(config.attr("image")));
+    }
+
+    fn plan(&self, plan: &mut Plan<'_>) {
+        plan::plan(plan);
+        plan.diagnostics
+            .extend(self.session.stacks.add_app(plan.config));
+    }
+
+    async fn check_unchanged(&self, config: &Value, prior: &Value, _call: &Call) -> Diagnostics {
+        self.check_secrets(config, prior).await
+    }
+
+    async fn check_plan(&self, config: &Value, prior: &Value, _call: &Call) -> Diagnostics {
+        let mut found = self.check_secrets(config, prior).await;
+        found.extend(
+            self.session
+                .stacks
+                .check_in_cluster(&self.session, config)
+                .await,
+        );
+        let spec = model::declared(&model::with_defaults(config, prior))
+            .spec()
+            .ok();
+        if let Some(container) = spec.as_ref().and_then(|spec| spec.container()) {
+            found.extend(super::standby::check_app(&self.session, container, &[]).await);
+        }
+        found
+    }
+
+    async fn create(&self, request: CreateRequest, call: &Call) -> Applied {
+        match self.cluster_to_write(&[]).await {
+            Ok(cluster) => {
+                let mut applied = change::create(&cluster, request, call).await;
+                applied.diagnostics.extend(self.session.notices(&cluster));
+                applied
+            }
+            Err(diagnostic) => Applied::failed(Value::Null, diagnostic),
+        }
+    }
+
+    async fn read(&self, request: ReadRequest, _call: &Call) -> ReadState {
+        let mut read = ReadState {
+            state: request.current,
+            private: request.private,
+            diagnostics: Diagnostics::new(),
+        };
+        match self
+            .session
+            .expected_cluster(Private::read(&read.private).cluster())
+        {
+            Ok(cluster) => {
+                match self.session.look(&cluster).await {
+                    Ok(look) => observe(&cluster, &look, &mut read),
+                    Err(error) => read.diagnostics.push(diagnose::job::failed(
+                        "Reading",
+                        name_of(&read.state),
+                        &error,
+                    )),
+                }
+                read.diagnostics.extend(self.session.notices(&cluster));
+            }
+            // The provider block has unknown values, so skip the refresh.
+            Err(NoCluster::NotKnownYet) => {}
+            Err(none) => read.diagnostics.push(none.diagnostic()),
+        }
+        read
+    }
+
+    async fn update(&self, request: UpdateRequest, call: &Call) -> Applied {
+        // If the planned `revision` is known, only the OpenTofu state changes.
+        if !request.planned.attr("revision").is_unknown() {
+            return Applied::new(request.planned).private(request.private);
+        }
+        match self.cluster_to_write(&request.private).await {
+            Ok(cluster) => change::update(&cluster, request, call).await,
+            Err(diagnostic) => Applied::failed(request.prior, diagnostic).private(request.private),
+        }
+    }
+
+    async fn delete(&self, request: DeleteRequest, call: &Call) -> Applied {
+        match self.cluster_to_write(&request.private).await {
+            Ok(cluster) => change::delete(&cluster, request, call).await,
+            Err(diagnostic) => Applied::failed(request.prior, diagnostic).private(request.private),
+        }
+    }
+
+    async fn import(&self, request: ImportRequest, _call: &Call) -> Imported {
+        let (state, diagnostics) = match self.import_entry(&request.id).await {
+            Ok(state) => (state, Diagnostics::new()),
+            Err(diagnostic) => (Value::Null, diagnostic.into()),
+        };
+        Imported {
+            state,
+            private: Vec::new(),
+            diagnostics,
+        }
+    }
+}
+
+/// Notes for the plan whether the cluster has what the state says. Configured attributes stay unchanged.
+fn observe(cluster: &Cluster, look: &Snapshot, read: &mut ReadState) {
+    let name = &name_of(&read.state).to_owned();
+    let Some((job, entry)) = look
+        .fleet
+        .jobs
+        .get(name)
+        .and_then(|job| Some((job, job.live_entry()?)))
+    else {
+        if cluster.client.is_ambiguous() && !look.fleet.jobs.contains_key(name) {
+            return read.diagnostics.push(diagnose::job::not_found(name));
+        }
+        read.state = Value::Null;
+        return;
+    };
+    let owner = read.state.attr("owner").as_str().unwrap_or_default();
+    // An interrupted create has replaced this job. The next create takes that one over.
+    if entry.owner != owner && entry.created.is_none() {
+        read.state = Value::Null;
+        return;
+    }
+    let applier = Applier {
+        owner,
+        is_new: false,
+        project: &cluster.project,
+    };
+    if let Err(issue) = admit::check_entry(name, job, applier) {
+        // A newer release has written the records. The plan can continue with the other resources.
+        let is_unread = entry.unread.is_some() || job.unread.is_some();
+        let severity = if is_unread {
+            Severity::Warning
+        } else {
+            Severity::Error
+        };
+        let found = diagnose::issues(&[issue]).into_iter();
+        return read
+            .diagnostics
+            .extend(found.map(|one| Diagnostic { severity, ..one }));
+    }
+    read.state.set_attr("steps", Value::List(Vec::new()));
+    let is_applied = entry.is_idle() && *read.state.attr("revision") == Value::from(entry.revision);
+    let private = Private {
+        is_outdated: !is_applied,
+        ..Private::of(look.cluster.clone(), job)
+    };
+    read.private = private.write();
+}

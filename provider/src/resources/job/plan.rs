@@ -1,0 +1,68 @@
+//! Plans a `homelab_job` as a pure function of configuration, prior state and private state.
+
+use domain::app::spec::declared::SpecError;
+use domain::job::{Action, JobSpec};
+use tfplugin::{Plan, Value};
+
+use super::model::{Private, STORED, declared, with_defaults};
+use crate::diagnose;
+
+const VERSION: &str = "secrets_wo_version";
+
+pub(super) fn plan(plan: &mut Plan<'_>) {
+    if plan.is_destroy() {
+        return;
+    }
+    let config = with_defaults(plan.config, plan.prior);
+    plan.set(VERSION, config.attr(VERSION).clone());
+    let spec = match declared(&config).spec() {
+        Ok(spec) => Some(spec),
+        Err(SpecError::Unknown) => None,
+        Err(SpecError::Refused(issues)) => {
+            return plan.diagnostics.extend(diagnose::issues(&issues));
+        }
+    };
+    if plan.is_create() {
+        return plan.set(
+            "steps",
+            spec.map_or(Value::Unknown, |spec| steps(&spec, true)),
+        );
+    }
+    for name in ["owner", "revision", "image_digest", "steps"] {
+        plan.set(name, plan.prior.attr(name).clone());
+    }
+    let private = Private::read(&plan.private);
+    if !private.is_outdated && !STORED.iter().any(|name| plan.attr_changed(name)) {
+        return;
+    }
+    plan.set_unknown("revision");
+    let keeps_image = !plan.attr_changed("image") && !private.is_outdated && !private.has_failed;
+    if !keeps_image {
+        plan.set_unknown("image_digest");
+    }
+    let Some(mut spec) = spec else {
+        plan.set_unknown("image_digest");
+        return plan.set_unknown("steps");
+    };
+    if let Action::Container(container) = &mut spec.action {
+        container.image.digest = plan.prior.attr("image_digest").as_str().map(str::to_owned);
+    }
+    let runs = private.succeeded != Some(spec.hash());
+    plan.set("steps", steps(&spec, runs));
+}
+
+fn steps(spec: &JobSpec, runs: bool) -> Value {
+    let step = match (&spec.schedule, &spec.action) {
+        (Some(schedule), _) => Some(format!(
+            "let the agent run the job at {:?} in {}",
+            schedule.cron, schedule.timezone
+        )),
+        (None, _) if !runs => None,
+        (None, Action::Container(container)) => Some(format!(
+            "run {} to its end",
+            container.image.reference.as_str()
+        )),
+        (None, Action::Exec(exec)) => Some(format!("run the command in app {}", exec.app)),
+    };
+    Value::List(step.into_iter().map(Value::from).collect())
+}

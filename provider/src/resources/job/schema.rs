@@ -1,0 +1,121 @@
+//! The schema of `homelab_job`. It takes the attributes of a container from `homelab_app`.
+
+use tfplugin::{Attribute, Schema, Type, timeouts_attribute};
+
+use crate::given::validate_no_nulls;
+use crate::resources::app;
+
+pub(super) fn schema() -> Schema {
+    let computed = |attribute: Attribute| attribute.computed().keep_prior();
+    Schema::new(
+        0,
+        "Manages a job: a container that runs to its end (`image`), or a command in a running app (`exec`).\n\n\
+         Without `schedule`, the apply runs the job when it is new or has changed, and fails if the job fails. So apps that \
+         depend on the job don't change then. With `schedule`, the agent runs it. A job never runs twice at the same time. \
+         `homelabctl run`, `logs` and `ps` know jobs.",
+    )
+    .attributes([
+        Attribute::string("name").required().replace().describe(
+            "The name of the job. It must be unique among the jobs and apps of the fleet, and a valid hostname label of at most 48 characters.",
+        ),
+        exec(),
+        Attribute::string("schedule").optional().describe(
+            "The times at which the agent runs the job, as in cron: `30 3 * * *`, or `@daily`. The agent runs it at most once \
+             for each time, and once after an outage. No apply runs a job that has a schedule.",
+        ),
+        Attribute::string("timezone").optional().describe("The time zone of `schedule`, such as `Europe/Vienna`. The default is `UTC`."),
+        app::schema::duration("timeout").describe("How long a run may take before it is stopped and counts as failed, from `1s` to `7d`. The default is `1h`."),
+        Attribute::map("triggers", Type::String).optional().describe(
+            "Any values whose change makes the apply run the job again, such as the `image_digest` of the app of `exec`.",
+        ),
+        volumes(),
+    ])
+    .attributes(app::schema::schema().attributes.into_iter().filter_map(of_container))
+    .attributes([
+        timeouts_attribute(&["create", "update", "delete"]),
+        computed(Attribute::string("owner")).describe("A random ID that marks this configuration as the owner of the job."),
+        computed(Attribute::number("revision")).describe("The revision number of the job's declaration in the fleet project."),
+        computed(Attribute::string("image_digest")).describe("The manifest digest of the image that the job uses. Null with `exec`."),
+        computed(Attribute::list("steps", Type::String)).describe("What the apply will do, such as running the job. The next refresh empties the list."),
+    ])
+}
+
+/// Returns an attribute of apps as a job has it.
+fn of_container(attribute: Attribute) -> Option<Attribute> {
+    let (without, description): (&[&str], _) = match attribute.name.as_str() {
+        "image" => (
+            &["track", "min_age", "fingerprint"],
+            "The OCI image of the container. Set exactly one of `image` and `exec`. The job keeps its `image_digest` until you \
+             name another image.",
+        ),
+        "workload" => (
+            &["kind", "logs"],
+            "The settings of the container, as for an app.",
+        ),
+        "placement" => {
+            let [member, group] = [
+                ("member", "The member that runs the job."),
+                ("group", "The cluster group whose members may run the job."),
+            ]
+            .map(|(name, text)| Attribute::string(name).optional().describe(text));
+            let placement = Attribute::single("placement", [member, group]).optional();
+            return Some(placement.describe("Restricts which members run a job that is in no stack. By default, the emptiest one does."));
+        }
+        "files" => (
+            &[],
+            "Files that the container gets before it starts, by absolute path, as for an app.",
+        ),
+        "mounts" => (
+            &[],
+            "Folders of the member and shares of a NAS, by name, as for an app.",
+        ),
+        "stack" => (
+            &[],
+            "The name of a `homelab_stack`. The job then runs on the stack's member, reaches its `generic-exclusive` apps by name, and \
+             can mount its volumes. With the stack's `snapshot_before_upgrade`, the apply takes a snapshot before it runs the job.",
+        ),
+        "secrets_wo" => return Some(attribute),
+        "secrets_wo_version" => (
+            &[],
+            "Set a higher number whenever you change `secrets_wo`. That runs a job without a schedule again. If unset, it keeps its \
+             value, which begins at 0.",
+        ),
+        _ => return None,
+    };
+    let Some((_, inner)) = attribute
+        .nested_attributes()
+        .filter(|_| !without.is_empty())
+    else {
+        return Some(attribute.describe(description));
+    };
+    let kept = inner
+        .iter()
+        .filter(|one| !without.contains(&one.name.as_str()));
+    Some(
+        Attribute::single(&attribute.name, kept.cloned())
+            .optional()
+            .describe(description),
+    )
+}
+
+fn exec() -> Attribute {
+    Attribute::single("exec", [
+        Attribute::string("app").required().describe("The name of the app. The command runs in its first running replica."),
+        Attribute::list("command", Type::String).required().validate(validate_no_nulls).describe(
+            "The program and its arguments. No shell interprets them.",
+        ),
+        Attribute::string("user").optional().describe("The numeric user, such as `33` or `33:33`. The default is the user of the app's process."),
+    ])
+    .optional()
+    .describe("Runs a command in a running app, with the app's files and variables, instead of a container. The app needs `/bin/sh`.")
+}
+
+fn volumes() -> Attribute {
+    Attribute::nested_map("volumes", [
+        Attribute::string("from_stack").required().describe("The name of the volume in the `homelab_stack`."),
+        Attribute::string("path").required().describe("The mount path inside the container."),
+        Attribute::bool("read_only").optional().describe("Whether to mount the volume read-only. The default is `false`."),
+    ])
+    .optional()
+    .describe("The shared volumes of the job's stack that the container mounts, by name. A job has no volumes of its own.")
+}

@@ -24,6 +24,7 @@ mod health;
 mod https;
 mod images;
 mod init;
+mod jobs;
 pub(crate) mod joins;
 mod kills;
 mod lab;
@@ -126,6 +127,7 @@ pub fn all() -> Vec<Scenario> {
         stacks::SCENARIOS,
         newcomer::SCENARIOS,
         chores::SCENARIOS,
+        jobs::SCENARIOS,
         init::SCENARIOS,
         doctor::SCENARIOS,
         defaults::SCENARIOS,

@@ -2,6 +2,7 @@
 
 mod aborts;
 pub(crate) mod database;
+mod hardware;
 mod stack;
 mod stories;
 
@@ -18,6 +19,16 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 180,
         tier: Tier::Smoke,
         run: |context| stories::planned(context, Incus::Os, "dir"),
+    },
+    Scenario {
+        name: "an_app_moves_only_to_members_with_its_device",
+        proves: "An app with `devices_everywhere` moves to a member that has its device file, and to no other. The plan \
+                 refuses a GPU that the member doesn't list.",
+        group: "moves",
+        needs: &[Need::Incus7],
+        seconds: 60,
+        tier: Tier::Scenarios,
+        run: hardware::run,
     },
     Scenario {
         name: "postgresql_moves_on_btrfs",

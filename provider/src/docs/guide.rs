@@ -15,6 +15,7 @@ pub(super) const ORDER: &[&str] = &[
     "convert-a-fleet-repository",
     "official-images",
     "stacks",
+    "jobs",
     "reach-your-app",
     "images-and-registries",
     "operating-apps",

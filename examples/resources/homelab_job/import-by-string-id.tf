@@ -1,0 +1,4 @@
+import {
+  to = homelab_job.vacuum
+  id = "vacuum"
+}

@@ -1,0 +1,2 @@
+# Import a job by its name.
+tofu import homelab_job.vacuum vacuum

@@ -32,6 +32,12 @@ pub(crate) struct Convert {
     /// Leave this service out; repeatable
     #[arg(long, value_name = "SERVICE")]
     skip: Vec<String>,
+    /// Make this service a job, which runs to its end; repeatable
+    #[arg(long = "job", value_name = "SERVICE")]
+    jobs: Vec<String>,
+    /// Make this service an app, which keeps running; repeatable
+    #[arg(long = "app", value_name = "SERVICE")]
+    apps: Vec<String>,
 }
 
 pub(crate) fn run(arguments: Convert) -> Result<ExitCode, Box<dyn Error>> {
@@ -98,6 +104,8 @@ fn convert(arguments: Convert) -> Result<Result<Conversion, Report>, String> {
         profiles,
         env_files,
         skip,
+        jobs,
+        apps,
     } = arguments;
     let file = if path.is_dir() {
         compose::find_file(&path)
@@ -105,7 +113,8 @@ fn convert(arguments: Convert) -> Result<Result<Conversion, Report>, String> {
         Some(path.clone())
     };
     let Some(file) = file else {
-        if overrides.len() + profiles.len() + env_files.len() + skip.len() > 0 {
+        let names = profiles.len() + skip.len() + jobs.len() + apps.len();
+        if overrides.len() + env_files.len() + names > 0 {
             return Err(format!(
                 "{} has no Compose file. A fleet repository takes no other option than --out.",
                 path.display()
@@ -123,6 +132,8 @@ fn convert(arguments: Convert) -> Result<Result<Conversion, Report>, String> {
         environment,
         profiles,
         skip,
+        jobs,
+        apps,
         layout: if out.as_deref().is_some_and(project::exists) {
             compose::Layout::Shared
         } else {

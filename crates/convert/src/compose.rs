@@ -1,4 +1,4 @@
-//! Converts a Compose project: each service becomes an exclusive app, and several services share a stack.
+//! Converts a Compose project: each service becomes an exclusive app or a job, and several services share a stack.
 //!
 //! Each module takes its own keys from a service, and writes its attributes. A key that no module took is an error.
 
@@ -12,6 +12,7 @@ mod environment;
 mod files;
 mod health;
 mod interpolate;
+mod jobs;
 mod limits;
 mod load;
 mod merge;
@@ -56,6 +57,10 @@ pub struct Options {
     pub profiles: Vec<String>,
     /// The services to leave out.
     pub skip: Vec<String>,
+    /// The services that become jobs, whatever the converter would guess.
+    pub jobs: Vec<String>,
+    /// The services that become apps, whatever the converter would guess.
+    pub apps: Vec<String>,
     /// The folder that gets the result and copies of the config files. If unset, the HCL reads the original files, by
     /// paths that start at the working folder.
     pub out: Option<PathBuf>,

@@ -67,11 +67,7 @@ fn declared(app: Reader<'_>) -> Declared {
             read_only: volume.flag("read_only"),
             ..DeclaredVolume::default()
         }),
-        mounts: app.objects("mounts", |mount| DeclaredMount {
-            source: mount.text("source"),
-            path: mount.text("path"),
-            ..DeclaredMount::default()
-        }),
+        mounts: app.objects("mounts", mount),
         files: app.objects("files", |file| DeclaredFile {
             content: file.text("content"),
             content_base64: file.text("content_base64"),
@@ -84,6 +80,20 @@ fn declared(app: Reader<'_>) -> Declared {
         }),
         secrets_version: app.text("secrets_wo_version").map(|_| 1),
         ..Declared::default()
+    }
+}
+
+/// Checks a share like a folder whose source is unknown.
+fn mount(mount: Reader<'_>) -> DeclaredMount {
+    let is_share = ["nfs", "smb"].iter().any(|key| mount.0.get(key).is_some());
+    DeclaredMount {
+        source: if is_share {
+            Given::Unknown
+        } else {
+            mount.text("source")
+        },
+        path: mount.text("path"),
+        ..DeclaredMount::default()
     }
 }
 

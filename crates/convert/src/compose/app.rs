@@ -1,9 +1,12 @@
-//! A service while it becomes a `homelab_app`.
+//! A service while it becomes a `homelab_app` or a `homelab_job`.
+
+use std::collections::HashMap;
 
 use domain::value::name::{self, NAME_LENGTH};
 
 use super::Result;
 use super::context::Context;
+use super::text::Text;
 use crate::hcl::{Attribute, Block, Expr, Names, Object};
 use crate::report::{Diagnostic, Location};
 use crate::yaml::{Fields, Node};
@@ -26,6 +29,13 @@ const ORDER: [&str; 14] = [
     "depends_on",
 ];
 
+/// The resource that a service becomes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Role {
+    App,
+    Job,
+}
+
 pub(super) struct App<'a> {
     /// The name of the service.
     pub(super) service: &'a str,
@@ -35,13 +45,18 @@ pub(super) struct App<'a> {
     pub(super) label: String,
     resource: String,
     pub(super) name: String,
+    pub(super) role: Role,
+    /// The lines above the resource.
+    pub(super) comments: Vec<String>,
     pub(super) body: Object,
+    /// The variables of the process that are no secrets.
+    pub(super) environment: HashMap<String, Text>,
     /// Variables with more secrets, which `secrets_wo` overrides.
     pub(super) secret_maps: Vec<Expr>,
     /// The names of devices and volumes, which share a namespace in Incus.
     pub(super) device_names: Names,
-    /// The names of the entries of `secrets_wo` that hold files.
-    pub(super) secret_file_names: Names,
+    /// The names that a secret for a file or a share can't have: those of the variables, and of other such secrets.
+    pub(super) secret_names: Names,
     /// The first setting that only one member can satisfy.
     pub(super) member_setting: Option<Location>,
 }
@@ -69,10 +84,13 @@ impl<'a> App<'a> {
             resource: context.qualify(&label),
             label,
             name,
+            role: Role::App,
+            comments: Vec::new(),
             body,
+            environment: HashMap::new(),
             secret_maps: Vec::new(),
             device_names,
-            secret_file_names: Names::default(),
+            secret_names: Names::default(),
             member_setting: None,
         })
     }
@@ -137,18 +155,31 @@ impl<'a> App<'a> {
             .unwrap_or_default()
     }
 
+    pub(super) fn is_job(&self) -> bool {
+        self.role == Role::Job
+    }
+
+    fn resource_type(&self) -> &'static str {
+        match self.role {
+            Role::App => "homelab_app",
+            Role::Job => "homelab_job",
+        }
+    }
+
     pub(super) fn address(&self) -> String {
-        format!("homelab_app.{}", self.resource)
+        format!("{}.{}", self.resource_type(), self.resource)
     }
 
     /// Reports the unknown keys and what the provider would refuse, and returns the resource.
     pub(super) fn finish(mut self, context: &mut Context<'_>) -> Block {
+        let (r#type, is_job) = (self.resource_type(), self.is_job());
         if !self.secret_maps.is_empty() {
             let own = self.secrets().clone();
             self.secret_maps
                 .extend((!own.is_empty()).then(|| own.into()));
         }
         if self.body.get("image").is_some() {
+            // A job has a part of the attributes of an exclusive app, with the same rules.
             crate::validate::app(&self.body, &self.node.location, &mut context.report);
         }
         let secrets = if self.secret_maps.len() > 1 {
@@ -162,12 +193,16 @@ impl<'a> App<'a> {
         self.fields.finish(&mut context.report);
         // The validation above needs these values, and the result leaves them to the defaults.
         let mut defaults = vec!["type", "secrets_wo_version"];
-        defaults.extend(self.body.get("stack").map(|_| "replicas"));
-        Block::new(
+        if is_job || self.body.get("stack").is_some() {
+            defaults.push("replicas");
+        }
+        let mut block = Block::new(
             "resource",
-            &["homelab_app", &self.resource],
+            &[r#type, &self.resource],
             self.body.ordered(&ORDER, &defaults),
-        )
+        );
+        block.comments = self.comments;
+        block
     }
 }
 

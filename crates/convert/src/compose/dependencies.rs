@@ -1,11 +1,10 @@
-//! Converts `depends_on` and `links` to `depends_on` of OpenTofu, which waits until the other app is healthy.
+//! Converts `depends_on` and `links` to `depends_on` of OpenTofu, which waits until an app is healthy or a job has ended.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::app::App;
 use super::context::{Context, entries};
 use super::select::Absence;
-use super::settings::ONE_SHOT;
 use super::{Result, health};
 use crate::hcl::Expr;
 use crate::yaml::{Fields, Node};
@@ -17,7 +16,7 @@ struct Dependency {
 }
 
 #[derive(PartialEq, Eq)]
-enum Condition {
+pub(super) enum Condition {
     Started,
     Healthy,
     Completed,
@@ -36,7 +35,7 @@ pub(super) fn convert(
             let result = read(key, node, context).and_then(|dependency| {
                 if let Some(other) = resolve(&dependency, node, apps, absent, context)? {
                     needed.insert(other);
-                    if dependency.condition == Condition::Healthy {
+                    if dependency.condition == Condition::Healthy && !apps[other].is_job() {
                         health::require(&mut apps[other], &node.location);
                     }
                 }
@@ -61,22 +60,37 @@ pub(super) fn convert(
     }
 }
 
-fn read(key: Option<&str>, node: &Node, context: &mut Context<'_>) -> Result<Dependency> {
+/// Returns the service that an entry of `depends_on` or `links` names, and what it waits for.
+pub(super) fn target(
+    key: Option<&str>,
+    node: &Node,
+    context: &mut Context<'_>,
+) -> Result<(String, Condition)> {
     let Some(service) = key else {
         let link = context.value(node)?;
-        let service = link
-            .split_once(':')
-            .map_or(&*link, |(service, _)| service)
-            .to_owned();
+        let service = link.split_once(':').map_or(&*link, |(service, _)| service);
+        return Ok((service.to_owned(), Condition::Started));
+    };
+    let condition = node.get("condition").map(|node| context.value(node));
+    let condition = match condition.transpose()?.as_deref() {
+        Some("service_healthy") => Condition::Healthy,
+        Some("service_completed_successfully") => Condition::Completed,
+        _ => Condition::Started,
+    };
+    Ok((service.to_owned(), condition))
+}
+
+fn read(key: Option<&str>, node: &Node, context: &mut Context<'_>) -> Result<Dependency> {
+    let (service, condition) = target(key, node, context)?;
+    if key.is_none() {
         return Ok(Dependency {
             service,
             is_required: true,
-            condition: Condition::Started,
+            condition,
         });
-    };
+    }
     let mut fields = Fields::of(node)?;
-    let [condition, required, restart] =
-        ["condition", "required", "restart"].map(|key| fields.take(key));
+    let [_, required, restart] = ["condition", "required", "restart"].map(|key| fields.take(key));
     fields.finish(&mut context.report);
     restart.inspect(|node| {
         context.report.ignore(
@@ -84,17 +98,8 @@ fn read(key: Option<&str>, node: &Node, context: &mut Context<'_>) -> Result<Dep
             "An app keeps running while another one is upgraded.",
         )
     });
-    let condition = match condition
-        .map(|node| context.value(node))
-        .transpose()?
-        .as_deref()
-    {
-        Some("service_healthy") => Condition::Healthy,
-        Some("service_completed_successfully") => Condition::Completed,
-        _ => Condition::Started,
-    };
     Ok(Dependency {
-        service: service.to_owned(),
+        service,
         is_required: required.map_or(Ok(true), |node| context.flag(node))?,
         condition,
     })
@@ -110,10 +115,14 @@ fn resolve(
 ) -> Result<Option<usize>> {
     let service = dependency.service.as_str();
     match (apps.iter().position(|app| app.service == service), absent.get(service)) {
-        (Some(other), _) if dependency.condition == Condition::Completed => {
-            return Err(apps[other].refuse(&node.location, "runs once, but the agent would start it again and again", ONE_SHOT));
+        (Some(other), _) => {
+            match (apps[other].is_job(), dependency.condition == Condition::Completed) {
+                (true, false) => context.report.warn(&node.location, format!("{service} is a job, so the apply waits for its end, and no app reaches it by name.")),
+                (false, true) => context.report.warn(&node.location, format!("{service} is an app, so the apply waits only until it is healthy.")),
+                _ => {}
+            }
+            return Ok(Some(other));
         }
-        (Some(other), _) => return Ok(Some(other)),
         (None, _) if !dependency.is_required => context.report.ignore(&node.location, format!("The optional service {service} is not converted.")),
         (None, Some(Absence::Skipped)) => context.report.warn(&node.location, format!("The app needs the service {service}, which `--skip` leaves out.")),
         (None, Some(Absence::InactiveProfile)) => return Err(node.error(format!("The service {service} is in no active profile. Add its `--profile`, or `--skip {service}`."))),

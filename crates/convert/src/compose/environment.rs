@@ -185,9 +185,11 @@ pub(super) fn write(
             )));
         }
         let expr = context.variables.expr(&value);
+        app.secret_names.claim(&key, '_');
         let target = if context.variables.has_secret(&value) {
             app.secrets()
         } else {
+            app.environment.insert(key.clone(), value);
             app.workload().child("environment")
         };
         target.set(&key, expr).origin(&location);

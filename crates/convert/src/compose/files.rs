@@ -143,7 +143,7 @@ fn missing(source: &Text, location: &Location, context: &mut Context<'_>) -> Exp
 /// Adds the content of the file at `target` to the app's secrets, and returns its name there.
 fn add_secret(app: &mut App<'_>, target: &str, content: Expr) -> String {
     let name = app
-        .secret_file_names
+        .secret_names
         .claim(&format!("FILE_{}", identifier(target).to_uppercase()), '_');
     app.secrets().set(&name, content);
     name

@@ -108,11 +108,13 @@ fn read_names(app: &mut App<'_>, names: &mut Vec<Name>, context: &mut Context<'_
             )
         })
     };
-    app.convert("container_name", context, |_, node, context| {
-        context.report.ignore(
-            &node.location,
-            "A workload is named after its app. In a stack, `container_name` becomes an alias.",
-        );
+    app.convert("container_name", context, |app, node, context| {
+        let effect = if app.is_job() {
+            "No app reaches a job by name, so `container_name` has no effect."
+        } else {
+            "A workload is named after its app. In a stack, `container_name` becomes an alias."
+        };
+        context.report.ignore(&node.location, effect);
         read(node, context)
     });
     app.convert("hostname", context, |app, node, context| {
@@ -237,6 +239,10 @@ fn mode(
                 )
             });
         }
+        "none" if app.is_job() && app.body.get("volumes").is_some() => context.report.warn(
+            &node.location,
+            "The job keeps its network, because only a job of the stack can mount the stack's volumes.",
+        ),
         "none" => {
             app.workload()
                 .child("devices")
@@ -319,7 +325,7 @@ fn write_aliases(
     }
     for app in apps
         .iter_mut()
-        .filter(|app| app.body.get("stack").is_some())
+        .filter(|app| app.body.get("stack").is_some() && !app.is_job())
     {
         let mut aliases = BTreeSet::new();
         for (name, location) in names.get(app.service).into_iter().flatten() {

@@ -4,8 +4,8 @@ use super::app::{App, host_label};
 use super::context::Context;
 use super::variables::VariableKind;
 use super::{
-    Layout, Result, dependencies, devices, limits, network, ports, privileges, process, routes,
-    select, settings, storage,
+    Layout, Result, dependencies, devices, jobs, limits, network, ports, privileges, process,
+    routes, select, settings, storage,
 };
 use crate::hcl::{Block, Expr, Names, Object, identifier};
 use crate::report::Location;
@@ -36,10 +36,19 @@ pub(super) fn convert(document: &Node, context: &mut Context<'_>) -> Result<Vec<
     }
     let selection = select::select(services, context)?;
     let mut apps = name_apps(&name, &selection.services, context);
+    jobs::choose(&mut apps, services, context);
 
     // The secrets come first, so that all later steps know which variables are secret.
+    let shares = storage::Shares::read(document.get("volumes"), context);
     let known_secrets = process::convert(&mut apps, context);
-    let volumes = storage::convert(&mut apps, &name, &mut fields, &known_secrets, context);
+    let volumes = storage::convert(
+        &mut apps,
+        &name,
+        &mut fields,
+        &shares,
+        &known_secrets,
+        context,
+    );
     let mut routes = routes::Routes::default();
     for app in &mut apps {
         settings::convert(app, context);
@@ -64,11 +73,13 @@ pub(super) fn convert(document: &Node, context: &mut Context<'_>) -> Result<Vec<
     let mut blocks = Vec::new();
     let member = member(&apps, context);
     if has_stack {
-        blocks.push(stack_block(&name, member, volumes));
-    } else if let (Some(member), [app]) = (member, &mut apps[..]) {
-        app.body.child("placement").set("member", member);
+        blocks.push(stack_block(&name, member.clone(), volumes));
     }
-    for app in apps {
+    for mut app in apps {
+        let needs_placement = app.member_setting.is_some() && app.body.get("stack").is_none();
+        if let Some(member) = member.clone().filter(|_| needs_placement) {
+            app.body.child("placement").set("member", member);
+        }
         let hint = stateless_hint(&app);
         let mut block = app.finish(context);
         block.comments.extend(hint.map(str::to_owned));

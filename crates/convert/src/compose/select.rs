@@ -48,15 +48,20 @@ pub(super) fn select<'a>(services: &'a Node, context: &mut Context<'_>) -> Resul
                 .map(|name| name.trim().to_owned()),
         );
     }
-    for name in options
-        .skip
-        .iter()
-        .filter(|name| !all.iter().any(|(service, _)| **service == ***name))
+    let named = [
+        ("skip", &options.skip),
+        ("job", &options.jobs),
+        ("app", &options.apps),
+    ];
+    for (flag, name) in named
+        .into_iter()
+        .flat_map(|(flag, names)| names.iter().map(move |name| (flag, name)))
+        .filter(|(_, name)| !all.iter().any(|(service, _)| **service == ***name))
     {
         let names = Vec::from_iter(all.iter().map(|(service, _)| &**service)).join(", ");
         context.report.error(
             &services.location,
-            format!("`--skip {name}` names no service. The services are: {names}."),
+            format!("`--{flag} {name}` names no service. The services are: {names}."),
         );
     }
     let mut selection = Selection {

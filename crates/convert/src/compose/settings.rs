@@ -14,8 +14,6 @@ use crate::yaml::Node;
 pub(super) const FLATTEN: &str =
     "Write one file with `docker compose config --no-interpolate --no-path-resolution`";
 
-pub(super) const ONE_SHOT: &str = "Run it by hand with `homelabctl exec`";
-
 /// The settings that need no equivalent, and why.
 const HARMLESS: [(&str, &str); 10] = [
     ("annotations", "Annotations have no effect on a workload."),
@@ -175,18 +173,13 @@ fn image(app: &mut App<'_>, context: &mut Context<'_>) {
 
 /// Also reads `deploy.restart_policy.condition`.
 pub(super) fn restart(app: &mut App<'_>, node: &Node, context: &mut Context<'_>) -> Result<()> {
-    if matches!(context.text(node)?.as_str(), "no" | "none" | "false") {
-        let reason = "runs once (`restart: \"no\"`), but the agent would start it again and again";
-        return Err(app.refuse(
-            &node.location,
-            reason,
-            &format!("If it is a server, write `restart: always`. {ONE_SHOT}"),
-        ));
-    }
-    context.report.ignore(
-        &node.location,
-        "The agent restarts every app that exits, whatever `restart` says.",
-    );
+    context.text(node)?;
+    let effect = if app.is_job() {
+        "A job that fails runs again in the next apply, whatever `restart` says."
+    } else {
+        "The agent restarts every app that exits, whatever `restart` says."
+    };
+    context.report.ignore(&node.location, effect);
     Ok(())
 }
 

@@ -4,6 +4,7 @@ mod classify;
 mod content;
 mod folders;
 mod parse;
+mod shares;
 
 use std::collections::HashMap;
 
@@ -23,6 +24,7 @@ use crate::yaml::Fields;
 use classify::{Purpose, classify};
 use content::Content;
 use parse::Mount;
+pub(super) use shares::Shares;
 
 /// How many parents of a folder are compared with the other folders.
 const MAX_DEPTH: usize = 32;
@@ -44,10 +46,11 @@ pub(super) fn convert(
     apps: &mut [App<'_>],
     project: &str,
     top: &mut Fields<'_>,
+    shares: &Shares,
     known: &KnownSecrets,
     context: &mut Context<'_>,
 ) -> Object {
-    let declared = parse::declarations(top.take("volumes"), context);
+    let declared = parse::declarations(top.take("volumes"), shares, context);
     let mut volumes = Volumes {
         project,
         ..Volumes::default()
@@ -117,6 +120,7 @@ fn add(
                 "Mount the folder of the file",
             ));
         }
+        Purpose::Share(share) => share.add(app, mount, context)?,
         Purpose::TimeZone => time_zone(app, mount, context),
         Purpose::Device(source) => devices::add(
             app,
@@ -201,7 +205,7 @@ fn add(
 }
 
 impl Volumes<'_> {
-    /// Adds a volume of the app. It belongs to the stack if it has several mounts, or a read-only one.
+    /// Adds a volume of the app. It belongs to the stack if it has several mounts, a read-only one, or one of a job.
     /// Returns its name in Incus.
     fn add(
         &mut self,
@@ -216,7 +220,8 @@ impl Volumes<'_> {
         let name = app.device_names.claim(&wanted, '-');
         let mut volume = Object::default().with("path", mount.target.as_str());
         let mut in_incus = volume_name(&app.name, None, &name);
-        if mount.is_read_only || self.users.get(key) > Some(&1) {
+        let is_shared = mount.is_read_only || self.users.get(key) > Some(&1);
+        if is_shared || app.is_job() {
             let shared = self
                 .shared_names
                 .entry(key.to_owned())
@@ -224,6 +229,8 @@ impl Volumes<'_> {
             self.shared.set(shared, Object::default());
             in_incus = stack::volume_name(self.project, shared);
             volume.set("from_stack", shared.as_str());
+        }
+        if is_shared {
             context.report.todo(&mount.location, "If apps with different users write to this shared volume, set its `owner` and `mode` in the stack.");
         }
         if mount.is_read_only {

@@ -2,9 +2,11 @@
 
 mod folders;
 mod input;
+mod jobs;
 mod properties;
 mod secrets;
 mod settings;
+mod shares;
 
 use std::fs;
 

@@ -5,6 +5,7 @@ use std::path::Path;
 use super::content::{ConfigFile, Content, has_word, is_data_file, looks_like_file};
 use super::last_name;
 use super::parse::{Mount, Source};
+use super::shares::Share;
 use crate::compose::context::Context;
 use crate::compose::files::local_path;
 use crate::compose::settings::clean_path;
@@ -74,6 +75,7 @@ pub(super) enum Purpose {
     Device(Text),
     File(Text),
     ConfigFolder(Vec<ConfigFile>),
+    Share(Share),
     HostFile(Text),
     HostFolder {
         source: Text,
@@ -99,6 +101,7 @@ pub(super) fn classify(mount: &Mount, context: &Context<'_>) -> Purpose {
             name: name.clone(),
             content: Content::Unknown,
         },
+        Source::Share(share) => Purpose::Share(share.clone()),
         Source::Path(path) => of_host(path, mount).unwrap_or_else(|| of_user(path, mount, context)),
     }
 }

@@ -2,13 +2,14 @@
 
 use std::collections::HashMap;
 
+use super::shares::{Share, Shares};
 use crate::compose::Result;
 use crate::compose::app::App;
 use crate::compose::context::Context;
 use crate::compose::limits;
 use crate::compose::settings::clean_path;
 use crate::compose::text::{HIDDEN, Text};
-use crate::report::Location;
+use crate::report::{Diagnostic, Location};
 use crate::yaml::{Fields, Node};
 
 pub(super) struct Mount {
@@ -25,18 +26,31 @@ pub(super) enum Source {
     Named(String),
     /// A file or a folder of the Docker host.
     Path(Text),
+    Share(Share),
 }
 
-/// The named volumes that aren't plain ones. `None` stands for one with a driver or a network file system.
-pub(super) type NamedVolumes = HashMap<String, Option<Source>>;
+/// What the top-level `volumes` says about a volume.
+pub(super) enum Declaration {
+    Usable(Source),
+    /// A share with an error, which counts only if a service mounts it.
+    Faulty(Diagnostic),
+    /// It has a driver or a file system that the provider lacks.
+    Unsupported,
+}
 
-pub(super) fn declarations(node: Option<&Node>, context: &mut Context<'_>) -> NamedVolumes {
+pub(super) type NamedVolumes = HashMap<String, Declaration>;
+
+pub(super) fn declarations(
+    node: Option<&Node>,
+    shares: &Shares,
+    context: &mut Context<'_>,
+) -> NamedVolumes {
     let mut declared = NamedVolumes::new();
     for (name, volume) in node
         .and_then(|node| context.report.ok(node.entries()))
         .unwrap_or_default()
     {
-        let source = declaration(name, volume, context);
+        let source = declaration(name, volume, shares, context);
         declared.extend(
             context
                 .report
@@ -47,7 +61,12 @@ pub(super) fn declarations(node: Option<&Node>, context: &mut Context<'_>) -> Na
     declared
 }
 
-fn declaration(name: &str, volume: &Node, context: &mut Context<'_>) -> Result<Option<Source>> {
+fn declaration(
+    name: &str,
+    volume: &Node,
+    shares: &Shares,
+    context: &mut Context<'_>,
+) -> Result<Declaration> {
     let mut fields = Fields::of(volume)?;
     fields.ignore(
         &["name", "external", "labels"],
@@ -60,18 +79,21 @@ fn declaration(name: &str, volume: &Node, context: &mut Context<'_>) -> Result<O
         .map(|node| context.value(node))
         .transpose()?
         .is_none_or(|driver| driver == "local");
-    let Some(options) = options.filter(|_| is_local) else {
-        return Ok(is_local.then(|| Source::Named(name.to_owned())));
+    let options = match (is_local, options, shares.get(name)) {
+        (false, ..) => return Ok(Declaration::Unsupported),
+        (_, None, _) => return Ok(Declaration::Usable(Source::Named(name.to_owned()))),
+        (_, _, Some(Ok(share))) => return Ok(Declaration::Usable(Source::Share(share))),
+        (_, _, Some(Err(error))) => return Ok(Declaration::Faulty(error)),
+        (_, Some(options), None) => options,
     };
     let is_bind = options
         .get("o")
         .and_then(|node| node.text().ok())
         .is_some_and(|list| list.split(',').any(|option| option.ends_with("bind")));
-    options
-        .get("device")
-        .filter(|_| is_bind)
-        .map(|device| context.text(device).map(Source::Path))
-        .transpose()
+    Ok(match options.get("device").filter(|_| is_bind) {
+        Some(device) => Declaration::Usable(Source::Path(context.text(device)?)),
+        None => Declaration::Unsupported,
+    })
 }
 
 /// Returns `None` for a tmpfs, which it adds to the app.
@@ -90,6 +112,7 @@ pub(super) fn mount(
         is_path,
         target,
         is_read_only,
+        subpath,
     }) = parts
     else {
         return Ok(None);
@@ -98,17 +121,29 @@ pub(super) fn mount(
         None => Source::Anonymous(app.label.clone()),
         Some(path) if is_path => Source::Path(path),
         Some(name) => match declared.get(name.as_str()) {
-            Some(Some(source)) => source.clone(),
-            Some(None) => {
-                let alternative = "Mount the share on the members and write its folder here";
+            Some(Declaration::Usable(source)) => source.clone(),
+            Some(Declaration::Faulty(error)) => return Err(error.clone()),
+            Some(Declaration::Unsupported) => {
+                let alternative = "Mount it on the members and write its folder here";
                 return Err(app.refuse(
                     &node.location,
-                    "uses a volume with a driver or a network file system",
+                    "uses a volume with a driver, or with a `type` other than nfs, nfs4, cifs and smb3",
                     alternative,
                 ));
             }
             None => Source::Named(name.as_str().to_owned()),
         },
+    };
+    let source = match (source, subpath) {
+        (source, None) => source,
+        (Source::Share(share), Some(part)) => Source::Share(share.below(&context.text(&part)?)),
+        (_, Some(part)) => {
+            return Err(app.refuse(
+                &part.location,
+                "mounts a part of a volume",
+                "Give that part a volume of its own",
+            ));
+        }
     };
     let target = context
         .known(&clean_path(&target), &node.location)?
@@ -126,6 +161,7 @@ struct Parts {
     is_path: bool,
     target: Text,
     is_read_only: bool,
+    subpath: Option<Node>,
 }
 
 fn short_form(node: &Node, context: &mut Context<'_>) -> Result<Parts> {
@@ -162,6 +198,7 @@ fn short_form(node: &Node, context: &mut Context<'_>) -> Result<Parts> {
         is_path,
         target,
         is_read_only,
+        subpath: None,
     })
 }
 
@@ -193,6 +230,7 @@ fn long_form(
     .map(|key| fields.take(key));
     fields.finish(&mut context.report);
     consistency.inspect(|node| context.report.ignore(&node.location, UNNEEDED_OPTION));
+    let mut subpath = None;
     for (key, option) in [bind, volume, tmpfs]
         .into_iter()
         .flatten()
@@ -202,13 +240,7 @@ fn long_form(
     {
         match &*key {
             "size" => {}
-            "subpath" => {
-                return Err(app.refuse(
-                    &option.location,
-                    "mounts a part of a volume",
-                    "Give that part a volume of its own",
-                ));
-            }
+            "subpath" => subpath = Some(option),
             "create_host_path" | "selinux" => {
                 context.report.ignore(&option.location, UNNEEDED_OPTION)
             }
@@ -244,6 +276,7 @@ fn long_form(
         is_path,
         target,
         is_read_only: context.is_on(read_only)?,
+        subpath,
     }))
 }
 

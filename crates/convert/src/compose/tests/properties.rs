@@ -130,6 +130,13 @@ proptest! {
         ] {
             project(&[("compose.yaml", &(web(&settings) + REST)), (".env", "E=\nPASS=é é")], |_| {});
         }
+        for r#type in ["nfs", "cifs"] {
+            let options = quoted.replacen('"', "\"addr=a,", 1).replace(' ', ",");
+            for (options, device) in [(options.as_str(), "//a/b"), ("addr=a", quoted.as_str())] {
+                let volumes = format!("volumes: {{v: {{driver_opts: {{type: {type}, o: {options}, device: {device}}}}}}}\n");
+                project(&[("compose.yaml", &(web("volumes: ['v:/v']") + &volumes)), (".env", "E=\nPASS=é é")], |_| {});
+            }
+        }
         project(&[("compose.yaml", &text), (".env", &format!("A={text}"))], |_| {});
     }
 }

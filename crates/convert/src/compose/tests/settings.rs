@@ -143,16 +143,16 @@ fn a_route_with_an_address_uses_the_published_port_or_adds_one() {
 
 #[test]
 fn what_cannot_work_is_an_error_with_its_line_and_all_come_at_once() {
-    let settings = "volumes: ['/var/run/docker.sock:/var/run/docker.sock:ro']\nnetwork_mode: service:vpn\nrestart: 'no'\nprivilged: true\nenvironment: {A: \"a\\nb\"}\nstop_signal: NOPE\ndepends_on: {init: {condition: service_completed_successfully}}";
+    let settings = "volumes: ['/var/run/docker.sock:/var/run/docker.sock:ro']\nnetwork_mode: service:vpn\nscale: 2\nprivilged: true\nenvironment: {A: \"a\\nb\"}\nstop_signal: NOPE\ndepends_on: [gone]";
     let outcome = file(&(web(settings) + "  init: {image: a, depends_on: [init]}\n"));
     for (line, text) in (4..).zip([
         "Docker socket",
         "past a VPN",
-        "runs once",
+        "`--skip web`",
         "`privileged`?",
         "line break",
         "stop signal",
-        "`--skip init`",
+        "no service gone",
         "circle",
     ]) {
         outcome.reports(Severity::Error, line, text);

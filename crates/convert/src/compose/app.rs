@@ -138,6 +138,20 @@ impl<'a> App<'a> {
         self.workload().child("devices").set(&name, device)
     }
 
+    /// Like [`Self::device`] for a device that equal machines all have, so that it ties the app to no member.
+    pub(super) fn device_everywhere(&mut self, name: &str, device: Object) -> &mut Attribute {
+        let name = self.device_names.claim(&host_label(name, "device"), '-');
+        let workload = self.workload();
+        workload.child("devices");
+        let mut names = match workload.get("devices_everywhere").map(|one| &one.value) {
+            Some(Expr::List(names)) => names.clone(),
+            _ => Vec::new(),
+        };
+        names.push(name.as_str().into());
+        workload.set("devices_everywhere", Expr::List(names));
+        workload.child("devices").set(&name, device)
+    }
+
     pub(super) fn secrets(&mut self) -> &mut Object {
         self.body.set("secrets_wo_version", Expr::Number(1));
         self.body.child("secrets_wo")

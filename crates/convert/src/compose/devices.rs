@@ -1,11 +1,13 @@
 //! Converts `devices`, `gpus` and `runtime` to devices of Incus.
 
+use std::path::Path;
+
 use super::Result;
 use super::app::App;
 use super::context::Context;
 use super::settings::clean_path;
 use super::text::Text;
-use crate::hcl::Object;
+use crate::hcl::{Attribute, Object};
 use crate::report::Location;
 use crate::yaml::{Fields, Node};
 
@@ -18,6 +20,19 @@ const BUILT_IN: [&str; 6] = [
     "/dev/random",
     "/dev/urandom",
 ];
+
+/// The devices that belong to a machine's processor, GPU or kernel, so that equal machines all have them.
+const EVERYWHERE: [&str; 7] = [
+    "/dev/dri",
+    "/dev/kfd",
+    "/dev/kvm",
+    "/dev/vhost-net",
+    "/dev/net/tun",
+    "/dev/fuse",
+    "/dev/uinput",
+];
+
+const EVERYWHERE_GUESS: &str = "Equal machines all have this device, so the app may move to each member that has it. To keep the app on one member, remove the device from `devices_everywhere`, and name that member.";
 
 const DISKS: [&str; 7] = [
     "/dev/sd",
@@ -123,7 +138,9 @@ pub(super) fn add(
             "Root in the workload can write to this device. Incus can't pass it read-only.",
         );
     }
-    app.bind_to_member(location);
+    let is_everywhere = EVERYWHERE
+        .iter()
+        .any(|known| Path::new(path).starts_with(known));
     // The process has no supplementary groups such as `video` or `dialout`.
     let device = |r#type: &str| {
         Object::default()
@@ -140,7 +157,15 @@ pub(super) fn add(
     .into_iter()
     .find(|(folder, ..)| path == *folder);
     if let Some((_, r#type, what)) = whole {
-        app.device(r#type, device(r#type)).comment(format!(
+        attach(
+            app,
+            r#type,
+            device(r#type),
+            is_everywhere,
+            location,
+            context,
+        )
+        .comment(format!(
             "This passes all {what} of the member. Add `vendorid` and `productid` to choose one."
         ));
         return Ok(());
@@ -153,17 +178,33 @@ pub(super) fn add(
     let device = device(r#type)
         .with("source", context.public(&source, location)?)
         .with("path", context.public(&target, location)?);
-    app.device(
-        target.as_str().rsplit('/').next().unwrap_or_default(),
-        device,
-    );
+    let name = target.as_str().rsplit('/').next().unwrap_or_default();
+    attach(app, name, device, is_everywhere, location, context);
     Ok(())
 }
 
+/// Adds a device that every member has, or one that ties the app to its member.
+fn attach<'app>(
+    app: &'app mut App<'_>,
+    name: &str,
+    device: Object,
+    is_everywhere: bool,
+    location: &Location,
+    context: &mut Context<'_>,
+) -> &'app mut Attribute {
+    if is_everywhere {
+        context.report.guess(location, EVERYWHERE_GUESS);
+        app.device_everywhere(name, device)
+            .comment(EVERYWHERE_GUESS)
+    } else {
+        app.bind_to_member(location);
+        app.device(name, device)
+    }
+}
+
 pub(super) fn nvidia(app: &mut App<'_>, node: &Node, context: &mut Context<'_>) {
-    let guess = "The workload gets all NVIDIA GPUs. Its member needs the NVIDIA driver and the container toolkit.";
+    let guess = "The workload gets all NVIDIA GPUs. Each member that runs it needs the NVIDIA driver and the container toolkit.";
     context.report.warn(&node.location, guess);
-    app.bind_to_member(&node.location);
     if app
         .workload()
         .child("config")
@@ -172,12 +213,9 @@ pub(super) fn nvidia(app: &mut App<'_>, node: &Node, context: &mut Context<'_>) 
     {
         app.config("nvidia.runtime", "true");
         app.config("nvidia.driver.capabilities", "all");
-        app.device(
-            "nvidia",
-            Object::default()
-                .with("type", "gpu")
-                .with("vendorid", "10de"),
-        )
-        .comment(guess);
+        let gpu = Object::default()
+            .with("type", "gpu")
+            .with("vendorid", "10de");
+        attach(app, "nvidia", gpu, true, &node.location, context).comment(guess);
     }
 }

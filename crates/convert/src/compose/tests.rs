@@ -1,5 +1,6 @@
 //! Converts projects in a temporary folder, and checks the HCL and the report.
 
+mod devices;
 mod folders;
 mod input;
 mod jobs;

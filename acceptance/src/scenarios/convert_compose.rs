@@ -1,6 +1,7 @@
 //! Tests `homelabctl convert` with Compose files: next to Docker Compose, and with real programs.
 
 mod agreement;
+mod media;
 mod networks;
 mod programs;
 
@@ -23,12 +24,22 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         run: agreement::run,
     },
     Scenario {
+        name: "converted_jobs_shares_and_gpus_are_valid",
+        proves: "The provider accepts the HCL for a job with a volume, for shares on NFS and SMB, and for a GPU. It names \
+                 no member, and has no password.",
+        group: "convert",
+        needs: &[],
+        seconds: 3,
+        tier: Tier::Scenarios,
+        run: media::run,
+    },
+    Scenario {
         name: "miniflux_and_postgresql_run_from_a_compose_file",
-        proves: "Miniflux answers on a server like IncusOS. Its database gets its password in a URL and in a health check, \
-                 and the state has no secret.",
+        proves: "Miniflux answers on a server like IncusOS, after a job has run its migration. Its database gets its \
+                 password in a URL and in a health check, and the state has no secret.",
         group: "convert",
         needs: &[Need::Images],
-        seconds: 80,
+        seconds: 100,
         tier: Tier::Scenarios,
         run: programs::miniflux,
     },

@@ -20,15 +20,22 @@ services:
     ports:
       - "8080:8080"
     depends_on:
-      db:
-        condition: service_healthy
+      migrate:
+        condition: service_completed_successfully
     environment:
       - DATABASE_URL=postgres://postgres:correct-horse@db/postgres?sslmode=disable
-      - RUN_MIGRATIONS=1
       - CREATE_ADMIN=1
       - ADMIN_USERNAME=admin
       - ADMIN_PASSWORD=${ADMIN_PASSWORD}
       - HTTP_CLIENT_PROXY=
+  migrate:
+    image: ghcr.io/miniflux/miniflux:${MINIFLUX_TAG:-2.2.9}
+    command: /usr/bin/miniflux -migrate
+    depends_on:
+      db:
+        condition: service_healthy
+    environment:
+      - DATABASE_URL=postgres://postgres:correct-horse@db/postgres?sslmode=disable
   db:
     image: postgres:17
     environment:
@@ -72,7 +79,12 @@ pub(super) fn miniflux(context: &Context) -> Result<()> {
         ],
         "",
     )?;
-    converted.says_all(&["TF_VAR_postgres_password", "TF_VAR_admin_password"])?;
+    converted.says_all(&[
+        "TF_VAR_postgres_password",
+        "TF_VAR_admin_password",
+        "migrate becomes a job",
+    ])?;
+    // Miniflux exits unless the job has created its tables.
     site.workspace
         .set("TF_VAR_postgres_password", "another-horse");
     site.workspace.set("TF_VAR_admin_password", PASSWORD);

@@ -178,7 +178,7 @@ fn add(
             }
             // Docker shows the owners of the host. The provider's default does that only for a writable folder.
             folder.set("shift", !is_system);
-            let guess = "The folder stays a folder of the member, which must have it. On NFS, SMB or FUSE, it needs `shift = false`. On IncusOS, use a volume instead.";
+            let guess = "The folder stays a folder of the member, which must have it. For a folder of a NAS, replace `source` and `shift` with `nfs` or `smb`, and set `owner`. On FUSE, it needs `shift = false`. IncusOS has only shares and volumes.";
             let name = app
                 .device_names
                 .claim(&host_label(last_name(target), "host"), '-');

@@ -178,10 +178,15 @@ impl Share {
             .map(|user| (user, None))
             .or_else(|| numeric_user(app, context))
         else {
-            context.report.todo(location, "The file names no numeric user for this share. If the app doesn't run as root, set `owner` in its mount.");
+            context.report.todo(location, "The file names no numeric user for this share. Set `owner` in its mount to the user of the app, or let the NAS give all users access.");
             return Ok(None);
         };
         let group = options.group.clone().or(group).unwrap_or(user.clone());
+        let is_root = |id: &Text| id.as_str().parse() == Ok(0_u32);
+        if self.protocol == Protocol::Nfs && (is_root(&user) || is_root(&group)) {
+            context.report.warn(location, "The app gets no rights of the user or the group 0 on an NFS share. Run it as another user and set `owner` in its mount, or let the NAS map all users to one (`all_squash`).");
+            return Ok(None);
+        }
         let owner = Text::join([&user, &group], ":");
         context.public(&owner, location).map(Some)
     }

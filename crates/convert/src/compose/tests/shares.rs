@@ -153,7 +153,12 @@ fn the_owner_is_the_numeric_user_of_the_service() {
     owner("environment: [PUID=911, PGID=912]").has(r#"owner = "911:912""#);
     owner("user: app")
         .lacks("owner =")
-        .reports(Severity::Todo, 4, "set `owner`");
+        .reports(Severity::Todo, 4, "Set `owner`");
+    for root in ["user: '0'", "user: '1000:0'"] {
+        owner(root)
+            .lacks("owner =")
+            .reports(Severity::Warning, 4, "all_squash");
+    }
 }
 
 #[test]

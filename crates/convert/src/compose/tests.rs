@@ -1,10 +1,13 @@
 //! Converts projects in a temporary folder, and checks the HCL and the report.
 
+mod devices;
 mod folders;
 mod input;
+mod jobs;
 mod properties;
 mod secrets;
 mod settings;
+mod shares;
 
 use std::fs;
 

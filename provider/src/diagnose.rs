@@ -207,6 +207,10 @@ fn with_causes(mut text: String, mut cause: Option<&(dyn std::error::Error + 'st
 /// Returns advice on how to fix `error`, if there is any.
 fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
     Some(match error {
+        Error::Rollout(RolloutError::RolloutFailed { failure, .. }) if domain::app::share::failure::is_cause_of(&failure.record.error) => format!(
+            "`homelabctl status {name}` shows what runs now. Apply again when the member can mount the share. A corrected \
+             password needs a higher `secrets_wo_version`."
+        ),
         Error::Rollout(RolloutError::RolloutFailed { failure, .. }) if failure.kept => format!(
             "The provider kept the unhealthy workload, because nothing else runs this replica. `incus start {0}` and `incus \
              console {0} --show-log` show what is wrong with it. To recreate it, delete it (`incus delete --force \

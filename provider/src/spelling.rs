@@ -24,7 +24,13 @@ const STACK_SIZE: usize = 256 << 20;
 
 /// The nested objects in which a misspelled key is an error. Elsewhere in a `homelab_app` a misspelled key is only a
 /// warning, because release 0.1.0 accepted such keys.
-const STRICT: [&str; 3] = ["files.*", "mounts.*", "workload.tmpfs.*"];
+const STRICT: [&str; 5] = [
+    "files.*",
+    "mounts.*",
+    "mounts.*.nfs",
+    "mounts.*.smb",
+    "workload.tmpfs.*",
+];
 
 /// The resources in which every misspelled key is an error.
 const STRICT_TYPES: [&str; 3] = ["homelab_stack", "homelab_device", "homelab_device_app"];

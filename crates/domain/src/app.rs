@@ -7,6 +7,7 @@ pub mod oci;
 pub mod preflight;
 pub mod render;
 pub mod rollout;
+pub mod share;
 pub mod spec;
 pub mod unpack;
 

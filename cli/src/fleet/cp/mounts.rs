@@ -16,7 +16,7 @@ pub(super) struct Mounts<'a> {
     cluster: &'a Cluster,
     app: &'a str,
     workload: &'a Workload,
-    /// By the parts of their paths. A folder of the member has no volume.
+    /// By the parts of their paths. A folder of the member and a share have no volume.
     disks: BTreeMap<Vec<String>, Option<&'a StoredVolume>>,
 }
 
@@ -52,6 +52,9 @@ impl<'a> Mounts<'a> {
             });
             Some((parts(device.get("path")?), volume))
         });
+        let spec = look.fleet.apps.get(app).and_then(|record| record.spec());
+        let shares = spec.into_iter().flat_map(|spec| spec.shares());
+        let disks = disks.chain(shares.map(|(_, mount, _)| (parts(&mount.path), None)));
         Ok(Self {
             cluster,
             app,

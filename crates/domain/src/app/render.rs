@@ -10,6 +10,7 @@ mod logs;
 mod oci;
 mod river;
 mod root;
+mod shares;
 mod stack;
 mod target;
 
@@ -26,7 +27,7 @@ use crate::service::Nic;
 pub use agent::AgentScope;
 pub use alloy::Api;
 pub(crate) use disks::{disk, disk_path, is_reserved_device, mounts};
-pub(crate) use files::{BOUND_FILES, hidden_files};
+pub(crate) use files::{BOUND_FILES, fstab_path, hidden_files};
 pub use files::{File, Files, parents};
 pub(crate) use root::is_root;
 pub use root::root_disk;
@@ -161,16 +162,14 @@ pub fn render(
             agent::agent(&mut rendered, spec, place, generation, &render_context.home);
         }
     }
-    files::declared(
-        &mut rendered,
-        spec,
-        &render_context.secrets.for_place(place),
-        &render_context.target,
-    );
+    let name = spec.workload_name(place, generation);
+    let secrets = render_context.secrets.for_place(place);
+    // The shares come first, because a file may lie in one.
+    shares::render(&mut rendered, spec, &name, &secrets, &render_context.target);
+    files::declared(&mut rendered, spec, &secrets, &render_context.target);
     if spec.image.is_oci() {
         oci::process(&mut rendered, spec, &render_context.target);
         init::render(&mut rendered, spec, &render_context.target);
-        let name = spec.workload_name(place, generation);
         identity::render(&mut rendered, spec, &name, &render_context.target);
         oci::skip_dhcpv6(&mut rendered, &render_context.target);
     }
@@ -245,7 +244,8 @@ fn stop_on_evacuation(rendered: &mut Rendered, spec: &AppSpec) {
     }
 }
 
-/// Sets the declared environment variables, and the secrets that aren't files. Validation has refused duplicate names.
+/// Sets the declared environment variables, and the secrets that are neither files nor passwords of shares.
+/// Validation has refused duplicate names.
 fn environment(rendered: &mut Rendered, spec: &AppSpec, secrets: &SecretMap) {
     for (name, value) in &spec.workload.environment {
         rendered.set_variable(name, value);
@@ -255,7 +255,14 @@ fn environment(rendered: &mut Rendered, spec: &AppSpec, secrets: &SecretMap) {
             .values()
             .any(|file| file.source.secret() == Some(name))
     };
-    for (name, secret) in secrets.iter().filter(|(name, _)| !is_file(name)) {
+    let is_password = |name: &str| {
+        spec.shares()
+            .any(|(.., share)| share.password_secret() == Some(name))
+    };
+    for (name, secret) in secrets
+        .iter()
+        .filter(|(name, _)| !is_file(name) && !is_password(name))
+    {
         rendered.set_variable(name, secret.expose());
     }
 }

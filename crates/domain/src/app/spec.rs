@@ -37,7 +37,7 @@ pub use health::{CHECK_TIMEOUT, Check, HEALTHY_DEADLINE, Health, MIN_HEALTHY_TIM
 pub(crate) use health::{MIN_INTERVAL, milliseconds};
 pub(crate) use kind::PER_NODE;
 pub use kind::{AppType, ParseReplicasError, Replicas, Strategy};
-pub use mount::{Mount, SHM, StackMount, Tmpfs};
+pub use mount::{Mount, MountSource, SHM, StackMount, Tmpfs};
 pub use permissions::{Mode, Owner};
 pub use process::{Process, Signal, argument_error};
 pub use settings::{Extension, Setting};

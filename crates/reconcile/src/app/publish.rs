@@ -248,10 +248,12 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
     spec.image.config = image_config(cluster, &spec, &before).await?;
     let mut issues =
         retry_transient(|| preflight::check(cluster, &spec, &before.work, &facts, listing)).await?;
-    issues.extend(file::check_secrets(
-        &spec,
-        resolved.secrets().unwrap_or(&Secrets::default()),
-    ));
+    for check in [file::check_secrets, domain::app::share::password::check] {
+        issues.extend(check(
+            &spec,
+            resolved.secrets().unwrap_or(&Secrets::default()),
+        ));
+    }
     let last_good = before.last_good().filter(|_| !wanted.is_new);
     issues.extend(image_volumes::check(&spec, last_good, &facts));
     issues.extend(upgrade::check_image(&spec, fleet));

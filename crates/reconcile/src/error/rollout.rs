@@ -9,6 +9,9 @@ use domain::app::rollout::{Conflict, Failure};
 pub enum RolloutError {
     #[error(transparent)]
     UnknownUser(domain::app::oci::UnknownName),
+    /// A share has kept a workload from starting.
+    #[error("{0}")]
+    Share(String),
     /// A rollout failed. The old workloads keep serving.
     #[error("generation {} of app {app} failed", failure.record.generation)]
     RolloutFailed { app: String, failure: Box<Failure> },

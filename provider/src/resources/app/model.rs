@@ -6,7 +6,7 @@ use domain::agent::settings::{AgentSettings, DeclaredAgentSettings};
 use domain::app::spec::declared::{
     Declared, DeclaredAlloy, DeclaredCheck, DeclaredDestination, DeclaredExec, DeclaredFile,
     DeclaredHealth, DeclaredHeartbeatFile, DeclaredHttp, DeclaredImage, DeclaredMount,
-    DeclaredPlacement, DeclaredService, DeclaredTcp, DeclaredTmpfs, DeclaredVolume,
+    DeclaredPlacement, DeclaredService, DeclaredShare, DeclaredTcp, DeclaredTmpfs, DeclaredVolume,
     DeclaredWorkload,
 };
 use domain::app::spec::secret::{Secret, SecretMap, Secrets};
@@ -199,10 +199,24 @@ fn file(file: &Value) -> DeclaredFile {
 fn mount(mount: &Value) -> DeclaredMount {
     DeclaredMount {
         source: text(mount.attr("source")),
+        nfs: given(mount.attr("nfs"), |nfs| share(nfs, "export")),
+        smb: given(mount.attr("smb"), |smb| share(smb, "share")),
         path: text(mount.attr("path")),
+        owner: text(mount.attr("owner")),
         read_only: flag(mount.attr("read_only")),
         shift: flag(mount.attr("shift")),
         same_everywhere: flag(mount.attr("same_everywhere")),
+    }
+}
+
+fn share(share: &Value, folder: &str) -> DeclaredShare {
+    DeclaredShare {
+        server: text(share.attr("server")),
+        folder: text(share.attr(folder)),
+        version: text(share.attr("version")),
+        username: text(share.attr("username")),
+        password_secret: text(share.attr("password_secret")),
+        domain: text(share.attr("domain")),
     }
 }
 

@@ -38,7 +38,9 @@ impl ExitCode {
             line.rsplit_once('(')?.1.strip_suffix(')')?.parse().ok()
         };
         // LXC logs no code for a success. It only runs the stop hook of Incus.
-        let has_ended = log.contains(" stopns\"") && !log.contains("Failed to spawn container");
+        let has_ended = log.contains(" stopns\"")
+            && !log.contains("Failed to spawn container")
+            && !crate::app::share::failure::has_failed(log);
         number_after("> ended on error")
             .or_else(|| number_after("> ended on signal")?.checked_add(128))
             .or(has_ended.then_some(0))

@@ -100,7 +100,10 @@ pub(super) fn check_low_level(spec: &AppSpec, facts: &Facts, issues: &mut Vec<Is
         settings.map(|(_, name, what)| ([attribute("workload"), attribute(name)].concat(), what));
     let files = hidden_files(spec, &Target::new(spec, facts)).into_iter();
     let files = files.map(|path| (element("files", path), "A file inside a volume or a mount"));
-    for (path, what) in settings.chain(files) {
+    let shares = spec
+        .shares()
+        .map(|(name, ..)| (element("mounts", name), "A share"));
+    for (path, what) in settings.chain(files).chain(shares) {
         issues.push(Issue::new(
             path,
             format!("The project {:?} forbids raw.lxc", facts.project),

@@ -29,7 +29,7 @@ pub struct Probe {
     pub source: String,
 }
 
-/// Returns one probe for each mount on each member that may get a workload.
+/// Returns one probe for each host folder on each member that may get a workload.
 pub fn probes(spec: &AppSpec, facts: &Facts, observation: &Observation) -> Vec<Probe> {
     let names = observation.members.iter().map(|member| &member.name);
     let open =
@@ -47,13 +47,13 @@ pub fn probes(spec: &AppSpec, facts: &Facts, observation: &Observation) -> Vec<P
         .collect();
     let mut probes = Vec::new();
     for (name, mount) in &spec.mounts {
-        let absent = format!(
-            "{}/.homelab-probe/absent",
-            mount.source.trim_end_matches('/')
-        );
+        let Some(source) = mount.source.folder() else {
+            continue;
+        };
+        let absent = format!("{}/.homelab-probe/absent", source.trim_end_matches('/'));
         let devices = Devices::from([
             ("root".to_owned(), root_disk(spec, facts)),
-            (FOLDER.to_owned(), disk(&mount.source, "/a", [])),
+            (FOLDER.to_owned(), disk(source, "/a", [])),
             ("sentinel".to_owned(), disk(&absent, "/b", [])),
         ]);
         probes.extend(members.iter().map(|member| Probe {
@@ -65,7 +65,7 @@ pub fn probes(spec: &AppSpec, facts: &Facts, observation: &Observation) -> Vec<P
             config: limits.clone(),
             devices: devices.clone(),
             mount: name.clone(),
-            source: mount.source.clone(),
+            source: source.to_owned(),
         }));
     }
     probes

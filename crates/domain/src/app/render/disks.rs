@@ -71,16 +71,16 @@ pub(super) fn volumes(
 /// Returns `(mount name, device name, device)` for each host folder that the app mounts.
 pub(crate) fn mounts(spec: &AppSpec) -> impl Iterator<Item = (&String, String, Device)> {
     let is_container = spec.workload.kind == Kind::Container;
-    spec.mounts.iter().map(move |(name, mount)| {
+    spec.mounts.iter().filter_map(move |(name, mount)| {
         let settings = [
             ("readonly", mount.read_only.then_some("true")),
             ("shift", (mount.shift && is_container).then_some("true")),
         ];
-        (
+        Some((
             name,
             format!("{MOUNT_PREFIX}{name}"),
-            disk(&mount.source, &mount.path, settings),
-        )
+            disk(mount.source.folder()?, &mount.path, settings),
+        ))
     })
 }
 

@@ -96,7 +96,7 @@ pub(super) fn declared(
 }
 
 /// Returns the path relative to the container's root, escaped as in `/etc/fstab`.
-fn fstab_path(path: &str) -> String {
+pub(crate) fn fstab_path(path: &str) -> String {
     path.trim_start_matches('/')
         .replace('\\', r"\134")
         .replace(' ', r"\040")

@@ -10,6 +10,7 @@ use crate::app::spec::{AppSpec, Extension};
 /// The Incus server and project in which a workload is created.
 #[derive(Debug, Clone, Default)]
 pub struct Target {
+    pub project: String,
     /// The API extensions of Incus.
     pub extensions: BTreeSet<String>,
     /// Whether the project refuses low-level keys of containers, such as `raw.lxc`.
@@ -28,6 +29,7 @@ impl Target {
     pub fn new(spec: &AppSpec, facts: &Facts) -> Self {
         let config = |profile: &String| facts.profile_config.get(profile).cloned();
         Self {
+            project: facts.project.clone(),
             extensions: facts.server.extensions.clone(),
             forbids_low_level: facts.forbids_low_level(),
             profile_config: used_profiles(spec)

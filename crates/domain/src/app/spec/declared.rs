@@ -15,6 +15,7 @@ mod process;
 mod protection;
 mod secrets;
 mod service;
+mod share;
 mod stack;
 mod track;
 mod type_specific;
@@ -31,6 +32,7 @@ use crate::value::name;
 
 pub use file::DeclaredFile;
 pub use mount::{DeclaredMount, DeclaredTmpfs};
+pub use share::DeclaredShare;
 pub use stack::is_host_name;
 
 #[cfg(test)]

@@ -8,9 +8,10 @@ use serde::Serialize;
 use sha2::{Digest as _, Sha256};
 
 use super::{
-    AppSpec, Destination, File, Health, Mount, Placement, Process, StackMount, Template, Tmpfs,
-    Volume,
+    AppSpec, Destination, File, Health, Mount, MountSource, Placement, Process, StackMount,
+    Template, Tmpfs, Volume,
 };
+use crate::app::share::{Login, Share};
 use crate::image::{Image, Track};
 use crate::value::hex::hex;
 
@@ -104,7 +105,7 @@ struct Optional<'a> {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     files: &'a BTreeMap<String, File>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    mounts: BTreeMap<&'a String, (&'a str, &'a str, bool, bool)>,
+    mounts: BTreeMap<&'a String, (&'a MountSource, &'a str, bool, bool)>,
     #[serde(skip_serializing_if = "Option::is_none")]
     stack: Option<&'a str>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -160,7 +161,7 @@ fn hashed_placement(placement: &Placement) -> Option<Placement> {
     group.as_deref().map(Placement::in_group)
 }
 
-fn hashed_mount(mount: &Mount) -> (&str, &str, bool, bool) {
+fn hashed_mount(mount: &Mount) -> (&MountSource, &str, bool, bool) {
     let Mount {
         source,
         path,
@@ -211,11 +212,26 @@ fn hashed_whole(
         },
         Tmpfs { size: _ },
     ): (File, Tmpfs),
-    StackMount {
-        volume: _,
-        path: _,
-        read_only: _,
-    }: StackMount,
+    (
+        StackMount {
+            volume: _,
+            path: _,
+            read_only: _,
+        },
+        Share {
+            protocol: _,
+            server: _,
+            folder: _,
+            version: _,
+            owner: _,
+            login: _,
+        },
+        Login {
+            username: _,
+            password_secret: _,
+            domain: _,
+        },
+    ): (StackMount, Share, Login),
     Destination {
         loki_url: _,
         prometheus_url: _,

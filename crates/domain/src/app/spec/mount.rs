@@ -1,5 +1,6 @@
-//! The mounts of a workload other than its own volumes: host folders, stack volumes and tmpfs.
+//! The mounts of a workload other than its own volumes: host folders, shares, stack volumes and tmpfs.
 
+use core::fmt;
 use std::collections::BTreeSet;
 
 use schemars::JsonSchema;
@@ -7,21 +8,55 @@ use serde::{Deserialize, Serialize};
 
 use super::AppSpec;
 use crate::app::render::disk_path;
+use crate::app::share::Share;
 
-/// A host folder that is mounted into a workload.
+/// A host folder or a share that is mounted into a workload.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Mount {
-    /// The absolute path on the member.
-    pub source: String,
+    pub source: MountSource,
     /// The absolute path in the workload.
     pub path: String,
     /// Whether the mount is read-only.
     pub read_only: bool,
     /// Whether a container sees the same user and group ids as the member.
     pub shift: bool,
-    /// Whether the user has declared that the folder has the same content on all members.
+    /// Whether the user has declared that the folder has the same content on all members. A share always has.
     pub same_everywhere: bool,
+}
+
+/// What a mount shows.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(untagged)]
+pub enum MountSource {
+    /// The absolute path of a folder on the member.
+    Folder(String),
+    Share(Share),
+}
+
+impl MountSource {
+    pub fn folder(&self) -> Option<&str> {
+        match self {
+            Self::Folder(path) => Some(path),
+            Self::Share(_) => None,
+        }
+    }
+
+    pub fn share(&self) -> Option<&Share> {
+        match self {
+            Self::Folder(_) => None,
+            Self::Share(share) => Some(share),
+        }
+    }
+}
+
+impl fmt::Display for MountSource {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Folder(path) => path.fmt(formatter),
+            Self::Share(share) => share.fmt(formatter),
+        }
+    }
 }
 
 /// A volume of the app's stack that is mounted into a workload.

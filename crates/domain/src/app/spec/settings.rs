@@ -1,6 +1,7 @@
 //! The settings of a declaration that need a newer agent or a newer Incus.
 
 use super::{AppSpec, Check, Process, SHM};
+use crate::app::share::Protocol;
 use crate::value::issue::Step;
 
 /// An app attribute that was added after release 0.1.0 of this project.
@@ -97,6 +98,14 @@ impl AppSpec {
             ),
             (!self.files.is_empty(), plain("files")),
             (!self.mounts.is_empty(), plain("mounts")),
+            (
+                self.uses_protocol(Protocol::Nfs),
+                recent(plain("mounts.*.nfs")),
+            ),
+            (
+                self.uses_protocol(Protocol::Smb),
+                recent(plain("mounts.*.smb")),
+            ),
             (
                 self.volumes.values().any(|volume| volume.owner.is_some()),
                 plain("volumes.*.owner"),

@@ -175,7 +175,7 @@ fn all_that_a_lease_cannot_cover_is_refused_at_once() {
     expect(&check(&spec), &[]);
 
     let mount = |source: &str, read_only| Mount {
-        source: source.to_owned(),
+        source: crate::app::spec::MountSource::Folder(source.to_owned()),
         path: source.to_owned(),
         read_only,
         shift: false,
@@ -340,4 +340,15 @@ fn an_automatic_failover_waits_for_newer_agents_and_starts_no_generation() {
         expected
     );
     assert_eq!(auto().hash(), manual.hash());
+}
+
+#[test]
+fn an_automatic_failover_takes_only_read_only_shares() {
+    let check = |spec: &AppSpec| check_app(spec, None, &[], &facts());
+    let mut spec = auto().with_share();
+    expect(&check(&spec), &["the writable mount media"]);
+    spec.mounts
+        .values_mut()
+        .for_each(|mount| mount.read_only = true);
+    expect(&check(&spec), &[]);
 }

@@ -273,6 +273,10 @@ fn isolated(live: &AppSpec, facts: &Facts) -> AppSpec {
         live_migration: false,
         ..live.clone()
     };
+    // A share is no device, so `confine_disk` never sees it.
+    for mount in spec.mounts.values_mut() {
+        mount.read_only |= mount.source.share().is_some();
+    }
     let workload = &mut spec.workload;
     workload.profiles = Some(Vec::new());
     workload
@@ -301,4 +305,18 @@ fn config<const N: usize>(pairs: [(&str, &str); N]) -> Config {
     pairs
         .map(|(key, value)| (key.to_owned(), value.to_owned()))
         .into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::app::spec::AppType;
+
+    #[test]
+    fn a_copy_mounts_its_shares_read_only() {
+        let image = "postgres:17".parse().expect("a reference");
+        let live = AppSpec::new("db", AppType::GenericExclusive, Replicas::Count(1), image);
+        let copy = isolated(&live.with_share(), &Facts::default());
+        assert!(copy.mounts["media"].read_only);
+    }
 }

@@ -6,6 +6,7 @@ mod files;
 mod owners;
 mod power;
 mod released;
+mod shares;
 pub(crate) mod unguarded;
 
 use std::collections::BTreeMap;
@@ -34,7 +35,8 @@ use crate::{agent, service, stack, store};
 
 pub(crate) use files::write as write_files;
 use owners::Owners;
-pub(crate) use power::{delete, start, stop};
+pub(crate) use power::{delete, stop};
+pub(crate) use shares::start_with_shares;
 
 /// The number of bytes kept from the end of a workload's output.
 const LONGEST_OUTPUT: usize = 2000;
@@ -277,7 +279,13 @@ impl Template<'_> {
             volumes,
         };
         Box::pin(owners.before_start()).await?;
-        start(&self.fence, name).await?;
+        Box::pin(start_with_shares(
+            &self.fence,
+            self.spec,
+            &self.render.secrets,
+            name,
+        ))
+        .await?;
         Box::pin(owners.after_start()).await
     }
 
@@ -314,7 +322,7 @@ impl Template<'_> {
         Ok(())
     }
 
-    /// Returns the create request and the files of a workload. A workload with files is created stopped.
+    /// Returns the create request and the files of a workload. A workload with files or shares is created stopped.
     fn post(
         &self,
         place: &Place,
@@ -339,6 +347,7 @@ impl Template<'_> {
         let may_overlap = self.spec.strategy() == Strategy::BlueGreen;
         post.start = rendered.files.0.is_empty()
             && self.spec.stack.is_none()
+            && !self.spec.has_shares()
             && !container::needs_preparation(self.spec, &self.render.target)
             && may_overlap;
         (post, rendered.files)

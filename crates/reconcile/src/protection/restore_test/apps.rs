@@ -201,9 +201,11 @@ async fn describe_failure(
 
 impl Candidate {
     async fn start(&mut self, fence: &Fence<'_>) {
-        self.start_error = execute::start(fence, &self.app.instance)
-            .await
-            .err()
-            .map(|error| error.describe());
+        let app = &self.app;
+        self.start_error =
+            execute::start_with_shares(fence, &app.spec, &app.context.secrets, &app.instance)
+                .await
+                .err()
+                .map(|error| error.describe());
     }
 }

@@ -76,7 +76,14 @@ pub(super) fn files() -> Attribute {
 
 pub(super) fn mounts() -> Attribute {
     Attribute::nested_map("mounts", [
-        Attribute::string("source").required().describe("The folder on the member, such as `/srv/media`. It must exist."),
+        Attribute::string("source").optional().describe("The folder on the member, such as `/srv/media`. It must exist."),
+        nfs(),
+        smb(),
+        Attribute::string("owner").optional().describe(
+            "The numeric user and group of the app that use a share, such as `1000:1000`. The files of an SMB share \
+             appear as theirs; without `owner`, every user of the app may write. An NFS server sees this user under \
+             the same ids, which can't be 0.",
+        ),
         Attribute::string("path").required().describe("The mount path inside the workload, such as `/media`."),
         Attribute::bool("read_only").optional().describe("Whether to mount the folder read-only. The default is \
             `false`."),
@@ -92,9 +99,53 @@ pub(super) fn mounts() -> Attribute {
     ])
     .optional()
     .describe(
-        "Folders of the member to mount into the workload, by name. In a cluster, also set one of `placement.member`, \
+        "Folders of the member or [of a NAS](../guides/nas-shares.md) to mount into the workload, by name. Set exactly \
+         one of `source`, `nfs` and `smb` for each. With a `source` in a cluster, also set one of `placement.member`, \
          `stack`, `replicas = \"per-node\"` or the mount's `same_everywhere`.",
     )
+}
+
+fn server() -> Attribute {
+    Attribute::string("server")
+        .required()
+        .describe("The host name or the IP address of the NAS.")
+}
+
+fn nfs() -> Attribute {
+    Attribute::single(
+        "nfs",
+        [
+            server(),
+            Attribute::string("export")
+                .required()
+                .describe("The folder on the NAS, such as `/volume1/media`."),
+            Attribute::string("version").optional().describe(
+                "`3`, `4`, `4.0`, `4.1` or `4.2`. The default is the newest that the server has.",
+            ),
+        ],
+    )
+    .optional()
+    .describe("An NFS share. The container starts only if its member can mount it.")
+}
+
+fn smb() -> Attribute {
+    Attribute::single("smb", [
+        server(),
+        Attribute::string("share").required().describe(
+            "The name of the share, such as `scans`, or a folder in it, such as `scans/inbox`.",
+        ),
+        Attribute::string("username").optional().describe("The account on the NAS. Without it, the member connects as a guest."),
+        Attribute::string("password_secret").optional().describe(
+            "The name of the secret in `secrets_wo` that holds the password. That secret doesn't become an environment \
+             variable.",
+        ),
+        Attribute::string("domain").optional().describe("The domain or workgroup of the account."),
+        Attribute::string("version").optional().describe(
+            "`2.0`, `2.1`, `3`, `3.0`, `3.02` or `3.1.1`. The default is the newest that the server has, from `2.1` on.",
+        ),
+    ])
+    .optional()
+    .describe("An SMB share. The container starts only if its member can mount it.")
 }
 
 pub(super) fn stack() -> [Attribute; 2] {

@@ -44,7 +44,7 @@ pub(super) fn volumes() -> Attribute {
 pub(super) fn secrets() -> [Attribute; 4] {
     [
         Attribute::map("secrets_wo", Type::String).optional().write_only().validate(validate_no_nulls).describe(
-            "Secrets, by name. A secret that `files` doesn't use becomes an environment variable and \
+            "Secrets, by name. A secret that neither `files` nor a share uses becomes an environment variable and \
              must be one line. \
              Secrets never appear in the state or in logs. They appear in a plan file only if they come from a \
              variable that is not `ephemeral`. Anyone who can read the fleet project or the workload in Incus can read \

@@ -13,7 +13,7 @@ fn postgres() -> AppSpec {
 
 fn with_mount(mut spec: AppSpec, same_everywhere: bool) -> AppSpec {
     let mount = Mount {
-        source: "/srv".to_owned(),
+        source: crate::app::spec::MountSource::Folder("/srv".to_owned()),
         path: "/srv".to_owned(),
         read_only: false,
         shift: true,
@@ -126,4 +126,16 @@ fn probes_mounts_on_every_eligible_member() {
     assert_eq!(asked(&spec), ["n1", "n2"]);
     spec.placement = Some(Placement::on_member("n2"));
     assert_eq!(asked(&spec), ["n2"]);
+}
+
+#[test]
+fn a_share_needs_raw_lxc_and_no_folder_of_a_member() {
+    let (spec, mut facts, mut issues) = (postgres().with_share(), facts(), Vec::new());
+    assert_eq!(mounts::probes(&spec, &facts, &Observation::default()), []);
+    facts.project_config = Some(device(&[("restricted", "true")]));
+    crate::app::preflight::features::check_low_level(&spec, &facts, &mut issues);
+    assert!(
+        matches!(&issues[..], [one] if one.detail.starts_with("A share needs")),
+        "{issues:?}"
+    );
 }

@@ -7,6 +7,7 @@ use crate::app::oci::exit;
 use crate::app::rollout::slot::{self, Slot, Trial};
 use crate::app::rollout::step::{DeleteReason, Step};
 use crate::app::rollout::{Decision, Failure, Next};
+use crate::app::share;
 use crate::app::spec::place::Place;
 use crate::store::rollout_record::{FailureRecord, truncate_error};
 
@@ -200,6 +201,10 @@ impl<'a> Pass<'a> {
     fn describe(&self, why: &str, candidate: &Workload) -> String {
         let output = self.memory.steps.outputs.get(&candidate.name);
         let start_error = self.memory.steps.start_error(&candidate.name);
+        // The program has not run, so its output would be that of an earlier start.
+        if let Some(failure) = start_error.and_then(|error| share::failure::of_rollout(error)) {
+            return failure;
+        }
         if let Some(cause) = start_error
             .and(output)
             .filter(|_| self.observation.containers.contains_key(&candidate.name))

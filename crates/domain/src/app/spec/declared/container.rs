@@ -60,15 +60,16 @@ impl Declared {
         let files = file::read(self, issues);
         let secrets_version = secrets::read(self, issues);
         paths::check(self, issues);
-        let mounts = mounts?.into_iter().map(|(name, mount)| {
-            (
+        let mounts = mounts?.into_iter().filter_map(|(name, mount)| {
+            Some((
                 name,
                 Mount {
-                    source: mount.source,
+                    // The schema of a device has no shares.
+                    source: mount.source.folder()?.to_owned(),
                     path: mount.path,
                     read_only: mount.read_only,
                 },
-            )
+            ))
         });
         Some(Container {
             image: image?,

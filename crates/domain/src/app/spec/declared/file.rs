@@ -151,7 +151,7 @@ fn read_source(
 
 /// Whether the app certainly has no secret called `name`. The OpenTofu state holds `secrets_wo_version` but not the
 /// secrets' names. For such input this returns `false`, and the apply checks again.
-fn lacks_secret(declared: &Declared, name: &str) -> bool {
+pub(super) fn lacks_secret(declared: &Declared, name: &str) -> bool {
     let is_missing = match &declared.secrets {
         Given::Known(names) => !names.contains(name),
         Given::Absent => !declared.secrets_version.is_set(),

@@ -8,6 +8,7 @@ use super::mount::tmpfs_at;
 use super::parse::at;
 use crate::app::render::is_reserved_device;
 use crate::app::spec::SHM;
+use crate::app::spec::mount::is_within;
 use crate::value::given::Given;
 use crate::value::issue::{Issue, Step, element};
 
@@ -43,7 +44,37 @@ pub(super) fn check(declared: &Declared, issues: &mut Vec<Issue>) {
         }
         taken.entry(path).or_insert(what);
     }
+    check_shares(declared, issues);
     check_device_names(declared, issues);
+}
+
+/// Refuses what a share would hide. LXC mounts shares after the disks of Incus, and before `files`.
+fn check_shares(declared: &Declared, issues: &mut Vec<Issue>) {
+    let shares = entries(&declared.mounts).filter_map(|(name, mount)| {
+        let mount = mount.filter(|mount| !mount.source.is_set())?;
+        Some((name, mount.path.known()?.as_str()))
+    });
+    let shares = Vec::from_iter(shares);
+    let files = entries(&declared.files).map(|(path, _)| path);
+    let on_top = BTreeSet::from_iter(files.chain(shares.iter().map(|(_, path)| *path)));
+    let devices =
+        disks(declared).map(|(name, path)| (path.as_str(), format!("the device {name:?}")));
+    let others = occupants(declared)
+        .into_iter()
+        .map(|one| (one.path, one.what));
+    for (path, what) in others
+        .chain(devices)
+        .filter(|(path, _)| !on_top.contains(path))
+    {
+        let is_above = |top: &str| top.len() > 1 && is_within(path, top);
+        if let Some((name, top)) = shares.iter().find(|(_, top)| is_above(top)) {
+            issues.push(Issue::new(
+                at("mounts", name, "path"),
+                "A share would hide another mount",
+                format!("The share {name:?} is at {top:?}, and {what} is inside it, at {path:?}. Change one of the paths."),
+            ));
+        }
+    }
 }
 
 fn occupants(declared: &Declared) -> Vec<Occupant<'_>> {

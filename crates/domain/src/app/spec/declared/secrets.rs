@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Declared, file};
+use super::{Declared, file, share};
 use crate::app::render::METRICS_FILES;
 use crate::app::spec::{AppType, PER_NODE};
 use crate::value::given::Given;
@@ -119,13 +119,14 @@ pub(super) fn check_metrics(declared: &Declared, r#type: Option<AppType>, issues
 }
 
 /// Refuses multi-line secrets, which Incus doesn't allow in environment variables. Secrets that become files are
-/// exempt.
+/// exempt, and the passwords of shares have their own check.
 pub(super) fn check_lines(declared: &Declared, r#type: Option<AppType>, issues: &mut Vec<Issue>) {
     for (machine, name) in &declared.multiline_secrets {
         let is_file = METRICS_FILES.contains(&name.as_str());
         if r#type.is_none()
             || (r#type == Some(AppType::Alloy) && is_file)
             || file::may_use_secret(declared, name)
+            || share::is_password(declared, name)
         {
             continue;
         }

@@ -8,6 +8,7 @@ use crate::value::issue::Step;
 mod attributes;
 mod container;
 mod images;
+mod shares;
 
 fn known(text: &str) -> Given<String> {
     Given::Known(text.to_owned())

@@ -1,0 +1,30 @@
+//! Starts a workload, and names the share if one keeps it from starting.
+
+use domain::app::share::failure;
+use domain::app::spec::AppSpec;
+use domain::app::spec::secret::{Secrets, redact};
+use incus::instance;
+
+use super::power;
+use crate::context::fence::Fence;
+use crate::error::{Error, RolloutError};
+
+/// Starts an instance that was rendered from `spec`.
+pub(crate) async fn start_with_shares(
+    fence: &Fence<'_>,
+    spec: &AppSpec,
+    secrets: &Secrets,
+    name: &str,
+) -> Result<(), Error> {
+    let error = match power::start(fence, name).await {
+        Err(error) if spec.has_shares() && failure::is_of_lxc(&error.describe()) => error,
+        result => return result,
+    };
+    let cluster = fence.cluster();
+    let request = instance::log_file(&cluster.project, name, spec.workload.kind.start_log());
+    let log = cluster.client.send(request).await.unwrap_or_default();
+    let cause = failure::explain(spec, &log);
+    Err(cause.map_or(error, |cause| {
+        RolloutError::Share(redact(&cause, secrets)).into()
+    }))
+}

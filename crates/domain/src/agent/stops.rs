@@ -5,7 +5,7 @@
 //! | itself | at once | at once |
 //! | the shutdown or power cut of its member | at once | if Incus hasn't started it after 30 s |
 //! | a person | after ten minutes | never: the person may be restoring its data |
-//! | unknown | at once | never, unless it is in a stack and has just booted |
+//! | unknown | at once | never, unless it has shares or is in a stack, and has just booted |
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -99,9 +99,15 @@ pub(super) fn presumed_crash(
     if work.is_restarting(workload) {
         return Some(STOP_EVENT_DELAY);
     }
-    // After a power cut the apps of a stack start in any order, and one may exit because its database isn't up yet.
+    // A missing share fails the start. Incus then notes a start and a stop, and sends no event.
+    if spec.has_shares() && workload.restarted && workload.healthy_since.is_none() {
+        return Some(STOP_EVENT_DELAY);
+    }
+    // At a boot, Incus's own start may have failed like that, with the health stamp still in place. And the apps of a
+    // stack start in any order, so one may exit because its database isn't up yet.
+    let depends_on_others = spec.has_shares() || spec.stack.is_some();
     let is_recent = now.since(*seen.last_starts.get(&workload.name)?) < BOOT_WINDOW;
-    (spec.stack.is_some() && workload.restarted && is_recent).then_some(STOP_EVENT_DELAY)
+    (depends_on_others && workload.restarted && is_recent).then_some(STOP_EVENT_DELAY)
 }
 
 /// When the agent starts a stopped workload.

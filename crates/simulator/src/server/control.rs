@@ -48,6 +48,11 @@ impl Control {
         });
     }
 
+    /// Switches the NAS of all shares on or off. That affects only later starts.
+    pub fn set_nas_reachable(&self, is_reachable: bool) {
+        self.0.state().is_nas_off = !is_reachable;
+    }
+
     /// Reconnects a member. After a power cut, it starts the instances that have `boot.autostart=true`, and those
     /// without that key that were running.
     pub fn bring_back(&self, member: &str) {

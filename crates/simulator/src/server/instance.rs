@@ -43,6 +43,8 @@ pub(super) struct Instance {
     pub(super) starts: u64,
     /// The value of `raw.lxc` at the last start. A later change has no effect until the next one.
     pub(super) started_lxc: String,
+    /// The file `lxc.log`, which only a missing share writes to.
+    pub(super) start_log: String,
     /// The files written through the API, by path.
     pub(super) files: BTreeMap<String, inside::File>,
     /// The recorded output of commands, by log file name.

@@ -45,6 +45,8 @@ pub(super) struct State {
     pub(super) trusted: BTreeMap<String, Trusted>,
     /// When the latest election of a database leader ends.
     pub(super) election_ends: Option<Instant>,
+    /// Whether no share can be mounted.
+    pub(super) is_nas_off: bool,
     /// The descriptions of the cluster groups other than `default`, by name.
     pub(super) groups: BTreeMap<String, String>,
     pub(super) config: Config,

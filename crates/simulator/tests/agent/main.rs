@@ -21,6 +21,7 @@ mod protection;
 mod reads;
 mod reboots;
 mod recovery;
+mod shares;
 mod spreading;
 mod stacks;
 mod updates;

@@ -11,6 +11,7 @@ use crate::app::rollout::grace::Kill;
 use crate::app::rollout::phase::{self, Phase};
 use crate::app::rollout::placement;
 use crate::app::rollout::slot::{self, Slot};
+use crate::app::share;
 use crate::app::spec::AppSpec;
 use crate::protection::{failed_upgrade, readiness};
 use crate::recovery;
@@ -322,6 +323,22 @@ impl App<'_> {
         found
     }
 
+    /// Reports a stopped workload whose last start has failed for a share.
+    fn share_problem(&self, workload: &Workload) -> Option<Finding> {
+        let status = self.record.status.as_ref()?;
+        let error = status.last_error.as_ref()?;
+        let is_own = error.starts_with(&format!("{}: ", workload.name));
+        (is_own && share::failure::is_cause_of(error)).then(|| Finding {
+            reason: Some(error.clone()),
+            next_attempt: status.next_attempt.filter(|_| self.is_repaired_by_agent),
+            ..Finding::new(
+                format!("Workload {} waits for a share", workload.name),
+                self.help("The agent starts the workload when the share is back."),
+            )
+            .since(status.heartbeat)
+        })
+    }
+
     fn stopped_problem(&self, workload: &Workload) -> Option<Finding> {
         let (name, work) = (&workload.name, &self.record.work);
         let stop = work.stop_of(workload);
@@ -330,6 +347,7 @@ impl App<'_> {
             _ if work.is_pending_delete(workload) => return None,
             Some(StopCause::Rollout) => return None,
             Some(StopCause::Person(person)) => format!("Workload {name} was stopped by {person}"),
+            _ if let Some(waiting) = self.share_problem(workload) => return Some(waiting),
             _ if has_missed_autostart => {
                 format!("Workload {name} has not started again since its member went down")
             }

@@ -104,7 +104,11 @@ impl Limits {
         // A recovered workload starts at once if it was running when its member failed.
         let is_recovered = inputs.memory.steps.migrated.contains(&workload.name)
             && inputs.observation.missed_autostart.contains(&workload.name);
+        // A start that fails for a share changes `started_at`. The rollout goes on, so that it reports the cause.
+        let has_tried =
+            inputs.spec.has_shares() && inputs.memory.steps.has_failed_start(&workload.name);
         !is_recovered
+            && !has_tried
             && !work.is_stopped
             && inputs.was_found_stopped(workload)
             && workload.ever_started

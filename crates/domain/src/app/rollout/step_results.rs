@@ -189,6 +189,10 @@ impl StepResults {
         self.started.contains(name)
     }
 
+    pub(super) fn has_failed_start(&self, name: &str) -> bool {
+        self.failed_starts.contains_key(name)
+    }
+
     /// Returns the last error of a workload whose start has failed too often to try again.
     pub(super) fn start_error(&self, name: &str) -> Option<&String> {
         let (attempts, error) = self.failed_starts.get(name)?;

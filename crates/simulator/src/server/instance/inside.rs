@@ -154,17 +154,18 @@ pub(in super::super) fn console(incus: &Incus, of: &Key) -> HandlerResult {
     Ok(Answer::raw(console.into()))
 }
 
-/// Returns one of the log files that Incus keeps. They are always empty here.
+/// Returns one of the log files that Incus keeps. Most are always empty here.
 pub(in super::super) fn log(incus: &Incus, of: &Key, file: &str) -> HandlerResult {
     let mut state = incus.state();
     let found = state.instance(of);
-    found.map_err(|refusal| {
+    let instance = found.map_err(|refusal| {
         let (project, name) = of;
         let text = format!("Failed to fetch instance \"{name}\" in project \"{project}\"");
         ApiError::new(refusal.code, format!("{text}: {}", refusal.text))
     })?;
     match file {
-        "lxc.log" | "lxc.conf" | "qemu.log" | "qemu.conf" => Ok(Answer::raw(Bytes::new())),
+        "lxc.log" => Ok(Answer::raw(instance.start_log.clone().into())),
+        "lxc.conf" | "qemu.log" | "qemu.conf" => Ok(Answer::raw(Bytes::new())),
         // No hooks run here, so no workload has a kept log.
         file if file.starts_with("snapshot_") => Err(ApiError::new(404, "Not Found")),
         file => {

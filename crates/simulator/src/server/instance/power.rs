@@ -114,6 +114,9 @@ async fn switch(incus: Arc<Incus>, of: Key, act: PowerChange) -> Result<Value, A
         incus.state().change(&of, |instance| instance.busy = None);
         return Err(why);
     }
+    if starts {
+        mount_shares(&incus, &of)?;
+    }
     incus.state().change(&of, |instance| {
         instance.busy = None;
         match act.work {
@@ -160,10 +163,36 @@ fn address_conflict(state: &State, of: &Key) -> Option<ApiError> {
 pub(in super::super) fn switch_on(incus: &Arc<Incus>, of: &Key) -> Result<(), ApiError> {
     let fault = incus.state().instance(of)?.fault();
     fault.map_or(Ok(()), Err)?;
+    mount_shares(incus, of)?;
     incus.state().change(of, Instance::start);
     send_event(incus, "instance-started", of);
     schedule_exit(incus, of);
     Ok(())
+}
+
+/// Fails like the hook that mounts shares, if the NAS is off. Incus then notes a start and a stop, and sends no event.
+fn mount_shares(incus: &Incus, of: &Key) -> Result<(), ApiError> {
+    let mut state = incus.state();
+    if !state.is_nas_off {
+        return Ok(());
+    }
+    let raw = state.instance(of)?.expanded.0.get("raw.lxc");
+    let mut lines = raw.into_iter().flat_map(|text| text.lines());
+    let Some(share) =
+        lines.find_map(|line| line.strip_prefix("#homelab-share ")?.split(' ').next())
+    else {
+        return Ok(());
+    };
+    let log = format!("homelab-share {share} timeout\n");
+    state.change(of, |instance| {
+        instance.start();
+        instance.stop();
+        (instance.busy, instance.start_log) = (None, log);
+    });
+    Err(ApiError::new(
+        500,
+        "Failed to run: incusd forklxc: exit status 1",
+    ))
 }
 
 /// Schedules the exit of an instance whose image has the [`ENDS`] property.
@@ -232,6 +261,7 @@ impl Instance {
         self.starts += 1;
         self.pid = FIRST_PID + self.starts;
         self.console.clear();
+        self.start_log.clear();
         self.config.remove("volatile.apply_template");
         self.config.remove("volatile.last_state.ready");
         self.set("volatile.last_state.power", "RUNNING");

@@ -36,10 +36,11 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "miniflux_and_postgresql_run_from_a_compose_file",
         proves: "Miniflux answers on a server like IncusOS, after a job has run its migration. Its database gets its \
-                 password in a URL and in a health check, and the state has no secret.",
+                 password in a URL and in a health check, and the state has no secret. A failed migration leaves the \
+                 old version serving.",
         group: "convert",
         needs: &[Need::Images],
-        seconds: 100,
+        seconds: 140,
         tier: Tier::Scenarios,
         run: programs::miniflux,
     },

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use domain::app::spec::declared::{
     Declared, DeclaredCheck, DeclaredExec, DeclaredFile, DeclaredHealth, DeclaredImage,
-    DeclaredMount, DeclaredService, DeclaredTmpfs, DeclaredVolume, DeclaredWorkload,
+    DeclaredMount, DeclaredService, DeclaredShare, DeclaredTmpfs, DeclaredVolume, DeclaredWorkload,
 };
 use domain::value::given::Given;
 use domain::value::issue::Step;
@@ -83,23 +83,31 @@ fn declared(app: Reader<'_>) -> Declared {
     }
 }
 
-/// Checks a share like a folder whose source is unknown.
 fn mount(mount: Reader<'_>) -> DeclaredMount {
-    let is_share = ["nfs", "smb"].iter().any(|key| mount.0.get(key).is_some());
+    let share = |protocol, folder| {
+        mount.object(protocol, |share| DeclaredShare {
+            server: share.text("server"),
+            folder: share.text(folder),
+            version: share.text("version"),
+            username: share.text("username"),
+            password_secret: share.text("password_secret"),
+            domain: share.text("domain"),
+        })
+    };
     DeclaredMount {
-        source: if is_share {
-            Given::Unknown
-        } else {
-            mount.text("source")
-        },
+        source: mount.text("source"),
+        nfs: share("nfs", "export"),
+        smb: share("smb", "share"),
         path: mount.text("path"),
+        owner: mount.text("owner"),
+        read_only: mount.flag("read_only"),
         ..DeclaredMount::default()
     }
 }
 
 fn workload(workload: Reader<'_>) -> DeclaredWorkload {
     DeclaredWorkload {
-        devices_everywhere: Given::Absent,
+        devices_everywhere: workload.texts("devices_everywhere"),
         kind: workload.text("kind"),
         config: workload.object("config", |config| config.map(text)),
         devices: workload.objects("devices", |device| device.map(text)),

@@ -16,6 +16,7 @@ pub(super) const ORDER: &[&str] = &[
     "official-images",
     "stacks",
     "jobs",
+    "nas-shares",
     "reach-your-app",
     "images-and-registries",
     "operating-apps",

@@ -97,7 +97,21 @@ pub(super) fn miniflux(context: &Context) -> Result<()> {
         !state.contains("-horse") && !state.contains(PASSWORD),
         "the state has a secret: {state}"
     );
-    Ok(())
+
+    let edit = |script: &str| {
+        site.workspace
+            .shell(&format!("sed -i '{script}' *.tf"))?
+            .succeeded()
+    };
+    edit("s/2\\.2\\.9/2.2.10/; s/-migrate\"]/-migrat\"]/")?;
+    let failed = site.workspace.apply()?.failed()?;
+    failed.says_all(&["exit code 2", "flag provided but not defined"])?;
+    site.expect_tag("feeds-miniflux", "2.2.9")?;
+    expect_category(&client, "Gardening")?;
+    edit("s/-migrat\"]/-migrate\"]/")?;
+    site.workspace.apply_to_empty_plan()?;
+    site.expect_tag("feeds-miniflux", "2.2.10")?;
+    expect_category(&client, "Gardening")
 }
 
 pub(super) fn prometheus(context: &Context) -> Result<()> {

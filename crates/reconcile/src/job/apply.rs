@@ -177,6 +177,7 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<(JobSpec, S
             .cloned()
             .unwrap_or_default();
         issues.extend(file::check_secrets(container, &secrets));
+        issues.extend(domain::app::share::password::check(container, &secrets));
         **container = resolve_image(cluster, (**container).clone()).await?;
         let found = Box::pin(check_container(cluster, container, &snapshot)).await?;
         issues.extend(found.into_iter().map(about_job));

@@ -16,7 +16,7 @@ use crate::app::rollout::execute;
 use crate::cluster::Cluster;
 use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
-use crate::error::Error;
+use crate::error::{Error, RolloutError};
 use crate::image::{self, PullContext};
 use crate::{stack, store};
 
@@ -107,9 +107,23 @@ async fn render_context(
 }
 
 /// Returns an outcome if the program has certainly not run.
-pub(super) async fn start(fence: &Fence<'_>, run: &Run) -> Result<Option<Outcome>, Error> {
-    match execute::start(fence, &run.instance).await {
+pub(super) async fn start(
+    fence: &Fence<'_>,
+    job: &JobRecord,
+    spec: &AppSpec,
+    run: &Run,
+) -> Result<Option<Outcome>, Error> {
+    let secrets = job.secrets.clone().unwrap_or_default();
+    match Box::pin(execute::start_with_shares(
+        fence,
+        spec,
+        &secrets,
+        &run.instance,
+    ))
+    .await
+    {
         Ok(()) => Ok(None),
+        Err(Error::Rollout(RolloutError::Share(cause))) => Ok(Some(Outcome::NotStarted(cause))),
         Err(error) if error.is_overtaken() => Err(error),
         Err(error) if error.is_unanswered() => Ok(None),
         Err(error) => {

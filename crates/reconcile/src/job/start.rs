@@ -225,7 +225,9 @@ impl Starter {
             return Ok(Some(Outcome::Abandoned));
         }
         match &self.spec.action {
-            Action::Container(_) => container::start(&self.fence(), &self.run).await,
+            Action::Container(spec) => {
+                container::start(&self.fence(), &self.job, spec, &self.run).await
+            }
             Action::Exec(command) => exec::start(&self.fence(), command, &self.run).await,
         }
     }

@@ -44,12 +44,13 @@ pub(super) struct Instance {
     pub(super) starts: u64,
     /// The value of `raw.lxc` at the last start. A later change has no effect until the next one.
     pub(super) started_lxc: String,
+    /// The file `lxc.log`, which only a missing share and the exit of a simulated program write to.
+    pub(super) lxc_log: String,
     /// The files written through the API, by path.
     pub(super) files: BTreeMap<String, inside::File>,
     /// The recorded output of commands, by log file name.
     pub(super) outputs: BTreeMap<String, Bytes>,
     pub(super) console: String,
-    pub(super) lxc_log: String,
     /// The configuration and devices, merged with those of the profiles.
     pub(super) expanded: (Config, Devices),
     rendered: Bytes,

@@ -29,7 +29,7 @@ pub struct Probe {
     pub source: String,
 }
 
-/// Returns one probe for each mount on each member that may get a workload.
+/// Returns one probe for each host folder on each member that may get a workload.
 pub fn probes(spec: &AppSpec, facts: &Facts, observation: &Observation) -> Vec<Probe> {
     let names = observation.members.iter().map(|member| &member.name);
     let open =
@@ -38,8 +38,10 @@ pub fn probes(spec: &AppSpec, facts: &Facts, observation: &Observation) -> Vec<P
     let members: Vec<Option<String>> = open.cloned().map(Some).chain(standalone).collect();
     let mut probes = Vec::new();
     for (name, mount) in &spec.mounts {
-        let probe =
-            |member: &Option<String>| Probe::new(spec, facts, member.clone(), name, &mount.source);
+        let Some(source) = mount.source.folder() else {
+            continue;
+        };
+        let probe = |member: &Option<String>| Probe::new(spec, facts, member.clone(), name, source);
         probes.extend(members.iter().map(probe));
     }
     probes

@@ -16,6 +16,7 @@ mod process;
 mod protection;
 mod secrets;
 mod service;
+mod share;
 mod stack;
 mod track;
 mod type_specific;
@@ -32,6 +33,7 @@ use crate::value::name;
 
 pub use file::DeclaredFile;
 pub use mount::{DeclaredMount, DeclaredTmpfs};
+pub use share::DeclaredShare;
 pub use stack::is_host_name;
 
 #[cfg(test)]

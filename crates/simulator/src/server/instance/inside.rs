@@ -154,7 +154,7 @@ pub(in super::super) fn console(incus: &Incus, of: &Key) -> HandlerResult {
     Ok(Answer::raw(console.into()))
 }
 
-/// Returns one of the log files that Incus keeps. They are empty here, except for the exit of a simulated program.
+/// Returns one of the log files that Incus keeps. Most are always empty here.
 pub(in super::super) fn log(incus: &Incus, of: &Key, file: &str) -> HandlerResult {
     let mut state = incus.state();
     let found = state.instance(of);

@@ -22,7 +22,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "an_app_moves_only_to_members_with_its_device",
-        proves: "An app with `devices_everywhere` moves to a member that has its device file, and to no other. The plan \
+        proves: "An app with `devices_everywhere` moves to a member that has its device file, and to no other. The apply \
                  refuses a GPU that the member doesn't list.",
         group: "moves",
         needs: &[Need::Incus7],

@@ -96,7 +96,11 @@ pub(crate) async fn last_output(
         return Ok(None);
     };
     let part = read(cluster, workload, &segment, Range::Last(LAST_OUTPUT)).await?;
-    Ok(part.map(|part| parse::last_run(&parse::entries(&part.bytes, &[], Moment(0)))))
+    Ok(part.map(|part| {
+        let text = parse::last_run(&parse::entries(&part.bytes, &[], Moment(0)));
+        let is_whole_line = !text.is_empty() && part.bytes.ends_with(b"\n");
+        text + if is_whole_line { "\n" } else { "" }
+    }))
 }
 
 /// Returns the path of Incus's log folder on the member of a workload that has started with a kept log.

@@ -82,7 +82,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
     next_success(&site, home)?;
     ensure!(site.acting()? != acting, "{acting} still acts");
 
-    site.ctl(&format!("move --stack feeds {standby}"))?;
+    site.ctl(&format!("move --stack feeds {standby} --yes"))?;
     next_success(&site, standby)?;
     site.ctl("hold dump")?;
     expect_one_run_for_each_minute(&site)

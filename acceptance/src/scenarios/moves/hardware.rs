@@ -32,17 +32,17 @@ pub(super) fn run(context: &Context) -> Result<()> {
             .run(&["mknod", STICK, "c", "1", "5"], "")?;
     }
     site.declare(&hcl(r#"{ type = "gpu", vendorid = "ffff" }"#))?
-        .plan_fails_with("Member m1 doesn't have the device stick")?;
+        .apply_fails_with("Member m1 doesn't have the device stick")?;
     site.deploy(&hcl(&format!(
         r#"{{ type = "unix-char", source = "{STICK}", path = "/dev/stick" }}"#
     )))?;
 
-    let (has_succeeded, printed) = site.try_ctl("move radio m2")?;
+    let (has_succeeded, printed) = site.try_ctl("move radio m2 --yes")?;
     ensure!(
         !has_succeeded && printed.contains("device stick"),
         "{printed}"
     );
-    site.ctl("move radio m3")?;
+    site.ctl("move radio m3 --yes")?;
     let workload = site.observer.only_workload("radio")?;
     ensure!(
         workload.location == "m3",

@@ -56,6 +56,11 @@ pub(super) async fn run(args: Move) -> Result<String> {
         Unit::App(args.name)
     };
     let fleet = reconcile::store::read_fleet(&cluster).await?;
+    if let Unit::App(name) = &unit
+        && fleet.has_job(name)
+    {
+        return Err(format!("{name} is a job, and runs where its stack, its app or its `placement` says. Move or change that instead").into());
+    }
     let Some(member) = args.member else {
         // A move can outlive the destroy of its app.
         let unit = if fleet.moves.contains_key(&unit) {

@@ -137,6 +137,16 @@ impl JobRecord {
         schedule.next_after(self.runs.covered.max(schedule.since), in_zone)
     }
 
+    /// Like [`next_time`](Self::next_time), but without the times that the current run covers.
+    pub fn time_after_current(&self, in_zone: InZone) -> Option<Moment> {
+        let schedule = self.spec()?.schedule.as_ref()?;
+        let current = self.runs.current.as_ref();
+        match current.filter(|run| matches!(run.trigger, Trigger::Schedule(_))) {
+            Some(run) => schedule.next_after(run.started_at?, in_zone),
+            None => self.next_time(in_zone),
+        }
+    }
+
     /// Returns the last run if it has failed, and no other declaration has replaced the one that an apply has run.
     pub fn failure(&self) -> Option<(&Run, &Outcome)> {
         let (spec, run) = (self.spec()?, self.runs.last.as_ref()?);

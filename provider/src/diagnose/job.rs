@@ -18,9 +18,9 @@ pub(crate) fn error(
             let text = format!("Job {name} {outcome}");
             let (summary, rest) = text.split_once(": ").unwrap_or((&text, ""));
             let parts = [
-                (!rest.is_empty()).then(|| format!("The reason: {rest}")),
+                (!rest.is_empty()).then(|| format!("The reason: {}.", rest.trim_end_matches('.'))),
                 (!output.is_empty()).then(|| format!("Its last output:\n{output}")),
-                Some("The resources that depend on the job were not changed. Correct the cause, and run `tofu apply`, which runs the job again.".to_owned()),
+                Some(format!("The resources that depend on the job were not changed. {}, and run `tofu apply`, which runs the job again.", outcome.remedy())),
                 advice,
             ];
             Diagnostic::error(summary).detail(Vec::from_iter(parts.into_iter().flatten()).join("\n\n")).into()

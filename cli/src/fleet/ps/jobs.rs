@@ -82,7 +82,7 @@ impl<'a> Row<'a> {
                 Some(Outcome::Exited(exit)) => Some(exit.code),
                 _ => None,
             },
-            next_run: job.next_time(view.in_zone).and_then(time),
+            next_run: job.time_after_current(view.in_zone).and_then(time),
         }
     }
 

@@ -70,7 +70,7 @@ pub fn check_apps(spec: &JobSpec, fleet: &Fleet) -> Vec<Issue> {
         issues.push(Issue::new(
             ["exec", "app"].map(Step::Attribute),
             format!("App {} does not exist", exec.app),
-            "Write `app = homelab_app.NAME.name`, so that OpenTofu creates the app first.",
+            "Check its name with `homelabctl ps`. Write `app = homelab_app.NAME.name`, so that OpenTofu creates the app first.",
         ));
     }
     issues

@@ -56,6 +56,13 @@ impl DeclaredJob {
             let known = set.map(|(key, value)| Some((key.clone(), value.known()?.clone())));
             known.collect::<Option<BTreeMap<_, _>>>()
         });
+        if self.schedule.known().is_some() && self.triggers.known().is_some() {
+            issues.push(Issue::new(
+                attribute("triggers"),
+                "A job with `schedule` can't have `triggers`",
+                "No apply runs a job that has a schedule. Remove one of the two.",
+            ));
+        }
         if !issues.is_empty() {
             return Err(SpecError::Refused(issues));
         }
@@ -126,9 +133,10 @@ impl DeclaredJob {
             known.collect::<Option<Vec<String>>>()
         });
         if let Some(words) = &command
-            && (words.first().is_none_or(String::is_empty) || words.concat().contains('\0'))
+            && (!words.first().is_some_and(|word| is_program(word))
+                || words.concat().contains('\0'))
         {
-            let detail = "Expected a program and its arguments, without NUL characters, such as [\"php\", \"cron.php\"].";
+            let detail = "Expected a program and its arguments, each as its own string and without NUL characters, such as [\"php\", \"cron.php\"].";
             issues.push(Issue::new(
                 at("command"),
                 "The command is not valid",
@@ -195,6 +203,11 @@ impl DeclaredJob {
     }
 }
 
+/// Whether `word` can name a program, and is no whole command line.
+fn is_program(word: &str) -> bool {
+    !word.is_empty() && !word.contains(if word.starts_with('/') { " -" } else { " " })
+}
+
 /// Rewords an issue from the checks that jobs share with apps. It leaves the user's quoted text alone.
 pub fn about_job(issue: Issue) -> Issue {
     let reword = |text: &str| {
@@ -205,6 +218,7 @@ pub fn about_job(issue: Issue) -> Issue {
                 ("the app's ", "the job's "),
                 ("An app ", "A job "),
                 ("app name", "job name"),
+                ("remove `from_stack`", "remove the volume"),
             ];
             let phrases = phrases.into_iter().filter(|_| index % 2 == 0);
             phrases.fold(part.to_owned(), |part, (app, job)| part.replace(app, job))

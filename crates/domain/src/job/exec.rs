@@ -12,7 +12,7 @@ pub const SHELL: &str = "/bin/sh";
 pub const MARK: &str = "HOMELAB_RUN";
 
 /// The trap lets the shell outlive the signal that stops the command.
-const WRAPPER: &str = r#"trap : TERM; echo "$0" >&2; "$@" 2>&1; echo "exit $?" >&2"#;
+const WRAPPER: &str = r#"trap : TERM; echo "$1" >&2; shift; "$@" 2>&1; echo "exit $?" >&2"#;
 
 const SIGNAL: &str = r#"cd /proc && for file in $(grep -ls "$0" [0-9]*/environ); do kill -s "$1" "${file%/*}"; done"#;
 
@@ -38,7 +38,7 @@ impl Progress {
 }
 
 pub fn command(exec: &Exec, run: &Run) -> Vec<String> {
-    let wrapper = [SHELL, "-c", WRAPPER, &run.id].map(str::to_owned);
+    let wrapper = [SHELL, "-c", WRAPPER, "sh", &run.id].map(str::to_owned);
     [&wrapper[..], &exec.command].concat()
 }
 

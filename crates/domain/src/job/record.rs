@@ -102,6 +102,14 @@ impl Outcome {
     pub fn is_success(&self) -> bool {
         matches!(self, Self::Exited(exit) if exit.code == 0)
     }
+
+    /// Begins the sentence that says what to do after a failure.
+    pub fn remedy(&self) -> &'static str {
+        match self {
+            Self::TimedOut(_) => "Correct the cause or raise `timeout`",
+            _ => "Correct the cause",
+        }
+    }
 }
 
 /// Completes a sentence that begins with the job.

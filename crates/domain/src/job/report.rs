@@ -57,7 +57,10 @@ fn failed(name: &str, job: &JobRecord) -> Option<Finding> {
         Trigger::Apply => "`tofu apply`".to_owned(),
         Trigger::Schedule(_) | Trigger::Manual => format!("`homelabctl run {name}`"),
     };
-    let help = format!("Read `homelabctl logs {name}`. Correct the cause, and run {again}.");
+    let help = format!(
+        "Read `homelabctl logs {name}`. {}, and run {again}.",
+        outcome.remedy()
+    );
     let finding = match outcome {
         Outcome::NotStarted(reason) => Finding {
             reason: Some(reason.clone()),
@@ -78,18 +81,14 @@ fn delayed(view: &FleetView<'_>, name: &str, job: &JobRecord) -> Option<Finding>
             ),
         ));
     }
-    let schedule = job.spec()?.schedule.as_ref()?;
+    job.spec()?.schedule.as_ref()?;
     if view.fleet.agent().is_none() {
         return Some(Finding::new(
             format!("Job {name} has a schedule, but the fleet has no agent"),
             "Add a `homelab_app` with `type = \"agent\"` and `replicas = \"per-node\"`.",
         ));
     }
-    // The current run covers the times before its start.
-    let time = match current.filter(|run| matches!(run.trigger, Trigger::Schedule(_))) {
-        Some(run) => schedule.next_after(run.started_at?, view.in_zone),
-        None => job.next_time(view.in_zone),
-    };
+    let time = job.time_after_current(view.in_zone);
     let time = time.filter(|time| view.now.since(*time) > MISSED_AFTER)?;
     let obstacle = obstacle(view, name, time);
     let finding = Finding {

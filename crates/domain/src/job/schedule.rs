@@ -13,6 +13,13 @@ use crate::value::moment::{InZone, Moment};
 
 const DAY: i64 = 24 * 60 * 60;
 const MAX_LENGTH: usize = 200;
+const FIELDS: [(&str, &str); 5] = [
+    ("minute", "0 to 59"),
+    ("hour", "0 to 23"),
+    ("day", "1 to 31"),
+    ("month", "1 to 12"),
+    ("weekday", "0 to 7"),
+];
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -35,7 +42,7 @@ impl Schedule {
             zone: "",
             in_zone: |at, _| Some(at),
         };
-        let parsed = parse(cron).map_err(|error| format!("It is {cron:?}. {error}"))?;
+        let parsed = parse(cron).map_err(|_| format!("It is {cron:?}{}", bad_field(cron)))?;
         match parsed.find_next_occurrence(&start, false) {
             Ok(_) => Ok(()),
             Err(_) => Err(format!("It is {cron:?}, and no day matches that")),
@@ -52,6 +59,25 @@ impl Schedule {
         let next = parse(&self.cron).ok()?.find_next_occurrence(&start, false);
         Some(Moment(next.ok()?.seconds * 1000))
     }
+}
+
+/// Continues a sentence about `cron` with the first of its five fields that is not valid.
+fn bad_field(cron: &str) -> String {
+    let fields = Vec::from_iter(cron.split_whitespace());
+    let is_bad = |index: &usize| {
+        let mut alone = ["*"; FIELDS.len()];
+        alone[*index] = fields[*index];
+        parse(&alone.join(" ")).is_err()
+    };
+    let count = if fields.len() == FIELDS.len() {
+        fields.len()
+    } else {
+        0
+    };
+    (0..count).find(is_bad).map_or_else(String::new, |index| {
+        let (name, range) = FIELDS[index];
+        format!(", and {:?} is no {name} from {range}", fields[index])
+    })
 }
 
 fn parse(cron: &str) -> Result<Cron, CronError> {

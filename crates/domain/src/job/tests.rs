@@ -39,12 +39,13 @@ fn all_mistakes_of_a_job_are_reported_at_once() {
     let declared = DeclaredJob {
         exec: Given::Known(DeclaredExec {
             app: known("db"),
-            command: Given::Known(Vec::new()),
+            command: Given::Known(vec![known("ls -l")]),
             user: known("postgres"),
         }),
         schedule: known("0 0 3 * * *"),
         timezone: known("Vienna"),
         timeout: known("30d"),
+        triggers: Given::Known([("a".to_owned(), known("b"))].into()),
         ..container()
     };
     let expected = [
@@ -54,6 +55,7 @@ fn all_mistakes_of_a_job_are_reported_at_once() {
         "`timezone` is not valid",
         "`schedule` is not valid",
         "`timeout` is not valid",
+        "A job with `schedule` can't have `triggers`",
     ];
     assert_eq!(refusals(&declared), expected);
     assert_eq!(
@@ -82,6 +84,10 @@ fn a_schedule_needs_five_fields_and_a_day_that_exists() {
     ] {
         assert!(Schedule::check(cron).is_err(), "{cron}");
     }
+    assert_eq!(
+        Schedule::check("30 24 * * *"),
+        Err(r#"It is "30 24 * * *", and "24" is no hour from 0 to 23"#.to_owned())
+    );
 }
 
 #[test]

@@ -70,8 +70,13 @@ impl fmt::Display for ExitCode {
 pub(crate) fn exec_error(log: &str) -> Option<String> {
     let (before, program) = log.lines().find_map(|line| line.split_once(EXEC_FAILED))?;
     let (_, cause) = before.rsplit_once(" - ")?;
+    let hint = if program.trim().contains(' ') {
+        "write each word as its own string"
+    } else {
+        "a script in `files` needs `mode = \"0755\"`"
+    };
     Some(format!(
-        "its program {program} can't be executed: {cause}. Check `entrypoint` and `command`; a script in `files` needs `mode = \"0755\"`"
+        "its program {program} can't be executed: {cause}. Check `entrypoint` and `command`; {hint}"
     ))
 }
 

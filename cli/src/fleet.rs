@@ -91,7 +91,7 @@ pub(crate) enum Command {
     Restart(power::Power),
     /// Stop an app or a stack, and keep it off through applies, reboots and failovers
     ///
-    /// Its data stays, and its copies and backups go on.
+    /// Its data stays, and its copies and backups go on. With the name of a job, the command ends its current run.
     Stop(power::Power),
     /// Start an app or a stack, roll out the changes since its stop, and wait until it is healthy
     Start(power::Power),

@@ -177,7 +177,9 @@ async fn print_job(logs: &Logs, cluster: &Cluster, name: &str) -> Result<ExitCod
             ));
         }
         if !logs.follow {
-            if job.runs.last.is_none() && job.runs.current.is_none() {
+            if let Some(run) = &job.runs.current {
+                note(&format!("run {} of job {name} has not ended.", run.number));
+            } else if job.runs.last.is_none() {
                 note(&format!("job {name} has not run yet."));
             }
             return Ok(ExitCode::SUCCESS);

@@ -2,6 +2,7 @@
 
 use clap::Args;
 use domain::app::observation::Workload;
+use domain::moves::Unit;
 use domain::power::Action;
 use domain::store::Progress;
 use reconcile::app::power;
@@ -24,6 +25,11 @@ pub(crate) struct Power {
 pub(super) async fn run(args: Power, action: Action) -> Result<String> {
     let cluster = args.connection.cluster()?;
     let look = snapshot::read_basic(&cluster).await?;
+    if let (Unit::App(name), Action::Stop) = (args.apps.unit(), action)
+        && look.fleet.has_job(&name)
+    {
+        return super::run::stop(&cluster, &name).await;
+    }
     let (context, mut apps) = (
         interruptible(&cluster, TIMEOUT),
         args.apps.resolve(&cluster, &look.fleet)?,

@@ -1,4 +1,4 @@
-//! `homelabctl run`: runs a job now, and prints its output.
+//! `homelabctl run`: runs a job now, and prints its output. `homelabctl stop` ends a run.
 
 use core::time::Duration;
 use std::process::ExitCode;
@@ -6,6 +6,7 @@ use std::process::ExitCode;
 use clap::Args;
 use domain::job::Outcome;
 use domain::store::Fleet;
+use reconcile::cluster::Cluster;
 use reconcile::{job, store};
 
 use super::connection::Connection;
@@ -47,6 +48,18 @@ pub(super) async fn run(args: Run) -> Result<ExitCode> {
         Outcome::Exited(exit) => exit.code.into(),
         _ => ExitCode::FAILURE,
     })
+}
+
+pub(super) async fn stop(cluster: &Cluster, name: &str) -> Result<String> {
+    let context = interruptible(cluster, Duration::MAX);
+    let state = if Box::pin(job::stop(&context, name)).await? {
+        "is stopped"
+    } else {
+        "is not running"
+    };
+    Ok(format!(
+        "Job {name} {state}. To pause a schedule, run `homelabctl hold {name}`."
+    ))
 }
 
 fn check_known(fleet: &Fleet, name: &str) -> Result<()> {

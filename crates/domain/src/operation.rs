@@ -197,7 +197,9 @@ impl Operation {
                 "Use the release that has written it; `homelabctl status` has the details"
             }
             State::Stopped => "Use `homelabctl start` instead",
-            State::Job => "Try again when `homelabctl ps` no longer shows it as running",
+            State::Job => {
+                "Try again when `homelabctl ps` no longer shows it as running, or end it with `homelabctl stop JOB`"
+            }
             _ => "Try again when `homelabctl status` no longer shows it",
         };
         format!("{self} is in the way. {advice}")

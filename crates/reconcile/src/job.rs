@@ -4,6 +4,7 @@
 //! apply    wait for a running run, take a snapshot, publish a revision, run the job if it has changed
 //! destroy  publish a tombstone, end the run, delete the records
 //! run      run the job now, for a person
+//! stop     end the current run, for a person
 //! ```
 //!
 //! Each call may be interrupted at any request. The next call, or the agent, follows the run to its end.
@@ -17,7 +18,8 @@ mod output;
 mod start;
 
 use domain::job::start::Obstacle;
-use domain::job::{Outcome, Run, Trigger, step};
+use domain::job::{Outcome, Run, RunRecord, Trigger, step};
+use domain::store::entry::Kind;
 use domain::value::issue::Issue;
 
 use crate::app::rollout::execute;
@@ -25,7 +27,7 @@ use crate::context::fence::Fence;
 use crate::context::{Context, clock};
 use crate::error::Error;
 use crate::observe::snapshot;
-use crate::store::{self, run::with_heartbeat};
+use crate::store::{self, run::with_heartbeat, task};
 
 pub use apply::{ApplyError, ApplyRequest, apply};
 pub use destroy::{Destroyed, destroy};
@@ -72,6 +74,36 @@ pub async fn run(context: &Context, name: &str) -> Result<Run, JobError> {
         start::run_to_end(context, name, Trigger::Manual).await
     };
     with_heartbeat(&context.cluster, Box::pin(running)).await
+}
+
+/// Ends the current run of a job. Returns whether there was one.
+pub async fn stop(context: &Context, name: &str) -> Result<bool, JobError> {
+    loop {
+        let snapshot = snapshot::read_basic(&context.cluster).await?;
+        let runs = snapshot.fleet.jobs.get(name).map(|job| &job.runs);
+        let Some((runs, run)) = runs.and_then(|runs| Some((runs, runs.current.as_ref()?))) else {
+            return Ok(false);
+        };
+        let run = run.cancelled(&snapshot.view(&context.cluster.project));
+        let run = run.map_err(|reason| {
+            Error::refused(format!("job {name} can't be stopped, because {reason}"))
+        })?;
+        let until = follow::Until::RunEnded(run.number);
+        let mut latest = task::latest(&snapshot.fleet, Kind::Runs, name);
+        match task::write(
+            context,
+            &mut latest,
+            RunRecord::KEY,
+            &runs.with_current(run),
+        )
+        .await
+        {
+            // The run has reached its next stage meanwhile.
+            Err(error) if error.is_overtaken() => {}
+            Err(error) => return Err(error.into()),
+            Ok(()) => return follow::follow(context, name, until).await,
+        }
+    }
 }
 
 /// Follows the current run of a job as the agent, or else makes the run that is due.

@@ -75,7 +75,8 @@ pub(super) fn run(context: &Context) -> Result<()> {
     next_success(&site, home)?;
 
     site.until("a run is in progress", || {
-        Ok(listed(&site, "dump")?["state"] == "running")
+        let printed = site.ctl("logs dump")?;
+        Ok(printed.contains("INSERT") && printed.contains("has not ended"))
     })?;
     site.incus(&format!("stop --force {acting}"))?;
     next_success(&site, home)?;

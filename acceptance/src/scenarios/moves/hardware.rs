@@ -3,6 +3,7 @@
 use anyhow::{Result, ensure};
 
 use crate::lab::{Incus, Lab, VERSION_1};
+use crate::process;
 use crate::scenario::Context;
 use crate::scenarios::agent::site::Site;
 use crate::scenarios::{App, exec_in};
@@ -27,9 +28,8 @@ fn hcl(device: &str) -> String {
 pub(super) fn run(context: &Context) -> Result<()> {
     let site = Site::empty(context, Lab::up_with("hardware", 3, Incus::V7)?)?;
     for member in ["m1", "m3"] {
-        site.lab
-            .member(member)?
-            .run(&["mknod", STICK, "c", "1", "5"], "")?;
+        let member = site.lab.member(member)?;
+        process::run(&mut member.tool("mknod", &[STICK, "c", "1", "5"])?)?;
     }
     site.declare(&hcl(r#"{ type = "gpu", vendorid = "ffff" }"#))?
         .apply_fails_with("Member m1 doesn't have the device stick")?;

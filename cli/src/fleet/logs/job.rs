@@ -60,7 +60,7 @@ impl JobOutput {
         let saved = record.output.as_ref().filter(|output| {
             Some(output.run) == last
                 && output.run > self.done
-                && (running.is_none() || output.run == self.printed.0)
+                && (record.runs.current.is_none() || output.run == self.printed.0)
         });
         if let Some(output) = saved {
             self.write(output, true, tail)?;

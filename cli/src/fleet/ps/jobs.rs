@@ -31,6 +31,7 @@ pub(super) struct Row<'a> {
     ended_at: Option<Timestamp>,
     exit_code: Option<u8>,
     next_run: Option<Timestamp>,
+    is_held: bool,
 }
 
 /// Returns the jobs of the fleet, or of one stack.
@@ -83,6 +84,7 @@ impl<'a> Row<'a> {
                 _ => None,
             },
             next_run: job.time_after_current(view.in_zone).and_then(time),
+            is_held: view.fleet.hold(&spec.name, view.now).is_some(),
         }
     }
 
@@ -92,7 +94,9 @@ impl<'a> Row<'a> {
             .filter(|code| *code != 0)
             .map(|code| format!(" ({code})"));
         let next = |at| {
-            if at > now {
+            if self.is_held {
+                "on hold".to_owned()
+            } else if at > now {
                 format!("in {}", age(now, at))
             } else {
                 "due".to_owned()

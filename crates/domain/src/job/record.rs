@@ -92,7 +92,7 @@ pub enum Outcome {
     NotStarted(String),
     /// The run may have done a part of its work, or all of it.
     Lost(String),
-    /// The job was destroyed.
+    /// A person has stopped the run, or has destroyed the job.
     Cancelled,
     /// The run has certainly not started, and doesn't count.
     Abandoned,
@@ -125,7 +125,7 @@ impl fmt::Display for Outcome {
             ),
             Self::NotStarted(reason) => write!(formatter, "could not start: {reason}"),
             Self::Lost(reason) => write!(formatter, "has no result, because {reason}"),
-            Self::Cancelled => write!(formatter, "was stopped by its destroy"),
+            Self::Cancelled => write!(formatter, "was cancelled"),
             Self::Abandoned => write!(formatter, "has not started"),
         }
     }

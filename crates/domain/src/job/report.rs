@@ -31,6 +31,10 @@ pub(crate) fn add(report: &mut Report, view: &FleetView<'_>, only: Option<&[&str
             report
                 .problems
                 .extend(found.into_iter().flatten().map(about));
+            let hold = view.fleet.hold(name, view.now);
+            report
+                .notes
+                .extend(hold.map(|hold| about(hold.note(&format!("Job {name}")))));
         }
     }
 }

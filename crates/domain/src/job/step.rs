@@ -59,6 +59,20 @@ impl Run {
         member.filter(|member| duty::is_offline(view, member))
     }
 
+    /// Returns the run after `homelabctl stop`, or why it can't be stopped.
+    pub fn cancelled(&self, view: &FleetView<'_>) -> Result<Self, String> {
+        if let Some(member) = self.offline_member(view) {
+            return Err(format!(
+                "its member {member} is offline. If it is off, run `homelabctl fence-confirm {member}`"
+            ));
+        }
+        let outcome = self.outcome().cloned().unwrap_or(Outcome::Cancelled);
+        Ok(Self {
+            stage: Stage::Ended(outcome, self.ended_at().unwrap_or(view.now)),
+            ..self.clone()
+        })
+    }
+
     pub fn next_step(&self, view: &FleetView<'_>, job: &str, follower: &Follower) -> Step {
         let is_destroyed = !view.fleet.has_job(job);
         match self.stage {

@@ -81,7 +81,9 @@ pub(super) fn report(
         seen,
         is_repaired_by_agent: is_kept,
     };
-    report.notes.extend(hold.map(|hold| app.hold_note(hold)));
+    report
+        .notes
+        .extend(hold.map(|hold| hold.note(&format!("App {name}"))));
     report.notes.extend(seen.copies(name).map(|copy| {
         Finding::new(
             format!("Instance {copy} is a copy of a workload of app {name}"),
@@ -144,20 +146,23 @@ pub(super) fn report(
     report.problems.append(&mut problems);
 }
 
-impl App<'_> {
-    fn hold_note(&self, hold: &Hold) -> Finding {
-        let target = hold.app.as_deref().unwrap_or("--all");
+impl Hold {
+    /// `subject` names the app or the job.
+    pub(crate) fn note(&self, subject: &str) -> Finding {
+        let target = self.app.as_deref().unwrap_or("--all");
         Finding {
-            reason: hold.reason.clone(),
-            next_attempt: hold.until,
+            reason: self.reason.clone(),
+            next_attempt: self.until,
             ..Finding::new(
-                format!("App {} is on hold, set by {}", self.name, hold.by),
+                format!("{subject} is on hold, set by {}", self.by),
                 format!("To end the hold, run `homelabctl unhold {target}`."),
             )
-            .since(hold.since)
+            .since(self.since)
         }
     }
+}
 
+impl App<'_> {
     /// Reports stateless replicas that share a member, although another member could take one of them.
     fn crowding_note(&self) -> Option<Finding> {
         let (workload, other) = spread::crowded(&Inputs::new(

@@ -125,6 +125,25 @@ fn a_run_is_stopped_at_its_timeout() {
 }
 
 #[test]
+fn a_person_stops_a_run_and_its_apply_fails() {
+    play(async {
+        let site = Site::bare(3).await;
+        let (spec, person) = (job("report", 600, 0), site.person());
+        let (applied, stopped) = tokio::join!(site.apply_job(&spec), async {
+            sleep(seconds(30)).await;
+            reconcile::job::stop(&person, "report").await
+        });
+        assert!(
+            applied.is_err() && matches!(stopped, Ok(true)),
+            "{stopped:?}"
+        );
+        let run = site.last_run("report").await;
+        assert_eq!(run.outcome(), Some(&domain::job::Outcome::Cancelled));
+        assert!(site.instances_of("report").is_empty());
+    });
+}
+
+#[test]
 fn a_person_cannot_start_a_job_that_is_running() {
     play(async {
         let site = Site::bare(3).await;

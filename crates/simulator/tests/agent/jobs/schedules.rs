@@ -64,6 +64,7 @@ fn after_an_outage_a_job_runs_once_and_its_missed_runs_are_reported() {
         site.hold("dump", None).await;
         sleep(seconds(500)).await;
         site.expect_reported("Job dump has missed a run").await;
+        site.expect_reported("Job dump is on hold").await;
         site.unhold().await;
         sleep(seconds(60)).await;
         assert_eq!(site.job_starts().len(), 1);

@@ -56,6 +56,7 @@ mod secrets;
 mod seeds;
 pub(crate) mod service;
 pub(crate) mod shared_storage;
+mod shares;
 mod simulated;
 mod simulator;
 mod stacks;
@@ -122,6 +123,7 @@ pub fn all() -> Vec<Scenario> {
         restricted::SCENARIOS,
         exclusive::SCENARIOS,
         containers::SCENARIOS,
+        shares::SCENARIOS,
         service::SCENARIOS,
         stacks::SCENARIOS,
         newcomer::SCENARIOS,

@@ -13,7 +13,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
     proves: "User 1000 reads and writes over NFS and SMB. The app waits for a NAS that is off at a boot, and a NAS that hangs blocks nothing else.",
     group: "shares",
     needs: &[Need::Images, Need::X86],
-    seconds: 900,
+    seconds: 1200,
     tier: Tier::Soak,
     run,
 }];

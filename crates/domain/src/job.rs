@@ -97,6 +97,18 @@ impl JobSpec {
         }
     }
 
+    /// Whether a person has stopped the job's app, or all apps of its stack. That pauses the schedule.
+    pub fn is_paused(&self, fleet: &Fleet) -> bool {
+        let apps = match &self.action {
+            Action::Exec(exec) => vec![exec.app.clone()],
+            Action::Container(_) => self
+                .unit(fleet)
+                .map(|unit| unit.apps(fleet))
+                .unwrap_or_default(),
+        };
+        !apps.is_empty() && apps.iter().all(|app| fleet.app(app).stopped().is_some())
+    }
+
     pub fn timeout(&self) -> Duration {
         Duration::from_secs(self.timeout_seconds)
     }

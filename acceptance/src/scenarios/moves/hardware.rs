@@ -8,8 +8,8 @@ use crate::scenario::Context;
 use crate::scenarios::agent::site::Site;
 use crate::scenarios::{App, exec_in};
 
-/// Each member has its own `/run`.
-const STICK: &str = "/run/stick";
+/// The members share `/dev`, so a member with the stick mounts its own `/dev/shm`.
+const STICK: &str = "/dev/shm/stick";
 
 fn hcl(device: &str) -> String {
     let more = format!(
@@ -29,7 +29,8 @@ pub(super) fn run(context: &Context) -> Result<()> {
     let site = Site::empty(context, Lab::up_with("hardware", 3, Incus::V7)?)?;
     for member in ["m1", "m3"] {
         let member = site.lab.member(member)?;
-        process::run(&mut member.tool("mknod", &[STICK, "c", "1", "5"])?)?;
+        let script = format!("mount -t tmpfs tmpfs /dev/shm && mknod {STICK} c 1 5");
+        process::run(&mut member.tool("sh", &["-c", &script])?)?;
     }
     site.declare(&hcl(r#"{ type = "gpu", vendorid = "ffff" }"#))?
         .apply_fails_with("Member m1 doesn't have the device stick")?;

@@ -85,7 +85,8 @@ fn delayed(view: &FleetView<'_>, name: &str, job: &JobRecord) -> Option<Finding>
             ),
         ));
     }
-    job.spec()?.schedule.as_ref()?;
+    job.spec()
+        .filter(|spec| spec.schedule.is_some() && !spec.is_paused(view.fleet))?;
     if view.fleet.agent().is_none() {
         return Some(Finding::new(
             format!("Job {name} has a schedule, but the fleet has no agent"),

@@ -113,6 +113,9 @@ fn check_operations(
         Trigger::Schedule(_) => Kind::ScheduledJob,
         Trigger::Apply | Trigger::Manual => Kind::Job,
     };
+    if kind == Kind::ScheduledJob && spec.is_paused(view.fleet) {
+        return Err(Obstacle::Unavailable("its apps are stopped".to_owned()));
+    }
     let unit = spec.unit(view.fleet);
     // A hold can name a job as it names an app.
     let mut targets = vec![Target::App(&spec.name), Target::AllMembers];

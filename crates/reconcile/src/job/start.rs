@@ -11,6 +11,7 @@ use tokio::time::{Instant, sleep};
 use super::follow::{Until, follow};
 use super::{JobError, container, exec};
 use crate::app::preflight;
+use crate::context::deadline::Deadline;
 use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
 use crate::context::{Context, clock};
@@ -50,6 +51,20 @@ pub(super) async fn attempt(
         return Ok(None);
     };
     match Box::pin(starter.start()).await {
+        Err(_)
+            if context.deadline.is_expired()
+                && starter.run.started_at.is_none()
+                && context.agent().is_none() =>
+        {
+            // Any process abandons a run that has not started. Until then, it would block moves.
+            let context = Context::new(&context.cluster, &Deadline::for_rollback());
+            Box::pin(follow(&context, name, Until::RunEnded(starter.run.number))).await?;
+            return Err(JobError::Failed {
+                job: name.to_owned(),
+                outcome: Outcome::NotStarted("it was interrupted before its start".to_owned()),
+                output: String::new(),
+            });
+        }
         // Another process has continued the run.
         Err(error) if !error.is_overtaken() => return Err(error.into()),
         _ => {}

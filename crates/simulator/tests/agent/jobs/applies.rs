@@ -3,8 +3,11 @@
 use core::time::Duration;
 
 use domain::job::{JobSpec, Outcome};
+use reconcile::context::deadline::Deadline;
 use reconcile::job::JobError;
+use simulator::server::Fate;
 use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
 
 use super::run;
 use crate::fixtures::jobs::job;
@@ -125,6 +128,27 @@ fn a_run_is_stopped_at_its_timeout() {
 }
 
 #[test]
+fn ctrl_c_before_the_start_leaves_no_run_behind() {
+    play(async {
+        let site = Site::bare(3).await;
+        site.apply_job(&job("report", 1, 0)).await.expect("a run");
+        let (ctrl_c, mut person) = (CancellationToken::new(), site.person());
+        person.deadline = Deadline::new(ctrl_c.clone(), seconds(600));
+        site.disturb(move |_, line| {
+            if line.starts_with("POST /1.0/instances?") {
+                ctrl_c.cancel();
+            }
+            Fate::Answered
+        });
+        let error = run(&person, "report").await.expect_err("no run");
+        assert!(error.to_string().contains("before its start"), "{error}");
+        assert_eq!(site.fleet().await.jobs["report"].runs.current, None);
+        assert!(site.instances_of("report").is_empty());
+        assert_eq!(site.job_starts().len(), 1);
+    });
+}
+
+#[test]
 fn a_person_stops_a_run_and_its_apply_fails() {
     play(async {
         let site = Site::bare(3).await;
@@ -138,7 +162,7 @@ fn a_person_stops_a_run_and_its_apply_fails() {
             "{stopped:?}"
         );
         let run = site.last_run("report").await;
-        assert_eq!(run.outcome(), Some(&domain::job::Outcome::Cancelled));
+        assert_eq!(run.outcome(), Some(&Outcome::Cancelled));
         assert!(site.instances_of("report").is_empty());
     });
 }

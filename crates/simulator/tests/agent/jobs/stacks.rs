@@ -1,6 +1,7 @@
 //! Tests jobs together with the snapshots, moves and failovers of their stack.
 
 use domain::moves::{Request, Unit};
+use domain::power::Action;
 use domain::protection::{Failover, PointKind, Protection, Standby};
 use reconcile::moves;
 use simulator::server::Driver;
@@ -44,6 +45,32 @@ fn the_snapshot_from_before_a_failed_migration_outlasts_further_attempts() {
         let oldest = data.newest(PointKind::Upgrade).last().expect("a snapshot");
         assert!(oldest.at < site.job_starts()[0]);
         assert_eq!(data.before_upgrade.as_ref(), Some(&oldest.id));
+    });
+}
+
+#[test]
+fn a_stopped_stack_pauses_its_schedules_without_a_problem() {
+    play(async {
+        let (site, dump) = (
+            with_stack(Protection::default()).await,
+            stack_job("dump", 5, 0),
+        );
+        let power = async |action| {
+            let person = site.person();
+            Box::pin(reconcile::app::power::run(&person, "store", action))
+                .await
+                .expect("a change");
+        };
+        power(Action::Stop).await;
+        site.apply_job(&scheduled(dump, "*/4 * * * *"))
+            .await
+            .expect("a schedule");
+        sleep(seconds(600)).await;
+        site.settles_within(0).await;
+        assert_eq!(site.job_starts(), []);
+        power(Action::Start).await;
+        sleep(seconds(40)).await;
+        assert!(!site.job_starts().is_empty());
     });
 }
 

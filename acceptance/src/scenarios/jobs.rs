@@ -16,7 +16,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
                  the next one waits for the job. A command runs in an app, and `run`, `logs` and `ps` know both.",
         group: "jobs",
         needs: &[Need::Images],
-        seconds: 70,
+        seconds: 60,
         tier: Tier::Test,
         run: applies::run,
     },

@@ -96,6 +96,11 @@ impl Error {
         matches!(self, Self::Refused { code: 500.., .. })
     }
 
+    /// Whether another operation, such as a stop or a deletion, has locked the instance.
+    pub fn is_instance_busy(&self) -> bool {
+        matches!(self, Self::Refused { message, .. } | Self::OperationFailed { message, .. } if message.contains("Instance is busy"))
+    }
+
     /// Whether the request failed because the host lacks the instance's folder under Incus's `devices/`. Incus creates
     /// that folder when the instance starts.
     pub fn lacks_device_folder(&self) -> bool {

@@ -75,6 +75,10 @@ pub(super) async fn follow(context: &Context, name: &str, until: Until) -> Resul
             }
             // Another follower has made this step. An agent that has lost its role must stop.
             Err(error) if error.is_overtaken() => Fence::new(context).check_role().await?,
+            // Another follower is stopping the container.
+            Err(Error::Incus(error)) if error.is_instance_busy() => {
+                tokio::time::sleep(MIN_PAUSE * 5).await;
+            }
             Err(error) => retries.backoff(error).await?,
         }
     }

@@ -70,7 +70,11 @@ pub(crate) async fn delete(
 pub(crate) async fn delete_and_verify(fence: &Fence<'_>, name: &str) -> Result<(), Error> {
     let mut retries = RetryBudget::default();
     loop {
-        delete(fence, name, Duration::ZERO).await?;
+        match delete(fence, name, Duration::ZERO).await {
+            // Another process may be deleting it.
+            Err(Error::Incus(error)) if error.is_instance_busy() => {}
+            result => drop(result?),
+        }
         if !observe::has_any(fence.cluster(), &[name.to_owned()]).await? {
             return Ok(());
         }

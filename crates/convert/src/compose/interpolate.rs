@@ -54,7 +54,7 @@ impl Context<'_> {
             .map(|value| (Text::from(value.as_str()), location.clone()));
         let definition = of_shell.or_else(|| self.scope.get(name).or(local.get(name)).cloned());
         if let Some((value, _)) = &definition {
-            self.charge(value.as_str().len() + value.variables().count(), location)?;
+            self.charge(value.memory(), location)?;
         }
         Ok(definition)
     }

@@ -52,6 +52,11 @@ impl Text {
         &self.value
     }
 
+    /// Returns the number of bytes that a copy takes.
+    pub(super) fn memory(&self) -> usize {
+        self.value.len() + size_of_val(self.spans.as_slice())
+    }
+
     /// Returns the text, unless a part of it is hidden.
     pub(super) fn known(&self) -> Option<&str> {
         Some(self.as_str()).filter(|value| !value.contains(HIDDEN))

@@ -102,6 +102,16 @@ fn profiles_and_skip_choose_the_services() {
 }
 
 #[test]
+fn the_limit_counts_the_memory_of_each_use_of_a_variable() {
+    // The last value has only 1 MiB of text, but a million uses of `A0`.
+    let lines = (1..=20).map(|n| format!("A{n}=${{A{0}}}${{A{0}}}\n", n - 1));
+    let doubling = format!("A0=x\n{}", String::from_iter(lines));
+    let outcome = project(&[("compose.yaml", &web("")), (".env", &doubling)], |_| {});
+    let mut report = outcome.report.iter();
+    assert!(report.any(|one| one.message.contains("limit of 16 MiB")));
+}
+
+#[test]
 fn input_above_a_limit_is_refused() {
     let large = file(&format!("{}#{}", web(""), "x".repeat(1 << 20)));
     assert!(

@@ -9,6 +9,10 @@ use crate::agent::report::{Finding, Object, Report, in_seconds};
 use crate::store::Fleet;
 use crate::store::history::{Author, Event, EventKind};
 use crate::value::moment::Moment;
+use crate::value::output::printable;
+
+/// The number of characters that a problem quotes of a failed run.
+const LONGEST_QUOTE: usize = 300;
 
 /// A run that is this late counts as missed.
 const MISSED_AFTER: Duration = Duration::from_secs(5 * 60);
@@ -70,9 +74,20 @@ fn failed(name: &str, job: &JobRecord) -> Option<Finding> {
             reason: Some(reason.clone()),
             ..Finding::new(format!("Job {name} could not start"), help)
         },
-        _ => Finding::new(format!("Job {name} {outcome}"), help),
+        _ => Finding {
+            reason: last_line(job, run.number),
+            ..Finding::new(format!("Job {name} {outcome}"), help)
+        },
     };
     Some(finding.since(run.ended_at()?))
+}
+
+/// Quotes the last line of a run, in the form that the status page and the notifications remove.
+fn last_line(job: &JobRecord, run: u64) -> Option<String> {
+    let output = job.output.as_ref().filter(|output| output.run == run)?;
+    let line = printable(output.text.trim().lines().next_back()?);
+    let line = String::from_iter(line.chars().take(LONGEST_QUOTE));
+    Some(format!("run {run} has failed; its last output: {line}"))
 }
 
 fn delayed(view: &FleetView<'_>, name: &str, job: &JobRecord) -> Option<Finding> {

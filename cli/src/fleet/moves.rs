@@ -70,6 +70,11 @@ pub(super) async fn run(args: Move) -> Result<String> {
         };
         return abort(&cluster, &unit, args.dry_run, args.yes).await;
     };
+    if let Unit::App(name) = &unit
+        && !fleet.apps.contains_key(name)
+    {
+        super::check_known(&cluster, &fleet, Some(name))?;
+    }
     let request = Request {
         allow_stop: args.allow_stop || unit.allows_stop(&fleet),
         unit,

@@ -79,6 +79,9 @@ fn path(steps: &[Step]) -> Path {
 /// Reports a failed operation on an app. `doing` is a verb such as "Creating".
 pub(crate) fn app(doing: &str, name: &str, error: &Error) -> Diagnostic {
     let summary = match error {
+        Error::Rollout(RolloutError::RolloutFailed { failure, .. }) if failure.record.is_reload => {
+            format!("The reload of app {name} failed")
+        }
         Error::Rollout(RolloutError::RolloutFailed { failure, .. }) if failure.kept => {
             format!("App {name} was started again and is not healthy")
         }
@@ -211,6 +214,11 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
         Error::Rollout(RolloutError::RolloutFailed { failure, .. }) if domain::app::share::failure::is_cause_of(&failure.record.error) => format!(
             "`homelabctl status {name}` shows what runs now. Apply again when the member can mount the share. A corrected \
              password needs a higher `secrets_wo_version`."
+        ),
+        Error::Rollout(RolloutError::RolloutFailed { failure, .. }) if failure.record.is_reload => format!(
+            "The provider has put the previous files back into {}. `homelabctl logs {name}` shows what the program said. \
+             Correct the file or its `reload` and apply again, or undo your change.",
+            failure.candidate
         ),
         Error::Rollout(RolloutError::RolloutFailed { failure, .. }) if failure.kept => format!(
             "The provider kept the unhealthy workload, because nothing else runs this replica. `incus start {0}` and `incus \

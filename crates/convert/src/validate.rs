@@ -74,6 +74,7 @@ fn declared(app: Reader<'_>) -> Declared {
             secret: file.text("secret"),
             mode: file.text("mode"),
             owner: file.text("owner"),
+            reload: Given::Absent,
         }),
         secrets: app.object("secrets_wo", |secrets| {
             secrets.map(text).into_keys().collect()

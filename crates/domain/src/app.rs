@@ -6,6 +6,7 @@ pub mod hardware;
 pub mod observation;
 pub mod oci;
 pub mod preflight;
+pub mod reload;
 pub mod render;
 pub mod rollout;
 pub mod share;

@@ -3,7 +3,7 @@
 
 pub mod continuous;
 pub(crate) mod dialer;
-mod exec;
+pub(crate) mod exec;
 mod heartbeat;
 mod network;
 
@@ -90,6 +90,15 @@ impl ProbeTarget {
         }
     }
 
+    /// Returns a target that suits only commands.
+    pub(crate) fn for_exec(name: &str, exec: ExecOptions) -> Self {
+        Self {
+            name: name.to_owned(),
+            exec,
+            ..Self::default()
+        }
+    }
+
     pub(crate) fn new(spec: &AppSpec, workload: &Workload, observation: &Observation) -> Self {
         let nics = observation.nics.get(&workload.name);
         Self {
@@ -131,7 +140,8 @@ pub(crate) async fn probe(
             Some(seen.map_or_else(Probe::Unhealthy, |_| Probe::Healthy))
         }
         Check::Exec { command, timeout } => {
-            let probe = exec::command(cluster, target, command, *timeout, secrets).await;
+            let command = exec::Command::health(command, *timeout);
+            let probe = exec::command(cluster, target, command, secrets).await;
             Some(probe.unwrap_or_else(|error| Probe::Unhealthy(error.to_string())))
         }
         Check::Http { port, path } => {

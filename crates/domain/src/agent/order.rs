@@ -389,13 +389,19 @@ impl Assessment {
 }
 
 /// Returns when the agent retries a failed rollout. It never retries exclusive apps or the agent app. Nor does it retry
-/// apps in a stack with volumes, where each try might migrate the stack's database, nor automatic updates.
+/// apps in a stack with volumes, where each try might migrate the stack's database, nor automatic updates, nor
+/// reloads, which change the serving workload.
 pub(super) fn retry_at(fleet: &Fleet, record: &AppRecord) -> Option<Moment> {
     let Progress::Failed(failed_attempt) = record.progress() else {
         return None;
     };
     let spec = record.spec()?;
     let is_harmless = spec.strategy() == Strategy::BlueGreen
+        && !record
+            .work
+            .failure
+            .as_ref()
+            .is_some_and(|one| one.is_reload)
         && !fleet.is_updating(&spec.name)
         && spec.r#type != AppType::Agent
         && !spec

@@ -16,6 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::app::oci::Container;
+use crate::app::reload::ObservedFiles;
 use crate::app::spec::Replicas;
 use crate::app::spec::place::Place;
 use crate::health::Conditions;
@@ -112,7 +113,7 @@ pub struct Workload {
     pub image: String,
     /// The hash of the spec that the workload was created from. Empty if unknown.
     pub spec: String,
-    /// The spec hash without volume sizes. Empty if no volume has a size, or an older provider created the workload.
+    /// The hash of what can't change in place. Empty if nothing can, or an older provider created the workload.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub unsized_spec: String,
     pub status: Status,
@@ -228,6 +229,9 @@ pub struct Observation {
     /// The workloads that are OCI containers, by instance name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub containers: BTreeMap<String, Container>,
+    /// The files that reload, by instance name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub files: BTreeMap<String, ObservedFiles>,
     /// The segment of each workload that has a kept log.
     #[serde(skip)]
     pub kept_logs: BTreeMap<String, String>,

@@ -27,7 +27,7 @@ use crate::service::Nic;
 pub use agent::AgentScope;
 pub use alloy::Api;
 pub(crate) use disks::{disk, disk_path, is_reserved_device, mounts};
-pub(crate) use files::{BOUND_FILES, fstab_path, hidden_files};
+pub(crate) use files::{BOUND_FILES, bound_path, fstab_path, hidden_files};
 pub use files::{File, Files, parents};
 pub(crate) use root::is_root;
 pub use root::root_disk;

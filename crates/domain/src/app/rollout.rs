@@ -21,6 +21,7 @@ pub mod memory;
 pub mod phase;
 pub mod placement;
 pub mod policy;
+pub mod reload;
 pub mod relocation;
 pub mod removal;
 pub mod resize;
@@ -45,7 +46,7 @@ use crate::store::rollout_record::{FailureRecord, RolloutRecord};
 pub use inputs::Inputs;
 use pass::Pass;
 use pass::recorded;
-use slot::Slot;
+use slot::{Slot, Trial};
 use step::Step;
 
 /// Whether every declared place has a workload that matches `spec`, so that no workload has to be created.
@@ -144,6 +145,10 @@ pub fn to_probe<'a>(inputs: &Inputs<'a>) -> Vec<&'a Workload> {
             Slot::OnTrial { candidate, .. } if candidate.status == Status::Running => {
                 Some(candidate)
             }
+            Slot::Reloading {
+                workload,
+                trial: None | Some(Trial::Running { .. } | Trial::Passed),
+            } if workload.status == Status::Running => Some(workload),
             _ => None,
         })
         .collect()
@@ -176,7 +181,8 @@ pub fn decide(inputs: &Inputs<'_>) -> Decision {
 }
 
 /// Returns the cleanup steps, if any, for an apply that was interrupted or timed out. If the apply has stopped an
-/// exclusive workload and the next generation isn't running, the steps restart the old workload.
+/// exclusive workload and the next generation isn't running, the steps restart the old workload. They also
+/// revert an unfinished reload.
 pub fn rollback(inputs: &Inputs<'_>) -> Option<Decision> {
     if inputs.work.is_stopped {
         return None;

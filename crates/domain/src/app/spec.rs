@@ -61,7 +61,7 @@ pub mod key {
     pub const IMAGE: &str = "user.homelab-ops.image";
     /// The [`AppSpec::hash`](super::AppSpec::hash) of the spec that the workload was created from.
     pub const SPEC: &str = "user.homelab-ops.spec";
-    /// The spec's [`unsized_hash`](super::AppSpec::unsized_hash). Set only if the app declares a size for a volume.
+    /// The spec's [`unsized_hash`](super::AppSpec::unsized_hash). Set only if a volume has a size or a file reloads.
     pub const UNSIZED_SPEC: &str = "user.homelab-ops.unsized-spec";
     /// The health stamp: the start of the current unbroken run of healthy checks (RFC 3339).
     pub const HEALTHY_SINCE: &str = "user.homelab-ops.healthy-since";
@@ -435,7 +435,7 @@ impl AppSpec {
             ),
             (key::SPEC.to_owned(), self.hash()),
         ]);
-        if self.volumes.values().any(|volume| volume.size.is_some()) {
+        if self.has_reloads() || self.volumes.values().any(|volume| volume.size.is_some()) {
             keys.insert(key::UNSIZED_SPEC.to_owned(), self.unsized_hash());
         }
         keys.extend(place_keys(place, self.replicas == Replicas::Count(1)));

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::observation::{Observation, Status};
 use super::preflight::{Facts, devices_of_profiles};
 use super::render::{RenderContext, is_root};
+use super::rollout::resize::can_keep_workload;
 use super::spec::{AppSpec, Strategy};
 use crate::service::stable_hash;
 use crate::volume_copy::is_copy_on_write;
@@ -45,6 +46,6 @@ pub fn members(spec: &AppSpec, seen: &Observation) -> BTreeSet<Option<String>> {
     let outdated = seen
         .workloads
         .iter()
-        .filter(|one| one.status == Status::Running && one.spec != hash);
+        .filter(|one| one.status == Status::Running && !can_keep_workload(spec, &hash, seen, one));
     outdated.map(|one| one.member.clone()).collect()
 }

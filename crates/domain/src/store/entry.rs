@@ -32,10 +32,7 @@ pub fn previous_digest(
     declared: &AppSpec,
 ) -> Option<String> {
     let written = declared.image.reference.as_str();
-    let failed = work
-        .failure
-        .as_ref()
-        .is_some_and(|failure| failure.image == written);
+    let failed = work.failed_image() == Some(written);
     published?.digest_for(declared).filter(|_| !failed)
 }
 

@@ -6,6 +6,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::app::rollout::Inputs;
+use crate::app::rollout::reload::{Action, ReloadStep};
 use crate::app::rollout::step::{DeleteReason, Step};
 use crate::logs::crash::Crash;
 use crate::store::Fleet;
@@ -157,7 +158,11 @@ impl RolloutRecord {
             .clone()
             .filter(|new| Some(new) != inputs.work.failure.as_ref())
         {
-            let text = format!("{} has failed", failure.candidate);
+            let text = if failure.is_reload {
+                format!("the reload of {} has failed", failure.candidate)
+            } else {
+                format!("{} has failed", failure.candidate)
+            };
             self.record_event(
                 author
                     .event(EventKind::Failure, &subject, text)
@@ -229,6 +234,10 @@ fn describe(inputs: &Inputs<'_>, step: &Step) -> Option<(EventKind, String, Stri
                 _ => (EventKind::Rollout, text, cause()),
             }
         }
+        Step::Reload(ReloadStep {
+            action: Action::Write { .. },
+            ..
+        }) => (EventKind::Rollout, step.to_string(), cause()),
         Step::Migrate {
             name, to, reason, ..
         } => (

@@ -164,9 +164,19 @@ pub struct FailureRecord {
     /// The error with the workload's last output, truncated to [`MAX_ERROR_BYTES`] bytes.
     pub error: String,
     pub at: Moment,
+    /// Whether changed files have failed in a running workload, which has its previous files again.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub is_reload: bool,
 }
 
 impl RolloutRecord {
+    /// Returns the image, as the user wrote it, with which the last rollout has failed. A failed reload says nothing
+    /// about the image.
+    pub fn failed_image(&self) -> Option<&str> {
+        let failure = self.failure.as_ref().filter(|failure| !failure.is_reload)?;
+        Some(&failure.image)
+    }
+
     /// Whether this record is for an older revision than `revision`.
     ///
     /// If two processes race to write, the loser calls this on the winner's record, with its own revision. If true, the

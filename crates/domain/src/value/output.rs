@@ -2,7 +2,12 @@
 //! site, so neither may show what a program has printed.
 
 /// The phrases after which a reason quotes a program. The quote begins at the next colon.
-const INTRODUCTIONS: [&str; 3] = ["the health command ", " answered ", "` has ended with "];
+const INTRODUCTIONS: [&str; 4] = [
+    "the health command ",
+    "the reload command ",
+    " answered ",
+    "` has ended with ",
+];
 
 /// Removes the escape sequences and control characters of a terminal, except line breaks and tabs.
 pub fn printable(output: &str) -> String {

@@ -75,8 +75,8 @@ impl Checker {
             Check::Running {} | Check::Image {} => Outcome::Passed,
             Check::Exec { command, timeout } => {
                 let _permit = self.commands.acquire().await;
-                let probe =
-                    exec::command(&self.cluster, &probed, command, *timeout, &declared.secrets);
+                let command = exec::Command::health(command, *timeout);
+                let probe = exec::command(&self.cluster, &probed, command, &declared.secrets);
                 Box::pin(probe)
                     .await
                     .map_or_else(|error| Outcome::Unknown(error.to_string()), outcome)

@@ -1,4 +1,4 @@
-//! The health check that runs a command inside a workload.
+//! Runs a command inside a workload with a timeout: a health check, or a reload.
 
 mod supervised;
 
@@ -8,7 +8,7 @@ use domain::app::observation::Probe;
 use domain::app::spec::Owner;
 use domain::app::spec::secret::{Secrets, redact};
 use incus::exec::{ExecOutcome, exec_recorded};
-use incus::instance::Command;
+use incus::instance;
 
 use super::ProbeTarget;
 use super::quoted;
@@ -27,19 +27,37 @@ const NOT_FOUND: i64 = 127;
 /// running in the workload.
 const TIMEOUT_MARGIN: Duration = Duration::from_secs(15);
 
-/// Runs the health command and interprets its exit code. Fails if Incus can't run the command.
-pub(super) async fn command(
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Command<'a> {
+    /// What messages call the command, as in "the health command".
+    pub(crate) noun: &'static str,
+    pub(crate) words: &'a [String],
+    pub(crate) timeout: Duration,
+}
+
+impl<'a> Command<'a> {
+    pub(super) fn health(words: &'a [String], timeout: Duration) -> Self {
+        Self {
+            noun: "health",
+            words,
+            timeout,
+        }
+    }
+}
+
+/// Runs the command and interprets its exit code. Fails if Incus can't run the command.
+pub(crate) async fn command(
     cluster: &Cluster,
     target: &ProbeTarget,
-    command: &[String],
-    timeout: Duration,
+    asked: Command<'_>,
     secrets: &Secrets,
 ) -> Result<Probe, incus::Error> {
+    let (noun, command, timeout) = (asked.noun, asked.words, asked.timeout);
     // BusyBox's `timeout` leaves an orphan, so each check would add a zombie. Let Incus end the command instead.
     if target.exec.lacks_reaper {
         let command = in_workload(target, command.to_vec());
         let outcome = Box::pin(supervised::run(cluster, &target.name, command, timeout)).await?;
-        return Ok(answer(&outcome, timeout, secrets));
+        return Ok(answer(&outcome, asked, secrets));
     }
     let result = match run(cluster, target, bound(command, timeout), timeout).await {
         // The workload lacks either the command or `timeout`. Retry without `timeout`, although nothing can then stop a
@@ -50,9 +68,9 @@ pub(super) async fn command(
         result => result,
     };
     Ok(match result.transpose()? {
-        Some(outcome) => answer(&outcome, timeout, secrets),
+        Some(outcome) => answer(&outcome, asked, secrets),
         None => Probe::Unhealthy(format!(
-            "the health command did not end within {}, and could not be stopped",
+            "the {noun} command did not end within {}, and could not be stopped",
             domain::value::duration::format(timeout)
         )),
     })
@@ -69,14 +87,14 @@ async fn run(
     within(timeout + TIMEOUT_MARGIN, running).await
 }
 
-fn in_workload(target: &ProbeTarget, command: Vec<String>) -> Command {
+fn in_workload(target: &ProbeTarget, command: Vec<String>) -> instance::Command {
     let (user, group) = target.exec.user.unwrap_or(Owner::ROOT).ids();
-    Command {
+    instance::Command {
         command,
         folder: target.exec.working_dir.clone(),
         user,
         group,
-        ..Command::default()
+        ..instance::Command::default()
     }
 }
 
@@ -91,7 +109,8 @@ fn bound(command: &[String], timeout: Duration) -> Vec<String> {
     bounded
 }
 
-fn answer(outcome: &ExecOutcome, timeout: Duration, secrets: &Secrets) -> Probe {
+fn answer(outcome: &ExecOutcome, asked: Command<'_>, secrets: &Secrets) -> Probe {
+    let Command { noun, timeout, .. } = asked;
     let output = match outcome.stderr.trim() {
         "" => outcome.stdout.trim(),
         stderr => stderr,
@@ -101,14 +120,13 @@ fn answer(outcome: &ExecOutcome, timeout: Duration, secrets: &Secrets) -> Probe 
     match outcome.return_code {
         0 => Probe::Healthy,
         TIMED_OUT | TERMINATED => Probe::Unhealthy(format!(
-            "the health command did not end within {}{quoted}",
+            "the {noun} command did not end within {}{quoted}",
             domain::value::duration::format(timeout)
         )),
-        NOT_FOUND if quoted.is_empty() => Probe::Unhealthy(
-            "the health command ended with 127, which means that the workload has no such program"
-                .to_owned(),
-        ),
-        code => Probe::Unhealthy(format!("the health command ended with {code}{quoted}")),
+        NOT_FOUND if quoted.is_empty() => Probe::Unhealthy(format!(
+            "the {noun} command ended with 127, which means that the workload has no such program"
+        )),
+        code => Probe::Unhealthy(format!("the {noun} command ended with {code}{quoted}")),
     }
 }
 
@@ -127,7 +145,10 @@ mod tests {
 
     #[test]
     fn the_status_page_and_notifications_can_remove_each_quote() {
-        let (secrets, second) = (Secrets::default(), Duration::from_secs(1));
+        let (secrets, check) = (
+            Secrets::default(),
+            Command::health(&[], Duration::from_secs(1)),
+        );
         let of_command = |return_code| {
             answer(
                 &ExecOutcome {
@@ -135,7 +156,7 @@ mod tests {
                     stdout: "private".to_owned(),
                     stderr: String::new(),
                 },
-                second,
+                check,
                 &secrets,
             )
         };
@@ -173,13 +194,13 @@ mod tests {
             stdout: stdout.to_owned(),
             stderr: stderr.to_owned(),
         };
-        let second = Duration::from_secs(1);
+        let check = Command::health(&[], Duration::from_secs(1));
         let secrets = Secrets {
             shared: [("K".to_owned(), Secret::new("hunter2"))].into(),
             ..Secrets::default()
         };
         assert_eq!(
-            answer(&outcome(0, "x", "y"), second, &secrets),
+            answer(&outcome(0, "x", "y"), check, &secrets),
             Probe::Healthy
         );
         for (outcome, why) in [
@@ -206,7 +227,7 @@ mod tests {
             ),
         ] {
             assert_eq!(
-                answer(&outcome, second, &secrets),
+                answer(&outcome, check, &secrets),
                 Probe::Unhealthy(why.to_owned())
             );
         }

@@ -25,6 +25,7 @@ async fn with_old_agents() -> Site {
 fn with_new_setting(name: &str) -> AppSpec {
     let mut spec = spec(name, "v2");
     let file = File {
+        reload: None,
         source: FileSource::Text("new".to_owned()),
         mode: Mode(0o644),
         owner: "0:0".parse().expect("an owner"),

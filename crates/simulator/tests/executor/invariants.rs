@@ -455,7 +455,7 @@ impl Exemptions {
 /// Whether a plan lists this recorded step.
 fn is_planned(line: &str) -> bool {
     const UNPLANNED: [&str; 6] = [
-        ": keep with the new volume sizes",
+        ": keep as up to date",
         "healthy",
         ": keep the last output",
         ": pin the address",

@@ -6,8 +6,8 @@ use domain::agent::settings::{AgentSettings, DeclaredAgentSettings};
 use domain::app::spec::declared::{
     Declared, DeclaredAlloy, DeclaredCheck, DeclaredDestination, DeclaredExec, DeclaredFile,
     DeclaredHealth, DeclaredHeartbeatFile, DeclaredHttp, DeclaredImage, DeclaredMount,
-    DeclaredPlacement, DeclaredService, DeclaredShare, DeclaredTcp, DeclaredTmpfs, DeclaredVolume,
-    DeclaredWorkload,
+    DeclaredPlacement, DeclaredReload, DeclaredService, DeclaredShare, DeclaredTcp, DeclaredTmpfs,
+    DeclaredVolume, DeclaredWorkload,
 };
 use domain::app::spec::secret::{Secret, SecretMap, Secrets};
 use domain::notify::DeclaredReceiver;
@@ -193,6 +193,10 @@ fn file(file: &Value) -> DeclaredFile {
         secret: text(file.attr("secret")),
         mode: text(file.attr("mode")),
         owner: text(file.attr("owner")),
+        reload: given(file.attr("reload"), |reload| DeclaredReload {
+            signal: text(reload.attr("signal")),
+            command: given(reload.attr("command"), list),
+        }),
     }
 }
 

@@ -219,6 +219,7 @@ fn trim_observation(app: &str, observation: &Observation) -> Observation {
         workloads: observation.workloads.clone(),
         volumes: observation.volumes.clone(),
         containers: observation.containers.clone(),
+        files: observation.files.clone(),
         foreign: observation.foreign.clone(),
         unclear: observation.unclear.clone(),
         members: observation.members.clone(),

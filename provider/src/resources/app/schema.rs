@@ -14,7 +14,7 @@ pub(in crate::resources) fn schema() -> Schema {
     Schema::new(
         0,
         "Manages an app: one or more Incus instances (workloads) that run the same image, with health-checked \
-         upgrades.\n\nChanging the image, the workload, the files or the health check starts a rollout, which creates \
+         upgrades.\n\nChanging the image, the workload, a file without `reload` or the health check starts a rollout, which creates \
          a new generation of workloads. So does a change of `volumes`, `mounts`, `placement.group`, `live_migration`, \
          `stack`, `alloy`, `primary`, `socket` or a secrets version. The new generation is promoted once it has been healthy for \
          `min_healthy_time` without interruption. If it fails, the app stays on the old generation. `tofu plan` lists \

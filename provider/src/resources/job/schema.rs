@@ -1,6 +1,6 @@
 //! The schema of `homelab_job`. It takes the attributes of a container from `homelab_app`.
 
-use tfplugin::{Attribute, Schema, Type, timeouts_attribute};
+use tfplugin::{Attribute, Nesting, Schema, Type, timeouts_attribute};
 
 use crate::given::validate_no_nulls;
 use crate::resources::app;
@@ -62,7 +62,7 @@ fn of_container(attribute: Attribute) -> Option<Attribute> {
             return Some(placement.describe("Restricts which members run a job that is in no stack. By default, the emptiest one does."));
         }
         "files" => (
-            &[],
+            &["reload"],
             "Files that the container gets before it starts, by absolute path, as for an app.",
         ),
         "mounts" => (
@@ -82,7 +82,7 @@ fn of_container(attribute: Attribute) -> Option<Attribute> {
         ),
         _ => return None,
     };
-    let Some((_, inner)) = attribute
+    let Some((nesting, inner)) = attribute
         .nested_attributes()
         .filter(|_| !without.is_empty())
     else {
@@ -91,11 +91,11 @@ fn of_container(attribute: Attribute) -> Option<Attribute> {
     let kept = inner
         .iter()
         .filter(|one| !without.contains(&one.name.as_str()));
-    Some(
-        Attribute::single(&attribute.name, kept.cloned())
-            .optional()
-            .describe(description),
-    )
+    let reduced = match nesting {
+        Nesting::Map => Attribute::nested_map(&attribute.name, kept.cloned()),
+        _ => Attribute::single(&attribute.name, kept.cloned()),
+    };
+    Some(reduced.optional().describe(description))
 }
 
 fn exec() -> Attribute {

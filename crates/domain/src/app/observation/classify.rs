@@ -10,6 +10,7 @@ use super::{
 use crate::address::ANNOUNCED;
 use crate::app::oci::Container;
 use crate::app::preflight::is_true;
+use crate::app::reload::ObservedFiles;
 use crate::app::render::{PROTECTION, SHUTDOWN_TIMEOUT};
 use crate::app::spec::agent::VERSION_KEY;
 use crate::app::spec::place::Place;
@@ -86,6 +87,10 @@ pub(super) fn of_app(
                 observation
                     .containers
                     .extend(container.map(|container| (workload.name.clone(), container)));
+                let files = instance.config.as_ref().and_then(ObservedFiles::of);
+                observation
+                    .files
+                    .extend(files.map(|files| (workload.name.clone(), files)));
                 let segment =
                     value(crate::logs::KEY).filter(|name| crate::logs::generation(name).is_some());
                 observation

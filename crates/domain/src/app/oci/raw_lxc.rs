@@ -34,3 +34,9 @@ pub(crate) fn command(arguments: &[String]) -> Option<String> {
     // LXC removes one pair of quotes around a whole value.
     Some(format!("\"{}\"", words?.join(" ")))
 }
+
+/// Joins the lines of a script for a hook, without its comments.
+pub(crate) fn one_line(script: &str) -> String {
+    let lines = script.lines().map(str::trim);
+    Vec::from_iter(lines.filter(|line| !line.starts_with('#'))).join(" ")
+}

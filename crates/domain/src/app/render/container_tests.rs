@@ -128,6 +128,7 @@ fn a_file_inside_a_volume_stays_in_the_root_disk_and_is_bound() {
     let data = Volume::local("/data");
     spec.volumes.insert("data".to_owned(), data);
     let file = |source| DeclaredFile {
+        reload: None,
         source,
         mode: Mode(0o600),
         owner: Owner::ROOT,

@@ -2,12 +2,13 @@
 //!
 //! A file goes to its path in the root disk. If a volume or another mount would hide that path, the file is stored in
 //! [`BOUND_FILES`] and LXC bind-mounts it. Either way the file is on the root disk. So each generation has its own
-//! copy, and a rollback restores the old content.
+//! copy, and a rollback restores the old content. A file that reloads is always mounted.
 
 use core::fmt;
 use std::collections::BTreeSet;
 
 use super::{Rendered, Target, disk_path};
+use crate::app::reload;
 use crate::app::spec::mount::is_within;
 use crate::app::spec::secret::SecretMap;
 use crate::app::spec::{AppSpec, Owner};
@@ -50,6 +51,11 @@ impl fmt::Debug for File {
     }
 }
 
+/// Returns where the declared file with this index is stored, if LXC mounts it.
+pub(crate) fn bound_path(index: usize) -> String {
+    format!("{BOUND_FILES}/{index}")
+}
+
 /// Returns the paths of the declared files that a mount would hide.
 pub(crate) fn hidden_files<'a>(spec: &'a AppSpec, target: &Target) -> BTreeSet<&'a str> {
     let mut mounted = spec.mount_points();
@@ -70,6 +76,12 @@ pub(super) fn declared(
     secrets: &SecretMap,
     target: &Target,
 ) {
+    // Without the mounts and the key, a change of the files starts a new generation.
+    let may_reload = !target.forbids_low_level;
+    if spec.has_reloads() && may_reload {
+        let key = reload::HASHES_KEY.to_owned();
+        rendered.config.insert(key, spec.file_hashes());
+    }
     let hidden = hidden_files(spec, target);
     for (index, (path, file)) in spec.files.iter().enumerate() {
         // Skip a file whose secret is missing. A machine that joined after the last apply may have no secrets yet.
@@ -77,12 +89,19 @@ pub(super) fn declared(
             continue;
         };
         let mut stored = path.clone();
-        if hidden.contains(path.as_str()) {
-            stored = format!("{BOUND_FILES}/{index}");
-            let (source, path) = (fstab_path(&stored), fstab_path(path));
+        let mut mount = |source: &str, option: &str| {
+            let (source, path) = (fstab_path(source), fstab_path(path));
             let entry =
-                format!("lxc.mount.entry = {source} {path} none bind,relative,create=file 0 0");
+                format!("lxc.mount.entry = {source} {path} none bind,relative,{option} 0 0");
             rendered.append_raw_lxc(target, &entry);
+        };
+        let reloads = file.reload.is_some() && may_reload;
+        if hidden.contains(path.as_str()) || reloads {
+            stored = bound_path(index);
+            mount(&stored, "create=file");
+        }
+        if reloads {
+            mount(&reload::previous_path(&stored), "optional");
         }
         // A declared file replaces a file that the app type has rendered at the same path.
         rendered.files.0.retain(|other| other.path != stored);

@@ -6,6 +6,7 @@ use core::time::Duration;
 use crate::app::observation::{Observation, ObservedVolume, Probe, Status, Workload};
 use crate::app::rollout::Inputs;
 use crate::app::rollout::memory::Memory;
+use crate::app::rollout::reload::{Action, ReloadStep};
 use crate::app::rollout::step::{Step, StepOutput};
 use crate::app::rollout::{Next, decide, to_probe};
 use crate::app::spec::place::Place;
@@ -139,6 +140,8 @@ impl Simulation<'_> {
             .collect();
         let healthy = |name| (name, Probe::Healthy);
         self.memory.health.probes = names.into_iter().map(healthy).collect();
+        let Memory { steps, health, .. } = &mut self.memory;
+        steps.reloads.record_probes(&health.probes, self.now);
     }
 
     /// Returns the plan's line for a step, or `None` for a bookkeeping step.
@@ -148,8 +151,13 @@ impl Simulation<'_> {
                 "{step} from {}",
                 self.start.spec.image.reference.as_str()
             )),
+            Step::Reload(ReloadStep {
+                action: Action::Keep { .. },
+                ..
+            }) => None,
             Step::CreateVolume { .. }
             | Step::ResizeVolume { .. }
+            | Step::Reload(_)
             | Step::DeleteVolume(_)
             | Step::Stop { .. }
             | Step::ReleaseAddresses { .. }
@@ -210,6 +218,15 @@ impl Simulation<'_> {
                 if let Some(volume) = volumes.find(|volume| volume.name == *name) {
                     volume.size = Some(*size);
                 }
+            }
+            Step::Reload(step) => {
+                let files = self.observation.files.entry(step.name.clone()).or_default();
+                (files.hashes, files.unfinished) = match &step.action {
+                    Action::Write { .. } => (files.hashes.clone(), step.files.clone()),
+                    Action::Keep { hashes } | Action::Revert { hashes, .. } => {
+                        (hashes.clone(), Vec::new())
+                    }
+                };
             }
             Step::DeleteVolume(gone) => self.observation.volumes.retain(|one| one != gone),
             Step::Stop { name, .. } => {

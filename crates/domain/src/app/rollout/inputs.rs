@@ -22,6 +22,8 @@ pub struct Inputs<'a> {
     pub now: Moment,
     /// The hash of `spec`. It is cached, because a decision compares it with the hash of every workload.
     pub(super) spec_hash: String,
+    /// The hashes of the files that reload, cached for the same reason.
+    pub(super) file_hashes: String,
 }
 
 impl<'a> Inputs<'a> {
@@ -40,6 +42,7 @@ impl<'a> Inputs<'a> {
             policy: Policy::Unrestricted,
             now,
             spec_hash: spec.hash(),
+            file_hashes: spec.file_hashes(),
         }
     }
 
@@ -66,8 +69,10 @@ impl<'a> Inputs<'a> {
 
     /// Whether a workload matches the spec. Always true if the rollout only repairs, so that it upgrades nothing.
     pub(crate) fn is_up_to_date(&self, workload: &Workload) -> bool {
+        let files = self.observation.files.get(&workload.name);
         self.only_repairs()
             || workload.spec == self.spec_hash
+                && files.is_none_or(|files| files.hashes == self.file_hashes)
                 && self.relocation(workload).is_none()
                 && (self.is_exclusive() || !self.work.must_restart(workload))
     }

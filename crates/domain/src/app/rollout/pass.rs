@@ -9,6 +9,7 @@ mod migrate;
 mod missing;
 mod per_node;
 mod power;
+mod reload;
 mod resize;
 mod service;
 mod surplus;
@@ -66,6 +67,7 @@ impl<'a> Pass<'a> {
     /// that upgrade one machine at a time.
     fn one_at_a_time(&self) -> Decision {
         self.handle_failed_trials()
+            .or_else(|| self.first_slot(Self::finish_reload))
             .or_else(|| self.first_slot(Self::recover))
             .or_else(|| self.first_slot(Self::stop_conflicting))
             .or_else(|| self.first_slot(Self::delete_unwanted))
@@ -178,7 +180,7 @@ impl<'a> Pass<'a> {
                     trial: Trial::Running { healthy_by },
                     ..
                 } => Some(self.next_check_in(candidate, *healthy_by)),
-                Slot::Unknown(_) | Slot::Pending => Some(PROBE_INTERVAL),
+                Slot::Unknown(_) | Slot::Pending | Slot::Reloading { .. } => Some(PROBE_INTERVAL),
                 _ => None,
             })
             .min()
@@ -222,7 +224,7 @@ impl<'a> Pass<'a> {
         let in_place = match self.relocation(serving) {
             Some(relocation) => self.migrate_live(serving, relocation),
             None if self.work.must_restart(serving) => None,
-            None => self.resize(serving),
+            None => self.begin_reload(serving).or_else(|| self.resize(serving)),
         };
         if in_place.is_some() {
             return in_place;

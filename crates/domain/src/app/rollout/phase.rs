@@ -118,6 +118,8 @@ fn of_slot(slot: &Slot<'_>, spec: &AppSpec, work: &RolloutRecord) -> Phase {
             ..
         } if workload.status == Status::Running => Phase::Reverted,
         Slot::Failed { .. } => Phase::Degraded,
+        Slot::Reloading { workload, .. } if workload.status != Status::Running => Phase::Degraded,
+        Slot::Reloading { .. } => Phase::Soaking,
         Slot::Leftovers(_) => Phase::Draining,
         Slot::StaleCandidate(_) => Phase::Reverting,
         Slot::Outdated(workload) if workload.status == Status::Stopped => Phase::Degraded,

@@ -1,16 +1,31 @@
-//! Recognises a change that only enlarges volumes. Incus resizes a volume that is in use, so the workload can stay.
+//! Recognises a change that only enlarges volumes or reloads files. Both work in place, so the workload can stay.
 
-use crate::app::observation::{Observation, ObservedVolume, Workload};
+use crate::app::observation::{Observation, ObservedVolume, Status, Workload};
+use crate::app::reload::ChangedFile;
 use crate::app::spec::{AppSpec, Volume};
 
-/// Whether the workload matches `spec`, or would after its volumes are enlarged. `hash` is the hash of `spec`.
+/// Whether the workload matches `spec`, or would after its volumes are enlarged and its files reloaded. `hash` is
+/// the hash of `spec`.
 pub fn can_keep_workload(
     spec: &AppSpec,
     hash: &str,
     observation: &Observation,
     workload: &Workload,
 ) -> bool {
-    workload.spec == hash || has_only_grown(spec, observation, workload)
+    // Only a running program can prove new files. A stopped workload stays as the way back from a new generation.
+    (workload.spec == hash || has_only_grown(spec, observation, workload))
+        && (workload.status == Status::Running
+            || changed_files(spec, observation, workload).is_empty())
+}
+
+pub(super) fn changed_files(
+    spec: &AppSpec,
+    observation: &Observation,
+    workload: &Workload,
+) -> Vec<ChangedFile> {
+    let container = observation.containers.get(&workload.name);
+    let observed = observation.files.get(&workload.name);
+    observed.map_or_else(Vec::new, |files| spec.changed_files(files, container))
 }
 
 /// Whether a volume of the workload is smaller than declared, for example after an abandoned apply. A volume that is
@@ -43,9 +58,13 @@ pub(super) fn volume_of<'a>(
     })
 }
 
-/// Whether an outdated workload differs from `spec` only in the sizes of its volumes, and none of them shrinks.
+/// Whether an outdated workload differs from `spec` only in what changes in place, and no volume shrinks.
 fn has_only_grown(spec: &AppSpec, observation: &Observation, workload: &Workload) -> bool {
-    if spec.volumes.is_empty() {
+    // An adopted instance has no mounts for files that reload, nor has one in a project that forbids `raw.lxc`.
+    if spec.has_reloads() && !observation.files.contains_key(&workload.name) {
+        return false;
+    }
+    if spec.volumes.is_empty() && !spec.has_reloads() {
         return false;
     }
     let mut with_observed_sizes = spec.clone();

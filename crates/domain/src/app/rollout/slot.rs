@@ -49,6 +49,12 @@ pub enum Slot<'a> {
         serving: Option<&'a Workload>,
         trial: Trial,
     },
+    /// The workload has files that were changed in place, and are neither kept nor reverted yet.
+    Reloading {
+        workload: &'a Workload,
+        /// `None` if another process began the reload.
+        trial: Option<Trial>,
+    },
     /// The candidate was created from an earlier spec.
     StaleCandidate(&'a Workload),
     /// The only workload was created from an earlier spec, or has a volume that is too small.
@@ -136,6 +142,9 @@ impl<'a> Inputs<'a> {
         }
         if self.is_pending(place, &here) {
             return Slot::Pending;
+        }
+        if let Some(slot) = self.reloading(&here) {
+            return slot;
         }
         let unknown = here
             .iter()

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
 use super::grace::Grace;
+use super::reload::ReloadStep;
 use crate::app::observation::{ObservedVolume, Workload};
 use crate::app::oci::exit::ExitCode;
 use crate::app::spec::place::Place;
@@ -71,7 +72,7 @@ pub enum Step {
         /// In bytes.
         size: u64,
     },
-    /// Update the spec hashes in a workload's config after a volume resize, so that the workload counts as up to date.
+    /// Update the spec hashes in a workload's config after a change in place, so that the workload counts as up to date.
     SetSpecHash {
         name: String,
         spec: String,
@@ -79,6 +80,8 @@ pub enum Step {
         /// The instance's description. Incus clears the description if a PATCH request omits it.
         description: String,
     },
+    /// Change files in a workload, or keep or revert such a change.
+    Reload(ReloadStep),
     /// Delete a storage volume of a destroyed app.
     DeleteVolume(ObservedVolume),
     /// Stop a workload without deleting it.
@@ -187,6 +190,7 @@ impl Step {
             | Step::CreateVolume { .. }
             | Step::ResizeVolume { .. }
             | Step::SetSpecHash { .. }
+            | Step::Reload(_)
             | Step::DeleteVolume(_)
             | Step::Stop { .. }
             | Step::ReleaseAddresses { .. }
@@ -217,6 +221,8 @@ pub enum StepOutput {
     Exited(ExitCode),
     /// The candidates that didn't answer after a forward was switched to them.
     Unreachable(Vec<String>),
+    /// A reload command has failed for this reason.
+    ReloadFailed(String),
 }
 
 /// A storage volume to attach to a workload.
@@ -335,8 +341,9 @@ impl fmt::Display for Step {
                 "{place}: detach the volumes of generation {generation}"
             ),
             Step::SetSpecHash { name, .. } => {
-                write!(formatter, "{name}: keep with the new volume sizes")
+                write!(formatter, "{name}: keep as up to date")
             }
+            Step::Reload(step) => step.fmt(formatter),
             Step::Migrate { place, .. } => write!(formatter, "{place}: migrate to another member"),
             Step::PinAddress { name, .. } => write!(formatter, "{name}: pin the address"),
             Step::SetCheckProxy { name, proxy, .. } => {

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::app::observation::{Observation, Workload};
 use crate::app::oci::exit::ExitCode;
 use crate::app::rollout::grace::Kill;
+use crate::app::rollout::reload::Attempts;
 use crate::app::rollout::step::{Step, StepOutput};
 use crate::app::spec::Strategy;
 use crate::app::spec::place::Place;
@@ -54,6 +55,7 @@ pub struct StepResults {
     failed_starts: BTreeMap<String, (u32, String)>,
     /// The grace periods of the workloads that were killed, by instance name.
     killed: BTreeMap<String, Duration>,
+    pub reloads: Attempts,
 }
 
 /// A create that failed and left no instance.
@@ -168,6 +170,10 @@ impl StepResults {
                 self.record_exit_code(name, Some(code));
             }
             (Step::ReadExitCode { name }, _) => self.record_exit_code(name, None),
+            (Step::Reload(step), StepOutput::ReloadFailed(reason)) => {
+                self.reloads.record(step, Some(reason));
+            }
+            (Step::Reload(step), _) => self.reloads.record(step, None),
             (_, StepOutput::Unreachable(names)) => self.unreachable.extend(names),
             _ => {}
         }
@@ -259,6 +265,7 @@ impl StepResults {
                 self.outputs.insert(name.clone(), message);
             }
             _ if too_often => return Err(TooManyFailures),
+            Step::Reload(step) => self.reloads.record(step, Some(error.to_owned())),
             _ => {}
         }
         Ok(())

@@ -11,6 +11,7 @@ mod late;
 mod machines;
 mod phases;
 mod placements;
+mod reloads;
 mod resizes;
 mod services;
 mod situations;
@@ -208,6 +209,7 @@ impl Fixture {
             image: "v".to_owned(),
             error: "it ended by itself".to_owned(),
             at: NOW,
+            is_reload: false,
         });
     }
 
@@ -332,6 +334,7 @@ fn earlier_failure(image: &str) -> FailureRecord {
         image: image.to_owned(),
         error: String::new(),
         at: NOW,
+        is_reload: false,
     }
 }
 

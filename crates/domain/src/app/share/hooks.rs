@@ -4,6 +4,7 @@
 use sha2::{Digest as _, Sha256};
 
 use super::{Protocol, Share, password};
+use crate::app::oci::raw_lxc;
 use crate::app::spec::secret::SecretMap;
 use crate::app::spec::{AppSpec, Owner};
 use crate::value::hex::hex;
@@ -42,8 +43,7 @@ pub(crate) fn render(spec: &AppSpec, secrets: &SecretMap, project: &str, instanc
         ("pre-start", include_str!("mount.sh")),
         ("post-stop", include_str!("unmount.sh")),
     ] {
-        let code = script.lines().map(str::trim);
-        let code = Vec::from_iter(code.filter(|line| !line.starts_with('#'))).join(" ");
+        let code = raw_lxc::one_line(script);
         lines.push(format!("lxc.hook.{event} = /bin/sh -c 'b={link}; {code}'"));
     }
     lines.join("\n")

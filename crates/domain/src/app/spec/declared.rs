@@ -14,6 +14,7 @@ pub(crate) mod parse;
 mod paths;
 mod process;
 mod protection;
+mod reload;
 mod secrets;
 mod service;
 mod share;
@@ -33,6 +34,7 @@ use crate::value::name;
 
 pub use file::DeclaredFile;
 pub use mount::{DeclaredMount, DeclaredTmpfs};
+pub use reload::DeclaredReload;
 pub use share::DeclaredShare;
 pub use stack::is_host_name;
 
@@ -250,7 +252,7 @@ impl Declared {
         let params = type_specific::read_params(self, r#type, &mut issues);
         let destinations = type_specific::read_destinations(self, r#type, &mut issues);
         let primary = type_specific::read_primary(self, r#type, &mut issues);
-        let files = file::read(self, &mut issues);
+        let files = file::read(self, image.as_ref(), &mut issues);
         let mounts = mount::read(self, &mut issues);
         paths::check(self, &mut issues);
         let stack = stack::read(self, r#type, replicas, &mut issues);

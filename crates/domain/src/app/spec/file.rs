@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{AppSpec, Mode, Owner};
+use crate::app::reload::Reload;
 use crate::app::spec::secret::{SecretMap, Secrets};
 use crate::value::issue::{Issue, Step, attribute, element};
 
@@ -25,6 +26,9 @@ pub struct File {
     pub mode: Mode,
     /// The file's owner.
     pub owner: Owner,
+    /// How the program learns of new content. Without it, a change starts a new generation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reload: Option<Reload>,
 }
 
 /// The source of a file's content.

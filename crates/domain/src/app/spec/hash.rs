@@ -8,9 +8,10 @@ use serde::Serialize;
 use sha2::{Digest as _, Sha256};
 
 use super::{
-    AppSpec, Destination, File, Health, Mount, MountSource, Placement, Process, StackMount,
-    Template, Tmpfs, Volume,
+    AppSpec, Destination, File, FileSource, Health, Mount, MountSource, Placement, Process,
+    StackMount, Template, Tmpfs, Volume,
 };
+use crate::app::reload::Reload;
 use crate::app::share::{Login, Share};
 use crate::image::{Image, Track};
 use crate::value::hex::hex;
@@ -74,12 +75,17 @@ impl AppSpec {
         hex(&Sha256::digest(text.as_bytes())[..16])
     }
 
-    /// Returns the hash without the sizes of volumes, which can grow without a new generation.
+    /// Returns the hash without what can change in a running workload: the sizes of volumes, and the content and the
+    /// commands of files that reload.
     pub fn unsized_hash(&self) -> String {
         let mut spec = self.clone();
         spec.volumes
             .values_mut()
             .for_each(|volume| volume.size = None);
+        for file in spec.files.values_mut().filter(|one| one.reload.is_some()) {
+            file.source = FileSource::Text(String::new());
+            file.reload = Some(Reload::Command(Vec::new()));
+        }
         spec.hash()
     }
 }
@@ -210,6 +216,7 @@ fn hashed_whole(
             source: _,
             mode: _,
             owner: _,
+            reload: _,
         },
         Tmpfs { size: _ },
     ): (File, Tmpfs),

@@ -121,11 +121,20 @@ pub struct Signal(u8);
 impl Signal {
     pub(crate) const TERM: Self = Self(15);
     pub(crate) const PWR: Self = Self(30);
+
+    /// Whether a program can handle the signal. It can't handle `SIGKILL` and `SIGSTOP`.
+    pub(crate) fn can_be_handled(self) -> bool {
+        !matches!(self.0, 9 | 19)
+    }
+
+    pub(crate) fn number(self) -> u8 {
+        self.0
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "Expected a name such as \"SIGINT\", \"SIGQUIT\" or \"SIGRTMIN+3\", or a number from 1 to 64"
+    "Expected a name such as \"SIGINT\", \"SIGHUP\" or \"SIGRTMIN+3\", or a number from 1 to 64"
 )]
 pub struct ParseSignalError;
 

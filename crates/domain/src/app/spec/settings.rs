@@ -36,6 +36,9 @@ impl Extension {
     /// SFTP for custom volumes.
     pub const VOLUME_SFTP: Self = Self::new("custom_volume_sftp", "6.13");
 
+    /// Connections to a port of an instance through the API.
+    pub const PORT_FORWARD: Self = Self::new("instance_port_forward", "7.0.2");
+
     const fn new(name: &'static str, since: &'static str) -> Self {
         Self { name, since }
     }
@@ -101,6 +104,7 @@ impl AppSpec {
                 memory("workload.tmpfs"),
             ),
             (!self.files.is_empty(), plain("files")),
+            (self.has_reloads(), recent(plain("files.*.reload"))),
             (!self.mounts.is_empty(), plain("mounts")),
             (
                 self.uses_protocol(Protocol::Nfs),

@@ -6,6 +6,7 @@ mod files;
 mod owners;
 mod power;
 mod released;
+mod reload;
 mod shares;
 pub(crate) mod unguarded;
 
@@ -121,6 +122,7 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
                 .send(instance::patch_config(project, name, &keys, description))
                 .await?;
         }
+        Step::Reload(step) => return Box::pin(reload::execute(template, step)).await,
         Step::DeleteVolume(seen) => {
             delete_volume(fence, &seen.pool, &seen.name, seen.member.as_deref()).await?;
         }

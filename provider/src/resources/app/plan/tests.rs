@@ -156,6 +156,7 @@ fn failed(place: u32, generation: u64) -> domain::store::rollout_record::Failure
         image: "app/v2".to_owned(),
         error: "it ended".to_owned(),
         at: Moment(999_000),
+        is_reload: false,
     }
 }
 

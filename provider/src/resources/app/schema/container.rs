@@ -65,12 +65,31 @@ pub(super) fn files() -> Attribute {
         ),
         Attribute::string("mode").optional().describe("The permission bits in octal. The default is `0644`."),
         Attribute::string("owner").optional().describe("The numeric user and group, such as `472:473`. The default is `0:0`."),
+        reload(),
     ])
     .optional()
     .describe(
         "Files that each container gets before it starts, by absolute path. Set exactly one of `content`, \
-         `content_base64` and `secret` for each. A change starts a rollout. An app can have up to 100 files, with a \
-         total size of up to 1 MiB.",
+         `content_base64` and `secret` for each. A change starts a new generation, unless the file has `reload`. \
+         An app can have up to 100 files, with a total size of up to 1 MiB.",
+    )
+}
+
+fn reload() -> Attribute {
+    Attribute::single("reload", [
+        Attribute::string("signal").optional().describe(
+            "The signal for the program of an OCI image, such as `SIGHUP`. The image needs `/bin/sh`.",
+        ),
+        Attribute::list("command", Type::String).optional().validate(validate_no_nulls).describe(
+            "A program and its arguments, which run as root in the workload for at most a minute. An exit code other than \
+             0 rejects the file.",
+        ),
+    ])
+    .optional()
+    .describe(
+        "[Changes the content in the running workload](../guides/operating-apps.md#reload-a-file), without a new \
+         generation. If the reload or the health check fails, the previous content returns. Set exactly one of `signal` \
+         and `command`.",
     )
 }
 

@@ -65,6 +65,7 @@ fn a_restricted_project_refuses_only_declared_settings_that_need_raw_lxc() {
     let (mut spec, mut facts) = (postgres(), facts());
     facts.project_config = Some(device(&[("restricted", "true")]));
     let file = File {
+        reload: None,
         source: FileSource::Text(String::new()),
         mode: Mode(0o644),
         owner: Owner::ROOT,

@@ -135,8 +135,12 @@ impl<'a> Pass<'a> {
     }
 
     /// Restarts each old workload of an exclusive app that was stopped for an upgrade, unless its replacement is
-    /// running. The old workloads then serve until the next apply. Returns `None` if there is nothing to start.
+    /// running. The old workloads then serve until the next apply. Reverts unfinished reloads first. Returns `None`
+    /// if there is nothing to do.
     pub(in crate::app::rollout) fn rollback(&self) -> Option<Decision> {
+        if let Some(decision) = self.first_slot(Self::cancel_reload) {
+            return Some(decision);
+        }
         let restarts = |(place, slot): &'a (Place, Slot<'a>)| {
             let down = match slot {
                 Slot::Outdated(workload) | Slot::Stopped { workload, .. } => Some(*workload),
@@ -160,7 +164,7 @@ impl<'a> Pass<'a> {
         workload.status == Status::Stopped && !start_failed
     }
 
-    fn failure_record(
+    pub(super) fn failure_record(
         &self,
         place: &Place,
         generation: u64,
@@ -175,6 +179,7 @@ impl<'a> Pass<'a> {
             image: self.spec.image.reference.as_str().to_owned(),
             error: truncate_error(error),
             at: self.now,
+            is_reload: false,
         }
     }
 

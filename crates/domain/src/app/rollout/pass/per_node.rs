@@ -26,7 +26,8 @@ impl<'a> Pass<'a> {
 
     /// Returns the next decision for one place, if any. The caller handles waits and failed trials.
     fn decide_place(&self, place: &Place, slot: &Slot<'a>) -> Option<Decision> {
-        self.delete_unwanted(place, slot)
+        self.finish_reload(place, slot)
+            .or_else(|| self.delete_unwanted(place, slot))
             .or_else(|| self.promote(place, slot))
             .or_else(|| self.start_stopped(place, slot))
             .or_else(|| self.record_failed_create(place, slot))

@@ -172,6 +172,10 @@ impl Pass<'_> {
                 ..
             } => None,
             Slot::OnTrial { candidate, .. } => Some(*candidate),
+            Slot::Reloading {
+                workload,
+                trial: Some(Trial::Running { .. }),
+            } => Some(*workload),
             _ => None,
         });
         candidates.collect()

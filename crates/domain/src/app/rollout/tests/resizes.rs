@@ -26,7 +26,7 @@ fn steps(image: &str, declared: u64, actual: u64, has_unsized_hash: bool) -> Str
 fn only_larger_volumes_keep_the_workload() {
     let (resize, keep) = (
         "replica 0: resize volume data",
-        "web-0-g0: keep with the new volume sizes",
+        "web-0-g0: keep as up to date",
     );
     assert_eq!(steps("v1", 2, 1, true), format!("{resize}; {keep}; again"));
     // An older provider version created the workload, so the workload has no `unsized_spec` hash.

@@ -57,7 +57,7 @@ impl Declared {
             )
         });
         let mounts = mount::read(self, issues);
-        let files = file::read(self, issues);
+        let files = file::read(self, None, issues);
         let secrets_version = secrets::read(self, issues);
         paths::check(self, issues);
         let mounts = mounts?.into_iter().filter_map(|(name, mount)| {

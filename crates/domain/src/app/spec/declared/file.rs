@@ -4,10 +4,12 @@ use std::collections::BTreeMap;
 
 use super::Declared;
 use super::parse::{absolute_path, at, parsed, read_each};
+use super::reload::{self, DeclaredReload};
 use crate::app::spec::file::{MAX_FILES, check_size, missing_secret};
 use crate::app::spec::mount::is_within;
 use crate::app::spec::secret::SecretMap;
 use crate::app::spec::{File, FileSource, Mode, Owner};
+use crate::image::Image;
 use crate::value::given::Given;
 use crate::value::issue::{Issue, attribute, element};
 
@@ -32,9 +34,14 @@ pub struct DeclaredFile {
     pub secret: Given<String>,
     pub mode: Given<String>,
     pub owner: Given<String>,
+    pub reload: Given<DeclaredReload>,
 }
 
-pub(super) fn read(declared: &Declared, issues: &mut Vec<Issue>) -> Option<BTreeMap<String, File>> {
+pub(super) fn read(
+    declared: &Declared,
+    image: Option<&Image>,
+    issues: &mut Vec<Issue>,
+) -> Option<BTreeMap<String, File>> {
     let count = declared.files.known().map_or(0, BTreeMap::len);
     if count > MAX_FILES {
         issues.push(Issue::new(
@@ -61,10 +68,12 @@ pub(super) fn read(declared: &Declared, issues: &mut Vec<Issue>) -> Option<BTree
         total += bytes.map_or(0, |bytes| bytes.len());
         let mode = parsed(&file.mode, "The mode", at("files", path, "mode"), issues);
         let owner = parsed(&file.owner, "The owner", at("files", path, "owner"), issues);
+        let reload = reload::read((declared, image), path, file, issues);
         Some(File {
             source: source?,
             mode: mode?.unwrap_or(DEFAULT_MODE),
             owner: owner?.unwrap_or(Owner::ROOT),
+            reload: reload?,
         })
     });
     issues.extend(check_size(total));

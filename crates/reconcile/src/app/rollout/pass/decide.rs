@@ -102,7 +102,8 @@ impl<'a> Passes<'_, 'a> {
                 health.probes.clear();
             }
         }
-        health.checked_at = Some(clock::now());
+        let now = *health.checked_at.insert(clock::now());
+        self.memory.steps.reloads.record_probes(&health.probes, now);
         // Read restart events last, because a check that passed before a restart proves nothing.
         health.restarted.extend(self.events.restarted());
         if spec.r#type == AppType::Agent {

@@ -7,6 +7,7 @@ pub mod apps;
 pub mod declared;
 pub mod first_content;
 pub mod hosts;
+pub mod isolation;
 pub mod observed;
 pub mod step;
 #[cfg(test)]
@@ -39,6 +40,9 @@ pub struct StackSpec {
     /// Whether a move may stop the stack's apps.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub allow_stop: bool,
+    /// Whether only the stack's own apps reach its private ports.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub isolated: bool,
     /// The volumes that the stack's apps can share, by name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub volumes: BTreeMap<String, SharedVolume>,

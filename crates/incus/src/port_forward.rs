@@ -1,5 +1,7 @@
 //! A TCP connection into an instance: `/1.0/instances/NAME/port-forward`.
 
+use std::net::{Ipv4Addr, SocketAddr};
+
 use serde_json::json;
 
 use crate::envelope;
@@ -9,6 +11,12 @@ pub const EXTENSION: &str = "instance_port_forward";
 
 /// Asks for a connection to a port on the instance's loopback address.
 pub fn connect(project: &str, instance: &str, port: u16) -> Request<()> {
+    connect_to(project, instance, (Ipv4Addr::LOCALHOST, port).into())
+}
+
+/// Asks for a connection to an address of the instance. Incus makes it from inside the instance.
+pub fn connect_to(project: &str, instance: &str, address: SocketAddr) -> Request<()> {
+    let port = address.port();
     Request::post(
         path(&["instances", instance, "port-forward"]),
         format!("connecting to port {port} of instance {instance}"),
@@ -17,5 +25,5 @@ pub fn connect(project: &str, instance: &str, port: u16) -> Request<()> {
     .project(project)
     .header("connection", "Upgrade")
     .header("upgrade", "tcp")
-    .json(json!({ "address": "127.0.0.1", "port": port }))
+    .json(json!({ "address": address.ip().to_string(), "port": port }))
 }

@@ -19,7 +19,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 
 use crate::error::TransportError;
-use crate::transport::{Duplex, to_socket};
+use crate::transport::{Duplex, UpgradedStream, to_socket};
 
 /// The number of bytes that are kept from the body of an error response.
 const BODY_SIZE: usize = 2 << 10;
@@ -89,12 +89,37 @@ pub async fn get(
     limit: Duration,
 ) -> Result<Answer, TransportError> {
     let until = Instant::now() + limit;
+    let stream = open(address, via, limit, until).await?;
+    exchange(stream, address, path, (limit, until)).await
+}
+
+/// Like [`get`], on a connection that Incus has made.
+pub async fn get_over(
+    stream: UpgradedStream,
+    address: SocketAddr,
+    path: &str,
+    limit: Duration,
+) -> Result<Answer, TransportError> {
+    exchange(
+        Box::new(stream),
+        address,
+        path,
+        (limit, Instant::now() + limit),
+    )
+    .await
+}
+
+async fn exchange(
+    stream: Box<dyn Duplex>,
+    address: SocketAddr,
+    path: &str,
+    (limit, until): (Duration, Instant),
+) -> Result<Answer, TransportError> {
     let request = Request::get(path)
         .header(HOST, address.to_string())
         .header(USER_AGENT, "homelab")
         .body(Empty::<Bytes>::new())
         .map_err(TransportError::Unwritable)?;
-    let stream = open(address, via, limit, until).await?;
     let answering = async {
         let (mut sender, driver) = http1::Builder::new()
             .max_buf_size(HEAD_SIZE)

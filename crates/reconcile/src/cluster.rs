@@ -108,8 +108,10 @@ pub(crate) struct Shared {
     pub(crate) services: crate::service::Shared,
     /// A stack holds this lock while it picks and stores its member, so that the next stack sees that choice.
     pub(crate) placing: Mutex<()>,
-    /// One lock per stack for writing its hosts files.
-    pub(crate) stacks: crate::stack::hosts::Locks,
+    /// One lock per stack for writing its hosts files, because Incus doesn't append atomically.
+    pub(crate) stacks: crate::stack::locks::Locks<Mutex<()>>,
+    /// One lock per isolated stack. Starts share it, and a change of the bridge takes it alone.
+    pub(crate) stack_bridges: crate::stack::locks::Locks<tokio::sync::RwLock<()>>,
     pub(crate) hardware: crate::app::hardware::Answers,
     pub(crate) builds: crate::image::Builds,
     /// The set of copies and the workload whose image this process has last prepared on another member, by app.

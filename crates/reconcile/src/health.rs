@@ -5,6 +5,7 @@ pub mod continuous;
 pub(crate) mod dialer;
 pub(crate) mod exec;
 mod heartbeat;
+mod isolated;
 mod network;
 
 use std::net::SocketAddr;

@@ -12,6 +12,8 @@ pub(crate) mod app;
 mod destroy;
 mod first_content;
 pub(crate) mod hosts;
+pub(crate) mod isolation;
+pub(crate) mod locks;
 mod moves;
 pub(crate) mod observe;
 
@@ -128,6 +130,9 @@ pub async fn apply(context: &Context, wanted: &Wanted) -> Result<Published, Box<
         };
         let (spec, entry, fleet) = prepared?;
         let unit = Unit::Stack(spec.name.clone());
+        if spec.isolated {
+            retry_transient(|| Box::pin(isolation::create_bridge(cluster, &spec.name))).await?;
+        }
         lifecycle::before_publish(
             cluster,
             &unit,
@@ -144,6 +149,9 @@ pub async fn apply(context: &Context, wanted: &Wanted) -> Result<Published, Box<
         });
         drop(guard);
         lifecycle::after_publish(context, &unit, &spec.protection, &fleet).await;
+        if !spec.isolated && fleet.is_isolated(Some(&spec.name)) {
+            isolation::delete_bridge(cluster, &spec.name).await;
+        }
         let name = revision_name(&spec.name, revision);
         retry_transient(|| sync_volumes(context, &spec, &name)).await?;
         let applied = Applied {
@@ -192,6 +200,7 @@ async fn prepare(
     facts.forbid_members(&mut members);
     let (mut spec, mut issues) = admit::with_pools(declared, published, &facts);
     issues.extend(facts.missing_project());
+    issues.extend(stack::isolation::check_stack(&spec, &facts));
     issues.extend(snapshot.shared_volumes.taken(&spec));
     match admit::choose_member(declared, &observed, &snapshot.fleet, &members) {
         Ok(member) => spec.member = member,

@@ -225,11 +225,12 @@ impl Resource for App {
 impl App {
     /// Plans a configuration that has its defaults.
     fn plan_filled(&self, plan: &mut Plan<'_>) {
-        let moved = self.planned.record(plan);
+        let is_isolated = self.session.stacks.is_isolated(plan.config);
+        let moved = self.planned.record(plan, is_isolated == Some(true));
         plan.diagnostics.extend(moved);
         plan.diagnostics.extend(self.planned.check_rename(plan));
         self.deposed.record(plan);
-        plan::plan(plan);
+        plan::plan(plan, is_isolated);
         plan.diagnostics
             .extend(self.session.stacks.add_app(plan.config));
     }

@@ -39,6 +39,7 @@ pub fn required_by_stack(spec: &StackSpec, published: Option<&StackSpec>) -> Set
         spec.protection
             .recent_settings()
             .map(|one| (one.name, one.since))
+            .chain(spec.isolated.then_some(("isolated", "0.3.0")))
             .collect()
     };
     added(settings(spec), &published.map(settings).unwrap_or_default())

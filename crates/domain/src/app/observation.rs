@@ -346,6 +346,11 @@ impl Observation {
         self.workloads.iter().find(|one| one.name == name)
     }
 
+    /// Whether a workload is on the bridge of an isolated stack.
+    pub fn is_isolated(&self, workload: &str) -> bool {
+        self.nics.get(workload).is_some_and(Nics::is_isolated)
+    }
+
     /// Returns the manual copies: instances that carry the keys of `app` but are not its workloads.
     pub fn copies<'a>(&'a self, app: &'a str) -> impl Iterator<Item = &'a String> {
         let copies = self

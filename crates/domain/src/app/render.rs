@@ -6,6 +6,7 @@ mod disks;
 mod files;
 mod identity;
 mod init;
+mod isolation;
 mod logs;
 mod oci;
 mod river;
@@ -129,6 +130,7 @@ pub fn render(
     disks::volumes(&mut rendered, spec, volumes, &render_context.target);
     stop_on_evacuation(&mut rendered, spec);
     stack::render(&mut rendered, spec, render_context);
+    isolation::render(&mut rendered, spec, &render_context.target);
     let protection = render_context
         .stack
         .as_ref()

@@ -157,6 +157,9 @@ pub struct AppSpec {
     /// `service.address`.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub has_own_bridge: bool,
+    /// Whether the app's stack is isolated. The provider copies this from the stack.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub is_isolated: bool,
     /// The snapshots, copies and backups of the volumes.
     #[serde(default, skip_serializing_if = "Protection::is_default")]
     pub protection: Protection,
@@ -309,6 +312,7 @@ impl AppSpec {
             aliases: BTreeSet::new(),
             stack_volumes: BTreeMap::new(),
             has_own_bridge: false,
+            is_isolated: false,
             protection: Protection::default(),
             devices_everywhere: BTreeSet::new(),
         }
@@ -389,7 +393,7 @@ impl AppSpec {
         (spec.image.digest, spec.secrets_revision) = (None, None);
         (spec.image.config, spec.image.process_model) = Default::default();
         spec.adopts.clear();
-        spec.has_own_bridge = false;
+        (spec.has_own_bridge, spec.is_isolated) = (false, false);
         spec.protection.clear_resolved();
         spec
     }

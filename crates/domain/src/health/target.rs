@@ -50,6 +50,8 @@ pub struct WorkloadCheck {
 pub struct ForwardedPort {
     pub listen: SocketAddrV4,
     pub target: SocketAddrV4,
+    /// Whether only Incus can connect to `target`, because it is in an isolated stack.
+    pub is_isolated: bool,
 }
 
 impl Target {
@@ -170,6 +172,7 @@ fn endpoint(seen: &Observation, workload: &Workload) -> Option<Method> {
     let ports = rules.map(|(listen, rule)| ForwardedPort {
         listen: SocketAddrV4::new(listen.address, rule.port.listen),
         target: SocketAddrV4::new(rule.target, rule.port.target),
+        is_isolated: seen.is_isolated(&workload.name),
     });
     let ports: Vec<_> = ports.collect();
     (!ports.is_empty()).then_some(Method::Endpoint(ports))

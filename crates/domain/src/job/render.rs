@@ -5,6 +5,8 @@ use crate::app::spec::AppSpec;
 use crate::app::spec::place::Place;
 
 pub fn render(spec: &AppSpec, number: u64, context: &RenderContext) -> Rendered {
+    let is_isolated = context.stack.as_ref().is_some_and(|stack| stack.isolated);
+    let spec = &spec.clone().with_isolation(is_isolated);
     let mut rendered = render::render(spec, &Place::FIRST, number, &[], None, context);
     rendered.description = format!("Run {number} of job {}, kept by homelab.", spec.name);
     let keys = [

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::app::observation::Nics;
-use crate::app::oci::raw_lxc;
+use crate::app::oci::raw_lxc::{self, one_line};
 use crate::app::preflight::{Devices, is_true};
 use crate::service::{check_proxy, stable_hash};
 use crate::value::mac::Mac;
@@ -134,11 +134,6 @@ fn with_hook(config: &BTreeMap<String, String>, hook: Option<&str>) -> Patch {
         config: BTreeMap::from_iter(is_changed.then(|| (raw_lxc::KEY.to_owned(), after))),
         devices: Devices::new(),
     }
-}
-
-fn one_line(rules: &str) -> String {
-    let lines = rules.lines().map(str::trim);
-    Vec::from_iter(lines.filter(|line| !line.starts_with('#'))).join(" ")
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! The small NAT bridges that homelab creates. Each belongs to one app, and is deleted with it.
+//! The small NAT bridges that homelab creates. Each belongs to one app or isolated stack, and is deleted with it.
 //!
 //! The agents have one, through which they check workloads and endpoints. An app with a `service.address` gets one
 //! where the kernel module `br_netfilter` is missing, as on IncusOS. Without that module, a forward doesn't work between
@@ -11,9 +11,16 @@ use super::{Nic, stable_hash};
 use crate::app::preflight::{Facts, is_true};
 use crate::app::spec::{AppSpec, Kind};
 use crate::install::network::subnet::Subnet;
+use crate::stack::isolation;
 
 /// The start of the name of each of our bridges.
 const PREFIX: &str = "homelab-";
+
+/// The start of the name of an isolated stack's bridge. Its firewall matches this.
+const STACK_PREFIX: &str = "homelab-s";
+
+/// The start of the owner that stands for a stack. No name of an app has a dot.
+pub(crate) const STACK_OWNER: &str = "stack.";
 
 /// Tells the user how to open the firewall of a member.
 pub const FIREWALL_ADVICE: &str = "Docker, ufw and firewalld drop them unless you allow the traffic to and from the \
@@ -21,7 +28,22 @@ pub const FIREWALL_ADVICE: &str = "Docker, ufw and firewalld drop them unless yo
 
 /// Returns the name of the bridge of the app `owner`, which is `<project>/<app>`. Linux allows 15 characters.
 pub fn name(owner: &str) -> String {
-    format!("{PREFIX}{:07x}", stable_hash(owner) >> 4)
+    if owner.contains(&format!("/{STACK_OWNER}")) {
+        format!("{STACK_PREFIX}{:06x}", stable_hash(owner) >> 8)
+    } else {
+        format!("{PREFIX}{:07x}", stable_hash(owner) >> 4)
+    }
+}
+
+/// Whether this is the bridge of an isolated stack.
+pub fn is_isolated(name: &str) -> bool {
+    name.starts_with(STACK_PREFIX)
+}
+
+/// Moves a NIC to the managed bridge `name`.
+pub(crate) fn attach(nic: &mut BTreeMap<String, String>, name: &str) {
+    nic.retain(|key, _| key != "nictype" && key != "parent");
+    nic.insert("network".to_owned(), name.to_owned());
 }
 
 pub fn is_ours(name: &str) -> bool {
@@ -40,8 +62,9 @@ impl AppSpec {
     /// Whether this spec gives the app its first `service.address`, and so may move it to a bridge of its own.
     pub fn gains_address(&self, published: Option<&AppSpec>) -> bool {
         // A rollout checks a workload on such a bridge through a kind of proxy device that only containers have.
-        self.address().is_some()
-            && published.and_then(AppSpec::address).is_none()
+        let address = |spec: &AppSpec| spec.address().filter(|_| !spec.is_isolated);
+        address(self).is_some()
+            && published.and_then(address).is_none()
             && self.workload.kind == Kind::Container
     }
 }
@@ -53,29 +76,28 @@ pub fn own_config(
     shared: &BTreeMap<String, String>,
     facts: &Facts,
 ) -> Option<BTreeMap<String, String>> {
-    let is_set = |config: &BTreeMap<String, String>, key: &str| {
-        config
-            .get(key)
-            .is_some_and(|value| !["", "none"].contains(&value.as_str()))
-    };
-    let project = facts.project_config.as_ref()?;
-    let has_own_networks = facts.project != "default"
-        && project
-            .get("features.networks")
-            .is_some_and(|text| is_true(text));
-    let is_restricted = project.get("restricted").is_some_and(|text| is_true(text));
-    let is_bound = [
-        "ipv4.address",
-        "ipv6.address",
-        "ipv4.routes",
-        "ipv6.routes",
-        "vlan",
-    ]
-    .iter()
-    .any(|key| is_set(&nic.settings, key));
-    if has_own_networks || is_restricted || is_bound || is_set(shared, "security.acls") {
-        return None;
-    }
+    let is_bound = isolation::bound_setting(&nic.settings).is_some();
+    (may_create(facts) && !is_bound && !is_set(shared, "security.acls"))
+        .then(|| inherited_config(shared))
+}
+
+/// Whether the project can use a bridge that homelab creates.
+pub(crate) fn may_create(facts: &Facts) -> bool {
+    facts.project_config.as_ref().is_some_and(|project| {
+        let is_on = |key: &str| project.get(key).is_some_and(|text| is_true(text));
+        let has_own_networks = facts.project != "default" && is_on("features.networks");
+        !has_own_networks && !is_on("restricted")
+    })
+}
+
+fn is_set(config: &BTreeMap<String, String>, key: &str) -> bool {
+    config
+        .get(key)
+        .is_some_and(|value| !["", "none"].contains(&value.as_str()))
+}
+
+/// Returns the config of a bridge that takes the place of the one with the config `shared`.
+pub fn inherited_config(shared: &BTreeMap<String, String>) -> BTreeMap<String, String> {
     let mut own = if is_set(shared, "ipv6.address") {
         config(&[("ipv6.address", "auto"), ("ipv6.nat", "true")])
     } else {
@@ -93,7 +115,7 @@ pub fn own_config(
             .iter()
             .filter_map(|key| Some(((*key).to_owned(), shared.get(*key)?.clone()))),
     );
-    Some(own)
+    own
 }
 
 /// What decides whether an app reaches the services of other apps without `br_netfilter`.
@@ -126,7 +148,7 @@ impl From<&AppSpec> for Neighbour {
         Self {
             name: spec.name.clone(),
             has_service: spec.service.is_some(),
-            has_own_bridge: spec.has_own_bridge,
+            has_own_bridge: spec.has_own_bridge || spec.is_isolated,
             stack: spec.stack.clone(),
         }
     }

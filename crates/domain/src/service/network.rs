@@ -171,7 +171,8 @@ impl Network {
             })
     }
 
-    /// Returns the NIC for new workloads of the app `owner`: the declared one, on the app's own bridge if it has one.
+    /// Returns the NIC for new workloads of the app `owner`: the declared one, on the bridge of its isolated stack
+    /// or on its own bridge, if it has one.
     pub fn nic(
         &self,
         spec: &AppSpec,
@@ -179,12 +180,14 @@ impl Network {
         profiles: &BTreeMap<String, Devices>,
     ) -> Option<Nic> {
         let mut nic = self.declared_nic(spec, profiles)?;
-        if self.uses_own_bridge(spec, owner) {
-            nic.network = bridge::name(owner);
-            nic.settings
-                .retain(|key, _| key != "nictype" && key != "parent");
-            nic.settings
-                .insert("network".to_owned(), nic.network.clone());
+        let project = owner.split('/').next().unwrap_or_default();
+        let own = || {
+            self.uses_own_bridge(spec, owner)
+                .then(|| bridge::name(owner))
+        };
+        if let Some(name) = spec.isolated_bridge(project).or_else(own) {
+            bridge::attach(&mut nic.settings, &name);
+            nic.network = name;
         }
         Some(nic)
     }

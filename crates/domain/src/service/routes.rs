@@ -75,6 +75,21 @@ impl Router<'_> {
                     .iter()
                     .all(|member| self.inputs.is_open(member))
         });
+        // An address that changes its bridge on a member must leave the old one first. A later pass adds it again.
+        let bridges = |listen: &ForwardKey| {
+            let same = |other: &&ForwardKey| {
+                (&other.member, other.address) == (&listen.member, listen.address)
+            };
+            wanted.keys().filter(same).count()
+        };
+        let changing: BTreeSet<_> = wanted
+            .keys()
+            .filter(|listen| {
+                bridges(listen) > 1 && !self.service_state.network.is_host(listen.address)
+            })
+            .cloned()
+            .collect();
+        wanted.retain(|listen, rules| rules.is_empty() || !changing.contains(listen));
         let route = |(listen, rules): (ForwardKey, Vec<Rule>)| {
             let target = rules.iter().find(|rule| !rule.is_check);
             let takes_over = |rule: &&Rule| {
@@ -89,7 +104,10 @@ impl Router<'_> {
             let is_on_host = self.service_state.network.is_host(listen.address);
             Route {
                 is_on_host,
-                hands_over: !is_on_host && rules.is_empty() && served.contains(&listen.address),
+                hands_over: !is_on_host
+                    && rules.is_empty()
+                    && served.contains(&listen.address)
+                    && !changing.contains(&listen),
                 listen,
                 rules,
                 successor,
@@ -122,11 +140,14 @@ impl Router<'_> {
     fn rules(&self, service: &Service, workload: &Workload) -> Option<(ForwardKey, Vec<Rule>)> {
         let ServiceState { network, owner, .. } = self.service_state;
         // Incus forwards an address to one bridge only. So a workload on the app's former bridge keeps its former
-        // endpoint, and the next generation gets the new one.
-        if self
-            .service_state
-            .is_on_own_bridge(self.inputs.observation, &workload.name)
-            != network.uses_own_bridge(self.inputs.spec, owner)
+        // endpoint, and the next generation gets the new one. An isolation moves the same address instead.
+        let is_isolated =
+            self.inputs.spec.is_isolated || self.inputs.observation.is_isolated(&workload.name);
+        if !is_isolated
+            && self
+                .service_state
+                .is_on_own_bridge(self.inputs.observation, &workload.name)
+                != network.uses_own_bridge(self.inputs.spec, owner)
         {
             return network.shares(owner).find_map(|(listen, share)| {
                 let its = share

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use super::declared::at;
 use super::observed::ObservedStack;
-use super::{StackSpec, admit, volume_name};
+use super::{StackSpec, admit, isolation, volume_name};
 use crate::app::observation::{Link, Observation};
 use crate::app::preflight::{Facts, devices_of_profiles};
 use crate::app::spec::{AppSpec, Owner, Placement, Strategy};
@@ -20,6 +20,8 @@ pub struct StackApp {
     /// Whether the app is exclusive. Only exclusive apps get host names in the stack.
     pub is_exclusive: bool,
     pub aliases: Vec<String>,
+    /// Whether the app has a `service` without an address.
+    pub uses_member_address: bool,
     /// For each key in `volumes`: the shared volume's name, and whether the app writes to it.
     pub mounts: BTreeMap<String, (String, bool)>,
     /// The user of the app's process, from `workload.user` or the image.
@@ -36,6 +38,7 @@ impl StackApp {
             stack: spec.stack.clone()?,
             is_exclusive: spec.strategy() == Strategy::StopReplace,
             aliases: spec.aliases.iter().cloned().collect(),
+            uses_member_address: spec.service.is_some() && spec.address().is_none(),
             mounts: mounts
                 .map(|(key, mount)| (key.clone(), (mount.volume.clone(), !mount.read_only)))
                 .collect(),
@@ -70,6 +73,9 @@ impl StackApp {
         let Some(stack) = stack else {
             return issues;
         };
+        if stack.isolated && self.uses_member_address {
+            issues.push(isolation::needs_address(&self.app, &stack.name));
+        }
         for (key, (volume, _)) in &self.mounts {
             let Some(declared) = stack.volumes.get(volume) else {
                 issues.push(no_volume(key, volume, stack));
@@ -197,6 +203,9 @@ pub fn preflight(
                 "Restore the volume, or apply the `homelab_stack` to create an empty volume.",
             ));
         }
+    }
+    if stack.isolated {
+        issues.extend(isolation::check_app(spec, name, Some(facts)));
     }
     let mut refuse = |summary: String, detail: &str| {
         issues.push(Issue::new(attribute("stack"), summary, detail))

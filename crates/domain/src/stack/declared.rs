@@ -21,6 +21,7 @@ pub struct Declared {
     pub name: Given<String>,
     pub member: Given<String>,
     pub allow_stop: Given<bool>,
+    pub isolated: Given<bool>,
     pub protection: crate::protection::declared::DeclaredProtection,
     pub volumes: Given<BTreeMap<String, Given<DeclaredVolume>>>,
 }
@@ -62,7 +63,9 @@ impl Declared {
         }
         match (self.name.known(), volumes, protection) {
             (Some(name), Some(volumes), Some(protection))
-                if !self.member.is_unknown() && !self.allow_stop.is_unknown() =>
+                if !self.member.is_unknown()
+                    && !self.allow_stop.is_unknown()
+                    && !self.isolated.is_unknown() =>
             {
                 Ok(StackSpec {
                     name: name.clone(),
@@ -70,6 +73,7 @@ impl Declared {
                     moved_from: None,
                     protection,
                     allow_stop: self.allow_stop.known() == Some(&true),
+                    isolated: self.isolated.known() == Some(&true),
                     volumes,
                 })
             }

@@ -33,6 +33,7 @@ fn stack(member: &str) -> StackSpec {
         mode: None,
     };
     StackSpec {
+        isolated: false,
         protection: Default::default(),
         allow_stop: false,
         moved_from: None,
@@ -103,6 +104,7 @@ fn every_wrong_attribute_is_refused_at_once() {
         (&long, DeclaredVolume::default()),
     ];
     let declared = Declared {
+        isolated: Given::Absent,
         protection: Default::default(),
         allow_stop: Given::Absent,
         name: known("Media-Library"),

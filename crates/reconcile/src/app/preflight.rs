@@ -153,6 +153,10 @@ pub async fn server_info(cluster: &Cluster) -> Result<ServerInfo, Error> {
     Ok(ServerInfo {
         version: server.environment.server_version.clone(),
         extensions: server.api_extensions.iter().cloned().collect(),
+        api_ports: ["core.https_address", "cluster.https_address"]
+            .iter()
+            .filter_map(|key| server.config.get(*key)?.rsplit_once(':')?.1.parse().ok())
+            .collect(),
         is_clustered: server.environment.server_clustered,
         // Every member has a `cluster.https_address`, but Incus shows its config only to administrators.
         is_restricted: server.environment.server_clustered && server.config.is_empty(),

@@ -212,6 +212,8 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
     if let Some(published) = live_spec(fleet, &spec.name) {
         spec = spec.with_bridge_of(published);
     }
+    let is_isolated = fleet.is_isolated(spec.stack.as_deref());
+    spec = spec.with_isolation(is_isolated);
     let mut issues = secret::check_new_names(&spec, &wanted.secrets, predecessor);
     issues.extend(domain::job::admit::check_app_name(&spec.name, fleet));
     issues.extend(agent::check_only_agent(&spec, published(fleet)));
@@ -290,7 +292,8 @@ async fn read(
     loop {
         let (snapshot, facts) =
             retry_transient(|| try_join(read_basic(cluster), preflight::facts(cluster))).await?;
-        let mut spec = wanted.spec.clone();
+        let is_isolated = snapshot.fleet.is_isolated(wanted.spec.stack.as_deref());
+        let mut spec = wanted.spec.clone().with_isolation(is_isolated);
         let mut config = None;
         if may_get_bridge && spec.gains_address(live_spec(&snapshot.fleet, &spec.name)) {
             // The app keeps this choice, and a single late heartbeat makes Incus list a member as offline.

@@ -177,6 +177,9 @@ impl<'a> Rollout<'a> {
         if self.scope == Scope::Declared && self.may_have_left_bridge() {
             service::bridge::delete(self.cluster(), &self.spec.name).await;
         }
+        if let Some(stack) = self.left_isolated_stack() {
+            crate::stack::isolation::delete_bridge(self.cluster(), stack).await;
+        }
         // Delete unused images. A failure is ignored, because the next rollout tries again.
         let (_, addresses) = tokio::join!(
             self.deadline()
@@ -199,6 +202,13 @@ impl<'a> Rollout<'a> {
             .resume_info()
             .and_then(|info| info.last_good.as_ref());
         before.is_some_and(|before| before.has_own_bridge) && !self.spec.has_own_bridge
+    }
+
+    /// Returns the app's stack if that was isolated before this revision, and no longer is.
+    fn left_isolated_stack(&self) -> Option<&str> {
+        let before = self.found.resume_info()?.last_good.as_ref()?;
+        let stack = self.stack.as_ref().filter(|stack| !stack.isolated)?;
+        (before.is_isolated && !self.spec.is_isolated).then_some(&stack.name)
     }
 
     async fn render_context(&self, facts: &Facts) -> Result<RenderContext, Error> {

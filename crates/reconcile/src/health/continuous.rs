@@ -1,4 +1,5 @@
-//! Runs the checks that an agent repeats after the rollout. A healthy `http` or `tcp` check sends no request to Incus.
+//! Runs the checks that an agent repeats after the rollout. A healthy `http` or `tcp` check sends no request to Incus,
+//! unless the workload is in an isolated stack.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -12,7 +13,7 @@ use incus::service::{self, Via};
 use tokio::sync::Semaphore;
 
 use super::network::{self, describe_error};
-use super::{ProbeTarget, exec, heartbeat};
+use super::{ProbeTarget, exec, heartbeat, isolated};
 use crate::agent::Nic;
 use crate::cluster::Cluster;
 use crate::context::clock;
@@ -61,7 +62,7 @@ impl Checker {
             Method::NotRunning => {
                 return Outcome::Failed("Incus lists it as frozen or hung".to_owned());
             }
-            Method::Endpoint(ports) => return self.endpoint(ports).await,
+            Method::Endpoint(ports) => return self.endpoint(&target.workload, ports).await,
             Method::Check(declared) => declared,
         };
         let probed = ProbeTarget {
@@ -109,7 +110,7 @@ impl Checker {
         port: u16,
         cached: &mut CachedAddress,
     ) -> Outcome {
-        if let Some(why) = self.nic.error() {
+        if let Some(why) = self.nic.error().filter(|_| !probed.nics.is_isolated()) {
             return Outcome::Unknown(why);
         }
         if cached.address.is_none() {
@@ -121,8 +122,24 @@ impl Checker {
             Some(Err(why)) => return Outcome::Failed(why.clone()),
             None => return Outcome::Unknown(NO_ANSWER.to_owned()),
         };
+        let path = match &declared.check {
+            Check::Http { path, .. } => Some(path.as_str()),
+            _ => None,
+        };
+        if probed.nics.is_isolated() {
+            let _permit = self.commands.acquire().await;
+            let probe = isolated::check(
+                &self.cluster,
+                (&probed.name, address),
+                path,
+                &declared.secrets,
+            );
+            return Box::pin(probe)
+                .await
+                .map_or_else(|| Outcome::Unknown(NO_ANSWER.to_owned()), outcome);
+        }
         let _permit = self.connections.acquire().await;
-        let (request, result) = if let Check::Http { path, .. } = &declared.check {
+        let (request, result) = if let Some(path) = path {
             let request = format!("GET http://{address}{path}");
             let answer = service::get(address, &Via::Direct, path, CHECK_TIMEOUT).await;
             let result =
@@ -145,35 +162,53 @@ impl Checker {
     }
 
     /// Connects through each port. A program need not listen on all ports of its service, but on at least one.
-    async fn endpoint(&self, ports: &[ForwardedPort]) -> Outcome {
+    async fn endpoint(&self, workload: &str, ports: &[ForwardedPort]) -> Outcome {
         if let Some(why) = self.nic.error() {
             return Outcome::Unknown(why);
         }
         let _permit = self.connections.acquire().await;
         let (mut has_answered, mut failure) = (false, None);
-        for ForwardedPort { listen, target } in ports {
+        for port @ ForwardedPort { listen, target, .. } in ports {
             let Err(error) = connect((*listen).into()).await else {
                 has_answered = true;
                 continue;
             };
             let why = describe_error(&format!("connecting to {listen}"), &error);
-            match connect((*target).into()).await {
-                Ok(()) => {
+            match self.accepts(workload, port).await {
+                Some(true) => {
                     return Outcome::NotForwarded(format!(
                         "{why}, although the workload answers at {target}"
                     ));
                 }
-                Err(error) if self.nic.is_conclusive((*target.ip()).into(), &error).await => {
-                    failure.get_or_insert(why)
-                }
-                Err(_) if has_answered => continue,
+                Some(false) => failure.get_or_insert(why),
+                None if has_answered => continue,
                 // No packet comes back from the workload, so the other ports would only take time.
-                Err(_) => return Outcome::Failed(why),
+                None => return Outcome::Failed(why),
             };
         }
         failure
             .filter(|_| !has_answered)
             .map_or(Outcome::Passed, Outcome::Failed)
+    }
+
+    /// Whether the workload itself accepts a connection at the target of a forward; `None` if it can't be reached.
+    async fn accepts(&self, workload: &str, port: &ForwardedPort) -> Option<bool> {
+        let target = SocketAddr::from(port.target);
+        if port.is_isolated {
+            return Some(
+                isolated::connect(&self.cluster, workload, target)
+                    .await?
+                    .is_ok(),
+            );
+        }
+        match connect(target).await {
+            Ok(()) => Some(true),
+            Err(error) => self
+                .nic
+                .is_conclusive(target.ip(), &error)
+                .await
+                .then_some(false),
+        }
     }
 }
 

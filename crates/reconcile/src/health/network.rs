@@ -9,7 +9,7 @@ use domain::app::spec::secret::{Secrets, redact};
 use incus::error::TransportError;
 use incus::service::{Answer, Via};
 
-use super::{Access, ProbeTarget, quoted, running};
+use super::{Access, ProbeTarget, isolated, quoted, running};
 use crate::cluster::Cluster;
 use crate::health::dialer::{Dialer, is_unreachable};
 
@@ -27,6 +27,9 @@ pub(super) async fn http(
         Ok(address) => address,
         Err(why) => return Some(Probe::Unhealthy(why)),
     };
+    if target.nics.is_isolated() {
+        return isolated::check(cluster, (&target.name, address), Some(path), secrets).await;
+    }
     let request = format!(
         "GET http://{address}{path} of {}",
         describe_target(target, address, port)
@@ -64,6 +67,9 @@ pub(super) async fn tcp(
         Ok(address) => address,
         Err(why) => return Some(Probe::Unhealthy(why)),
     };
+    if target.nics.is_isolated() {
+        return isolated::check(cluster, (&target.name, address), None, &Secrets::default()).await;
+    }
     let via = if matches!(target.access, Access::Proxied(_)) {
         Via::Proxy
     } else {

@@ -130,7 +130,7 @@ pub(crate) async fn delete(cluster: &Cluster, app: &str) {
 }
 
 /// Deletes the bridge of `app`. Treats 404 as success.
-async fn try_delete(cluster: &Cluster, app: &str) -> Result<(), Error> {
+pub(crate) async fn try_delete(cluster: &Cluster, app: &str) -> Result<(), Error> {
     ignore_not_found(
         cluster
             .client

@@ -233,7 +233,10 @@ impl Tracker {
         let Some((listen, lease)) = listen.zip(service_state.leases.get(&workload.name)) else {
             return Ok(());
         };
-        if self.unrouted.contains(&workload.member) || self.run(workload).is_route_tested {
+        if observation.is_isolated(&workload.name)
+            || self.unrouted.contains(&workload.member)
+            || self.run(workload).is_route_tested
+        {
             return Ok(());
         }
         let needs_forward = match context.agent() {

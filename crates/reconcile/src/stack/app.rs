@@ -13,7 +13,7 @@ use domain::value::issue::{Issue, Step};
 use incus::instance;
 use tokio::sync::OwnedMutexGuard;
 
-use super::{first_content, hosts, location, observe};
+use super::{first_content, hosts, isolation, location, observe};
 use crate::app::volume;
 use crate::cluster::Cluster;
 use crate::context::fence::Fence;
@@ -49,7 +49,8 @@ pub(crate) fn is_about_placement(spec: &AppSpec, issue: &Issue) -> bool {
     spec.stack.is_some() && issue.path.first() == Some(&Step::Attribute("placement"))
 }
 
-/// Reads the stack that an app belongs to, before the app's rollout. `None` if the app is in no stack.
+/// Reads the stack that an app belongs to, before the app's rollout. `None` if the app is in no stack. Creates the
+/// bridge of an isolated stack again if a user has deleted it.
 ///
 /// # Errors
 /// If the app needs a new workload, but the stack or one of the stack's volumes is gone.
@@ -72,6 +73,9 @@ pub(crate) async fn of_rollout(
         if !has_every_workload(spec, &listing.of_app(&spec.name, work)) {
             Error::unless_empty(&spec.name, issues)?;
         }
+    }
+    if spec.is_isolated {
+        Box::pin(isolation::create_bridge(cluster, &part.stack)).await?;
     }
     Ok(found.ok().cloned())
 }

@@ -93,6 +93,7 @@ async fn run(context: &Context, destroy: &Destroy) -> Result<Destroyed, StackErr
         ))
     })
     .await?;
+    super::isolation::delete_bridge(cluster, name).await;
     retry_transient(|| store::clear(cluster, Kind::Stack, name, tombstone.revision)).await?;
     // Delete expired tombstones. Errors are ignored, because a later apply or destroy tries again.
     let _ = store::sweep(cluster, &fleet, (Kind::Stack, name), clock::now()).await;

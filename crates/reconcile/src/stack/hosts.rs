@@ -4,7 +4,6 @@
 //! checks the files again, so the last writer leaves the right names.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, PoisonError};
 
 use domain::app::observation::Status;
 use domain::stack;
@@ -17,6 +16,7 @@ use crate::context::clock;
 use crate::context::fence::Fence;
 use crate::error::{Error, RolloutError};
 use crate::observe::snapshot;
+use crate::service::bridge;
 use crate::store;
 
 /// The maximum number of attempts to update the hosts files, in case another program keeps changing them.
@@ -24,17 +24,6 @@ const MAX_ROUNDS: usize = 5;
 
 /// The largest hosts file that we edit.
 const MAX_SIZE: usize = 1 << 20;
-
-/// One lock for each stack. Incus doesn't append atomically, so only one app of a process writes at a time.
-#[derive(Default)]
-pub(crate) struct Locks(std::sync::Mutex<BTreeMap<String, Arc<tokio::sync::Mutex<()>>>>);
-
-impl Locks {
-    pub(crate) fn of(&self, stack: &str) -> Arc<tokio::sync::Mutex<()>> {
-        let mut locks = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        Arc::clone(locks.entry(stack.to_owned()).or_default())
-    }
-}
 
 /// Writes the host names of a workload's stack into the workload's hosts file.
 pub(super) async fn write(
@@ -49,8 +38,8 @@ pub(super) async fn write(
     Ok(())
 }
 
-/// Updates the hosts files of a stack's running workloads. An agent skips apps on hold, and stops if it is no longer
-/// the acting agent.
+/// Updates the hosts files of a stack's running workloads, and the DNS records of an isolated stack. An agent skips
+/// apps on hold, and stops if it is no longer the acting agent.
 ///
 /// # Errors
 /// The first error. The other workloads are still updated.
@@ -77,6 +66,14 @@ pub(crate) async fn sync(context: &Context, stack: &str) -> Result<(), Error> {
             .map(|one| one.name)
             .collect();
         let mut failure = None;
+        // Incus changes no network while a member is offline. The agent adds the records later.
+        if snapshot.fleet.may_change_dns(stack, lead.is_some())
+            && !bridge::is_blocked(&snapshot.listing)
+        {
+            failure = Box::pin(super::isolation::sync_dns(cluster, stack, &names))
+                .await
+                .err();
+        }
         written = None;
         for seen in snapshot
             .listing

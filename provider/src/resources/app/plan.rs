@@ -16,6 +16,7 @@ use domain::app::spec::{self, AppSpec, AppType, Replicas};
 use domain::image::Track;
 use domain::power;
 use domain::service::check;
+use domain::stack::isolation;
 use domain::store::entry;
 use domain::store::rollout_record::RolloutRecord;
 use domain::value::moment::Moment;
@@ -30,8 +31,8 @@ use crate::diagnose;
 /// The attributes that are unknown in the plan of a changed app, unless [`known`] can predict their values.
 const CHANGING: [&str; 5] = ["workloads", "endpoints", "phase", "revision", "last_error"];
 
-/// Sets the computed attributes of a plan.
-pub(super) fn plan(plan: &mut Plan<'_>) {
+/// Sets the computed attributes of a plan. `is_isolated` comes from the plan of the app's stack, if there is one.
+pub(super) fn plan(plan: &mut Plan<'_>, is_isolated: Option<bool>) {
     if plan.is_destroy() {
         if plan.prior.attr("type").as_str() == Some(AppType::Agent.name()) {
             plan.diagnostics.push(diagnose::agent_destroyed());
@@ -46,6 +47,11 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
             return;
         }
     };
+    if let Some(spec) = spec.as_ref().filter(|_| is_isolated == Some(true)) {
+        let stack = spec.stack.as_deref().unwrap_or_default();
+        plan.diagnostics
+            .extend(diagnose::issues(&isolation::check_app(spec, stack, None)));
+    }
     let not_oci = spec.iter().filter(|spec| !spec.image.is_oci());
     let environment = not_oci.flat_map(|spec| &spec.workload.environment);
     let empty = environment.filter(|(_, value)| value.is_empty());
@@ -59,7 +65,7 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
     if plan.is_create() {
         plan_create(plan, spec.as_ref());
     } else {
-        plan_update(plan, spec);
+        plan_update(plan, spec, is_isolated);
     }
     if plan.config.attr("service").is_null() {
         plan.set("endpoints", Value::Null);
@@ -103,7 +109,7 @@ fn plan_create(plan: &mut Plan<'_>, spec: Option<&AppSpec>) {
     plan.set("rollout_steps", texts(steps));
 }
 
-fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>) {
+fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>, is_isolated: Option<bool>) {
     // Start from the prior computed values, even null ones. They become unknown below only if the app changes.
     for name in COMPUTED_ATTRIBUTES {
         plan.set(name, plan.prior.attr(name).clone());
@@ -134,6 +140,17 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>) {
         plan.set_unknown("image_digest");
         return;
     };
+    // The apply plans a stack again only if it changes. Otherwise the last refresh has the same answer.
+    let seen_isolated = || {
+        Some(
+            private
+                .as_ref()?
+                .isolated_stacks
+                .contains(spec.stack.as_ref()?),
+        )
+    };
+    let is_isolated = is_isolated.or_else(seen_isolated).unwrap_or_default();
+    let spec = spec.with_isolation(is_isolated);
     plan.diagnostics.extend(moves::warning(&spec));
     let new_image = !prior
         .as_ref()
@@ -244,6 +261,14 @@ fn steps(spec: &AppSpec, seen: &Private) -> Result<Vec<String>, Vec<Refusal>> {
         ));
         return Ok(steps);
     }
+    if seen
+        .spec
+        .as_ref()
+        .is_some_and(|old| old.is_isolated != spec.is_isolated)
+    {
+        let verb = if spec.is_isolated { "join" } else { "leave" };
+        steps.push(format!("{verb} the isolated network of the stack"));
+    }
     steps.extend(forecast::steps(&Inputs::new(spec, &after, &work, seen.at)));
     let before = seen.spec.as_ref().map_or(&[][..], AppSpec::ports);
     steps.extend(known::service_steps(
@@ -283,10 +308,9 @@ fn with_planned_digest(
 
 /// Whether the spec is already published, and either the agent is working on it or the app has fully converged.
 fn nothing_to_do(spec: &AppSpec, seen: &Private) -> bool {
-    let published = seen
-        .spec
-        .as_ref()
-        .is_some_and(|published| published.declares_same(spec));
+    let published = seen.spec.as_ref().is_some_and(|published| {
+        published.declares_same(spec) && published.is_isolated == spec.is_isolated
+    });
     let converged = seen.applied_revision == seen.revision && seen.adopts.is_empty();
     let has_work = if seen.work.is_stopped {
         seen.observation.workloads.iter().any(power::is_up)

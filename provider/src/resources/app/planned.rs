@@ -44,7 +44,7 @@ struct PlannedApp {
 
 impl PlannedApps {
     /// Records the plan of an app. Returns a warning if the plan destroys an app and creates one with the same name.
-    pub(super) fn record(&self, plan: &Plan<'_>) -> Option<Diagnostic> {
+    pub(super) fn record(&self, plan: &Plan<'_>, is_isolated: bool) -> Option<Diagnostic> {
         let object = if plan.is_destroy() {
             plan.prior
         } else {
@@ -58,7 +58,7 @@ impl PlannedApps {
         app.is_destroyed |= plan.is_destroy();
         if !plan.is_destroy() {
             app.spec = declared(plan.config).spec().ok();
-            app.neighbour = neighbour(name, plan);
+            app.neighbour = neighbour(name, plan, is_isolated);
         }
         self.activity.advance();
         (app.is_created && app.is_destroyed && !was_moved).then(|| {
@@ -157,7 +157,7 @@ impl PlannedApps {
 }
 
 /// Reads the configuration directly, because a client's declaration often has the unknown `endpoints` of its server.
-fn neighbour(name: &str, plan: &Plan<'_>) -> Option<Neighbour> {
+fn neighbour(name: &str, plan: &Plan<'_>, is_isolated: bool) -> Option<Neighbour> {
     let config = plan.config;
     let has_address =
         !config.attr("service").is_null() && !config.attr("service").attr("address").is_null();
@@ -167,8 +167,9 @@ fn neighbour(name: &str, plan: &Plan<'_>) -> Option<Neighbour> {
     (config.attr("type").as_str() != Some(AppType::Agent.name())).then(|| Neighbour {
         name: name.to_owned(),
         has_service: !config.attr("service").is_null(),
-        has_own_bridge: has_address
-            && published.is_none_or(|spec| spec.has_own_bridge || spec.address().is_none()),
+        has_own_bridge: is_isolated
+            || has_address
+                && published.is_none_or(|spec| spec.has_own_bridge || spec.address().is_none()),
         stack: config.attr("stack").as_str().map(str::to_owned),
     })
 }

@@ -51,6 +51,9 @@ pub(super) struct Private {
     /// Whether the agent is working on the app, in which case an apply has nothing to do.
     #[serde(default)]
     pub(super) with_agent: bool,
+    /// The stacks of the fleet that are isolated. The app may be about to join any of them.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) isolated_stacks: BTreeSet<String>,
     /// The published settings of an agent app.
     #[serde(default, skip_serializing_if = "AgentSettings::is_default")]
     pub(super) agent_settings: AgentSettings,
@@ -132,6 +135,11 @@ impl Private {
         Self {
             revision: entry.map_or(0, |entry| entry.revision),
             applied_revision: applied.map_or(0, |applied| applied.revision),
+            isolated_stacks: spec
+                .iter()
+                .filter(|spec| spec.is_isolated)
+                .filter_map(|spec| spec.stack.clone())
+                .collect(),
             spec,
             observation: trim_observation(app, observation),
             work: RolloutRecord {
@@ -166,9 +174,8 @@ impl Private {
     pub(super) fn has_failed(&self, declared: &AppSpec) -> bool {
         let written = declared.image.reference.as_str();
         let published = self.spec.as_ref();
-        let failure = self.work.failure.as_ref();
         published.is_some_and(|published| published.names_same_image(declared))
-            && failure.is_some_and(|failure| failure.image == written)
+            && self.work.failed_image() == Some(written)
     }
 
     /// Returns the current digest of the image of `declared`, if that image's last rollout failed.

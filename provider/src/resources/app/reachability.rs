@@ -51,7 +51,10 @@ impl Reachability {
         let has_address = |app: &Value| {
             !app.attr("service").is_null() && !app.attr("service").attr("address").is_null()
         };
-        let moves = !prior.is_null() && has_address(config) && !has_address(prior);
+        let moves = !prior.is_null()
+            && has_address(config)
+            && !has_address(prior)
+            && session.stacks.is_isolated(config) != Some(true);
         // A client is planned after its server, so only a server needs the published apps.
         let mut published = Vec::new();
         if !config.attr("service").is_null()

@@ -187,6 +187,13 @@ impl App {
             failed_image: looked_up.failed,
             followed: looked_up.followed,
             remade: looked_up.remade,
+            isolated_stacks: look
+                .fleet
+                .stacks
+                .keys()
+                .filter(|name| look.fleet.is_isolated(Some(name)))
+                .cloned()
+                .collect(),
             changed_login: record
                 .spec()
                 .and_then(|spec| image::changed_login(cluster, spec, record)),

@@ -24,6 +24,7 @@ pub(super) fn declared(object: &Value) -> Declared {
         name: text(object.attr("name")),
         member: text(object.attr("member")),
         allow_stop: crate::given::flag(object.attr("allow_stop")),
+        isolated: crate::given::flag(object.attr("isolated")),
         protection: crate::resources::protection::declared(object),
         volumes: given(object.attr("volumes"), |volumes| {
             let elements = volumes.as_map().into_iter().flatten();
@@ -49,6 +50,7 @@ pub(super) fn declaration(config: &Value) -> Json {
         "name",
         "member",
         "allow_stop",
+        "isolated",
         "volumes",
         "on_destroy",
         "timeouts",

@@ -38,7 +38,7 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
         (Some(spec), Some(seen)) => plan_update(plan, &spec, &seen),
         // The private state is empty (`-refresh=false`), so plan a change only if an attribute has changed.
         (Some(_), None)
-            if !["member", "allow_stop", "volumes"]
+            if !["member", "allow_stop", "isolated", "volumes"]
                 .iter()
                 .chain(&crate::resources::protection::STORED)
                 .any(|name| plan.attr_changed(name)) => {}

@@ -1,4 +1,4 @@
-//! Checks each app against its stack and the stack's other apps during the plan. Only adds diagnostics. OpenTofu plans
+//! Checks each app against its stack and the stack's other apps during the plan. OpenTofu plans
 //! a stack before the apps that refer to it. Of two conflicting apps, the one planned later reports the conflict.
 
 use core::time::Duration;
@@ -26,6 +26,8 @@ pub(crate) struct PlannedStacks(Mutex<Configuration>);
 struct Configuration {
     /// The planned stacks by name. A stack's spec is `None` while its configuration has unknown values.
     stacks: BTreeMap<String, Option<StackSpec>>,
+    /// The value of `isolated`, by the name of each planned stack in which it is known.
+    isolated: BTreeMap<String, bool>,
     apps: BTreeMap<String, StackApp>,
 }
 
@@ -35,10 +37,21 @@ impl PlannedStacks {
         // Apps only need the stack's volumes, so drop `member`. An unknown `member` would make `spec()` fail.
         declared.member = domain::value::given::Given::Absent;
         if let Some(name) = declared.name.known() {
-            self.lock()
-                .stacks
-                .insert(name.clone(), declared.spec().ok());
+            let mut planned = self.lock();
+            planned.stacks.insert(name.clone(), declared.spec().ok());
+            if !declared.isolated.is_unknown() {
+                let is_isolated = declared.isolated.known() == Some(&true);
+                planned.isolated.insert(name.clone(), is_isolated);
+            }
         }
+    }
+
+    /// Whether the stack of an app is planned as isolated; `None` if this process has not planned that.
+    pub(crate) fn is_isolated(&self, app: &Value) -> Option<bool> {
+        self.lock()
+            .isolated
+            .get(app.attr("stack").as_str()?)
+            .copied()
     }
 
     pub(crate) fn protection(&self, stack: &str) -> Option<domain::protection::Protection> {
@@ -113,6 +126,9 @@ fn part(config: &Value) -> Option<StackApp> {
             .flatten()
             .filter_map(text)
             .collect(),
+        uses_member_address: config.attr("service").attr("address").is_null()
+            && !config.attr("service").is_null()
+            && !config.attr("service").is_unknown(),
         mounts: mounts.collect(),
         user: text(config.attr("workload").attr("user")),
     })

@@ -10,7 +10,7 @@ pub(super) fn schema() -> Schema {
         0,
         "Manages a stack: apps that run on one member, reach each other by name, and can share volumes. An app joins a \
          stack by setting `stack`. A stack that has apps can't be destroyed.\n\n\
-         Stacks are not isolated: other workloads on the member, and LAN hosts with a route to its bridge, reach all their ports.",
+         Without `isolated`, other workloads on the member, and LAN hosts with a route to its bridge, reach all ports of its apps.",
     )
     .attributes([
         Attribute::string("name").required().replace().describe(
@@ -19,13 +19,18 @@ pub(super) fn schema() -> Schema {
         ),
         computed(Attribute::string("member").optional()).describe(
             "The member that runs the apps. If unset, the provider chooses once: the member that has volumes of an \
-             earlier stack of this name, or else the online member with the fewest stacks. If you change it, the \
+             earlier stack or of an app of this name, or else the online member with the fewest stacks. If you change it, the \
              apply moves the stack there with its volumes, which needs `allow_stop`. After `homelabctl move`, the stack \
              stays on its new member until this value changes. Null if Incus is not clustered.",
         ),
         Attribute::bool("allow_stop").optional().describe(
             "Whether a move may stop the stack's apps briefly. The stack needs this for a change of `member`, and to leave \
              a member that is evacuated or removed.",
+        ),
+        Attribute::bool("isolated").optional().describe(
+            "Whether [only the stack's own apps](../guides/stacks.md#who-can-connect) reach ports that no `service` \
+             publishes. The apps then can't reach the Incus API, and their names also resolve by DNS. Each `service` needs \
+             an `address`. A change starts a new generation of each app. Needs Incus 7.0.2.",
         ),
         volumes(),
         Attribute::single("on_destroy", [Attribute::bool("delete_volumes").optional().describe(

@@ -299,6 +299,7 @@ impl App<'_> {
             .iter()
             .filter(|one| one.status == Status::Stopped && one.ever_started);
         found.extend(stopped.filter_map(|workload| self.stopped_problem(workload)));
+        found.extend(self.isolation_problem());
         for (place, slot) in slot::all(&Inputs::new(
             self.spec,
             self.seen,
@@ -326,6 +327,20 @@ impl App<'_> {
             }
         }
         found
+    }
+
+    /// Reports an app that an apply has left out when it changed `isolated` of the stack.
+    fn isolation_problem(&self) -> Option<Finding> {
+        let stack = self.view.fleet.stack(self.spec.stack.as_deref()?)?;
+        let state = match (self.spec.is_isolated, stack.spec.as_ref()?.isolated) {
+            (false, true) => "is not isolated, although its stack is",
+            (true, false) => "is still isolated, although its stack is not",
+            _ => return None,
+        };
+        self.record.stopped().is_none().then(|| {
+            let summary = format!("App {} {state}", self.name);
+            Finding::new(summary, "Run `tofu apply` in the app's configuration.")
+        })
     }
 
     /// Reports a stopped workload whose last start has failed for a share.

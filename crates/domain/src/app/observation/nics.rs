@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
 use crate::app::preflight::{Listener, host_ports};
-use crate::service::check_proxy;
+use crate::service::{bridge, check_proxy};
 use crate::value::mac::Mac;
 
 /// The names and MAC addresses that identify an instance's NICs from inside the guest.
@@ -98,6 +98,13 @@ impl Nics {
             }
         }
         nics
+    }
+
+    /// Whether the instance is on the bridge of an isolated stack.
+    pub fn is_isolated(&self) -> bool {
+        self.links
+            .iter()
+            .any(|link| bridge::is_isolated(&link.network))
     }
 
     pub(crate) fn hwaddrs(&self) -> &BTreeSet<Mac> {

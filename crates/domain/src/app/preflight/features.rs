@@ -12,6 +12,8 @@ use crate::value::issue::{Issue, Step, attribute, element};
 pub struct ServerInfo {
     pub version: String,
     pub extensions: BTreeSet<String>,
+    /// The ports in `core.https_address` and `cluster.https_address`.
+    pub api_ports: BTreeSet<u16>,
     pub is_clustered: bool,
     /// Whether the client's certificate is restricted to some projects of a cluster.
     pub is_restricted: bool,

@@ -13,6 +13,8 @@ pub struct Target {
     pub project: String,
     /// The API extensions of Incus.
     pub extensions: BTreeSet<String>,
+    /// The ports at which Incus listens.
+    pub api_ports: BTreeSet<u16>,
     /// Whether the project refuses low-level keys of containers, such as `raw.lxc`.
     pub forbids_low_level: bool,
     /// The config keys of the app's profiles.
@@ -31,6 +33,7 @@ impl Target {
         Self {
             project: facts.project.clone(),
             extensions: facts.server.extensions.clone(),
+            api_ports: facts.server.api_ports.clone(),
             forbids_low_level: facts.forbids_low_level(),
             profile_config: used_profiles(spec)
                 .iter()

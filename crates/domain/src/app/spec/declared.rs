@@ -287,6 +287,7 @@ impl Declared {
                 aliases: aliases?,
                 stack_volumes: stack_volumes?,
                 has_own_bridge: false,
+                is_isolated: false,
                 protection: protection?,
                 devices_everywhere: devices_everywhere?,
             })

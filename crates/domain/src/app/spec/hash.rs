@@ -37,6 +37,7 @@ impl AppSpec {
             stack,
             stack_volumes,
             has_own_bridge,
+            is_isolated,
             // A change of these fields starts no new generation.
             name: _,
             replicas: _,
@@ -65,6 +66,7 @@ impl AppSpec {
             stack: stack.as_deref(),
             stack_volumes,
             has_own_bridge: *has_own_bridge,
+            is_isolated: *is_isolated,
         };
         // Serialising maps with string keys can't fail, and a BTreeMap has the same order on every machine.
         let mut text = serde_json::to_string(&required).unwrap_or_default();
@@ -119,6 +121,8 @@ struct Optional<'a> {
     stack_volumes: &'a BTreeMap<String, StackMount>,
     #[serde(skip_serializing_if = "core::ops::Not::not")]
     has_own_bridge: bool,
+    #[serde(skip_serializing_if = "core::ops::Not::not")]
+    is_isolated: bool,
 }
 
 fn hashed_image(image: &Image) -> Image {

@@ -125,6 +125,7 @@ impl AppSpec {
             (self.member().is_some(), plain("placement.member")),
             (self.allows_stop(), plain("placement.allow_stop")),
             (self.stack.is_some(), plain("stack")),
+            (self.is_isolated, recent(plain("stack.isolated"))),
             (
                 self.image.track == crate::image::Track::Auto,
                 plain("image.track"),

@@ -270,6 +270,7 @@ fn isolated(live: &AppSpec, facts: &Facts) -> AppSpec {
         placement: None,
         service: None,
         has_own_bridge: false,
+        is_isolated: false,
         live_migration: false,
         ..live.clone()
     };

@@ -9,7 +9,7 @@ use crate::store::Fleet;
 use crate::value::issue::{Issue, attribute};
 
 /// Chooses the member that runs the stack; `None` on a standalone server. `cluster` says how busy each member is, and
-/// which members the project may not use.
+/// which members the project may not use. Its workloads are those of the app with the stack's name.
 ///
 /// # Errors
 /// If the declared member doesn't exist, if the stack's data is on several members, or if no member takes workloads.
@@ -36,7 +36,9 @@ pub fn choose_member(
     let located = volumes(observed).chain(observed.workloads.iter().cloned());
     let homes: BTreeSet<String> = located.filter_map(|one| one.member).collect();
     match Vec::from_iter(homes).as_slice() {
-        [] => least_busy(fleet, cluster).map(Some),
+        [] => home_of_namesake(&declared.name, fleet, cluster)
+            .map_or_else(|| least_busy(fleet, cluster), Ok)
+            .map(Some),
         [home] => Ok(Some(home.clone())),
         homes => Err(refusal(
             format!("Stack {} has data on several members", declared.name),
@@ -47,6 +49,15 @@ pub fn choose_member(
             ),
         )),
     }
+}
+
+/// Returns the member with the data of the app that has the stack's name, so that this app can join the stack.
+fn home_of_namesake(name: &str, fleet: &Fleet, seen: &Observation) -> Option<String> {
+    let spec = fleet.apps.get(name)?.last_good()?;
+    let workloads = seen.workloads.iter();
+    let newest = workloads.max_by_key(|one| (one.status.is_reachable(), one.generation))?;
+    let may_join = spec.stack.is_none() && !spec.volumes.is_empty();
+    newest.member.clone().filter(|_| may_join)
 }
 
 /// Returns an issue if moving to the declared member would leave volumes or workloads behind.

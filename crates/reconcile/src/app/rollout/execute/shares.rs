@@ -16,6 +16,7 @@ pub(crate) async fn start_with_shares(
     secrets: &Secrets,
     name: &str,
 ) -> Result<(), Error> {
+    let _bridge_lock = crate::stack::isolation::lock_for_start(fence.cluster(), spec).await;
     let error = match power::start(fence, name).await {
         Err(error) if spec.has_shares() && failure::is_of_lxc(&error.describe()) => error,
         result => return result,

@@ -1,0 +1,187 @@
+//! The bridge, the firewall and the DNS records of a stack with `isolated = true`.
+//!
+//! A start hook loads the firewall, and no rule names an address. A network ACL would need the address of each
+//! service's workload, and Incus refuses to change an ACL while a member is offline, as it is during a failover.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::StackSpec;
+use super::hosts::Names;
+use crate::app::observation::Link;
+use crate::app::oci::raw_lxc;
+use crate::app::preflight::{Facts, devices_of_profiles};
+use crate::app::spec::{AppSpec, Extension, Kind};
+use crate::service::bridge;
+use crate::store::{Fleet, Progress};
+use crate::value::issue::{Issue, Step, attribute};
+
+/// The port at which Incus listens by default.
+pub const API_PORT: u16 = 8443;
+
+/// The settings that tie a NIC to its declared bridge.
+const BOUND_SETTINGS: [&str; 5] = [
+    "ipv4.address",
+    "ipv6.address",
+    "ipv4.routes",
+    "ipv6.routes",
+    "vlan",
+];
+
+type Config = BTreeMap<String, String>;
+
+/// Returns what stands for a stack where the functions for bridges take the name of an app.
+pub fn bridge_owner(stack: &str) -> String {
+    format!("{}{stack}", bridge::STACK_OWNER)
+}
+
+pub fn bridge_name(project: &str, stack: &str) -> String {
+    bridge::name(&format!("{project}/{}", bridge_owner(stack)))
+}
+
+/// Returns the line of `raw.lxc` that loads the firewall. The start fails if nft does.
+pub(crate) fn hook(bridge: &str, api_ports: &BTreeSet<u16>) -> String {
+    let ports = api_ports.iter().chain([&API_PORT]).collect::<BTreeSet<_>>();
+    let ports = Vec::from_iter(ports.iter().map(ToString::to_string)).join(", ");
+    let (table, add) = (
+        raw_lxc::one_line(include_str!("isolation.nft")),
+        "add element inet homelab-isolation",
+    );
+    format!(
+        "lxc.hook.pre-start = /bin/sh -c 'PATH=$PATH:/usr/sbin:/sbin; nft \"{table} {add} own {{ {bridge} . {bridge} }}; \
+         {add} api {{ {ports} }};\"'"
+    )
+}
+
+/// Returns the change of a stack's bridge that makes its DNS server answer for `names`; `None` if it does.
+pub fn dns_change(bridge: &Config, names: &Names) -> Option<Config> {
+    const KEY: &str = "raw.dnsmasq";
+    let domain = bridge.get("dns.domain").map_or("incus", String::as_str);
+    let record = |(name, address)| format!("\nhost-record={name},{name}.{domain},{address}");
+    // Without `domain-needed`, dnsmasq would ask the LAN's server for the IPv6 address of `db`.
+    let wanted = "domain-needed".to_owned() + &String::from_iter(names.iter().map(record));
+    (bridge.get(KEY) != Some(&wanted)).then(|| [(KEY.to_owned(), wanted)].into())
+}
+
+impl Fleet {
+    pub fn is_isolated(&self, stack: Option<&str>) -> bool {
+        let entry = stack.and_then(|name| self.stack(name));
+        entry.is_some_and(|entry| entry.spec.as_ref().is_some_and(|spec| spec.isolated))
+    }
+
+    /// Whether a process may change the DNS records of a stack now. An agent leaves them to an apply that is at work
+    /// in the stack, because a change would disturb the DHCP of the workloads that the apply starts.
+    pub fn may_change_dns(&self, stack: &str, is_agent: bool) -> bool {
+        let mut apps = self.apps_of(stack);
+        let has_apply = apps.any(|(_, record)| matches!(record.progress(), Progress::WithApply(_)));
+        self.is_isolated(Some(stack)) && !(is_agent && has_apply)
+    }
+}
+
+impl AppSpec {
+    /// Returns the spec for a stack that is isolated or not. The stack's bridge takes the place of the app's own one.
+    #[must_use]
+    pub fn with_isolation(mut self, is_isolated: bool) -> Self {
+        self.is_isolated = is_isolated && self.stack.is_some();
+        self.has_own_bridge &= !self.is_isolated;
+        self
+    }
+
+    /// Returns the bridge of the app's stack, if that is isolated.
+    pub(crate) fn isolated_bridge(&self, project: &str) -> Option<String> {
+        let stack = self.stack.as_ref().filter(|_| self.is_isolated)?;
+        Some(bridge_name(project, stack))
+    }
+}
+
+/// Reports why this project or this Incus can't isolate the stack.
+pub fn check_stack(spec: &StackSpec, facts: &Facts) -> Vec<Issue> {
+    let mut reasons = Vec::new();
+    if !bridge::may_create(facts) {
+        reasons.push(format!(
+            "The stack needs a bridge of its own, but the project {:?} is restricted or has networks of its own. Use another project",
+            facts.project
+        ));
+    }
+    let needed = Extension::PORT_FORWARD;
+    if !facts.server.extensions.contains(needed.name) {
+        reasons.push(format!(
+            "Incus {} can't connect health checks to isolated apps. Upgrade to Incus {}",
+            facts.server.version, needed.since
+        ));
+    }
+    let issue = |reason| {
+        Issue::new(
+            attribute("isolated"),
+            format!("Stack {} can't be isolated", spec.name),
+            format!("{reason}, or remove `isolated`."),
+        )
+    };
+    reasons.retain(|_| spec.isolated);
+    reasons.into_iter().map(issue).collect()
+}
+
+/// Returns the issue for an app of an isolated stack that has a `service` without an address.
+pub(super) fn needs_address(app: &str, stack: &str) -> Issue {
+    Issue::new(
+        attribute("service"),
+        format!("App {app} needs a `service.address` in the isolated stack {stack}"),
+        "Incus forwards a member's address to one bridge only, and the stack has a bridge of its own. Set \
+         `service.address` to a free address of your LAN, which needs the agent. Or remove `isolated` from the stack.",
+    )
+}
+
+/// Reports the settings of an app or a job that would get around the isolation of its stack. A plan has no `facts`,
+/// so it checks only what the declaration says.
+pub fn check_app(spec: &AppSpec, stack: &str, facts: Option<&Facts>) -> Vec<Issue> {
+    let of_profiles = facts.map(|facts| devices_of_profiles(spec, &facts.profiles));
+    let mut devices = of_profiles.unwrap_or_default();
+    devices.extend(spec.workload.devices.clone());
+    devices.retain(|_, device| {
+        let kind = device.get("type");
+        kind.is_some_and(|kind| kind == "nic" || kind == "infiniband")
+    });
+    let mut reasons = Vec::new();
+    if spec.workload.kind == Kind::Vm {
+        reasons
+            .push("It is a virtual machine, which has no start hooks. Use a container".to_owned());
+    }
+    if devices.len() > 1 {
+        let names = Vec::from_iter(devices.keys().map(String::as_str)).join(", ");
+        reasons.push(format!("It has several network cards: {names}. Keep one"));
+    }
+    for (name, device) in &devices {
+        let link = Link::of(name, device);
+        let is_managed =
+            |link: Link| facts.is_none_or(|facts| facts.dhcp_bridges.contains(&link.network));
+        if !link.is_some_and(is_managed) {
+            reasons.push(format!(
+                "Its network card {name} is not on a managed bridge. Remove the card"
+            ));
+        }
+        if let Some(key) = bound_setting(device) {
+            reasons.push(format!(
+                "Its network card {name} moves to the stack's bridge, where `{key}` doesn't fit. Remove that setting"
+            ));
+        }
+    }
+    let issue = |reason| {
+        Issue::new(
+            [Step::Attribute("workload")],
+            format!("{} can't run in the isolated stack {stack}", spec.name),
+            format!("{reason}, or remove `isolated` from the stack."),
+        )
+    };
+    reasons.into_iter().map(issue).collect()
+}
+
+/// Returns a setting of a NIC that holds only on its declared bridge.
+pub(crate) fn bound_setting(nic: &Config) -> Option<&'static str> {
+    let is_set = |key: &&str| {
+        nic.get(*key)
+            .is_some_and(|text| !["", "none"].contains(&text.as_str()))
+    };
+    BOUND_SETTINGS.into_iter().find(is_set)
+}
+
+#[cfg(test)]
+mod tests;

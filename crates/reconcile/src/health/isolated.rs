@@ -1,0 +1,49 @@
+//! The HTTP and TCP checks of a workload in an isolated stack. Its firewall rejects the provider and the agents, so
+//! Incus makes the connection from inside the workload.
+
+use std::net::SocketAddr;
+
+use domain::app::observation::Probe;
+use domain::app::spec::CHECK_TIMEOUT;
+use domain::app::spec::secret::Secrets;
+use incus::{UpgradedStream, port_forward, service};
+use tokio::time::timeout;
+
+use super::network::{describe_error, judge};
+use crate::cluster::Cluster;
+
+/// Sends a GET for `path`, or without one only connects. Returns `None` if Incus did not answer.
+pub(super) async fn check(
+    cluster: &Cluster,
+    (workload, address): (&str, SocketAddr),
+    path: Option<&str>,
+    secrets: &Secrets,
+) -> Option<Probe> {
+    let stream = match connect(cluster, workload, address).await? {
+        Ok(stream) => stream,
+        Err(why) => return Some(Probe::Unhealthy(why)),
+    };
+    let Some(path) = path else {
+        return Some(Probe::Healthy);
+    };
+    let request = format!("GET http://{address}{path} of {workload}");
+    let answer = service::get_over(stream, address, path, CHECK_TIMEOUT).await;
+    Some(match answer {
+        Ok(answer) => judge(&request, &answer, secrets),
+        Err(error) => Probe::Unhealthy(describe_error(&request, &error)),
+    })
+}
+
+/// Returns a connection, or why the workload accepts none. Returns `None` if Incus did not answer.
+pub(super) async fn connect(
+    cluster: &Cluster,
+    workload: &str,
+    address: SocketAddr,
+) -> Option<Result<UpgradedStream, String>> {
+    let request = port_forward::connect_to(&cluster.project, workload, address);
+    let opening = Box::pin(cluster.client.open_stream(request));
+    match timeout(CHECK_TIMEOUT, opening).await.ok()? {
+        Ok(stream) => Some(Ok(stream)),
+        Err(error) => error.status().map(|_| Err(error.to_string())),
+    }
+}

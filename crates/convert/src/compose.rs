@@ -12,6 +12,7 @@ mod environment;
 mod files;
 mod health;
 mod interpolate;
+mod isolation;
 mod jobs;
 mod limits;
 mod load;

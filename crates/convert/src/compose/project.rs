@@ -4,8 +4,8 @@ use super::app::{App, host_label};
 use super::context::Context;
 use super::variables::VariableKind;
 use super::{
-    Layout, Result, dependencies, devices, jobs, limits, network, ports, privileges, process,
-    routes, select, settings, storage,
+    Layout, Result, dependencies, devices, isolation, jobs, limits, network, ports, privileges,
+    process, routes, select, settings, storage,
 };
 use crate::hcl::{Block, Expr, Names, Object, identifier};
 use crate::report::Location;
@@ -73,7 +73,14 @@ pub(super) fn convert(document: &Node, context: &mut Context<'_>) -> Result<Vec<
     let mut blocks = Vec::new();
     let member = member(&apps, context);
     if has_stack {
-        blocks.push(stack_block(&name, member.clone(), volumes));
+        // A restricted route leads to the workload's address on the bridge.
+        let isolated = (!routes.has_restricted()).then(|| isolation::convert(&mut apps, context));
+        blocks.push(stack_block(
+            &name,
+            member.clone(),
+            volumes,
+            isolated.flatten(),
+        ));
     }
     for mut app in apps {
         let needs_placement = app.member_setting.is_some() && app.body.get("stack").is_none();
@@ -166,16 +173,28 @@ fn member(apps: &[App<'_>], context: &mut Context<'_>) -> Option<Expr> {
     ))
 }
 
-fn stack_block(name: &str, member: Option<Expr>, volumes: Object) -> Block {
+fn stack_block(name: &str, member: Option<Expr>, volumes: Object, isolated: Option<Expr>) -> Block {
     let mut body = Object::default().with("name", name);
     if let Some(member) = member {
         body.set("member", member);
+    }
+    let others = match &isolated {
+        Some(Expr::Bool(_)) => "Nothing else reaches them.",
+        Some(_) => {
+            "Until you set the variables that `isolated` names, other instances and the LAN can reach them too."
+        }
+        None => "Unlike in Compose, other instances on that member can reach them too.",
+    };
+    if let Some(isolated) = isolated {
+        body.set("isolated", isolated);
     }
     if !volumes.is_empty() {
         body.set("volumes", volumes);
     }
     let mut block = Block::new("resource", &["homelab_stack", &identifier(name)], body);
-    block.comments.push("The apps run on one member and reach each other by name. Unlike in Compose, other instances on that member can reach them too.".to_owned());
+    block.comments.push(format!(
+        "The apps run on one member and reach each other by name. {others}"
+    ));
     block
 }
 

@@ -19,7 +19,7 @@ use site::Site;
 struct Route {
     host: Text,
     port: Option<Text>,
-    /// What the proxy does besides forwarding, such as a login. The module can't do that.
+    /// What the proxy does besides forwarding, such as a login. The converter doesn't translate that.
     restriction: Option<&'static str>,
     location: Location,
 }
@@ -38,6 +38,10 @@ pub(super) struct Routes {
 impl Routes {
     pub(super) fn is_empty(&self) -> bool {
         self.first.is_none()
+    }
+
+    pub(super) fn has_restricted(&self) -> bool {
+        !self.restricted.is_empty()
     }
 
     pub(super) fn read(&mut self, app: &mut App<'_>, context: &mut Context<'_>) {
@@ -59,7 +63,7 @@ impl Routes {
             let host = host_name(&route, context);
             if let Some(restriction) = route.restriction {
                 let message = format!(
-                    "The route for {host} has {restriction}, which the module `proxy` lacks. So it is in `restricted_sites`, and no proxy serves it."
+                    "The route for {host} has {restriction}, which the converter doesn't translate. So it is in `restricted_sites`, and no proxy serves it."
                 );
                 context.report.warn(&route.location, message);
             }
@@ -143,7 +147,7 @@ impl Routes {
             locals.set(&name, self.sites).comment(task);
         }
         if !self.restricted.is_empty() {
-            let advice = "The old proxy restricted these routes, and the module `proxy` can't. Serve one only if everyone may reach it.";
+            let advice = "The old proxy restricted these routes. Before you serve one, give it an entry in `access` of the module `proxy`.";
             locals
                 .set(&context.qualify("restricted_sites"), self.restricted)
                 .comment(advice);

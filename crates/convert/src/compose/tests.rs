@@ -3,6 +3,7 @@
 mod devices;
 mod folders;
 mod input;
+mod isolation;
 mod jobs;
 mod properties;
 mod secrets;

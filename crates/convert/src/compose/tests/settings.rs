@@ -51,7 +51,7 @@ fn mounts_are_told_apart_and_each_guess_is_reported() {
 #[test]
 fn services_share_a_stack_their_volumes_and_their_names() {
     file("services:\n  My_App:\n    image: a\n    container_name: box\n    volumes: ['files:/a']\n    depends_on: [db]\n  db:\n    image: b\n    volumes: ['files:/b:ro']\n")
-        .has(r#"name = "demo" volumes = { files = {} }"#)
+        .has(r#"name = "demo" isolated = true volumes = { files = {} }"#)
         .has(r#"name = "demo-my-app""#)
         .has(r#"aliases = ["box", "my_app"]"#)
         .has(r#"{ path = "/b", from_stack = "files", read_only = true }"#)

@@ -1,0 +1,68 @@
+//! Decides whether the stack can be isolated, as a network of Compose is.
+
+use super::app::App;
+use super::context::Context;
+use super::variables::VariableKind;
+use crate::hcl::{Expr, Object};
+
+/// Returns the value of the stack's `isolated`; `None` if an app has a network card on the LAN.
+///
+/// A `service` of an isolated stack needs an address. So each app with one gets a variable, and the stack is isolated
+/// once all of them are set.
+pub(super) fn convert(apps: &mut [App<'_>], context: &mut Context<'_>) -> Option<Expr> {
+    let is_in_stack = |app: &App<'_>| app.body.get("stack").is_some();
+    if apps.iter().any(|app| is_in_stack(app) && has_own_card(app)) {
+        return None;
+    }
+    let mut conditions = Vec::new();
+    for app in apps.iter_mut().filter(|app| is_in_stack(app)) {
+        let address = match app.body.get("service").map(|one| &one.value) {
+            None => continue,
+            Some(Expr::IfNull(parts)) => Some(parts[0].clone()),
+            Some(_) => child(&app.body, "service")?
+                .get("address")
+                .map(|one| one.value.clone()),
+        };
+        let Expr::Code(address) = address.unwrap_or_else(|| add_address(app, context)) else {
+            return None;
+        };
+        conditions.push(format!("{address} != null"));
+    }
+    Some(if conditions.is_empty() {
+        Expr::Bool(true)
+    } else {
+        Expr::Code(conditions.join(" && "))
+    })
+}
+
+fn add_address(app: &mut App<'_>, context: &mut Context<'_>) -> Expr {
+    let description = format!(
+        "With a free IPv4 address of your LAN for {}, its stack can be isolated. Without one, it uses the address of its member.",
+        app.name
+    );
+    let address = context.variables.ask(
+        &format!("{}_address", app.label),
+        VariableKind::Optional(description, Expr::code("null")),
+        &app.node.location,
+    );
+    app.body.child("service").set("address", address.clone());
+    address
+}
+
+fn has_own_card(app: &App<'_>) -> bool {
+    let devices = child(&app.body, "workload").and_then(|workload| child(workload, "devices"));
+    devices.into_iter().flat_map(Object::iter).any(|device| {
+        let kind = match &device.value {
+            Expr::Object(settings) => settings.get("type"),
+            _ => None,
+        };
+        kind.is_some_and(|kind| kind.value.is_same(&"nic".into()))
+    })
+}
+
+fn child<'a>(object: &'a Object, key: &str) -> Option<&'a Object> {
+    match &object.get(key)?.value {
+        Expr::Object(child) => Some(child),
+        _ => None,
+    }
+}

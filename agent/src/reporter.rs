@@ -110,6 +110,7 @@ impl Reporter {
         let status = &mut self.status;
         (status.member, status.is_acting, status.passes) =
             (pass.own.member.clone(), is_acting, status.passes + 1);
+        status.hosts = settings.and_then(|one| one.status_hosts.clone());
         (status.read_error, status.fleet) = (None, fleet);
         self.page.configure(cluster, view, pass, port);
         self.page.show(&self.status);

@@ -25,6 +25,9 @@ pub struct AgentStatus {
     /// Sampled once a minute.
     #[serde(default)]
     pub usage: domain::usage::Usage,
+    /// The declared host names of the page.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hosts: Option<Vec<String>>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

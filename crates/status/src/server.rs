@@ -1,5 +1,6 @@
 //! Serves HTTP on connections that the caller has accepted, and limits what one visitor can use.
 
+mod host;
 mod routes;
 #[cfg(test)]
 mod tests;
@@ -63,7 +64,7 @@ async fn answer(routes: Arc<Mutex<Routes>>, stream: impl AsyncRead + AsyncWrite 
     let requested = Notify::new();
     let service = service_fn(|request| {
         requested.notify_one();
-        let mut response = lock(&routes).respond(request.method(), request.uri().path());
+        let mut response = lock(&routes).respond(&request);
         if requests.fetch_add(1, Ordering::Relaxed) + 1 >= MAX_REQUESTS_PER_CONNECTION {
             response
                 .headers_mut()

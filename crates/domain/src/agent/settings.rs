@@ -32,6 +32,9 @@ pub struct AgentSettings {
     pub notify: Option<Notify>,
     /// The port at which each member serves the status page.
     pub status_port: Option<u16>,
+    /// The host names to which the status page answers besides addresses. `None` for all names.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub status_hosts: Option<Vec<String>>,
     /// The time between two lookups of an image with `track = "auto"`, if it is not the default.
     pub image_check_interval: Option<Duration>,
 }
@@ -107,6 +110,8 @@ pub struct DeclaredAgentSettings {
     pub notify_version: Given<u64>,
     /// The attribute `status_page.port`, if `status_page` is set.
     pub status_page: Given<Given<u64>>,
+    /// The attribute `status_page.hosts`.
+    pub status_hosts: Given<Vec<Given<String>>>,
     pub image_check_interval: Given<String>,
 }
 
@@ -171,6 +176,9 @@ impl DeclaredAgentSettings {
             receiver.read(issues);
         }
         let status_port = self.status_page.optional(|port| read_port(port, issues));
+        let status_hosts = self
+            .status_hosts
+            .optional(|hosts| read_hosts(hosts, issues));
         let interval = self
             .image_check_interval
             .optional(|text| read_interval(text, issues));
@@ -188,6 +196,7 @@ impl DeclaredAgentSettings {
                     receiver: None,
                 }),
             status_port: status_port?,
+            status_hosts: status_hosts?,
             image_check_interval: interval?,
         })
     }
@@ -220,6 +229,25 @@ fn read_port(given: &Given<u64>, issues: &mut Vec<Issue>) -> Option<u16> {
    format!("It is {number}. Expected a port from 1 to 65535, other than those of SSH (22) and Incus (8443).")));
     }
     port
+}
+
+fn read_hosts(hosts: &[Given<String>], issues: &mut Vec<Issue>) -> Option<Vec<String>> {
+    let is_label = |label: &str| {
+        (1..=63).contains(&label.len())
+            && label
+                .bytes()
+                .all(|one| one.is_ascii_alphanumeric() || one == b'-')
+    };
+    for host in hosts.iter().filter_map(Given::known) {
+        if host.len() > 253 || !host.split('.').all(is_label) {
+            issues.push(Issue::new(
+                ["status_page", "hosts"].map(Step::Attribute),
+                "A host name of the status page is not valid",
+                format!("It is {host:?}. Write it like \"status.home.arpa\", without a scheme, a port or a wildcard."),
+            ));
+        }
+    }
+    hosts.iter().map(|host| host.known().cloned()).collect()
 }
 
 fn read_interval(text: &str, issues: &mut Vec<Issue>) -> Option<Duration> {

@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http::header::{self, HeaderName};
-use http::{HeaderValue, Method, Response, StatusCode};
+use http::{HeaderValue, Method, Request, Response, StatusCode};
 use http_body_util::Full;
 use jiff::Timestamp;
 use tokio::time::Instant;
 
+use super::host;
 use crate::{AgentStatus, metrics, page};
 
 /// The time for which a rendered document is served again.
@@ -78,7 +79,19 @@ impl Routes {
     }
 
     /// Answers `HEAD` like `GET`, because hyper omits the body.
-    pub(super) fn respond(&mut self, method: &Method, path: &str) -> Response<Full<Bytes>> {
+    pub(super) fn respond<B>(&mut self, request: &Request<B>) -> Response<Full<Bytes>> {
+        let (method, path) = (request.method(), request.uri().path());
+        let host = request.headers().get(header::HOST);
+        if !host::is_allowed(
+            host.and_then(|host| host.to_str().ok()),
+            self.status.hosts.as_deref(),
+        ) {
+            return response(
+                StatusCode::MISDIRECTED_REQUEST,
+                TEXT,
+                "This host name is not in `status_page.hosts`. Add it there, or use the member's address.\n",
+            );
+        }
         if !matches!(*method, Method::GET | Method::HEAD) {
             let mut refusal = response(
                 StatusCode::METHOD_NOT_ALLOWED,

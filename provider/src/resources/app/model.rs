@@ -93,6 +93,7 @@ fn declared_agent_settings(object: &Value) -> DeclaredAgentSettings {
         notify: given(object.attr("notify_wo"), declared_receiver),
         notify_version: whole(object.attr("notify_wo_version")),
         status_page: given(object.attr("status_page"), |page| whole(page.attr("port"))),
+        status_hosts: given(object.attr("status_page").attr("hosts"), list),
         image_check_interval: text(object.attr("image_check_interval")),
     }
 }

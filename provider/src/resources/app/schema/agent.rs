@@ -2,7 +2,7 @@
 
 use tfplugin::{Attribute, Type};
 
-use crate::given::validate_whole;
+use crate::given::{validate_no_nulls, validate_whole};
 
 pub(super) fn agent_attributes() -> [Attribute; 11] {
     [
@@ -39,7 +39,11 @@ pub(super) fn agent_attributes() -> [Attribute; 11] {
 Attribute::string("image_check_interval").optional().describe("The time between two lookups of each image with `track = \"auto\"`; type `agent` only. `1h` if unset, and at least `10s`."),
 Attribute::single("notify_wo", receiver_attributes()).optional().write_only().describe("Where the agent sends notifications and its heartbeat; type `agent` only. `homelabctl notify-test` sends one message."),
 Attribute::number("notify_wo_version").optional().validate(validate_whole).describe("The version of `notify_wo`: raise this number when one of its values changes."),
-Attribute::single("status_page", [Attribute::number("port").optional().validate(validate_whole).describe("The port on every address of each member; `9440` if unset.")]).optional().describe(
+Attribute::single("status_page", [Attribute::number("port").optional().validate(validate_whole).describe("The port on every address of each member; `9440` if unset."),
+            Attribute::list("hosts", Type::String).optional().validate(validate_no_nulls).describe(
+                "The host names to which the page answers, besides IP addresses; `[]` for addresses only. If unset, it answers to all names, so a web \
+                 page whose name resolves to a member can read it.",
+            )]).optional().describe(
             "Makes every member serve a status page, `/status.json` and `/metrics`; type `agent` only. Everyone who \
              reaches the port can read them, without a login."),
 

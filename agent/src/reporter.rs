@@ -6,6 +6,7 @@ use std::sync::Arc;
 use domain::agent::role::Role;
 use domain::agent::{FleetView, Pass, report};
 use domain::app::spec::agent::VERSION;
+use domain::doctor::Certificate;
 use domain::health::HealthReport;
 use domain::protection::inventory::Inventory;
 use domain::usage::forecast;
@@ -33,14 +34,18 @@ const VOLUME_REFRESH: Duration = Duration::from_secs(120);
 /// The same while a volume seems lost. A destroy between two reads looks like that, and must cause no notification.
 const LOST_VOLUME_REFRESH: Duration = Duration::from_secs(15);
 
+/// The time between two reads of the trusted certificates.
+const CERTIFICATE_REFRESH: Duration = Duration::from_secs(15 * 60);
+
 pub(crate) struct Reporter {
     status: AgentStatus,
     page: Page,
     notifier: Notifier,
     usage: Sampler,
-    /// The cluster whose volumes are needed.
+    /// The cluster whose volumes and certificates are needed.
     wants_volumes: watch::Sender<Option<Cluster>>,
     volumes: watch::Receiver<Inventory>,
+    certificates: watch::Receiver<Vec<Certificate>>,
     _task: JoinSet<Option<()>>,
 }
 
@@ -54,6 +59,8 @@ impl Reporter {
         let ((wants_volumes, wanted), (found, volumes)) =
             (watch::channel(None), watch::channel(Inventory::default()));
         let mut task = JoinSet::new();
+        let (trusted, certificates) = watch::channel(Vec::new());
+        task.spawn(read_certificates(wanted.clone(), trusted));
         task.spawn(read_volumes(wanted, found));
         let status = AgentStatus {
             agent: config.instance.clone(),
@@ -67,6 +74,7 @@ impl Reporter {
             notifier: Notifier::start(config.instance.clone(), nic),
             wants_volumes,
             volumes,
+            certificates,
             _task: task,
         }
     }
@@ -96,6 +104,10 @@ impl Reporter {
         let report = is_needed.then(|| {
             let mut report = report::complete(view, &self.volumes.borrow());
             report.notes.extend(forecast::notes(&self.status.usage));
+            let certificates = self.certificates.borrow();
+            report
+                .notes
+                .extend(certificates.iter().filter_map(|one| one.check(view.now)));
             report
         });
         self.notifier
@@ -128,6 +140,20 @@ impl Reporter {
         status.read_error = Some(without_output(error).to_owned());
         self.page.show(&self.status);
         self.notifier.on_failure(error);
+    }
+}
+
+/// Keeps the last list if a read fails.
+async fn read_certificates(
+    mut wanted: watch::Receiver<Option<Cluster>>,
+    found: watch::Sender<Vec<Certificate>>,
+) -> Option<()> {
+    loop {
+        let cluster = wanted.wait_for(Option::is_some).await.ok()?.clone()?;
+        if let Ok(certificates) = Box::pin(reconcile::trust::certificates(&cluster)).await {
+            found.send_replace(certificates);
+        }
+        sleep(CERTIFICATE_REFRESH).await;
     }
 }
 

@@ -159,10 +159,15 @@ pub(crate) fn image_replaced(spec: &AppSpec) -> Diagnostic {
 
 /// Reports a failed read of the cluster.
 pub(crate) fn cluster(error: &Error) -> Diagnostic {
-    Diagnostic::error("Reading the cluster failed").detail(match hint("Reading", "", error) {
+    Diagnostic::error("Reading the cluster failed").detail(detail_with_hint(error))
+}
+
+/// Formats an error that is about no app, with advice if there is any.
+pub(crate) fn detail_with_hint(error: &Error) -> String {
+    match hint("Reading", "", error) {
         Some(hint) => format!("{}\n\n{hint}", error_detail(error)),
         None => error_detail(error),
-    })
+    }
 }
 
 /// Lists the reasons why instances can't be adopted, one sentence per line.
@@ -172,7 +177,7 @@ pub(crate) fn adoption_refusals(refused: &[adoption::Refusal]) -> String {
 }
 
 /// Formats the error and its causes for the detail of a diagnostic.
-fn error_detail(error: &Error) -> String {
+pub(crate) fn error_detail(error: &Error) -> String {
     let text = match error {
         Error::Rollout(RolloutError::RolloutFailed { failure, .. }) => format!(
             "{} (image {}) failed: {}",

@@ -149,6 +149,10 @@ impl Provider for Homelab {
                 )),
             ),
             ("homelab_app", Arc::new(App::new(Arc::clone(&self.session)))),
+            (
+                "homelab_trust",
+                Arc::new(crate::resources::Trust::new(Arc::clone(&self.session))),
+            ),
             ("homelab_job", Arc::new(Job::new(Arc::clone(&self.session)))),
             (
                 "homelab_stack",

@@ -20,6 +20,7 @@ fn conformance(folder: &tempfile::TempDir) -> Conformance {
     let endpoints = Value::List(vec![nobody.as_str().into()]);
     let run = Conformance::new(launch).configured(Value::object([("endpoints", endpoints)]));
     let run = run.hint("provider", "endpoints.*", [nobody.as_str(), other.as_str()]);
+    let run = trust(run);
     let run = devices(job(stack(app(member(seed(
         instance(network(run)),
         folder,
@@ -177,7 +178,7 @@ fn stack(run: Conformance) -> Conformance {
     let name = "homelab_stack";
     let durations = ["30s", "0.5m", "1m", "60s"];
     run.walk(name, Walk::ValidateAndPlan)
-        .hint(name, "name", ["media", "feeds", "wiki", "photos", "mail"])
+        .hint(name, "name", (0..16).map(|number| format!("media{number}")))
         .hint(name, "member", ["node-a", "node-b"])
         .keys(name, "volumes", ["library", "uploads"])
         .hint(name, "volumes.*.class", ["local"])
@@ -188,6 +189,19 @@ fn stack(run: Conformance) -> Conformance {
         .hint(name, "timeouts.create", durations)
         .hint(name, "timeouts.update", durations)
         .hint(name, "timeouts.delete", durations)
+}
+
+fn trust(run: Conformance) -> Conformance {
+    let name = "homelab_trust";
+    let break_glass = include_str!("../src/resources/seed/tests/break-glass.crt");
+    let other = include_str!("../../modules/fleet/tests/joiner.crt");
+    let laptop = Value::Map([("laptop".to_owned(), other.into())].into());
+    run.walk(name, Walk::ValidateAndPlan)
+        .hint(name, "break_glass_certificate", [break_glass])
+        .hint(name, "break_glass_key_wo", [Value::Null])
+        .hint(name, "joiner_certificate", [Value::Null, other.into()])
+        .hint(name, "client_certificates", [Value::Null, laptop])
+        .hint(name, "metrics_certificates", [Value::Null])
 }
 
 fn job(run: Conformance) -> Conformance {
@@ -409,8 +423,10 @@ async fn the_provider_keeps_to_every_rule() {
     let run = conformance(&folder).cases(cases).run();
     let report = run.await.expect("a running provider");
     assert!(report.is_sound(), "{report}");
-    let seeds = report.tally("homelab_seed").expect("seeds");
-    assert!(seeds.updated > cases / 16, "{report}");
+    for name in ["homelab_seed", "homelab_trust"] {
+        let tally = report.tally(name).expect(name);
+        assert!(tally.updated > cases / 16, "{report}");
+    }
     for name in [
         "homelab_network",
         "homelab_cluster_member",

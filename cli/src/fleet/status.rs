@@ -148,6 +148,15 @@ impl Scope {
             &look.inventory(&cluster.project),
             unit.as_ref(),
         );
+        if subject.is_none() {
+            // The rest of the status is useful without them.
+            let certificates = reconcile::trust::certificates(cluster)
+                .await
+                .unwrap_or_default();
+            report
+                .notes
+                .extend(certificates.iter().filter_map(|one| one.check(look.at)));
+        }
         let devices = self.devices().await;
         domain::device::report::add(&mut report, &devices);
         let summary = report.summary(subject.as_deref());

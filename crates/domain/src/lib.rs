@@ -28,6 +28,7 @@ pub mod service;
 pub mod stack;
 pub mod store;
 pub mod sync;
+pub mod trust;
 pub mod uninstall;
 pub mod update;
 pub mod usage;

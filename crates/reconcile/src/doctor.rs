@@ -7,16 +7,14 @@ use domain::agent::report::{self, Report};
 use domain::app::observation::Status;
 use domain::app::preflight::Facts;
 use domain::doctor::{
-    self, Certificate, CertificateKind, ClockReading, IncusOs, Machine, ManagedBridge, Observation,
-    SilentEndpoint, Usage,
+    self, ClockReading, IncusOs, Machine, ManagedBridge, Observation, SilentEndpoint, Usage,
 };
 use domain::member::conflicting_settings;
 use domain::value::moment::Moment;
 use futures_util::future::join_all;
 use futures_util::{StreamExt as _, stream};
-use incus::server::Server;
 use incus::storage::copy::pool_space;
-use incus::{certificate_store, os, server};
+use incus::{os, server};
 use tokio::time::timeout;
 
 use crate::app::preflight;
@@ -40,7 +38,7 @@ pub async fn report(cluster: &Cluster, tofu_version: Option<String>) -> Result<R
     let mut seen = Observation {
         bridges: bridges(cluster).await?,
         silent_endpoints: silent_endpoints(&snapshot).await,
-        certificates: certificates(cluster, &snapshot.server).await?,
+        certificates: crate::trust::certificates(cluster).await?,
         warnings: store::project::check_certificate(cluster).await?,
         current_problems: status.problems.len(),
         tofu_version,
@@ -146,27 +144,4 @@ async fn silent_endpoints(snapshot: &Snapshot) -> BTreeMap<String, SilentEndpoin
         .flat_map(stream::iter)
         .collect()
         .await
-}
-
-async fn certificates(cluster: &Cluster, server: &Server) -> Result<Vec<Certificate>, Error> {
-    let own = Certificate {
-        kind: if server.environment.server_clustered {
-            CertificateKind::Cluster
-        } else {
-            CertificateKind::Server
-        },
-        pem: server.environment.certificate.clone(),
-    };
-    let trusted = cluster.client.send(certificate_store::list()).await?;
-    let clients = trusted
-        .into_iter()
-        .filter(|one| one.r#type != "server")
-        .map(|one| Certificate {
-            kind: CertificateKind::Trusted {
-                name: one.name,
-                fingerprint: one.fingerprint,
-            },
-            pem: one.certificate,
-        });
-    Ok(clients.chain([own]).collect())
 }

@@ -26,6 +26,7 @@ pub mod recovery;
 pub mod service;
 pub mod stack;
 pub mod store;
+pub mod trust;
 pub mod uninstall;
 pub mod update;
 pub mod usage;

@@ -161,7 +161,8 @@ fn advice(cause: &TransportError) -> Option<&'static str> {
         }),
         TransportError::Untrusted { .. } => Some(
             "On a member, run `incus config trust add-certificate client.crt`. If you did that already, compare \
-             `client_certificate` with the output of `incus config trust list`.",
+             `client_certificate` with the output of `incus config trust list`. If you are replacing a certificate in \
+             `homelab_trust`, connect with the previous one until an apply has trusted the new one.",
         ),
         TransportError::ClientCertificate { .. } => Some(
             "Create a new certificate and key, add the certificate with `incus config trust add-certificate client.crt`, and \

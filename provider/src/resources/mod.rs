@@ -12,6 +12,7 @@ mod secret_check;
 mod seed;
 mod stack;
 mod standby;
+mod trust;
 
 pub(crate) use app::App;
 pub(crate) use cluster_member::{ClusterMember, MemberPlanTracker};
@@ -22,6 +23,7 @@ pub(crate) use network::Network;
 pub(crate) use protection::PlannedMembers;
 pub(crate) use seed::{Outputs, Seed};
 pub(crate) use stack::{PlannedStacks, Stack};
+pub(crate) use trust::Trust;
 
 #[cfg(test)]
 mod tests {

@@ -45,7 +45,20 @@ pub(super) fn restored(context: &Context) -> Result<()> {
     site.workspace.expect_empty_plan()?;
 
     drifts(&site)?;
+    a_replaced_metrics_certificate_is_revoked(&site)?;
     site.down()
+}
+
+fn a_replaced_metrics_certificate_is_revoked(site: &Site) -> Result<()> {
+    let old = only_metrics(site)?;
+    site.workspace
+        .write("metrics.crt", &ClientCertificate::new(2200)?.certificate)?;
+    site.workspace.apply_to_empty_plan()?;
+    ensure!(
+        only_metrics(site)? != old,
+        "Incus trusts the old certificate"
+    );
+    Ok(())
 }
 
 fn only_metrics(site: &Site) -> Result<String> {

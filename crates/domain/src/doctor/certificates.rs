@@ -1,6 +1,6 @@
 //! Checks for certificates that expire.
 
-use crate::agent::report::Finding;
+use crate::agent::report::{Finding, Object};
 use crate::value::certificate::expiry;
 use crate::value::moment::Moment;
 
@@ -8,13 +8,13 @@ use crate::value::moment::Moment;
 const SERVER_NOTICE_DAYS: u64 = 14;
 const CLIENT_NOTICE_DAYS: u64 = 60;
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Certificate {
     pub kind: CertificateKind,
     pub pem: String,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub enum CertificateKind {
     Cluster,
     /// The certificate of a server without a cluster.
@@ -27,7 +27,8 @@ pub enum CertificateKind {
 }
 
 impl Certificate {
-    pub(super) fn check(&self, now: Moment) -> Option<Finding> {
+    /// Returns a finding if the certificate expires soon.
+    pub fn check(&self, now: Moment) -> Option<Finding> {
         let end = expiry(&self.pem)?;
         let days = end.since(now).as_secs().div_ceil(24 * 60 * 60);
         let pin = "Then put its fingerprint into `server_fingerprints`.";
@@ -50,7 +51,7 @@ impl Certificate {
                 format!("The trusted certificate {name:?}"),
                 CLIENT_NOTICE_DAYS,
                 format!(
-                    "Make a new one with `homelabctl cert new`, and run `incus config trust add-certificate NEW.crt`. When it works, run `incus config trust remove {fingerprint:.12}`."
+                    "Replace it, as the guide \"Replace a certificate\" says. If nobody uses it, remove it from your `homelab_trust`, or else run `incus config trust remove {fingerprint:.12}`."
                 ),
             ),
         };
@@ -59,6 +60,10 @@ impl Certificate {
             1 => "expires within a day".to_owned(),
             _ => format!("expires within {days} days"),
         };
-        (days <= notice).then(|| Finding::new(format!("{subject} {state}"), help))
+        let object = Object::Certificate(match &self.kind {
+            CertificateKind::Trusted { fingerprint, .. } => format!("{fingerprint:.12}"),
+            CertificateKind::Cluster | CertificateKind::Server => "of the server".to_owned(),
+        });
+        (days <= notice).then(|| Finding::new(format!("{subject} {state}"), help).about(object))
     }
 }

@@ -102,6 +102,20 @@ fn metrics(spec: &MemberSpec, cluster: &Cluster, gaps: &mut Vec<Difference>) {
     }
 }
 
+/// Returns the fingerprint of the metrics certificate that an update from `before` to `spec` must revoke.
+pub fn replaced_metrics<'a>(
+    before: &'a MemberSpec,
+    spec: &MemberSpec,
+    cluster: &Cluster,
+) -> Option<&'a str> {
+    let (old, new) = (
+        before.metrics_certificate.as_ref()?,
+        spec.metrics_certificate.as_ref()?,
+    );
+    let is_ours = remove_metrics_trust(before, cluster).is_some();
+    (is_ours && old.fingerprint != new.fingerprint).then_some(&old.fingerprint)
+}
+
 /// Returns the step that removes the metrics certificate from the trust store. Returns `None` unless the certificate is
 /// trusted with the type `metrics`, which is the only type that the provider gives it.
 pub(super) fn remove_metrics_trust(spec: &MemberSpec, cluster: &Cluster) -> Option<Step> {

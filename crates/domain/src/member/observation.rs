@@ -172,12 +172,24 @@ pub struct TrustedCertificate {
     pub fingerprint: String,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum TrustKind {
     Client,
     /// A cluster member.
     Server,
     Metrics,
+}
+
+impl TrustKind {
+    /// Parses the `type` of an entry.
+    pub fn parse(text: &str) -> Option<Self> {
+        match text {
+            "client" => Some(Self::Client),
+            "server" => Some(Self::Server),
+            "metrics" => Some(Self::Metrics),
+            _ => None,
+        }
+    }
 }
 
 /// An unused join token, without its secret.

@@ -44,7 +44,7 @@ impl News {
         let forecasts = report
             .notes
             .iter()
-            .filter(|note| matches!(note.object, Object::Resource(_)));
+            .filter(|note| matches!(note.object, Object::Resource(_) | Object::Certificate(_)));
         let problems = report
             .problems
             .iter()

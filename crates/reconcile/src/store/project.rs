@@ -7,7 +7,7 @@ use incus::project::{self, Project};
 use crate::cluster::Cluster;
 use crate::error::Error;
 
-pub(super) async fn create(cluster: &Cluster) -> Result<(), Error> {
+pub(crate) async fn create(cluster: &Cluster) -> Result<(), Error> {
     let config = config(cluster.project == cluster.fleet_project);
 
     let name = &cluster.fleet_project;

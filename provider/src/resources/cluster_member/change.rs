@@ -3,6 +3,7 @@
 use core::time::Duration;
 
 use domain::member::declared::SpecError;
+use domain::member::drift;
 use domain::member::pending::JoinRecord;
 use domain::member::spec::MemberSpec;
 use reconcile::cluster::Cluster;
@@ -118,6 +119,20 @@ pub(super) async fn update(work: &ChangeContext<'_>, request: UpdateRequest) -> 
             return failed(diagnose::member("Updating", &spec.name, &trouble).into());
         }
     };
+    if let Ok(before) = declared(&request.prior).spec()
+        && let Some(old) = drift::replaced_metrics(&before, &spec, &view.seen)
+        && let Err(error) = reconcile::trust::revoke(work.cluster, old).await
+    {
+        let summary = format!(
+            "Revoking the previous metrics certificate of member {} failed",
+            spec.name
+        );
+        return failed(
+            Diagnostic::error(summary)
+                .detail(diagnose::detail_with_hint(&error))
+                .into(),
+        );
+    }
     let mut state = request.planned;
     if state.attr("owner").is_unknown() {
         state.set_attr("owner", owner);

@@ -59,7 +59,7 @@ fn inputs() -> Vec<Attribute> {
         storage(),
         Attribute::string("metrics_certificate").optional().same_meaning(same_certificate).describe(
             "A certificate in PEM form that may read the metrics of the cluster, such as `homelab_seed.NAME.metrics_certificate`. \
-             The cluster trusts it until the member is removed.",
+             The cluster trusts it until you replace it, or the member is removed.",
         ),
         super::os::attribute(),
 Attribute::bool("wait").optional().describe(

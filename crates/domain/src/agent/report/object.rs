@@ -32,6 +32,8 @@ pub enum Object {
     Device(String),
     /// Space or memory that is running out. Such a note gets a notification, as a problem does.
     Resource(String),
+    /// A certificate that expires soon, by the start of its fingerprint. Such a note gets a notification too.
+    Certificate(String),
 }
 
 /// The fleet project stores these texts as the keys of sent notifications.
@@ -52,6 +54,7 @@ impl fmt::Display for Object {
             Self::Sync(name) => write!(formatter, "sync {name}"),
             Self::Device(name) => write!(formatter, "device {name}"),
             Self::Resource(name) => write!(formatter, "use of {name}"),
+            Self::Certificate(id) => write!(formatter, "certificate {id}"),
             Self::Commit(id) => write!(formatter, "commit {id}"),
         }
     }

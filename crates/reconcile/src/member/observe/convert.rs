@@ -77,12 +77,7 @@ pub(super) fn volume_of(pool: &str, volume: volume::Volume) -> Volume {
 }
 
 pub(super) fn trusted_of(one: certificate_store::TrustedCertificate) -> Option<TrustedCertificate> {
-    let kind = match one.r#type.as_str() {
-        "client" => TrustKind::Client,
-        "server" => TrustKind::Server,
-        "metrics" => TrustKind::Metrics,
-        _ => return None,
-    };
+    let kind = TrustKind::parse(&one.r#type)?;
     Some(TrustedCertificate {
         name: one.name,
         kind,

@@ -1,0 +1,82 @@
+//! Reads and changes the certificates of the listener that IncusOS starts if Incus fails. IncusOS copies them from the
+//! install seed once, so a change of Incus's trust store doesn't reach them.
+
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+
+use domain::app::observation::MemberStatus;
+use domain::member::certificate::Certificate;
+use futures_util::future::join_all;
+use incus::{Request, os};
+use serde_json::{Value, json};
+use tokio::time::timeout;
+
+use crate::cluster::Cluster;
+use crate::error::Error;
+use crate::observe::Listing;
+
+const SECTION: &str = "fallback-listener";
+const FIELD: &str = "trusted_client_certificates";
+
+/// A request to a member that is off hangs until Incus lists the member as offline.
+const MEMBER_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Returns the trusted fingerprints of each member. Leaves out members that don't answer or don't run IncusOS.
+pub(super) async fn read_all(
+    cluster: &Cluster,
+    listing: &Listing,
+) -> BTreeMap<String, BTreeSet<String>> {
+    let is_offline = |name: &String| {
+        let mut members = listing.members.iter();
+        members.any(|one| one.name == *name && one.status == MemberStatus::Offline)
+    };
+    let of_member = async |name: String| {
+        let config = timeout(MEMBER_TIMEOUT, read(cluster, listing, &name)).await;
+        let config = config.ok()?.ok()??;
+        let trusted = config[FIELD].as_array().into_iter().flatten();
+        Some((name, trusted.filter_map(fingerprint_of).collect()))
+    };
+    let names = listing.machine_names().into_iter();
+    let all = join_all(names.filter(|name| !is_offline(name)).map(of_member)).await;
+    all.into_iter().flatten().collect()
+}
+
+/// Adds the certificate `pem` to a member's list, or with `None` removes the one with this fingerprint.
+pub(super) async fn set(
+    cluster: &Cluster,
+    listing: &Listing,
+    member: &str,
+    fingerprint: &str,
+    pem: Option<&str>,
+) -> Result<(), Error> {
+    let Some(Value::Object(mut config)) = read(cluster, listing, member).await? else {
+        return Ok(());
+    };
+    let mut trusted = match config.remove(FIELD) {
+        Some(Value::Array(trusted)) => trusted,
+        _ => Vec::new(),
+    };
+    trusted.retain(|one| fingerprint_of(one).as_deref() != Some(fingerprint));
+    trusted.extend(pem.map(|pem| json!(pem)));
+    config.insert(FIELD.to_owned(), trusted.into());
+    let request = os::replace_system(SECTION, &config.into());
+    Ok(cluster.client.send(aim(request, listing, member)).await?)
+}
+
+async fn read(cluster: &Cluster, listing: &Listing, member: &str) -> Result<Option<Value>, Error> {
+    let section = cluster
+        .client
+        .send(aim(os::system(SECTION), listing, member));
+    Ok(section.await?.map(|section| section["config"].clone()))
+}
+
+fn aim<T>(request: Request<T>, listing: &Listing, member: &str) -> Request<T> {
+    match listing.standalone {
+        Some(_) => request,
+        None => request.target(member),
+    }
+}
+
+fn fingerprint_of(pem: &Value) -> Option<String> {
+    Some(Certificate::parse(pem.as_str()?).ok()?.fingerprint)
+}

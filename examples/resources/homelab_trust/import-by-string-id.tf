@@ -1,0 +1,4 @@
+import {
+  to = homelab_trust.this
+  id = "trust"
+}

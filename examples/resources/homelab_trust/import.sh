@@ -1,0 +1,1 @@
+tofu import homelab_trust.this trust

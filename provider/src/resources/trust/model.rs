@@ -1,0 +1,92 @@
+//! Converts `homelab_trust` values to domain types, and defines its private state.
+
+use domain::trust::declared::Declared;
+use domain::trust::{ObservedTrust, Purpose, TrustRecord};
+use incus::{Fingerprint, Identity, KnownCluster};
+use reconcile::cluster::Cluster;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use tfplugin::{Diagnostic, Value};
+
+use crate::given::{from_declaration, given, text, texts};
+
+pub(super) const KEY: &str = "break_glass_key_wo";
+
+pub(super) fn declared(object: &Value) -> Declared {
+    Declared {
+        break_glass: text(object.attr("break_glass_certificate")),
+        joiner: text(object.attr("joiner_certificate")),
+        clients: given(object.attr("client_certificates"), texts),
+        metrics: given(object.attr("metrics_certificates"), texts),
+    }
+}
+
+/// Returns the break-glass certificate with its key, if both are known.
+pub(super) fn break_glass(config: &Value) -> Result<Option<Identity>, Diagnostic> {
+    let certificate = config.attr("break_glass_certificate").as_str();
+    let (Some(certificate), Some(key)) = (certificate, config.attr(KEY).as_str()) else {
+        return Ok(None);
+    };
+    Identity::from_pem(Some(certificate), Some(key)).map_err(|error| {
+        Diagnostic::error("The break-glass key can't be used")
+            .detail(format!(
+                "The reason: {error}. Expected the key of `break_glass_certificate`."
+            ))
+            .at(KEY)
+    })
+}
+
+pub(super) fn owner_of(state: &Value) -> &str {
+    state.attr("owner").as_str().unwrap_or_default()
+}
+
+/// Builds the state of an import, before its first refresh.
+pub(super) fn imported(record: &TrustRecord) -> Value {
+    let mut declaration = json!({});
+    for one in record.declared.values() {
+        let attribute = match &one.purpose {
+            Purpose::BreakGlass => &mut declaration["break_glass_certificate"],
+            Purpose::Joiner => &mut declaration["joiner_certificate"],
+            Purpose::Client(name) => &mut declaration["client_certificates"][name],
+            Purpose::Metrics(name) => &mut declaration["metrics_certificates"][name],
+        };
+        *attribute = json!(one.pem);
+    }
+    let mut state = from_declaration(&super::schema::schema(), &declaration);
+    state.set_attr("owner", record.owner.as_str());
+    state
+}
+
+/// The private state. It is a cache that OpenTofu sometimes loses.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Private {
+    /// What the last refresh has read.
+    pub(super) seen: Option<(TrustRecord, ObservedTrust)>,
+    /// The fingerprint of the cluster's certificate. If a trusted CA issued the certificate, also the cluster's host.
+    pub(super) cluster: Option<(String, Option<String>)>,
+}
+
+impl Private {
+    pub(super) fn on(cluster: &Cluster) -> Self {
+        let known = cluster.client.known_cluster();
+        Self {
+            seen: None,
+            cluster: known.map(|known| (known.certificate.to_string(), known.host)),
+        }
+    }
+
+    pub(super) fn cluster(&self) -> Option<KnownCluster> {
+        let (certificate, host) = self.cluster.clone()?;
+        let certificate = Fingerprint::parse(&certificate).ok()?;
+        Some(KnownCluster { certificate, host })
+    }
+
+    pub(super) fn read(bytes: &[u8]) -> Self {
+        serde_json::from_slice(bytes).unwrap_or_default()
+    }
+
+    pub(super) fn write(&self) -> Vec<u8> {
+        serde_json::to_vec(self).unwrap_or_default()
+    }
+}

@@ -2,7 +2,7 @@
 # special there.
 
 variable "sites" {
-  description = "Host name → the `endpoints` of the app that answers for it. A site without endpoints answers with status 503."
+  description = "Host name → the `endpoints` of the app that answers for it, or the address of another machine. A site without endpoints answers with status 503."
   type        = map(list(string))
   nullable    = false
 
@@ -16,7 +16,7 @@ variable "sites" {
       for host in keys(var.sites) :
       length(host) <= 253 && can(regex("^([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\\.)+[a-z]([a-z0-9-]{0,61}[a-z0-9])?$", host))
     ])
-    error_message = "A key of `sites` is no host name. Write it like \"feeds.example.org\": in lower case, without a scheme, a port or a wildcard."
+    error_message = "A key of `sites` is not a host name. Write it like \"feeds.example.org\": in lower case, without a scheme, a port or a wildcard."
   }
 
   validation {
@@ -28,18 +28,39 @@ variable "sites" {
     condition = alltrue(flatten([
       for endpoints in var.sites : [
         for endpoint in endpoints :
-        try(tonumber(regex("^[a-z0-9][a-z0-9.-]{0,252}:([1-9][0-9]{0,4})$", endpoint)[0]) <= 65535, false)
+        try(tonumber(regex("^(?:https?://)?[a-z0-9][a-z0-9.-]{0,252}:([1-9][0-9]{0,4})$", endpoint)[0]) <= 65535, false)
       ] if endpoints != null
     ]))
-    error_message = "An endpoint in `sites` is no address with a TCP port. Write it like \"192.168.1.210:8080\", and leave UDP endpoints out."
+    error_message = "An endpoint in `sites` is not an address with a TCP port. Write it like \"192.168.1.210:8080\" or \"https://192.168.1.5:5001\", and leave UDP endpoints out."
   }
 
   validation {
     condition = alltrue([
       for endpoints in var.sites :
-      length(distinct([for endpoint in endpoints : try(split(":", endpoint)[1], "")])) <= 1 if endpoints != null
+      length(distinct([for endpoint in endpoints : try(regex("^(https://)?.*:([0-9]+)$", endpoint), ["", ""])])) <= 1 if endpoints != null
     ])
-    error_message = "A site has endpoints with different ports. Choose the port of the web server: [for e in homelab_app.NAME.endpoints : e if endswith(e, \":8080\")]."
+    error_message = "A site has endpoints with different ports or schemes. Choose the port of the web server: [for e in homelab_app.NAME.endpoints : e if endswith(e, \":8080\")]."
+  }
+}
+
+variable "upstream_tls" {
+  description = "Host name → how the proxy verifies an HTTPS endpoint of that site. By default it needs a certificate of a public authority."
+  type = map(object({
+    server_name          = optional(string)
+    root_certificate     = optional(string)
+    insecure_skip_verify = optional(bool)
+  }))
+  default  = {}
+  nullable = false
+
+  validation {
+    condition     = alltrue([for tls in var.upstream_tls : tls.server_name == null || can(regex("^[a-z0-9][a-z0-9.-]{0,252}$", tls.server_name))])
+    error_message = "A `server_name` in `upstream_tls` is not a host name. Write it like \"nas.home.arpa\"."
+  }
+
+  validation {
+    condition     = alltrue([for tls in var.upstream_tls : tls.root_certificate == null || can(regex("-----BEGIN CERTIFICATE-----", tls.root_certificate))])
+    error_message = "A `root_certificate` in `upstream_tls` is not a certificate in PEM form. Write file(\"nas.crt\")."
   }
 }
 
@@ -64,7 +85,7 @@ variable "email" {
 
   validation {
     condition     = var.email == null || can(regex("^[A-Za-z0-9._+-]{1,64}@[A-Za-z0-9.-]{1,253}$", var.email))
-    error_message = "`email` is no e-mail address. Write it like \"admin@example.org\"."
+    error_message = "`email` is not an e-mail address. Write it like \"admin@example.org\"."
   }
 }
 
@@ -78,12 +99,12 @@ variable "acme" {
 
   validation {
     condition     = var.acme == null || can(regex("^https://[A-Za-z0-9.-]+(:[0-9]{1,5})?(/[A-Za-z0-9._~/-]*)?$", var.acme.directory))
-    error_message = "`acme.directory` is no HTTPS URL. Write it like \"https://ca.home.arpa/acme/directory\", without a login or a query."
+    error_message = "`acme.directory` is not an HTTPS URL. Write it like \"https://ca.home.arpa/acme/directory\", without a login or a query."
   }
 
   validation {
     condition     = try(var.acme.root_certificate, null) == null || can(regex("-----BEGIN CERTIFICATE-----", var.acme.root_certificate))
-    error_message = "`acme.root_certificate` is no certificate in PEM form. Write file(\"root.crt\")."
+    error_message = "`acme.root_certificate` is not a certificate in PEM form. Write file(\"root.crt\")."
   }
 }
 

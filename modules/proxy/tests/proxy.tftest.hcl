@@ -12,12 +12,12 @@ run "a_public_name_uses_the_default_authorities" {
   command = plan
 
   assert {
-    condition     = strcontains(local.caddyfile, "feeds.example.org {\n\treverse_proxy 192.168.1.210:8080 192.168.1.211:8080 {")
-    error_message = "The site has settings for TLS, or doesn't list its endpoints in order."
+    condition     = strcontains(local.caddyfile, "feeds.example.org {\n\troute {\n\t\treverse_proxy 192.168.1.210:8080 192.168.1.211:8080 {")
+    error_message = "The site has settings for TLS or for access, or doesn't list its endpoints in order."
   }
   assert {
-    condition     = keys(homelab_app.this.files) == tolist(["/etc/caddy/Caddyfile"])
-    error_message = "The proxy has another file than its Caddyfile."
+    condition     = alltrue([for file in homelab_app.this.files : file.reload != null]) && length(homelab_stack.this) == 0
+    error_message = "A file of the proxy restarts it, or it has a stack."
   }
 }
 
@@ -29,8 +29,8 @@ run "a_private_name_without_endpoints" {
   }
 
   assert {
-    condition     = strcontains(local.caddyfile, "wiki.home.arpa {\n\ttls internal\n\trespond 503\n}")
-    error_message = "Caddy doesn't sign the certificate itself, or doesn't answer with status 503."
+    condition     = can(regex("wiki.home.arpa {\n\ttls internal\n\troute {\n\t\t@denied not remote_ip .*100.64.0.0/10.*\n\t\trespond @denied 403\n\t\trespond 503\n", local.caddyfile))
+    error_message = "Caddy doesn't sign the certificate itself, admits everyone, or doesn't answer with status 503."
   }
 }
 
@@ -75,6 +75,131 @@ run "a_proxy_without_an_address_stays_on_its_member" {
     condition     = homelab_app.this.placement == null
     error_message = "The proxy has a placement."
   }
+}
+
+run "a_site_of_the_dns_challenge_is_private_and_its_stack_has_the_standby" {
+  command = plan
+
+  variables {
+    sites   = { "a.example.org" = [], "b.c.example.org" = [] }
+    email   = "admin@example.org"
+    dns     = { provider = "cloudflare", domains = ["*.example.org"] }
+    standby = { every = "5m" }
+  }
+
+  assert {
+    condition     = endswith(local.certificates["a.example.org"], "/_.example.org") && local.access["a.example.org"].ranges != null
+    error_message = "The site lacks the wildcard certificate, or is public."
+  }
+  assert {
+    condition     = local.certificates["b.c.example.org"] == null && local.access["b.c.example.org"].ranges == null
+    error_message = "A wildcard stands for more than one label."
+  }
+  assert {
+    condition     = homelab_stack.this[0].standby.every == "5m" && homelab_app.this.standby == null
+    error_message = "The stack doesn't have the standby."
+  }
+}
+
+run "a_domain_without_its_wildcard" {
+  command = plan
+
+  variables {
+    email = "admin@example.org"
+    dns   = { provider = "cloudflare", domains = ["example.org"] }
+  }
+
+  expect_failures = [check.each_domain_has_a_site]
+}
+
+run "dns_secrets_without_dns" {
+  command = plan
+
+  variables {
+    dns_secrets = { CF_DNS_API_TOKEN = "secret" }
+  }
+
+  expect_failures = [var.dns_secrets]
+}
+
+run "access_for_a_misspelled_host" {
+  command = plan
+
+  variables {
+    access = { "feed.example.org" = { allow = ["lan"] } }
+  }
+
+  expect_failures = [homelab_app.this]
+}
+
+run "a_misspelled_key_of_access" {
+  command = plan
+
+  variables {
+    access = { "feeds.example.org" = { alow = ["lan"] } }
+  }
+
+  expect_failures = [var.access]
+}
+
+run "an_unknown_network" {
+  command = plan
+
+  variables {
+    access = { "feeds.example.org" = { allow = ["office"] } }
+  }
+
+  expect_failures = [homelab_app.this]
+}
+
+run "a_password_instead_of_a_hash" {
+  command = plan
+
+  variables {
+    access = { "feeds.example.org" = { users = { anna = "secret" } } }
+  }
+
+  expect_failures = [var.access]
+}
+
+run "a_forward_auth_with_a_directive" {
+  command = plan
+
+  variables {
+    access = { "feeds.example.org" = { forward_auth = { endpoint = "192.168.1.5:80", uri = "/ }" } } }
+  }
+
+  expect_failures = [var.access]
+}
+
+run "a_network_with_a_directive" {
+  command = plan
+
+  variables {
+    networks = { office = ["10.0.0.0/8\n\trespond 200"] }
+  }
+
+  expect_failures = [var.networks]
+}
+
+run "two_schemes_in_one_site" {
+  command = plan
+
+  variables {
+    sites = { "a.example.org" = ["192.168.1.5:443", "https://192.168.1.6:443"] }
+  }
+
+  expect_failures = [var.sites]
+}
+
+run "the_dns_challenge_without_an_email" {
+  command = plan
+
+  variables {
+    dns = { provider = "cloudflare", domains = ["*.example.org"] }
+  }
+
+  expect_failures = [homelab_stack.this]
 }
 
 run "no_site" {

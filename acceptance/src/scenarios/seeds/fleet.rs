@@ -278,7 +278,7 @@ pub(super) fn modules(context: &Context) -> Result<()> {
     }
     // Run only `tofu test` for `modules/proxy`. Another scenario applies the example in that module's README.
     let tested = workspace.run(&["-chdir=modules/proxy", "test", "-no-color"])?;
-    tested.succeeded()?.says("17 passed, 0 failed")?;
+    tested.succeeded()?.says("28 passed, 0 failed")?;
     let tested = workspace.run(&["-chdir=modules/nats", "test", "-no-color"])?;
     tested.succeeded()?.says("5 passed, 0 failed")?;
     let formatted = workspace.run(&["fmt", "-check", "-recursive", "-no-color"])?;

@@ -26,7 +26,13 @@ impl Module {
             Self::Cluster => embed!("cluster"),
             Self::Fleet => embed!("fleet", "hub.conf.tftpl", "operator.conf.tftpl"),
             Self::Nats => embed!("nats", "nats-server.conf.tftpl"),
-            Self::Proxy => embed!("proxy", "Caddyfile.tftpl"),
+            Self::Proxy => embed!(
+                "proxy",
+                "Caddyfile.tftpl",
+                "access.tf",
+                "dns.tf",
+                "certificates.sh"
+            ),
         }
     }
 }
@@ -51,7 +57,7 @@ mod tests {
         };
         let on_disk = list(root.join("modules")).flat_map(list).filter(|path| {
             path.extension()
-                .is_some_and(|end| end == "tf" || end == "tftpl")
+                .is_some_and(|end| end == "tf" || end == "tftpl" || end == "sh")
         });
         let embedded = Module::value_variants().iter().flat_map(|module| {
             let (folder, files) = module.files();

@@ -1,0 +1,85 @@
+# Decides who may open each site. The values go into the Caddyfile, so the validations allow no character that is special there.
+
+variable "access" {
+  description = "Host name → who may open the site: `allow`, `users` and `forward_auth`. A request must pass all that are set."
+  # With an object type, OpenTofu would drop a misspelled key, and the site would stay open.
+  type     = any
+  default  = {}
+  nullable = false
+
+  validation {
+    condition     = try(alltrue([for host, site in var.access : length(setsubtract(keys(site), ["allow", "users", "forward_auth"])) == 0]), false)
+    error_message = "An entry of `access` has an unknown key. Expected `allow`, `users` or `forward_auth`, as in { \"nas.example.org\" = { allow = [\"lan\"] } }."
+  }
+
+  validation {
+    condition     = try(alltrue([for site in var.access : try(site.allow, null) == null ? true : length(tolist(site.allow)) > 0]), false)
+    error_message = "An `allow` in `access` is empty, or not a list of names. Write it like [\"lan\"] or [\"everyone\"]."
+  }
+
+  validation {
+    condition = try(alltrue([
+      for site in var.access : try(site.users, null) == null ? true : length(site.users) > 0 && alltrue([
+        for user, hash in site.users : can(regex("^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$", user)) && can(regex("^\\$2[aby]\\$[0-9]{2}\\$[./A-Za-z0-9]{53}$", hash))
+      ])
+    ]), false)
+    error_message = "`users` in `access` must map at least one user name to a bcrypt hash, and not to a password. `homelabctl exec proxy -- caddy hash-password` makes a hash."
+  }
+
+  validation {
+    condition = try(alltrue([
+      for auth in [for site in var.access : site.forward_auth if try(site.forward_auth, null) != null] : alltrue([
+        length(setsubtract(keys(auth), ["endpoint", "uri", "copy_headers", "path"])) == 0,
+        can(regex("^[a-z0-9][a-z0-9.-]{0,252}:[1-9][0-9]{0,4}$", auth.endpoint)),
+        can(regex("^/[A-Za-z0-9._~/?=&:%-]*$", auth.uri)),
+        can(regex("^/[A-Za-z0-9._~-][A-Za-z0-9._~/-]*\\*?$", try(auth.path, "/x"))),
+        alltrue([for header in try(auth.copy_headers, []) : can(regex("^[A-Za-z][A-Za-z0-9-]*$", header))]),
+      ])
+    ]), false)
+    error_message = "A `forward_auth` in `access` is not valid. Write it like { endpoint = \"192.168.1.221:9091\", uri = \"/api/authz/forward-auth\", copy_headers = [\"Remote-User\"] }."
+  }
+}
+
+variable "networks" {
+  description = "Name → address ranges, for `allow` in `access`."
+  type        = map(list(string))
+  default     = {}
+  nullable    = false
+
+  validation {
+    condition = try(alltrue([
+      for ranges in var.networks : length(ranges) > 0 && alltrue([
+        for range in ranges : can(cidrhost(range, 0)) && can(regex("^[0-9a-fA-F.:]+/[0-9]+$", range))
+      ])
+    ]), false)
+    error_message = "A network is empty, or has no range in CIDR form. Write it like { office = [\"203.0.113.0/24\"] }."
+  }
+
+  validation {
+    condition     = !contains(keys(var.networks), "everyone")
+    error_message = "`everyone` is a reserved name. Choose another one for the network."
+  }
+}
+
+locals {
+  # 100.64.0.0/10 has the addresses of Tailscale.
+  networks = merge({ lan = ["10.0.0.0/8", "100.64.0.0/10", "127.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "::1/128", "fc00::/7"] }, var.networks)
+
+  # Any other site gets its certificate through a port that is open to the internet.
+  default_allow = { for host in keys(var.sites) : host => local.has_private_name[host] || local.certificates[host] != null ? ["lan"] : ["everyone"] }
+  allow         = { for host, default in local.default_allow : host => try(var.access[host].allow, null) == null ? tolist(default) : tolist(var.access[host].allow) }
+
+  unknown_hosts    = setsubtract(concat(keys(var.access), keys(var.upstream_tls)), keys(var.sites))
+  unknown_networks = setsubtract(flatten(values(local.allow)), concat(keys(local.networks), ["everyone"]))
+
+  access = {
+    for host, allow in local.allow : host => {
+      allow  = allow
+      ranges = contains(allow, "everyone") ? null : distinct(flatten([for name in allow : lookup(local.networks, name, [])]))
+      users  = try(var.access[host].users, null)
+      forward_auth = [
+        for auth in [try(var.access[host].forward_auth, null)] : merge({ copy_headers = [], path = null }, auth) if auth != null
+      ]
+    }
+  }
+}

@@ -42,6 +42,7 @@ mod packaging;
 mod per_node;
 mod preflight;
 mod preseed;
+mod privacy;
 mod program;
 pub(crate) mod protection;
 mod pulls;
@@ -127,6 +128,7 @@ pub fn all() -> Vec<Scenario> {
         shares::SCENARIOS,
         service::SCENARIOS,
         stacks::SCENARIOS,
+        privacy::SCENARIOS,
         newcomer::SCENARIOS,
         chores::SCENARIOS,
         jobs::SCENARIOS,

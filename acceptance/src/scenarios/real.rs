@@ -55,7 +55,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "real",
         needs: &[Need::Images],
         seconds: 70,
-        tier: Tier::Test,
+        tier: Tier::Scenarios,
         run: |context| proxy::run(context, 1),
     },
     Scenario {

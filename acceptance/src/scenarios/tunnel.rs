@@ -23,7 +23,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "tunnel",
         needs: &[Need::WireGuard],
         seconds: 40,
-        tier: Tier::Test,
+        tier: Tier::Scenarios,
         run: |context| applies(context, "sites", Program::WgQuick, Program::Homelabctl),
     },
     Scenario {

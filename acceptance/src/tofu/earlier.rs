@@ -29,9 +29,14 @@ pub fn build(commit: &str, programs: &[&str]) -> Result<PathBuf> {
     Ok(source.trim_end().into())
 }
 
+/// Returns the folder with the source of a release, after it has built the programs.
+pub fn source(commit: &str) -> Result<PathBuf> {
+    build(commit, &PROGRAMS)
+}
+
 /// Builds and returns the programs of a release. The OpenTofu binary is taken from `today`.
 pub fn programs(commit: &str, today: &Programs) -> Result<Programs> {
-    let source = build(commit, &PROGRAMS)?;
+    let source = source(commit)?;
     let folder = tempfile::Builder::new()
         .prefix("earlier-")
         .tempdir_in(today.folder.path())

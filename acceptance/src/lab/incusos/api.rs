@@ -20,9 +20,10 @@ pub(super) const RESTART_REQUESTED: &str = "restart-requested";
 /// Files next to the socket's folder. Only a new installation removes them.
 pub(super) const UPDATE_FAILS: &str = "update-fails";
 const KEYS_RETRIEVED: &str = "keys-retrieved";
-pub(super) const KEPT: [&str; 5] = [
+pub(super) const KEPT: [&str; 6] = [
     UPDATE_FAILS,
     KEYS_RETRIEVED,
+    "fallback-listener.json",
     "logging.json",
     "network.json",
     "update.json",
@@ -135,6 +136,7 @@ impl Api<'_> {
             "logging" => {
                 json!({ "config": { "syslog": { "address": "", "protocol": "", "log_format": "" } }, "state": {} })
             }
+            "fallback-listener" => json!({ "config": {}, "state": { "active": false } }),
             "security" => json!({
                 "config": { "encryption_recovery_keys": [format!("disk-key-of-{address}")] },
                 "state": {

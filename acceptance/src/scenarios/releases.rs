@@ -44,7 +44,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "a_fleet_of_the_third_release_is_taken_over_as_it_is",
         proves: "The current build opens the state and cluster of the third release, with a stack, automatic updates and \
-                 the module `proxy`. The plan changes only the agents. The stack's snapshot, rescue volumes, backup and \
+                 its module `proxy`. The plan changes only the agents. The stack's snapshot, rescue volumes, backup and \
                  copy can be restored.",
         group: "releases",
         needs: &[Need::X86, Need::Images, Need::S3],
@@ -162,6 +162,13 @@ impl Release {
     pub(super) fn text(&self, name: &str) -> Result<String> {
         let path = self.path(name);
         fs::read_to_string(&path).with_context(|| format!("reading {}", path.display()))
+    }
+
+    /// Reads the fleet's configuration. It keeps the release's module `proxy`, because the current one restarts the
+    /// proxy. A scenario of the group `privacy` tests that upgrade.
+    fn fleet(&self) -> Result<String> {
+        let module = format!("{:?}", self.path("proxy"));
+        Ok(self.text("fleet.tf")?.replace("\"PROXY\"", &module))
     }
 
     /// Reads a configuration, and points the sources of its modules to the current ones.

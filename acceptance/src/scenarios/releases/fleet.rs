@@ -48,7 +48,7 @@ pub(super) fn taken_over(context: &Context, release: &Release) -> Result<()> {
     // The fixture's state pins the certificate of the cluster on which it was recorded. Pin the lab's instead.
     let server = observer.server_info("certificate_fingerprint")?;
     workspace.set("HOMELAB_SERVER_FINGERPRINTS", &server);
-    let text = release.configuration("fleet.tf")?;
+    let text = release.fleet()?;
     workspace.write("main.tf", &text)?;
     workspace.run(&["get", "-no-color"])?.succeeded()?;
     fs::copy(

@@ -172,9 +172,10 @@ impl Pass<'_> {
                 ..
             } => None,
             Slot::OnTrial { candidate, .. } => Some(*candidate),
+            // A reload stays on trial until its files are kept. Without its check proxy, it would fail the next check.
             Slot::Reloading {
                 workload,
-                trial: Some(Trial::Running { .. }),
+                trial: Some(Trial::Running { .. } | Trial::Passed),
             } => Some(*workload),
             _ => None,
         });

@@ -1,5 +1,6 @@
 //! Tests that a file with `reload` changes in place, and returns after a failure.
 
+use super::services::service_fixture;
 use super::*;
 use crate::app::reload::{ObservedFiles, Reload, UNKNOWN_HASHES};
 use crate::app::rollout::reload::Action;
@@ -115,6 +116,32 @@ fn new_files_stay_only_after_min_healthy_time() {
     assert_eq!(
         summarize(&decide(&there.inputs(&spec))),
         "replica 0: keep the new /b in generation 0; again"
+    );
+}
+
+#[test]
+fn the_check_proxy_stays_until_the_new_files_are_kept() {
+    let spec = with_file("v1", "new");
+    let mut there = written(&spec, StepOutput::None);
+    let routed = service_fixture("v1 x1", "0 g0 v1 running healthy @m1", "").observation;
+    let observation = &mut there.observation;
+    (observation.service_state, observation.nics) = (routed.service_state, routed.nics);
+    let nics = observation.nics.get_mut("web-0-g0");
+    nics.expect("a NIC").check_port = Some(61_000);
+    check(&mut there, Probe::Healthy, spec.health.min_healthy_time);
+    assert_eq!(
+        summarize(&decide(&there.inputs(&spec))),
+        "replica 0: keep the new /b in generation 0; again"
+    );
+
+    there.observation.files = with_old_files("0 g0 v1 running healthy @m1")
+        .observation
+        .files;
+    let kept = with_file("v1", "old");
+    let steps = decide(&there.inputs(&kept)).steps;
+    assert!(
+        matches!(steps[..], [Step::SetCheckProxy { proxy: None, .. }]),
+        "{steps:?}"
     );
 }
 

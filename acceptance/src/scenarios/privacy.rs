@@ -1,11 +1,13 @@
 //! Tests who reaches what: isolated stacks, the sites of the module `proxy` and their certificates, files that reload,
 //! and the certificates that the cluster trusts.
 
+mod broken_proxy;
 mod dns;
 mod first_start;
 mod isolation;
 mod release;
 mod reload;
+mod reload_cluster;
 mod site;
 mod sites;
 mod trust;
@@ -86,13 +88,23 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "a_killed_reload_leaves_the_old_file_for_a_restart",
-        proves: "The provider is killed after each write of a broken reload. A restart then serves the old file, and the next \
-                 apply reloads a good one.",
+        proves: "The proxy gets a broken Caddyfile, and the provider is killed after each write. The old sites serve, also after \
+                 a restart. The next apply adds a site without a new generation.",
         group: "privacy",
         needs: &[Need::Images],
         seconds: 200,
         tier: Tier::Soak,
-        run: reload::killed,
+        run: broken_proxy::run,
+    },
+    Scenario {
+        name: "the_last_good_file_follows_its_app_to_other_members",
+        proves: "On three members like IncusOS, apps reload a file and refuse a broken one: per node, with two replicas, isolated, \
+                 and with an address and a standby. The last good file also serves after a repair, a move and a failover.",
+        group: "privacy",
+        needs: &[Need::Images],
+        seconds: 400,
+        tier: Tier::Soak,
+        run: reload_cluster::run,
     },
     Scenario {
         name: "a_rotation_revokes_the_old_certificates_on_every_member",

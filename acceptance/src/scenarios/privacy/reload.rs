@@ -2,12 +2,10 @@
 
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, ensure};
-use serde_json::json;
+use anyhow::{Result, ensure};
 
 use super::site::{QUICK, Site};
 use crate::process::wait_until;
-use crate::proxy::{Trap, TrapTiming};
 use crate::scenario::Context;
 
 fn caddy(directive: &str) -> String {
@@ -74,7 +72,7 @@ pub(super) fn outcomes(context: &Context) -> Result<()> {
         expect_answer(&site, 8080, "two")?;
     }
     ensure!(runs() == before, "an app has restarted");
-    restart(&site)?;
+    site.restart_by_force("caddy-g0")?;
     expect_answer(&site, 8080, "two")?;
     site.sh("$CTL restart caddy")?;
     expect_answer(&site, 8080, "two")?;
@@ -86,36 +84,6 @@ pub(super) fn outcomes(context: &Context) -> Result<()> {
         .says("create generation 1")?;
     site.workspace.apply_to_empty_plan()?;
     expect_answer(&site, 8080, "three")
-}
-
-pub(super) fn killed(context: &Context) -> Result<()> {
-    let mut site = Site::one_server(context, "reload-kills")?;
-    let proxy = context.proxy("reload-kills", &site.lab)?;
-    site.workspace.set("HOMELAB_ENDPOINTS", &proxy.endpoint());
-    for nth in 1.. {
-        let good = format!("good{nth}");
-        site.deploy(&caddy(&format!("respond {good}")))?;
-        expect_answer(&site, 8080, &good)?;
-        site.declare(&caddy("nonsense"))?;
-        proxy.arm(Trap::kill_at_write(nth, TrapTiming::After));
-        site.workspace.apply()?.failed()?;
-        let Some(request) = proxy.disarm() else {
-            ensure!(nth > 8, "the reload has had only {nth} writes");
-            break;
-        };
-        restart(&site)?;
-        expect_answer(&site, 8080, &good).with_context(|| format!("after {request}"))?;
-    }
-    ensure!(
-        site.run_of("caddy")?.0 == "caddy-g0",
-        "the app has a new generation"
-    );
-    Ok(())
-}
-
-fn restart(site: &Site) -> Result<()> {
-    let change = json!({ "action": "restart", "force": true });
-    site.observer().change_state("caddy-g0", &change)
 }
 
 /// Waits for any answer, which must be the expected one.

@@ -5,6 +5,7 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
+use serde_json::json;
 
 use crate::lab::{Disk, Incus, Lab, Mirror};
 use crate::observer::Observer;
@@ -154,6 +155,11 @@ impl Site {
         addresses
             .next()
             .with_context(|| format!("{workload} has no address"))
+    }
+
+    pub(super) fn restart_by_force(&self, workload: &str) -> Result<()> {
+        let change = json!({ "action": "restart", "force": true });
+        self.observer().change_state(workload, &change)
     }
 
     pub(super) fn wait_for_status(&self, text: &str) -> Result<()> {

@@ -183,7 +183,9 @@ pub(super) async fn reach(incus: &Incus, location: &str) -> Result<(), ApiError>
         return Ok(());
     }
     sleep(HANGS).await;
-    if incus.state().answers(location) {
+    // The member may have been removed meanwhile.
+    let state = incus.state();
+    if state.has_member(location) && state.answers(location) {
         Ok(())
     } else {
         Err(does_not_answer(location))

@@ -216,6 +216,18 @@ impl DataRecord {
         copy
     }
 
+    pub fn lists_copy(&self, snapshot: &str) -> bool {
+        self.newest(PointKind::Copy)
+            .any(|point| point.snapshot.as_deref() == Some(snapshot))
+    }
+
+    /// Drops the copy with this snapshot from the list of restore points.
+    pub fn forget_copy(&mut self, snapshot: &str) {
+        self.points.retain(|point| {
+            point.kind != PointKind::Copy || point.snapshot.as_deref() != Some(snapshot)
+        });
+    }
+
     pub fn is_last_good_copy(&self, snapshot: &str) -> bool {
         self.newest(PointKind::Copy)
             .next()

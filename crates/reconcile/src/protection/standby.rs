@@ -97,7 +97,7 @@ async fn prepare(
         .await?;
     resize(context, &subject.site, &subject.volumes, copy).await?;
     subject.take(context, unit, point).await?;
-    match_snapshots(context, copy).await
+    match_snapshots(context, unit, copy).await
 }
 
 /// Gives the existing copies room for the data of the live `volumes`.
@@ -153,7 +153,7 @@ async fn clean_up(
     copy: &VolumeCopy,
 ) -> Result<(), Error> {
     snapshot::prune(context, unit, &subject.volumes).await?;
-    match_snapshots(context, copy).await?;
+    match_snapshots(context, unit, copy).await?;
     if standby::has_other_sets(&subject.site, copy) {
         drop_unused(context, unit, subject).await?;
     }
@@ -194,7 +194,7 @@ async fn snapshot_lists(cluster: &Cluster, copy: &VolumeCopy) -> Result<Vec<Snap
 }
 
 /// Deletes the snapshots of the copies that the live volumes no longer have.
-async fn match_snapshots(context: &Context, copy: &VolumeCopy) -> Result<(), Error> {
+async fn match_snapshots(context: &Context, unit: &Unit, copy: &VolumeCopy) -> Result<(), Error> {
     let lists = snapshot_lists(&context.cluster, copy).await?;
     if lists
         .iter()
@@ -203,7 +203,7 @@ async fn match_snapshots(context: &Context, copy: &VolumeCopy) -> Result<(), Err
         return Ok(());
     }
     let fleet = store::read_fleet(&context.cluster).await?;
-    let record = Unit::parse(&copy.owner).and_then(|unit| fleet.data_of(&unit));
+    let record = fleet.data_of(unit);
     for (index, list) in lists.iter().enumerate() {
         let name = &copy.name(Role::Standby, index);
         for snapshot in list.only_on_copy() {
@@ -212,6 +212,10 @@ async fn match_snapshots(context: &Context, copy: &VolumeCopy) -> Result<(), Err
                     "volume {} has lost its snapshot {snapshot}",
                     copy.volumes[index].name
                 )));
+            }
+            // The record still lists the copy if a user has deleted its snapshot on the live volume.
+            if record.is_some_and(|record| record.lists_copy(snapshot)) {
+                record::update(context, unit, |record| record.forget_copy(snapshot)).await?;
             }
             let at = Location {
                 pool: &copy.volumes[index].pool,

@@ -31,7 +31,7 @@ pub(crate) async fn borrow(
     let volumes = site.data_volumes(unit);
     let lists = async {
         snapshot::prune(context, unit, &volumes).await?;
-        match_snapshots(context, set).await?;
+        match_snapshots(context, unit, set).await?;
         snapshot_lists(&context.cluster, set).await
     };
     let lists = match lists.await {

@@ -27,7 +27,7 @@ pub struct Schedule {
     pub cron: String,
     /// A zone of the IANA database.
     pub timezone: String,
-    /// When an apply has set this schedule. Earlier times need no run.
+    /// When an apply has set this schedule, by the cluster's clock. Earlier times need no run.
     pub since: Moment,
 }
 

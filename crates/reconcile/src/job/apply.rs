@@ -11,6 +11,8 @@ use domain::job::start::Obstacle;
 use domain::job::{Action, JobRecord, JobSpec, Run, RunRecord, Trigger};
 use domain::store::entry::{Applied, Entry, Executor, Kind, ResumeInfo, RevisionName};
 use domain::store::rollout_record::RolloutRecord;
+use domain::value::moment::Moment;
+use incus::server;
 use serde_json::Value as Json;
 use tokio::time::sleep;
 
@@ -166,7 +168,8 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<(JobSpec, S
     agents::wait_for_job(cluster, &wanted.spec, &snapshot).await?;
     // An interrupted create may be that of another configuration, so only its image counts.
     before.secrets.take_if(|_| wanted.is_new);
-    let mut spec = admit::continue_from(wanted.spec.clone(), &before, clock::now());
+    let now = retry_transient(|| server_time(cluster)).await?;
+    let mut spec = admit::continue_from(wanted.spec.clone(), &before, now);
     let mut issues = admit::check_apps(&spec, &snapshot.fleet);
     let mut secrets = Secrets::default();
     if let (Action::Container(container), true) = (&mut spec.action, issues.is_empty()) {
@@ -187,6 +190,12 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<(JobSpec, S
     } else {
         Err(JobError::Refused(issues))
     }
+}
+
+/// The agent compares the beginning of a schedule with the cluster's clock, and this computer's may be wrong.
+async fn server_time(cluster: &Cluster) -> Result<Moment, Error> {
+    let shown = cluster.client.send(server::time()).await?;
+    Ok(shown.map_or_else(clock::now, |time| Moment(time.as_millisecond())))
 }
 
 async fn resolve_image(cluster: &Cluster, spec: AppSpec) -> Result<AppSpec, Error> {

@@ -1,7 +1,7 @@
 //! Responses and errors, in the JSON envelope that Incus uses for everything except files and logs.
 
 use bytes::Bytes;
-use http::header::{CONTENT_TYPE, HeaderName, LOCATION};
+use http::header::{CONTENT_TYPE, DATE, HeaderName, LOCATION};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -55,6 +55,13 @@ impl Answer {
         }
         parts.push(b"]");
         Self::rendered(&parts)
+    }
+
+    /// Adds the time of the server's clock. Without it, hyper sends the system time.
+    pub(super) fn with_date(mut self) -> Self {
+        let date = super::clock::timestamp().strftime("%a, %d %b %Y %H:%M:%S GMT");
+        self.headers.push((DATE, date.to_string()));
+        self
     }
 
     /// Builds an empty success response.

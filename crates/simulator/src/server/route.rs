@@ -56,7 +56,7 @@ async fn dispatch(incus: &Arc<Incus>, call: &Call) -> HandlerResult {
     }
     match family {
         "" => match call.method.as_str() {
-            "GET" => cluster::server(incus, call),
+            "GET" => cluster::server(incus, call).map(Answer::with_date),
             "PATCH" => cluster::configure(incus, call),
             _ => Err(unknown(call)),
         },

@@ -33,9 +33,6 @@ fn with_share(app: &str) -> AppSpec {
 async fn an_app_whose_nas_is_off_at_a_boot_starts_when_the_nas_is_back() {
     for app in ["db", "web"] {
         let site = Site::with(&[]).await;
-        // The agent compares the time of the last start with its own clock.
-        let now = jiff::Timestamp::from_millisecond(reconcile::context::clock::now().0);
-        simulator::server::clock::set(now.expect("a time"));
         site.apply(&with_share(app)).await.expect("an apply");
         let member = site.member_of(app);
         site.control.set_nas_reachable(false);

@@ -87,7 +87,7 @@ impl Site {
                 .with_test_writer()
                 .try_init();
         }
-        clock::set(Moment(1_800_000_000_000));
+        set_clocks(Moment(1_800_000_000_000));
         let folder = tempfile::tempdir().expect("a folder");
         let socket = folder.path().join("all");
         let options = Options {
@@ -390,4 +390,10 @@ pub(crate) fn play<T>(story: impl Future<Output = T>) -> T {
         .start_paused(true)
         .build();
     runtime.expect("a runtime").block_on(story)
+}
+
+/// Sets the clock of the product and that of the server.
+pub(crate) fn set_clocks(now: Moment) {
+    clock::set(now);
+    simulator::server::clock::set(jiff::Timestamp::from_millisecond(now.0).expect("a time"));
 }

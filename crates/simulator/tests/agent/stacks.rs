@@ -10,9 +10,6 @@ use crate::site::{Site, seconds};
 /// Starts a site without agents that has the stack `feeds`, with a database and a stateless app.
 async fn feeds() -> Site {
     let site = Site::bare(3).await;
-    // Synchronise the clocks, because the agent compares an instance's start time with its own clock.
-    let now = jiff::Timestamp::from_millisecond(reconcile::context::clock::now().0);
-    simulator::server::clock::set(now.expect("a time"));
     apply_stack(&site.cluster, "feeds").await.expect("a stack");
     for (name, r#type) in [("db", GenericExclusive), ("web", GenericStateless)] {
         site.apply(&app(name, r#type, "v1")).await.expect("an app");

@@ -5,7 +5,7 @@ use reconcile::context::clock;
 use tokio::time::sleep;
 
 use crate::fixtures::jobs::{job, scheduled};
-use crate::site::{Site, play, seconds};
+use crate::site::{Site, play, seconds, set_clocks};
 
 #[test]
 fn a_job_runs_once_for_each_time_through_changes_of_the_acting_agent() {
@@ -41,7 +41,7 @@ fn a_nightly_job_runs_once_in_both_nights_in_which_the_clocks_change() {
     ] {
         play(async {
             let site = Site::bare(1).await;
-            clock::set(clock::parse(evening).expect("a time"));
+            set_clocks(clock::parse(evening).expect("a time"));
             site.deploy("agent", "v1").await;
             site.apply_job(&scheduled(job("dump", 5, 0), "30 2 * * *"))
                 .await
@@ -50,6 +50,26 @@ fn a_nightly_job_runs_once_in_both_nights_in_which_the_clocks_change() {
             assert_eq!(site.job_starts().len(), 1);
             let start = clock::rfc3339(site.last_run("dump").await.began_at);
             assert!(start.starts_with(expected), "{start}");
+        });
+    }
+}
+
+#[test]
+fn a_wrong_clock_of_the_operator_adds_no_run_and_skips_none() {
+    for hours in [-1, 1] {
+        play(async {
+            let site = Site::bare(1).await;
+            clock::set_offset(hours * 3_600_000);
+            site.apply_job(&scheduled(job("dump", 5, 0), "10 * * * *"))
+                .await
+                .expect("a schedule");
+            clock::set_offset(0);
+            site.deploy("agent", "v1").await;
+            // The site's clock starts at a full hour.
+            sleep(seconds(5 * 60)).await;
+            assert_eq!(site.job_starts(), [], "{hours} h");
+            sleep(seconds(6 * 60)).await;
+            assert_eq!(site.job_starts().len(), 1, "{hours} h");
         });
     }
 }

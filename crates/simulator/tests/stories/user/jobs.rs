@@ -29,9 +29,10 @@ impl User {
         .await?)
     }
 
-    /// Repeats a migration that has failed. The next time of the schedule repeats a dump.
+    /// Repeats a migration that has failed. The next time of the schedule repeats a dump, unless a fast clock
+    /// has used that time up.
     pub(super) async fn run_job(&self, name: &str) -> Outcome {
-        if name == MIGRATE {
+        if name == MIGRATE || self.world.had_wrong_clock.get() {
             Box::pin(job::run(&self.context, name)).await?;
         }
         Ok(())

@@ -95,13 +95,6 @@ impl Checks {
         self.survivors.push(survivor);
     }
 
-    /// Whether the workload has run since the user wrongly confirmed that its member was off. No command could stop it.
-    pub(crate) fn is_survivor(&self, workload: &TrueInstance) -> bool {
-        self.survivors
-            .iter()
-            .any(|one| one.name == workload.name && one.started_at == workload.started_at)
-    }
-
     /// Returns the workload that the app's client uses now.
     fn connect(&mut self, world: &World, app: App) -> Result<Option<TrueInstance>, Failure> {
         let is_same =
@@ -197,7 +190,7 @@ impl World {
     pub(crate) fn visit_apps(&self) {
         let mut checks = self.checks.borrow_mut();
         checks.last_value += 1;
-        self.require(self.check_stops(&checks));
+        self.require(self.check_stops());
         self.require(self.check_jobs());
         for app in App::WITH_DATA {
             self.require(checks.visit(self, app));

@@ -6,7 +6,7 @@ use domain::power::Action;
 use reconcile::app::power;
 
 use super::{Outcome, User};
-use crate::checks::{Checks, Failure, fail};
+use crate::checks::{Failure, fail};
 use crate::story::App;
 use crate::world::World;
 
@@ -44,10 +44,14 @@ impl User {
 }
 
 impl World {
-    pub(crate) fn check_stops(&self, checks: &Checks) -> Result<(), Failure> {
-        let stops = self.stops.borrow();
-        let mut running = stops.confirmed.iter().flat_map(|app| self.reachable(*app));
-        match running.find(|workload| !checks.is_survivor(workload)) {
+    pub(crate) fn check_stops(&self) -> Result<(), Failure> {
+        match self
+            .stops
+            .borrow()
+            .confirmed
+            .iter()
+            .find_map(|app| self.reachable(*app).pop())
+        {
             Some(workload) => fail("a stopped app runs", workload.name),
             None => Ok(()),
         }

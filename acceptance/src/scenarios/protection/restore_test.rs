@@ -54,7 +54,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
     let before = objects(&site)?;
 
     let (has_passed, printed) = test_under_load(&site, &client)?;
-    ensure!(has_passed, "{printed}");
+    ensure!(has_passed, "a good backup has failed its test: {printed}");
 
     // The running server reads this file only when it starts.
     let database = site.observer.only_workload("feeds-db")?.name;
@@ -65,7 +65,10 @@ pub(super) fn run(context: &Context) -> Result<()> {
     )?;
     site.ctl("backup feeds")?;
     let (has_passed, printed) = test_under_load(&site, &client)?;
-    ensure!(!has_passed && printed.contains("PG_VERSION"), "{printed}");
+    ensure!(
+        !has_passed && printed.contains("PG_VERSION"),
+        "the test doesn't name the damaged file: {printed}"
+    );
     site.reports("restore test")?;
 
     for (counter, is_zero) in [("live", false), ("copy", true)] {

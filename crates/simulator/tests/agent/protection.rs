@@ -11,6 +11,7 @@ mod readiness;
 mod reboots;
 mod records;
 mod restore;
+mod restore_test;
 mod stuck;
 mod switches;
 mod upgrades;

@@ -31,6 +31,8 @@ struct Candidate {
     sighting: Sighting,
     /// Why its last start has failed. Incus also reports that for a program that exits at once.
     start_error: Option<String>,
+    /// What it has printed before its last restart. A start empties the console.
+    earlier_output: String,
 }
 
 pub(super) async fn start_and_check(fence: &Fence<'_>, sandbox: &Sandbox<'_>) -> Result<(), Error> {
@@ -44,6 +46,7 @@ pub(super) async fn start_and_check(fence: &Fence<'_>, sandbox: &Sandbox<'_>) ->
             trial: Trial::default(),
             sighting: Sighting::Exited,
             start_error: None,
+            earlier_output: String::new(),
         });
     }
     let mut prober = None;
@@ -71,15 +74,11 @@ pub(super) async fn start_and_check(fence: &Fence<'_>, sandbox: &Sandbox<'_>) ->
                 retry_transient(|| look(fence, &candidate.app, prober.as_ref())).await?;
             candidate.trial.wait_for(&earlier, began.elapsed());
             earlier.push(candidate.sighting.clone());
-            let verdict = candidate.trial.judge(
+            verdicts.push(candidate.trial.judge(
                 &candidate.app.spec.health,
                 &candidate.sighting,
                 began.elapsed(),
-            );
-            if verdict == Verdict::Restart {
-                candidate.start(fence).await;
-            }
-            verdicts.push(verdict);
+            ));
         }
         if verdicts.contains(&Verdict::Failed) {
             return Err(Error::refused(
@@ -88,6 +87,11 @@ pub(super) async fn start_and_check(fence: &Fence<'_>, sandbox: &Sandbox<'_>) ->
         }
         if verdicts.iter().all(|verdict| *verdict == Verdict::Passed) {
             return Ok(());
+        }
+        for (candidate, verdict) in candidates.iter_mut().zip(verdicts) {
+            if verdict == Verdict::Restart {
+                candidate.restart(fence).await;
+            }
         }
         deadline
             .wait_for(unit.name(), "being tested", sleep(CHECK_INTERVAL))
@@ -165,25 +169,18 @@ async fn describe_failure(
     verdicts: &[Verdict],
 ) -> String {
     let mut reasons = Vec::new();
-    for (
-        Candidate {
+    for (candidate, verdict) in candidates.iter().zip(verdicts) {
+        let Candidate {
             app,
             sighting,
             start_error,
             trial,
-        },
-        verdict,
-    ) in candidates.iter().zip(verdicts)
-    {
+            ..
+        } = candidate;
         if *verdict == Verdict::Passed || *sighting == Sighting::Healthy && !trial.has_restarted() {
             continue;
         }
-        let output = cluster
-            .client
-            .send(instance::console_log(&cluster.project, &app.instance))
-            .await
-            .unwrap_or_default();
-        let output = execute::tail(&redact(&output, &app.context.secrets));
+        let output = candidate.last_output(cluster).await;
         let why = match (sighting, start_error) {
             (Sighting::Unhealthy(why), _) => format!("isn't healthy: {why}"),
             (_, Some(error)) if output.is_empty() => format!("doesn't start: {error}"),
@@ -207,5 +204,23 @@ impl Candidate {
                 .await
                 .err()
                 .map(|error| error.describe());
+    }
+
+    async fn restart(&mut self, fence: &Fence<'_>) {
+        self.earlier_output = self.last_output(fence.cluster()).await;
+        self.start(fence).await;
+    }
+
+    /// Returns the end of the output, without secrets. It includes the previous run if the current one may not have
+    /// reached its error yet.
+    async fn last_output(&self, cluster: &Cluster) -> String {
+        let request = instance::console_log(&cluster.project, &self.app.instance);
+        let console = cluster.client.send(request).await.unwrap_or_default();
+        let current = execute::tail(&redact(&console, &self.app.context.secrets));
+        if self.sighting == Sighting::Exited && !current.is_empty() {
+            current
+        } else {
+            execute::tail(&format!("{}\n{current}", self.earlier_output))
+        }
     }
 }

@@ -15,7 +15,7 @@ use crate::fixtures::ensure_images;
 use crate::site::{Site, seconds, spec};
 
 /// Declares `db` with daily backups, of which the last two stay.
-fn declare(test_every_seconds: Option<u64>) -> AppSpec {
+pub(super) fn declare(test_every_seconds: Option<u64>) -> AppSpec {
     let mut spec = spec("db", "v1");
     spec.protection.backup = Some(Backup {
         repository: "rest:http://backups.example/".to_owned(),

@@ -1,7 +1,6 @@
 //! `homelabctl stop`, `start` and `restart`.
 
 use clap::Args;
-use domain::app::observation::Workload;
 use domain::moves::Unit;
 use domain::power::Action;
 use domain::store::Progress;
@@ -74,18 +73,11 @@ pub(super) async fn run(args: Power, action: Action) -> Result<String> {
         } else {
             &waiting
         });
-        let unreachable = Box::pin(power::run(&context, app, action))
+        let skipped = Box::pin(power::run(&context, app, action))
             .await
             .map_err(|error| describe(&error, app, action))?;
-        evacuated.extend(
-            unreachable
-                .iter()
-                .filter(|one| one.status.is_reachable())
-                .map(Workload::name_and_member),
-        );
-        lines.extend(unreachable.iter().filter(|_| action == Action::Stop).map(|one| {
-            format!("Workload {} is out of reach. When its member is back, it runs until the agent or the next apply stops it.", one.name_and_member())
-        }));
+        evacuated.extend(skipped.evacuated);
+        lines.extend(skipped.warnings);
     }
     if !evacuated.is_empty() {
         return Err(format!("{} can't start on an evacuated member. Run `incus cluster restore MEMBER`, and then this command again", evacuated.join(", ")).into());

@@ -4,9 +4,12 @@
 //! The revision of a stopped app keeps the spec that has last run. So copies, backups, moves and restores need no special
 //! case. An apply only stores its spec beside that one.
 
+mod skipped;
+
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+pub use skipped::Skipped;
 
 use crate::agent::report::Finding;
 use crate::app::observation::{Observation, Status, Workload};

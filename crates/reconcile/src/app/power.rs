@@ -1,9 +1,8 @@
 //! Stops, starts and restarts apps. `domain::power` makes the decisions.
 
-use domain::app::observation::{Status, Workload};
 use domain::app::spec::AppSpec;
 use domain::moves::Unit;
-use domain::power::Action;
+use domain::power::{Action, Skipped};
 use domain::protection::autostart;
 use domain::store::entry::Entry;
 use domain::store::history::EventKind;
@@ -39,7 +38,7 @@ pub fn plan(
 }
 
 /// Waits until the app is off, or healthy. Returns the workloads that it couldn't reach or start.
-pub async fn run(context: &Context, app: &str, action: Action) -> Result<Vec<Workload>, Error> {
+pub async fn run(context: &Context, app: &str, action: Action) -> Result<Skipped, Error> {
     let cluster = &context.cluster;
     let snapshot = retry_transient(|| read_basic(cluster)).await?;
     let (entry, before) = (
@@ -76,11 +75,8 @@ pub async fn run(context: &Context, app: &str, action: Action) -> Result<Vec<Wor
         }
     };
 
-    let mut workloads = result.and(retry_transient(|| sync_autostart(context, app)).await)?;
-    workloads.retain(|one| {
-        !one.status.is_reachable() || action != Action::Stop && one.status == Status::Evacuated
-    });
-    Ok(workloads)
+    let after = result.and(retry_transient(|| sync_autostart(context, app)).await)?;
+    Ok(Skipped::after(action, &after.fleet, app, &after.app(app)))
 }
 
 async fn roll_out(context: &Context, app: &str, revision: u64) -> Result<(), Error> {
@@ -146,8 +142,8 @@ async fn start_changed(
     applied.map(drop).map_err(|failed| failed.error)
 }
 
-/// Turns the autostart off while the app is stopped, and on again afterwards. Returns the app's workloads.
-pub(super) async fn sync_autostart(context: &Context, app: &str) -> Result<Vec<Workload>, Error> {
+/// Turns the autostart off while the app is stopped, and on again afterwards. Returns what it has read.
+pub(super) async fn sync_autostart(context: &Context, app: &str) -> Result<Snapshot, Error> {
     let snapshot = read_basic(&context.cluster).await?;
     let seen = snapshot.app(app);
     protection::autostart::set(
@@ -155,5 +151,5 @@ pub(super) async fn sync_autostart(context: &Context, app: &str) -> Result<Vec<W
         &autostart::changes(&snapshot.fleet.app(app), &seen),
     )
     .await?;
-    Ok(seen.workloads)
+    Ok(snapshot)
 }

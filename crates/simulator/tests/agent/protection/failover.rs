@@ -3,8 +3,10 @@
 use domain::app::spec::AppType::{GenericExclusive, GenericStateless};
 use domain::app::spec::{AppSpec, Placement};
 use domain::moves::Unit;
+use domain::power::Action;
 use domain::protection::PointKind;
 use domain::recovery::Outlook;
+use reconcile::app::power;
 use reconcile::observe::snapshot;
 use serde_json::json;
 use simulator::server::Driver;
@@ -32,6 +34,23 @@ async fn failed_over() -> Site {
 
 async fn autostart(site: &Site) -> serde_json::Value {
     site.ask("GET /1.0/instances/db-g0", json!(null)).await["config"]["boot.autostart"].clone()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stop_warns_of_the_replaced_workload_until_its_member_is_back() {
+    let site = failed_over().await;
+    let stop = async || {
+        let skipped = Box::pin(power::run(&site.person(), "db", Action::Stop)).await;
+        skipped.expect("a stop").warnings
+    };
+    let warnings = stop().await;
+    assert!(
+        matches!(&warnings[..], [only] if only.contains("workload db-g0 on member m1")),
+        "{warnings:?}"
+    );
+    site.control.bring_back("m1");
+    sleep(seconds(240)).await;
+    assert_eq!(stop().await, [""; 0]);
 }
 
 #[tokio::test(start_paused = true)]

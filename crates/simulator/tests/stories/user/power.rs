@@ -32,9 +32,9 @@ impl User {
                 .and_modify(|count| *count += 1)
                 .or_default()
         };
-        let unreachable = Box::pin(power::run(&self.context, app.name(), action)).await?;
+        let skipped = Box::pin(power::run(&self.context, app.name(), action)).await?;
         if action == Action::Stop
-            && unreachable.is_empty()
+            && skipped.warnings.is_empty()
             && stops.borrow().requests[&app] == request
         {
             stops.borrow_mut().confirmed.insert(app);

@@ -1,0 +1,15 @@
+# A stop names the workload that a wrong `fence-confirm` has left running.
+{"driver":"Dir","has_auto_failover":false,"has_two_volumes":true,"is_pinned":false}
+[{"Seconds":0},{"Move":["Web",{"Target":"Web"}]}]
+[{"Seconds":0},{"Restore":["Db","rescue"]}]
+[{"Phase":["starting",1]},"Kill"]
+[{"Phase":["committed",6]},{"PullCable":[{"Source":"Db"},35]}]
+[{"Seconds":21},"FenceConfirm"]
+[{"Seconds":10},{"DeclareVolume":1}]
+[{"Seconds":3},{"PowerCut":[{"Source":"Db"},60]}]
+[{"Seconds":21},"FenceConfirm"]
+[{"Phase":["switching",6]},{"PullCable":[{"Source":"Db"},130]}]
+[{"Phase":["copying",3]},{"PowerCut":[{"Source":"Db"},3600]}]
+[{"Seconds":21},"FenceConfirm"]
+[{"Phase":["cleaning-up",3]},{"RepositoryDown":15}]
+[{"Change":["\"freeze\"",9]},{"Stop":"Db"}]

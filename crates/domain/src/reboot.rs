@@ -39,6 +39,7 @@ const ROLE_TIMEOUT: Duration = Duration::from_secs(30);
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2 * 60);
 /// How long a failed round keeps the agent from beginning another one.
 const FAILURE_RETENTION: Duration = Duration::from_secs(20 * 60 * 60);
+const STALLED: &str = "it has not advanced for 20 minutes";
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RebootRecord {
@@ -115,15 +116,19 @@ impl RebootRecord {
             (Phase::Rebooting, Some(member)) => self.while_rebooting(view, member, seen),
             (_, member) => self.while_checking(view, member, seen),
         };
-        match next {
-            Next::Wait(awaited) if view.now.since(self.since) > PHASE_TIMEOUT => {
-                Next::Store(self.in_phase(
-                    Phase::Failed(format!("it has waited 20 minutes: {awaited}")),
-                    view.now,
-                ))
-            }
-            next => next,
-        }
+        let error = match next {
+            next if self.is_recent(view.now) => return next,
+            Next::Wait(awaited) => format!("it has waited 20 minutes: {awaited}"),
+            // Nobody expects a reboot from a round whose process has ended long ago.
+            Next::Move(_) | Next::Reboot(_) => STALLED.to_owned(),
+            Next::Store(record) if record.has_more_to_reboot() => STALLED.to_owned(),
+            next => return next,
+        };
+        Next::Store(self.in_phase(Phase::Failed(error), view.now))
+    }
+
+    fn has_more_to_reboot(&self) -> bool {
+        !self.members.is_empty() && !matches!(self.phase, Phase::Failed(_))
     }
 
     fn while_checking(
@@ -272,6 +277,13 @@ impl RebootRecord {
                 ..Finding::new(
                     "The rolling reboot has stopped",
                     "Correct the cause, and run `homelabctl reboot`. The agent begins no round for 20 hours.",
+                )
+            },
+            _ if view.fleet.agent().is_none() && !self.is_recent(view.now) => Finding {
+                reason: Some(STALLED.to_owned()),
+                ..Finding::new(
+                    "The rolling reboot has stopped",
+                    "To begin a new round, run `homelabctl reboot`.",
                 )
             },
             _ if self.members.is_empty() => Finding::new(

@@ -6,7 +6,7 @@ use domain::app::spec::{AppSpec, Replicas};
 use reconcile::context::Context;
 use reconcile::reboot::{self, RebootError};
 use tokio::sync::mpsc;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use crate::site::{Site, seconds, spec};
 
@@ -146,4 +146,24 @@ async fn after_ctrl_c_a_member_that_stays_up_soon_blocks_nothing() {
     assert_eq!(site.fleet().await.rebooting(), Some("m1"));
     sleep(seconds(120)).await;
     assert_eq!(site.fleet().await.reboot, None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_agent_that_is_added_much_later_continues_no_killed_round() {
+    let site = Site::bare(3).await;
+    site.deploy("web", "v1").await;
+    let person = site.person();
+    let round = reboot_all(&site, &person, async |_| {});
+    timeout(seconds(60), round).await.expect_err("a kill");
+    assert_eq!(site.fleet().await.rebooting(), Some("m1"));
+
+    sleep(seconds(86_400)).await;
+    site.expect_reported("The rolling reboot has stopped").await;
+    site.deploy("agent", "v1").await;
+    sleep(seconds(300)).await;
+    let history = site.history().await;
+    assert!(
+        history.contains("has stopped (it has not advanced for 20 minutes)"),
+        "{history}"
+    );
 }

@@ -1,6 +1,6 @@
 //! The end of a story: the faults end, and the user does what `status` prints until everything is as declared.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -195,7 +195,8 @@ async fn recover(world: &Rc<World>) -> Result<(), Failure> {
             let findings = problems.iter().chain(holds);
             attempts.follow(world, findings, is_well).await;
         }
-        sleep(seconds(10) + began.elapsed() / 6).await;
+        let last_progress = attempts.progress_at.unwrap_or(began);
+        sleep(seconds(10) + last_progress.elapsed() / 6).await;
     }
 }
 
@@ -219,6 +220,9 @@ struct Attempts {
     counts: BTreeMap<Advice, usize>,
     /// The last error of each command, which may have advice of its own.
     errors: BTreeMap<Advice, String>,
+    succeeded: BTreeSet<Advice>,
+    /// When a command has last had its first success. The user then looks again soon.
+    progress_at: Option<Instant>,
 }
 
 impl Attempts {
@@ -242,6 +246,9 @@ impl Attempts {
             *self.counts.entry(advice.clone()).or_default() += 1;
             let outcome = Box::pin(world.user().follow(advice.clone())).await;
             tracing::info!("the user has followed {advice:?}: {outcome:?}");
+            if outcome.is_ok() && self.succeeded.insert(advice.clone()) {
+                self.progress_at = Some(Instant::now());
+            }
             match outcome {
                 Ok(()) => self.errors.remove(&advice),
                 Err(printed) => self.errors.insert(advice, printed.0),

@@ -39,6 +39,7 @@ const ROLE_TIMEOUT: Duration = Duration::from_secs(30);
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2 * 60);
 /// How long a failed round keeps the agent from beginning another one.
 const FAILURE_RETENTION: Duration = Duration::from_secs(20 * 60 * 60);
+/// Why a round stops if no process has worked on it within the time limit.
 const STALLED: &str = "it has not advanced for 20 minutes";
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -119,7 +120,7 @@ impl RebootRecord {
         let error = match next {
             next if self.is_recent(view.now) => return next,
             Next::Wait(awaited) => format!("it has waited 20 minutes: {awaited}"),
-            // Nobody expects a reboot from a round whose process has ended long ago.
+            // The round has stood still for too long. A further move or reboot would surprise the user.
             Next::Move(_) | Next::Reboot(_) => STALLED.to_owned(),
             Next::Store(record) if record.has_more_to_reboot() => STALLED.to_owned(),
             next => return next,

@@ -24,7 +24,7 @@ pub enum RebootError {
     #[error("the rolling reboot has stopped, because {0}")]
     Failed(String),
     #[error(
-        "the rolling reboot was cancelled. No further member reboots. If one was about to, moves wait until it is back, or for two minutes if it stays up"
+        "the rolling reboot was cancelled. No further member reboots. If one was about to, moves wait until it is back, or for two minutes if it stays up. Without an agent, they wait up to 20 minutes"
     )]
     Cancelled,
     #[error("{}", .0.describe())]

@@ -7,6 +7,8 @@ mod follow;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
+
 use crate::Identity;
 use crate::certificate::Fingerprint;
 use crate::endpoint::Endpoint;
@@ -195,8 +197,8 @@ impl Client {
         request: &Request<T>,
         holds: &(dyn Fn() -> bool + Sync),
     ) -> Result<T, Error> {
-        // This future holds TLS connections. Without the box, callers that join several requests overflow their stack.
-        let (index, reply) = Box::pin(self.deliver(request, holds)).await?;
+        // The box keeps each caller's future small. It also hides the type, which the compiler would check for `Send` again.
+        let (index, reply) = self.deliver(request, holds).boxed().await?;
         let endpoint = &self.links[index].endpoint;
         (request.read)(&reply).map_err(|unusable| unusable.at(endpoint, request.doing()))
     }

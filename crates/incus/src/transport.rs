@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use http::header::{CONTENT_TYPE, HOST};
 use http_body_util::{BodyExt, Full};
 use hyper::body::Incoming;
@@ -89,51 +90,54 @@ impl ConnectionPool {
             .unwrap_or(Err(Failure::TimedOut(TransportError::AnswerTimeout(limit))))
     }
 
-    async fn send(
-        &self,
+    fn send<'a>(
+        &'a self,
         mut message: http::Request<Full<Bytes>>,
         limit: usize,
-        packets: &[Bytes],
-        holds: &(dyn Fn() -> bool + Sync),
-    ) -> Result<Reply, Failure> {
-        // The server may have closed an idle connection. If the request was not sent, retry on the next idle
-        // connection, and finally on a new one. Give up if the new connection is closed too.
-        loop {
-            let idle = self.take_idle();
-            let is_new = idle.is_none();
-            let mut connection = match idle {
-                Some(connection) => connection,
-                None => self.open().await.map_err(Failure::NotSent)?,
-            };
-            match connection.sender.ready().await {
-                Err(error) if is_new => return Err(not_sent(error)),
-                Err(_) => continue,
-                Ok(()) => {}
-            }
-            if !holds() {
-                // Close the connection instead of pooling it. While a new connection to the unix socket has sent
-                // nothing, Incus serves no other client of that socket.
-                return Err(Failure::NotSent(TransportError::Withheld));
-            }
-            match connection.sender.try_send_request(message).await {
-                Ok(answer) if answer.status() == http::StatusCode::SWITCHING_PROTOCOLS => {
-                    let exchange = sftp::exchange(answer, packets, limit, connection.peer);
-                    return exchange.await.map_err(Failure::CutOff);
+        packets: &'a [Bytes],
+        holds: &'a (dyn Fn() -> bool + Sync),
+    ) -> BoxFuture<'a, Result<Reply, Failure>> {
+        Box::pin(async move {
+            // The server may have closed an idle connection. If the request was not sent, retry on the next idle
+            // connection, and finally on a new one. Give up if the new connection is closed too.
+            loop {
+                let idle = self.take_idle();
+                let is_new = idle.is_none();
+                let mut connection = match idle {
+                    Some(connection) => connection,
+                    None => self.open().await.map_err(Failure::NotSent)?,
+                };
+                match connection.sender.ready().await {
+                    Err(error) if is_new => return Err(not_sent(error)),
+                    Err(_) => continue,
+                    Ok(()) => {}
                 }
-                Ok(answer) => {
-                    let (reply, whole) = collect(answer, connection.peer.clone(), limit).await?;
-                    if whole {
-                        self.put_idle(connection);
+                if !holds() {
+                    // Close the connection instead of pooling it. While a new connection to the unix socket has sent
+                    // nothing, Incus serves no other client of that socket.
+                    return Err(Failure::NotSent(TransportError::Withheld));
+                }
+                match connection.sender.try_send_request(message).await {
+                    Ok(answer) if answer.status() == http::StatusCode::SWITCHING_PROTOCOLS => {
+                        let exchange = sftp::exchange(answer, packets, limit, connection.peer);
+                        return exchange.await.map_err(Failure::CutOff);
                     }
-                    return Ok(reply);
+                    Ok(answer) => {
+                        let (reply, whole) =
+                            collect(answer, connection.peer.clone(), limit).await?;
+                        if whole {
+                            self.put_idle(connection);
+                        }
+                        return Ok(reply);
+                    }
+                    Err(mut error) => match error.take_message() {
+                        Some(_) if is_new => return Err(not_sent(error.into_error())),
+                        Some(unsent) => message = unsent,
+                        None => return Err(cut_off(error.into_error())),
+                    },
                 }
-                Err(mut error) => match error.take_message() {
-                    Some(_) if is_new => return Err(not_sent(error.into_error())),
-                    Some(unsent) => message = unsent,
-                    None => return Err(cut_off(error.into_error())),
-                },
             }
-        }
+        })
     }
 
     /// Opens a new connection and spawns the task that drives it.

@@ -33,6 +33,7 @@ use domain::app::spec::secret::Secrets;
 use domain::protection::lost::OnLoss;
 use domain::store::Progress;
 use domain::store::entry::{Applied, Entry, Kind, RevisionName};
+use futures_util::future::BoxFuture;
 use serde_json::Value as Json;
 
 use crate::app::rollout::{Converged, Rollout};
@@ -105,48 +106,50 @@ pub async fn apply(context: &Context, wanted: ApplyRequest) -> Result<App, Apply
     apply_for(context, wanted, Purpose::Apply).await
 }
 
-async fn apply_for(
+fn apply_for(
     context: &Context,
     wanted: ApplyRequest,
     purpose: Purpose,
-) -> Result<App, ApplyError> {
-    let cluster = &context.cluster;
-    // Boxed, because these futures are too large for a thread's stack.
-    let published = Box::pin(publish::publish(context, &wanted, purpose)).await;
-    let (fleet, mut published) = published.map_err(|error| ApplyError {
-        error,
-        published: None,
-    })?;
-    let (app, entry) = (&wanted.spec.name, published.record.entry.clone());
-    if let (Progress::WithAgent, Some(entry)) = (published.record.progress(), &entry) {
-        return Ok(read_after_failure(cluster, app, entry.clone()).await);
-    }
-    let rolling_out = async {
-        loop {
-            match converge(context, &published, Scope::Declared).await {
-                Err(Error::Store(StoreError::RecordTaken { .. })) => {
-                    published.record = follow(context, app, published.record.revision()).await?
+) -> BoxFuture<'_, Result<App, ApplyError>> {
+    Box::pin(async move {
+        let cluster = &context.cluster;
+        // Boxed, because these futures are too large for a thread's stack.
+        let published = Box::pin(publish::publish(context, &wanted, purpose)).await;
+        let (fleet, mut published) = published.map_err(|error| ApplyError {
+            error,
+            published: None,
+        })?;
+        let (app, entry) = (&wanted.spec.name, published.record.entry.clone());
+        if let (Progress::WithAgent, Some(entry)) = (published.record.progress(), &entry) {
+            return Ok(read_after_failure(cluster, app, entry.clone()).await);
+        }
+        let rolling_out = async {
+            loop {
+                match converge(context, &published, Scope::Declared).await {
+                    Err(Error::Store(StoreError::RecordTaken { .. })) => {
+                        published.record = follow(context, app, published.record.revision()).await?
+                    }
+                    result => return finish(cluster, result?, true).await,
                 }
-                result => return finish(cluster, result?, true).await,
             }
-        }
-    };
-    let result = run::with_heartbeat(cluster, Box::pin(rolling_out)).await;
-    rollout::write_status(cluster, app, &published.record, result.as_ref().err(), None).await;
-    match result {
-        Ok(applied) => {
-            hold::after_success(cluster, &fleet, app).await;
-            // An interrupted start may have left the autostart off.
-            if fleet.agent().is_none() && !applied.observation.started_by_agent.is_empty() {
-                let _ = Box::pin(power::sync_autostart(context, app)).await;
+        };
+        let result = run::with_heartbeat(cluster, Box::pin(rolling_out)).await;
+        rollout::write_status(cluster, app, &published.record, result.as_ref().err(), None).await;
+        match result {
+            Ok(applied) => {
+                hold::after_success(cluster, &fleet, app).await;
+                // An interrupted start may have left the autostart off.
+                if fleet.agent().is_none() && !applied.observation.started_by_agent.is_empty() {
+                    let _ = Box::pin(power::sync_autostart(context, app)).await;
+                }
+                Ok(applied)
             }
-            Ok(applied)
+            Err(error) => Err(ApplyError {
+                error: hold::after(cluster, &fleet, error).await,
+                published: entry.map(Box::new),
+            }),
         }
-        Err(error) => Err(ApplyError {
-            error: hold::after(cluster, &fleet, error).await,
-            published: entry.map(Box::new),
-        }),
-    }
+    })
 }
 
 /// A published revision of an app, with everything that its rollout needs.

@@ -29,6 +29,7 @@ use domain::member::{drift, removal};
 use domain::store::entry::ResumeInfo;
 use domain::store::history::EventKind;
 use domain::store::history::of_member;
+use futures_util::future::BoxFuture;
 use serde_json::Value as Json;
 
 use crate::app::arrival::SkippedApp;
@@ -133,73 +134,78 @@ impl MemberError {
 /// apply. If none is missing, the per-node apps are rolled out to the new member.
 ///
 /// After an error the next apply continues from the current state.
-pub async fn apply(call: &Call<'_>, wanted: ApplyRequest) -> Result<Settled, MemberError> {
-    let ApplyRequest {
-        spec,
-        owner,
-        is_new,
-        creates,
-        declaration,
-        waits,
-        found,
-    } = wanted;
-    let mut publication = Publication::new(&spec, owner, is_new);
-    let spec = spec.found_at(found.as_ref());
-    if !waits {
-        let info = ResumeInfo {
-            declaration: (&declaration).into(),
-            server_fingerprint: spec.server_fingerprint.clone(),
-            ..ResumeInfo::default()
-        };
-        if let Some(view) = Box::pin(settle::hand_over_unless_ready(
-            call,
-            &spec,
-            &mut publication,
-            info,
-        ))
-        .await?
-        {
-            return Ok(Settled {
-                missing: Vec::new(),
-                view,
-                cause: None,
-                left: Ok(Vec::new()),
-            });
+pub fn apply<'a>(
+    call: &'a Call<'a>,
+    wanted: ApplyRequest,
+) -> BoxFuture<'a, Result<Settled, MemberError>> {
+    Box::pin(async move {
+        let ApplyRequest {
+            spec,
+            owner,
+            is_new,
+            creates,
+            declaration,
+            waits,
+            found,
+        } = wanted;
+        let mut publication = Publication::new(&spec, owner, is_new);
+        let spec = spec.found_at(found.as_ref());
+        if !waits {
+            let info = ResumeInfo {
+                declaration: (&declaration).into(),
+                server_fingerprint: spec.server_fingerprint.clone(),
+                ..ResumeInfo::default()
+            };
+            if let Some(view) = Box::pin(settle::hand_over_unless_ready(
+                call,
+                &spec,
+                &mut publication,
+                info,
+            ))
+            .await?
+            {
+                return Ok(Settled {
+                    missing: Vec::new(),
+                    view,
+                    cause: None,
+                    left: Ok(Vec::new()),
+                });
+            }
         }
-    }
-    if !creates {
-        let settled = settle::settle(call, &spec, &mut publication).await?;
-        if settled.missing.is_empty() {
-            publication
-                .finish(&call.context.cluster, Some(declaration))
-                .await?;
+        if !creates {
+            let settled = settle::settle(call, &spec, &mut publication).await?;
+            if settled.missing.is_empty() {
+                publication
+                    .finish(&call.context.cluster, Some(declaration))
+                    .await?;
+            }
+            return Ok(settled);
         }
-        return Ok(settled);
-    }
-    let is_bootstrap = spec.role == Role::Bootstrap;
-    if is_bootstrap {
-        call.changes.bootstrap_began();
-    }
-    let created = settle::create(call, &spec, &mut publication, declaration).await;
-    if is_bootstrap && created.is_err() {
-        call.changes.bootstrap_failed();
-    }
-    let mut settled = created?;
-    if publication.has_seen_unlisted() {
-        let event = call.context.author().event(
-            EventKind::Join,
-            of_member(&spec.name),
-            format!("has joined at {}", spec.address),
-        );
-        store::history::add(&call.context.cluster.for_members(), event).await;
-    }
-    // Skip per-node apps while the member lacks declared settings, which the apps may need. Later plans of the apps
-    // show the missing workloads.
-    if settled.missing.is_empty() && publication.has_per_node_apps() {
-        let arrivals = &call.changes.arrivals;
-        settled.left = arrivals.roll_out(&call.context).await;
-    }
-    Ok(settled)
+        let is_bootstrap = spec.role == Role::Bootstrap;
+        if is_bootstrap {
+            call.changes.bootstrap_began();
+        }
+        let created = settle::create(call, &spec, &mut publication, declaration).await;
+        if is_bootstrap && created.is_err() {
+            call.changes.bootstrap_failed();
+        }
+        let mut settled = created?;
+        if publication.has_seen_unlisted() {
+            let event = call.context.author().event(
+                EventKind::Join,
+                of_member(&spec.name),
+                format!("has joined at {}", spec.address),
+            );
+            store::history::add(&call.context.cluster.for_members(), event).await;
+        }
+        // Skip per-node apps while the member lacks declared settings, which the apps may need. Later plans of the apps
+        // show the missing workloads.
+        if settled.missing.is_empty() && publication.has_per_node_apps() {
+            let arrivals = &call.changes.arrivals;
+            settled.left = arrivals.roll_out(&call.context).await;
+        }
+        Ok(settled)
+    })
 }
 
 /// Finishes a member's join, update or removal that another process has started. Returns `None` after a removal.
@@ -236,13 +242,13 @@ pub async fn resume(
 /// deleted.
 ///
 /// Returns warnings for the user, or `None` without any change if another configuration owns the member now.
-pub async fn remove(
-    call: &Call<'_>,
-    spec: &MemberSpec,
+pub fn remove<'a>(
+    call: &'a Call<'a>,
+    spec: &'a MemberSpec,
     owner: Option<String>,
     applied: OnDestroy,
-) -> Result<Option<Vec<removal::Warning>>, MemberError> {
-    settle::leave(call, spec, Tombstone::new(spec, owner), applied).await
+) -> BoxFuture<'a, Result<Option<Vec<removal::Warning>>, MemberError>> {
+    Box::pin(async move { settle::leave(call, spec, Tombstone::new(spec, owner), applied).await })
 }
 
 /// Lists the declared settings that the member lacks in `seen`. A refresh uses this to show drift.

@@ -21,6 +21,7 @@ use domain::app::spec::{is_volume_name, key};
 use domain::health::{Conditions, HealthReport};
 use domain::install::machine::disk;
 use domain::store::rollout_record::RolloutRecord;
+use futures_util::future::BoxFuture;
 use incus::instance;
 use incus::operation::{self, Operation, Progress};
 use incus::storage::{self, volume};
@@ -62,22 +63,24 @@ pub struct Listing {
 }
 
 /// Lists the instances and the members. Concurrent callers share one read.
-pub async fn list(cluster: &Cluster) -> Result<Arc<Listing>, Error> {
-    let fetch = async {
-        let ((mut seen, nics, attached), mut machines) =
-            tokio::try_join!(instances(cluster), members::machines(cluster))?;
-        if !machines.members.is_empty() && moves::may_be_moving(&seen) {
-            moves::mark(&mut seen, &mut machines.members, &moving(cluster).await?);
-        }
-        Ok(Listing {
-            reports: seen.iter().filter_map(HealthReport::read).collect(),
-            attached,
-            instances: seen,
-            nics,
-            ..machines
-        })
-    };
-    cluster.reads.listing.read(fetch).await
+pub fn list(cluster: &Cluster) -> BoxFuture<'_, Result<Arc<Listing>, Error>> {
+    Box::pin(async move {
+        let fetch = async {
+            let ((mut seen, nics, attached), mut machines) =
+                tokio::try_join!(instances(cluster), members::machines(cluster))?;
+            if !machines.members.is_empty() && moves::may_be_moving(&seen) {
+                moves::mark(&mut seen, &mut machines.members, &moving(cluster).await?);
+            }
+            Ok(Listing {
+                reports: seen.iter().filter_map(HealthReport::read).collect(),
+                attached,
+                instances: seen,
+                nics,
+                ..machines
+            })
+        };
+        cluster.reads.listing.read(fetch).await
+    })
 }
 
 impl Listing {

@@ -32,7 +32,7 @@ use domain::store::entry::{Applied, Entry, Executor, Kind, RevisionName};
 use domain::store::rollout_record::RolloutRecord;
 use domain::value::issue::Issue;
 use domain::volume_config;
-use futures_util::future::try_join;
+use futures_util::future::{BoxFuture, try_join};
 use incus::storage::volume as request;
 use serde_json::Value as Json;
 
@@ -107,64 +107,70 @@ pub struct Failed {
 }
 
 /// Publishes a stack, and creates or updates its volumes.
-pub async fn apply(context: &Context, wanted: &Wanted) -> Result<Published, Box<Failed>> {
-    let Context {
-        cluster, deadline, ..
-    } = context;
-    let mut published = None;
-    if let Err(error) = Box::pin(moves::before_apply(context, wanted)).await {
-        return Err(Box::new(Failed { error, published }));
-    }
-    let work = async {
-        // Choose members for one stack at a time, so that each choice takes the earlier stacks into account.
-        let prepared = async {
-            (
-                cluster.reads.placing.lock().await,
-                Box::pin(prepare(cluster, wanted)).await,
+pub fn apply<'a>(
+    context: &'a Context,
+    wanted: &'a Wanted,
+) -> BoxFuture<'a, Result<Published, Box<Failed>>> {
+    Box::pin(async move {
+        let Context {
+            cluster, deadline, ..
+        } = context;
+        let mut published = None;
+        if let Err(error) = Box::pin(moves::before_apply(context, wanted)).await {
+            return Err(Box::new(Failed { error, published }));
+        }
+        let work = async {
+            // Choose members for one stack at a time, so that each choice takes the earlier stacks into account.
+            let prepared = async {
+                (
+                    cluster.reads.placing.lock().await,
+                    Box::pin(prepare(cluster, wanted)).await,
+                )
+            };
+            let (guard, prepared) = tokio::select! {
+                biased;
+                () = deadline.expired() => return Err(StackError::Ended),
+                prepared = prepared => prepared,
+            };
+            let (spec, entry, fleet) = prepared?;
+            let unit = Unit::Stack(spec.name.clone());
+            if spec.isolated {
+                retry_transient(|| Box::pin(isolation::create_bridge(cluster, &spec.name))).await?;
+            }
+            lifecycle::before_publish(
+                cluster,
+                &unit,
+                &spec.protection,
+                &wanted.backup_secrets,
+                &fleet,
             )
+            .await?;
+            store::publish(cluster, &spec.name, &entry).await?;
+            let revision = entry.revision;
+            published = Some(Published {
+                spec: spec.clone(),
+                revision,
+            });
+            drop(guard);
+            lifecycle::after_publish(context, &unit, &spec.protection, &fleet).await;
+            if !spec.isolated && fleet.is_isolated(Some(&spec.name)) {
+                isolation::delete_bridge(cluster, &spec.name).await;
+            }
+            let name = revision_name(&spec.name, revision);
+            retry_transient(|| sync_volumes(context, &spec, &name)).await?;
+            let applied = Applied {
+                revision,
+                declaration: (&wanted.declaration).into(),
+            };
+            let created = entry.created.unwrap_or_else(clock::now);
+            retry_transient(|| store::finish(cluster, &name, Some(&applied), Some(created)))
+                .await?;
+            Ok(Published { spec, revision })
         };
-        let (guard, prepared) = tokio::select! {
-            biased;
-            () = deadline.expired() => return Err(StackError::Ended),
-            prepared = prepared => prepared,
-        };
-        let (spec, entry, fleet) = prepared?;
-        let unit = Unit::Stack(spec.name.clone());
-        if spec.isolated {
-            retry_transient(|| Box::pin(isolation::create_bridge(cluster, &spec.name))).await?;
-        }
-        lifecycle::before_publish(
-            cluster,
-            &unit,
-            &spec.protection,
-            &wanted.backup_secrets,
-            &fleet,
-        )
-        .await?;
-        store::publish(cluster, &spec.name, &entry).await?;
-        let revision = entry.revision;
-        published = Some(Published {
-            spec: spec.clone(),
-            revision,
-        });
-        drop(guard);
-        lifecycle::after_publish(context, &unit, &spec.protection, &fleet).await;
-        if !spec.isolated && fleet.is_isolated(Some(&spec.name)) {
-            isolation::delete_bridge(cluster, &spec.name).await;
-        }
-        let name = revision_name(&spec.name, revision);
-        retry_transient(|| sync_volumes(context, &spec, &name)).await?;
-        let applied = Applied {
-            revision,
-            declaration: (&wanted.declaration).into(),
-        };
-        let created = entry.created.unwrap_or_else(clock::now);
-        retry_transient(|| store::finish(cluster, &name, Some(&applied), Some(created))).await?;
-        Ok(Published { spec, revision })
-    };
-    let result = deadline.run_step(Box::pin(work)).await;
-    let result = result.unwrap_or(Err(StackError::Ended));
-    result.map_err(|error| Box::new(Failed { error, published }))
+        let result = deadline.run_step(Box::pin(work)).await;
+        let result = result.unwrap_or(Err(StackError::Ended));
+        result.map_err(|error| Box::new(Failed { error, published }))
+    })
 }
 
 /// Reads everything that decides whether the next revision can be published and applied.

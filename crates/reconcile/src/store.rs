@@ -23,6 +23,7 @@ use domain::app::spec::secret::Secrets;
 use domain::store::entry::{self, Applied, Document, Entry, Kind, RevisionName};
 use domain::store::rollout_record::RolloutRecord;
 use domain::value::moment::Moment;
+use futures_util::future::BoxFuture;
 use incus::profile::{self, ProfilePut};
 
 use crate::cluster::Cluster;
@@ -42,8 +43,8 @@ const WRITER: &str = "user.homelab-ops.writer";
 const TRIES: usize = 3;
 
 /// Reads the whole fleet in one request. A missing fleet project gives an empty fleet.
-pub async fn read_fleet(cluster: &Cluster) -> Result<Arc<Fleet>, Error> {
-    cluster.reads.fleet.read(list_fleet(cluster)).await
+pub fn read_fleet(cluster: &Cluster) -> BoxFuture<'_, Result<Arc<Fleet>, Error>> {
+    Box::pin(async move { cluster.reads.fleet.read(list_fleet(cluster)).await })
 }
 
 /// Returns the cached result of this process's last read of the fleet, or reads the fleet if there is none.

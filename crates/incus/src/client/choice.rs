@@ -3,6 +3,7 @@
 //! fails.
 
 use futures_util::StreamExt;
+use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
@@ -64,22 +65,27 @@ impl CachedEndpoint {
 
 impl Client {
     /// Returns the index of a healthy endpoint, or `None` if all fail the check. Appends each failure to `attempts`.
-    pub(super) async fn choose(&self, attempts: &mut Vec<Attempt>) -> Option<usize> {
-        // The lock is held during the search, so concurrent callers wait for one search and share its result.
-        let mut known = self.choice.0.lock().await;
-        if let Some((index, cluster)) = &known.good {
-            // Check the cached endpoint again, because another caller may have changed which cluster is expected.
-            if self.trusted.check_cluster(cluster).is_ok() {
-                return Some(*index);
+    pub(super) fn choose<'a>(
+        &'a self,
+        attempts: &'a mut Vec<Attempt>,
+    ) -> BoxFuture<'a, Option<usize>> {
+        Box::pin(async move {
+            // The lock is held during the search, so concurrent callers wait for one search and share its result.
+            let mut known = self.choice.0.lock().await;
+            if let Some((index, cluster)) = &known.good {
+                // Check the cached endpoint again, because another caller may have changed which cluster is expected.
+                if self.trusted.check_cluster(cluster).is_ok() {
+                    return Some(*index);
+                }
             }
-        }
-        let (index, verdict) = self.search(&known, attempts).await?;
-        let endpoint = &self.links[index].endpoint;
-        self.trusted
-            .remember(endpoint, &verdict.known, verdict.peer.as_ref());
-        known.good = Some((index, verdict.known));
-        known.first = index;
-        Some(index)
+            let (index, verdict) = self.search(&known, attempts).await?;
+            let endpoint = &self.links[index].endpoint;
+            self.trusted
+                .remember(endpoint, &verdict.known, verdict.peer.as_ref());
+            known.good = Some((index, verdict.known));
+            known.first = index;
+            Some(index)
+        })
     }
 
     /// Returns the first endpoint that passes the health check. If a check is slow, the check of the next endpoint

@@ -8,6 +8,7 @@ mod proxy;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use http::header::{
     AUTHORIZATION, HOST, LOCATION, PROXY_AUTHORIZATION, USER_AGENT, WWW_AUTHENTICATE,
 };
@@ -50,15 +51,17 @@ impl<'a> FetchRequest<'a> {
 }
 
 /// Sends a request and follows redirects. An error status is returned as `Ok`.
-pub(crate) async fn fetch_url(question: &FetchRequest<'_>) -> Result<Reply, Error> {
-    timeout(ANSWER_LIMIT, follow_redirects(question))
-        .await
-        .unwrap_or_else(|| {
-            Err(Error::Unreachable {
-                url: question.url.to_owned(),
-                cause: TransportError::AnswerTimeout(ANSWER_LIMIT),
+pub(crate) fn fetch_url<'a>(question: &'a FetchRequest<'a>) -> BoxFuture<'a, Result<Reply, Error>> {
+    Box::pin(async move {
+        timeout(ANSWER_LIMIT, follow_redirects(question))
+            .await
+            .unwrap_or_else(|| {
+                Err(Error::Unreachable {
+                    url: question.url.to_owned(),
+                    cause: TransportError::AnswerTimeout(ANSWER_LIMIT),
+                })
             })
-        })
+    })
 }
 
 async fn follow_redirects(question: &FetchRequest<'_>) -> Result<Reply, Error> {

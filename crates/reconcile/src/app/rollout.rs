@@ -23,6 +23,7 @@ use domain::image::is_damaged;
 use domain::protection::lost::OnLoss;
 use domain::stack::StackSpec;
 use domain::store::rollout_record::RolloutRecord;
+use futures_util::future::BoxFuture;
 use futures_util::stream::{self, StreamExt as _};
 use incus::instance;
 use incus::operation::{self, Progress};
@@ -130,12 +131,14 @@ impl<'a> Rollout<'a> {
     /// # Errors
     /// After a failure, the previous workloads keep serving. After a cancellation or timeout, the next apply continues
     /// from the current state.
-    pub(crate) async fn converge(mut self) -> Result<Converged, Error> {
-        let result = self.run().await;
-        if let Err(error) = &result {
-            self.record_failure(error).await;
-        }
-        result
+    pub(crate) fn converge(mut self) -> BoxFuture<'a, Result<Converged, Error>> {
+        Box::pin(async move {
+            let result = self.run().await;
+            if let Err(error) = &result {
+                self.record_failure(error).await;
+            }
+            result
+        })
     }
 
     async fn run(&mut self) -> Result<Converged, Error> {

@@ -9,6 +9,7 @@ use core::time::Duration;
 
 use domain::store::entry::RevisionName;
 use domain::value::moment::Moment;
+use futures_util::future::BoxFuture;
 use incus::operation::Operation;
 use incus::{Client, Request};
 use tokio::time::Instant;
@@ -120,10 +121,15 @@ impl<'a> Fence<'a> {
     ///
     /// # Errors
     /// Those of [`Fence::send`], or the error of the failed operation.
-    pub(crate) async fn finish(&self, request: Request<Operation>) -> Result<Operation, Error> {
-        let doing = request.doing().to_owned();
-        let operation = self.send(request).await?;
-        Ok(self.client.follow(&doing, &operation).await?)
+    pub(crate) fn finish(
+        &self,
+        request: Request<Operation>,
+    ) -> BoxFuture<'_, Result<Operation, Error>> {
+        Box::pin(async move {
+            let doing = request.doing().to_owned();
+            let operation = self.send(request).await?;
+            Ok(self.client.follow(&doing, &operation).await?)
+        })
     }
 
     /// Fails if the caller is an agent that has lost the acting role. Does nothing in an apply.

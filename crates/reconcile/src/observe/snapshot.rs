@@ -16,6 +16,7 @@ use domain::store::Progress;
 use domain::store::rollout_record::RolloutRecord;
 use domain::value::moment::Moment;
 use domain::volume_copy::StoredVolume;
+use futures_util::future::BoxFuture;
 use incus::KnownCluster;
 use incus::server::Server;
 
@@ -52,14 +53,16 @@ pub struct Snapshot {
 }
 
 /// Reads a full snapshot. Starts again if the client has switched to another cluster meanwhile.
-pub async fn read(cluster: &Cluster) -> Result<Snapshot, Error> {
-    for _ in 1..ATTEMPTS {
-        let snapshot = read_once(cluster).await?;
-        if snapshot.cluster == cluster.client.known_cluster() {
-            return Ok(snapshot);
+pub fn read(cluster: &Cluster) -> BoxFuture<'_, Result<Snapshot, Error>> {
+    Box::pin(async move {
+        for _ in 1..ATTEMPTS {
+            let snapshot = read_once(cluster).await?;
+            if snapshot.cluster == cluster.client.known_cluster() {
+                return Ok(snapshot);
+            }
         }
-    }
-    read_once(cluster).await
+        read_once(cluster).await
+    })
 }
 
 async fn read_once(cluster: &Cluster) -> Result<Snapshot, Error> {
@@ -86,21 +89,24 @@ pub async fn read_for_status(cluster: &Cluster) -> Result<Snapshot, Error> {
 }
 
 /// Reads a snapshot without volumes and forwards: members, profiles and instances, in three requests.
-pub async fn read_basic(cluster: &Cluster) -> Result<Snapshot, Error> {
-    // Call `server()` first: it connects the client, which `known_cluster()` needs.
-    let server = cluster.server().await?;
-    let of = cluster.client.known_cluster();
-    let (fleet, listing) = tokio::try_join!(store::read_fleet(cluster), observe::list(cluster))?;
-    Ok(Snapshot {
-        service_states: BTreeMap::new(),
-        fleet,
-        listing,
-        volumes: BTreeMap::new(),
-        shared_volumes: SharedVolumes::default(),
-        stored_volumes: Vec::new(),
-        server,
-        at: clock::now(),
-        cluster: of,
+pub fn read_basic(cluster: &Cluster) -> BoxFuture<'_, Result<Snapshot, Error>> {
+    Box::pin(async move {
+        // Call `server()` first: it connects the client, which `known_cluster()` needs.
+        let server = cluster.server().await?;
+        let of = cluster.client.known_cluster();
+        let (fleet, listing) =
+            tokio::try_join!(store::read_fleet(cluster), observe::list(cluster))?;
+        Ok(Snapshot {
+            service_states: BTreeMap::new(),
+            fleet,
+            listing,
+            volumes: BTreeMap::new(),
+            shared_volumes: SharedVolumes::default(),
+            stored_volumes: Vec::new(),
+            server,
+            at: clock::now(),
+            cluster: of,
+        })
     })
 }
 

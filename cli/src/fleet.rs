@@ -26,6 +26,7 @@ mod release;
 mod replica;
 mod restore;
 mod run;
+mod shutdown;
 mod stack;
 mod status;
 mod steps;
@@ -170,6 +171,11 @@ pub(crate) enum Command {
     /// and the apps with an automatic failover, off the member. The first failure stops it. On other systems than IncusOS it
     /// waits while you reboot the member.
     Reboot(reboot::Reboot),
+    /// Stop all apps until the next boot, and power off the members that run IncusOS
+    ///
+    /// Run it before you shut the whole site down, for example from a UPS. Otherwise the last member has no quorum, and kills
+    /// its apps. The agent repairs nothing and fails nothing over until a member boots. Ctrl-C cancels the shutdown.
+    Shutdown(shutdown::Shutdown),
     /// Save the recovery keys of each IncusOS member's disks, encrypted with age
     ///
     /// A machine asks for its key after a firmware reset, and in a new board. Run the command again after you add or
@@ -262,6 +268,7 @@ pub(crate) fn run(command: Command) -> Result<ExitCode> {
             Command::History(args) => history::run(args).await?,
             Command::Move(args) => Box::pin(moves::run(args)).await?,
             Command::Reboot(args) => Box::pin(reboot::run(args)).await?,
+            Command::Shutdown(args) => Box::pin(shutdown::run(args)).await?,
             Command::Snapshots(args) => Box::pin(data::snapshots(args)).await?,
             Command::Backup(args) => Box::pin(data::backup(args)).await?,
             Command::Restore(args) => Box::pin(restore::run(args)).await?,

@@ -225,6 +225,12 @@ impl Member {
         super::remove_folder(self.directory())
     }
 
+    /// Whether IncusOS was asked to power off.
+    pub fn wants_power_off(&self) -> bool {
+        let folder = self.directory().with_extension("os");
+        folder.join(api::POWER_OFF_REQUESTED).exists()
+    }
+
     /// Whether IncusOS was asked to reboot. The stand-in can't do that itself, so the caller runs [`Member::reboot`].
     pub fn wants_reboot(&self) -> bool {
         self.directory()

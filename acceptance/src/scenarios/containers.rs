@@ -3,6 +3,7 @@
 mod changeover;
 mod oci;
 mod process;
+mod shutdown;
 mod system;
 
 use anyhow::{Context as _, Result, ensure};
@@ -22,6 +23,16 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 50,
         tier: Tier::Test,
         run: oci::settings,
+    },
+    Scenario {
+        name: "a_site_shuts_down_cleanly_and_returns",
+        proves: "`homelabctl shutdown` lets each app save its data, can be cancelled, and powers members like IncusOS off. \
+                 After the boot the apps return by themselves, with and without a standby.",
+        group: "containers",
+        needs: &[Need::Registry],
+        seconds: 150,
+        tier: Tier::Test,
+        run: shutdown::run,
     },
     Scenario {
         name: "a_volume_gets_a_new_owner_seconds_after_its_first_use",

@@ -14,6 +14,7 @@ mod restarts;
 pub mod role;
 pub mod schedule;
 pub mod settings;
+mod shutdown;
 mod spread;
 pub mod stops;
 pub mod tasks;
@@ -208,6 +209,7 @@ impl Agent {
         let record = view.fleet.apps.get(app).ok_or(UnreliableRead::NotListed)?;
         validate_read(took, view.members, own.member.as_deref())?;
         self.timers.begin_pass(uptime);
+        self.forget_stops_of_shutdown(view);
         let limits = self.member_limits(view, seen);
         // Poll again soon if a member stops answering, because Incus sends no event when it marks a member Offline.
         if seen
@@ -227,7 +229,10 @@ impl Agent {
         );
         let (mut orders, mut expired) = Default::default();
         if matches!(role, Role::Act(_)) {
-            orders = self.orders(view, &limits);
+            orders = match &view.fleet.shutdown {
+                Some(record) => self.shutdown_orders(view, record),
+                None => self.orders(view, &limits),
+            };
             expired = self.expired(view);
         }
         Ok(Pass {

@@ -25,6 +25,7 @@ pub mod protection;
 pub mod reboot;
 pub mod recovery;
 pub mod service;
+pub mod shutdown;
 pub mod stack;
 pub mod store;
 pub mod sync;

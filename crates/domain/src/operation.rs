@@ -98,6 +98,8 @@ pub enum State {
     Stopped,
     /// A run of a job.
     Job,
+    /// `homelabctl shutdown` has stopped all apps until the next boot.
+    Shutdown,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -130,6 +132,11 @@ pub enum Admission {
     Wait(Operation),
     /// End or continue this operation first. The agent does so only once a person's process has ended.
     TakeOver(Operation),
+}
+
+/// Returns all running operations of the fleet.
+pub(crate) fn in_progress(fleet: &Fleet, now: Moment) -> Vec<Operation> {
+    running::on(fleet, Target::Fleet, now)
 }
 
 /// Returns the running operations that `kind` must wait for or take over.
@@ -186,6 +193,11 @@ impl Operation {
         matches!(self.state, State::Move(_))
     }
 
+    /// Whether only a person ends the operation, so that waiting for it is useless.
+    pub fn needs_person(&self) -> bool {
+        matches!(self.state, State::Unreadable | State::Shutdown)
+    }
+
     pub fn is_hold(&self) -> bool {
         matches!(self.state, State::Hold | State::Interrupted)
     }
@@ -196,6 +208,7 @@ impl Operation {
             State::Unreadable => {
                 "Use the release that has written it; `homelabctl status` has the details"
             }
+            State::Shutdown => "Boot the members, or run `homelabctl shutdown --cancel`",
             State::Stopped => "Use `homelabctl start` instead",
             State::Job => {
                 "Try again when `homelabctl ps` no longer shows it as running, or end it with `homelabctl stop JOB`"

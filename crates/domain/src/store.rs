@@ -73,6 +73,7 @@ pub struct Fleet {
     pub joins: BTreeMap<String, JoinRecord>,
     /// The rolling reboot, with the number of its record.
     pub reboot: Option<(u64, RebootRecord)>,
+    pub shutdown: Option<crate::shutdown::ShutdownRecord>,
     /// What the receiver of notifications has been told.
     pub notifications: Option<crate::notify::NotifyRecord>,
     /// The lookups of the images with `track = "auto"`.

@@ -65,6 +65,7 @@ fn table() -> String {
         State::Job => "A job",
         State::RollingReboot => "A rolling reboot",
         State::MemberReboot => "The reboot of one member",
+        State::Shutdown => "`homelabctl shutdown`",
         State::Hold => "`homelabctl hold`",
         State::Interrupted => "The hold after Ctrl-C",
         State::Stopped => "A stopped app",

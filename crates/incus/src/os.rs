@@ -187,6 +187,15 @@ pub fn reboot() -> Request<()> {
     )
 }
 
+/// Shuts the machine down. IncusOS answers at once.
+pub fn power_off() -> Request<()> {
+    Request::post(
+        "/os/1.0/system/:poweroff".to_owned(),
+        "powering IncusOS off",
+        envelope::nothing,
+    )
+}
+
 /// Restarts an application. IncusOS answers at once, and restarts it a second later. Instances keep running.
 pub fn restart_application(name: &str) -> Request<()> {
     Request::post(

@@ -144,6 +144,10 @@ async fn execute(
                 .await
                 .map_err(|error| error.to_string());
         }
+        Task::EndShutdown(marks) => (
+            crate::shutdown::end(context, &marks).await,
+            "ending the shutdown of the site".to_owned(),
+        ),
         Task::LookUp(lookups) => (
             Box::pin(update::look_up(context, &lookups)).await,
             "looking up images".to_owned(),

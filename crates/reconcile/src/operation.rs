@@ -4,7 +4,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use domain::moves::Unit;
-use domain::operation::{self, Admission, Kind, State, Target};
+use domain::operation::{self, Admission, Kind, Target};
 use tokio::time::sleep;
 
 use crate::context::retry::retry_transient;
@@ -44,7 +44,7 @@ pub(crate) async fn before_apply(context: &Context, unit: &Unit) -> Result<Arc<F
         match admit(&fleet, Kind::Apply, unit) {
             Admission::Start => return Ok(fleet),
             Admission::Wait(other) | Admission::TakeOver(other)
-                if other.state == State::Unreadable || context.deadline.is_expired() =>
+                if other.needs_person() || context.deadline.is_expired() =>
             {
                 return Err(StoreError::Busy(other).into());
             }

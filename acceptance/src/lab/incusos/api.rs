@@ -14,6 +14,7 @@ use super::{BRIDGE, hwaddr};
 /// Files next to the socket. A reboot removes them.
 pub(super) const UPDATE_STAGED: &str = "update-staged";
 pub(super) const REBOOT_REQUESTED: &str = "reboot-requested";
+pub(super) const POWER_OFF_REQUESTED: &str = "power-off-requested";
 
 pub(super) const RESTART_REQUESTED: &str = "restart-requested";
 
@@ -91,6 +92,7 @@ impl Api<'_> {
     fn handle(&self, method: &str, path: &str, body: &[u8]) -> Option<Value> {
         let mark = |file: PathBuf| fs::write(file, "").ok().map(|()| json!({}));
         match (method, path.strip_prefix("/1.0/system/")) {
+            ("POST", Some(":poweroff")) => mark(self.folder.join(POWER_OFF_REQUESTED)),
             ("POST", Some(":reboot")) => mark(self.folder.join(REBOOT_REQUESTED)),
             ("POST", Some("security/:retrieved")) => {
                 mark(self.folder.with_extension(KEYS_RETRIEVED))

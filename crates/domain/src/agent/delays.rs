@@ -38,9 +38,10 @@ impl Task {
             | Self::Run(_) => (Some(SHORT_PAUSE), backoff),
             // The records have the retry delays of copies, backups and updates.
             Self::Protect { .. } | Self::Update { .. } => (Some(SHORT_PAUSE), RETRY_INTERVAL),
-            Self::SetAutostart(_) | Self::ContinueReboot | Self::Log { .. } => {
-                always(RETRY_INTERVAL)
-            }
+            Self::SetAutostart(_)
+            | Self::ContinueReboot
+            | Self::EndShutdown(_)
+            | Self::Log { .. } => always(RETRY_INTERVAL),
             Self::CheckCopies => (Some(crate::protection::lost::CHECK_INTERVAL), backoff),
             Self::BeginReboot => always(reboot::CHECK_INTERVAL),
             Self::SyncHosts { .. } => always(stack::hosts::CHECK_INTERVAL),

@@ -95,6 +95,8 @@ pub enum Task {
     BeginReboot,
     /// Continues a rolling reboot that no other process works on.
     ContinueReboot,
+    /// Marks the workloads that a shutdown has stopped, and deletes its record.
+    EndShutdown(Vec<crate::protection::autostart::Change>),
     /// Looks up the digests of images.
     LookUp(Vec<crate::update::Lookup>),
     /// Takes one step of an automatic update.
@@ -134,6 +136,7 @@ impl Agent {
             | JobKey::Autostart
             | JobKey::Lookups => true,
             JobKey::Update(unit) => !unit.apps(view.fleet).is_empty(),
+            JobKey::Shutdown => view.fleet.shutdown.is_some(),
             JobKey::Run(job) => view.fleet.jobs.contains_key(job),
             JobKey::Join(member) => view.fleet.members.contains_key(member),
             JobKey::Restart | JobKey::History | JobKey::Reboot | JobKey::RebootCheck => true,

@@ -129,6 +129,10 @@ pub fn for_apps(view: &FleetView<'_>, only: Option<&[&str]>) -> Report {
     if only.is_none() {
         report_cluster(view, &mut report);
     }
+    if let Some(shutdown) = crate::shutdown::current(view) {
+        report.problems.insert(0, shutdown.finding());
+        return report;
+    }
     for (name, record) in view
         .fleet
         .apps

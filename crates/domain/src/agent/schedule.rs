@@ -24,6 +24,8 @@ pub enum JobKey {
     Reboot,
     /// The check whether members need a reboot.
     RebootCheck,
+    /// The end of the site's shutdown.
+    Shutdown,
     /// The lookups of the images with `track = "auto"`.
     Lookups,
     /// The automatic update of an app, or of one app in a stack.

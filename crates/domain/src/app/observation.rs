@@ -35,7 +35,7 @@ const UUID: &str = "volatile.uuid";
 pub const BASE_IMAGE: &str = "volatile.base_image";
 
 /// Incus starts an instance at boot if this key is `RUNNING`. A person's stop sets it to `STOPPED`.
-const LAST_POWER: &str = "volatile.last_state.power";
+pub(crate) const LAST_POWER: &str = "volatile.last_state.power";
 
 /// Whether to keep a key in [`ListedInstance::config`]. Most keys that Incus sets itself are dropped.
 pub fn is_relevant_key(key: &str) -> bool {

@@ -67,6 +67,9 @@ pub(super) fn check_possible<'a>(
 ) -> Result<&'a Point, String> {
     let fleet = view.fleet;
     let standby = fleet.standby(unit).ok_or("it has no standby")?;
+    if crate::shutdown::current(view).is_some() {
+        return Err("the site is prepared for a shutdown".to_owned());
+    }
     let apps = unit.apps(fleet);
     if let Some(app) = apps.iter().find(|app| fleet.hold(app, view.now).is_some()) {
         return Err(format!(

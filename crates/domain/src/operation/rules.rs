@@ -19,6 +19,8 @@ pub fn rule(kind: Kind, state: State) -> Rule {
     use Kind::*;
     use Rule::{Start, TakeOver, Wait};
     match state {
+        // The members may go down at any moment.
+        State::Shutdown => Wait,
         State::Unreadable => match kind {
             // A removal reads no record of a unit.
             Removal => Start,

@@ -15,6 +15,17 @@ pub(super) fn on(fleet: &Fleet, target: Target<'_>, now: Moment) -> Vec<Operatio
         now,
         operations: Vec::new(),
     };
+    if let Some(shutdown) = fleet
+        .shutdown
+        .as_ref()
+        .filter(|one| one.suspends_operations())
+    {
+        found.add(
+            State::Shutdown,
+            format!("the shutdown of the site by {}", shutdown.by),
+            None,
+        );
+    }
     match target {
         Target::App(app) => {
             found.add_data(&fleet.unit_of(app));

@@ -17,6 +17,7 @@ use domain::protection::DataRecord;
 use domain::reboot::RebootRecord;
 use domain::recovery::FenceRecord;
 use domain::recovery::lease::LeaseRecord;
+use domain::shutdown::ShutdownRecord;
 use domain::store::Fleet;
 use domain::store::entry::{Applied, Document, Entry, Executor, Kind, ResumeInfo, RevisionName};
 use domain::store::lead;
@@ -143,6 +144,11 @@ pub(super) fn fleet(project: &str, profiles: &[Profile]) -> Fleet {
                 .collect();
         } else if name == NotifyRecord::PROFILE {
             fleet.notifications = read(config, NotifyRecord::KEY);
+        } else if name == ShutdownRecord::PROFILE {
+            match parse(config, ShutdownRecord::KEY) {
+                Ok(shutdown) => fleet.shutdown = Some(shutdown),
+                Err(reason) => fleet.unreadable.push(unreadable(name, None, reason)),
+            }
         } else if name == LookupRecord::PROFILE {
             fleet.lookups = read(config, LookupRecord::KEY).unwrap_or_default();
         } else if let Some(app) = UpdateRecord::app_of(name) {

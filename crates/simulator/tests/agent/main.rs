@@ -24,6 +24,7 @@ mod reads;
 mod reboots;
 mod recovery;
 mod shares;
+mod shutdown;
 mod spreading;
 mod stacks;
 mod updates;

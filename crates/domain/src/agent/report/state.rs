@@ -35,7 +35,9 @@ impl AppState {
     ];
 
     pub fn of(view: &FleetView<'_>, app: &str, has_problem: bool, healthy_replicas: usize) -> Self {
-        if view.fleet.hold(app, view.now).is_some() {
+        if healthy_replicas == 0 && crate::shutdown::current(view).is_some() {
+            Self::Stopped
+        } else if view.fleet.hold(app, view.now).is_some() {
             Self::Held
         } else if view.fleet.is_changing(app) {
             Self::Changing

@@ -36,7 +36,7 @@ use crate::{agent, service, stack, store};
 
 pub(crate) use files::write as write_files;
 use owners::Owners;
-pub(crate) use power::{delete, delete_and_verify, stop};
+pub(crate) use power::{delete, delete_and_verify, start, stop};
 pub(crate) use shares::start_with_shares;
 
 /// The number of bytes kept from the end of a workload's output.

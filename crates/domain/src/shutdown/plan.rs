@@ -1,0 +1,136 @@
+//! Decides what a shutdown stops, and in which order. It waits for no other operation, because the battery doesn't.
+
+use std::collections::BTreeSet;
+
+use super::{ShutdownRecord, agent_starts, mark};
+use crate::agent::FleetView;
+use crate::agent::compatibility::OutdatedAgents;
+use crate::app::rollout::grace::{Grace, grace_period};
+use crate::app::spec::AppType;
+use crate::operation::{self, State};
+use crate::power::is_up;
+use crate::protection::autostart::{self, Change};
+use crate::store::history::Author;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Stop {
+    pub workload: String,
+    pub grace: Grace,
+    /// Lets the stopped workload start at the next boot.
+    pub mark: Change,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Plan {
+    pub record: ShutdownRecord,
+    /// The jobs whose runs end first.
+    pub jobs: Vec<String>,
+    /// The lists run at the same time, and the stops of one list in order.
+    pub stops: Vec<Vec<Stop>>,
+    /// Sentences that say what the shutdown interrupts, and what it can't do.
+    pub notices: Vec<String>,
+}
+
+impl Plan {
+    /// Plans the rest of the shutdown, also of one that has begun.
+    pub fn new(view: &FleetView<'_>, author: &Author) -> Result<Self, String> {
+        let needed = [("homelabctl shutdown", "0.4.0")].into();
+        let agents = view.agents();
+        if agents.is_some_and(|agents| OutdatedAgents::find(&needed, agents.seen).is_some()) {
+            return Err("agents before version 0.4.0 would not start the apps again. Run `tofu apply` to upgrade them".to_owned());
+        }
+        let earlier = view.fleet.shutdown.iter();
+        let stopped = earlier.flat_map(|record| record.stopped(view));
+        let runs = view.fleet.current_runs();
+        let mut plan = Self {
+            record: ShutdownRecord {
+                by: author.name.clone(),
+                since: author.at,
+                agents: agent_starts(view),
+                workloads: stopped
+                    .map(|one| (one.name.clone(), one.started_at.clone()))
+                    .collect(),
+            },
+            jobs: runs.map(|(job, _)| job.to_owned()).collect(),
+            stops: Vec::new(),
+            notices: Vec::new(),
+        };
+        for apps in apps_by_unit(view) {
+            let stops = Vec::from_iter(apps.iter().rev().flat_map(|app| plan.add_app(view, app)));
+            match apps.len() {
+                // The replicas of one app don't wait for each other.
+                1 => plan.stops.extend(stops.into_iter().map(|stop| vec![stop])),
+                _ => plan.stops.extend((!stops.is_empty()).then_some(stops)),
+            }
+        }
+        let running = operation::in_progress(view.fleet, view.now).into_iter();
+        let work = running.filter(|one| !one.is_hold()).filter(|one| {
+            !matches!(
+                one.state,
+                State::Shutdown | State::Stopped | State::Unreadable
+            )
+        });
+        plan.notices.extend(BTreeSet::from_iter(
+            work.map(|one| format!("The shutdown interrupts {one}.")),
+        ));
+        Ok(plan)
+    }
+
+    /// Records and describes the stops of an app, and returns them.
+    fn add_app(&mut self, view: &FleetView<'_>, app: &str) -> Vec<Stop> {
+        let (Some(spec), seen) = (view.fleet.apps[app].spec(), &view.apps[app]) else {
+            return Vec::new();
+        };
+        let mut stops = Vec::new();
+        for one in &seen.workloads {
+            let name = one.name_and_member();
+            if !one.status.is_reachable() {
+                let notice =
+                    format!("Workload {name} can't be stopped, because its member doesn't answer.");
+                self.notices.push(notice);
+            } else if seen.ephemeral.contains(&one.name) {
+                let notice =
+                    format!("Workload {name} keeps running, because a stop would delete it.");
+                self.notices.push(notice);
+            } else if is_up(one) {
+                let start = one.started_at.clone();
+                self.record.workloads.insert(one.name.clone(), start);
+                stops.push(Stop {
+                    workload: one.name.clone(),
+                    grace: grace_period(spec, seen, one),
+                    mark: mark(one),
+                });
+            }
+        }
+        if stops.is_empty() {
+            return stops;
+        }
+        self.notices.push(match spec.address() {
+            Some(address) => format!("App {app} stops, and its address {address} goes silent."),
+            None => format!("App {app} stops."),
+        });
+        if autostart::keys(spec).is_empty() {
+            let notice = format!(
+                "App {app} turns `boot.autostart` off, so Incus won't start it at the boot."
+            );
+            self.notices.push(notice);
+        } else if !seen.started_by_agent.is_empty() && view.fleet.hold(app, view.now).is_some() {
+            let notice = format!("After the boot, app {app} stays off until its hold ends.");
+            self.notices.push(notice);
+        }
+        stops
+    }
+}
+
+/// Returns the apps of each unit in the order of their start. The agents are left out, because Incus stops them.
+pub(super) fn apps_by_unit(view: &FleetView<'_>) -> Vec<Vec<String>> {
+    let is_wanted = |app: &String| {
+        let spec = view.fleet.apps[app].spec();
+        view.apps.contains_key(app.as_str())
+            && spec.is_some_and(|spec| spec.r#type != AppType::Agent)
+    };
+    let units = BTreeSet::from_iter(view.apps.keys().map(|app| view.fleet.unit_of(app)));
+    let apps = units.iter().map(|unit| unit.apps(view.fleet));
+    apps.map(|apps| apps.into_iter().filter(is_wanted).collect())
+        .collect()
+}

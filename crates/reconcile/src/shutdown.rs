@@ -1,0 +1,175 @@
+//! Prepares, cancels and ends the shutdown of the site. `domain::shutdown` makes the decisions.
+
+use core::time::Duration;
+
+use domain::app::rollout::step::StepOutput;
+use domain::protection::autostart::Change;
+use domain::shutdown::{Plan, ShutdownRecord, Stop};
+use domain::store::history::EventKind;
+use futures_util::future::join_all;
+use incus::os;
+use tokio::time::timeout;
+
+use crate::app::rollout::execute::{start, stop};
+use crate::cluster::Cluster;
+use crate::context::Context;
+use crate::context::fence::Fence;
+use crate::context::retry::retry_transient;
+use crate::error::Error;
+use crate::job;
+use crate::observe::snapshot::{Snapshot, read_basic};
+use crate::protection::autostart;
+use crate::store::{history, note};
+
+/// A rollout that the shutdown interrupts may start a workload again, so the stops are repeated.
+const ROUNDS: usize = 3;
+
+/// A request to a member that is off hangs until Incus lists the member as offline.
+const ANSWER_TIME: Duration = Duration::from_secs(10);
+
+/// Stops all apps until the next boot. Returns a sentence for each workload that didn't stop cleanly.
+pub async fn prepare(context: &Context) -> Result<Vec<String>, Error> {
+    let (cluster, mut faults) = (&context.cluster, Vec::new());
+    let mut plan = read_plan(context).await?;
+    for _ in 0..ROUNDS {
+        let record = &plan.record;
+        retry_transient(|| {
+            note::write(
+                cluster,
+                ShutdownRecord::PROFILE,
+                ShutdownRecord::KEY,
+                record,
+            )
+        })
+        .await?;
+        for result in join_all(plan.jobs.iter().map(|name| job::stop(context, name))).await {
+            // A command in an app can't be stopped. It ends with its app.
+            if let Err(error) = result {
+                tracing::debug!("{error}");
+            }
+        }
+        let lists = plan.stops.iter().map(|stops| stop_in_order(context, stops));
+        faults.extend(join_all(lists).await.concat());
+        if let Err(error) = mark(context, record).await {
+            faults.push(format!(
+                "An app may need the agent to start after the boot: {}.",
+                error.describe()
+            ));
+        }
+        plan = read_plan(context).await?;
+        if plan.stops.is_empty() || context.deadline.is_expired() {
+            break;
+        }
+    }
+    let left = plan.stops.iter().flatten();
+    faults.extend(left.map(|one| format!("Workload {} still runs.", one.workload)));
+    log(context, "is prepared for a shutdown").await;
+    Ok(faults)
+}
+
+async fn read_plan(context: &Context) -> Result<Plan, Error> {
+    let snapshot = retry_transient(|| read_basic(&context.cluster)).await?;
+    Plan::new(&snapshot.view(&context.cluster.project), &context.author()).map_err(Error::refused)
+}
+
+async fn stop_in_order(context: &Context, stops: &[Stop]) -> Vec<String> {
+    let (fence, mut faults) = (Fence::new(context), Vec::new());
+    for Stop {
+        workload,
+        grace,
+        mark,
+    } in stops
+    {
+        if context.deadline.is_expired() {
+            break;
+        }
+        match retry_transient(|| stop(&fence, workload, *grace)).await {
+            Ok(output) => {
+                let killed = format!(
+                    "Workload {workload} didn't stop within its grace period, and was killed."
+                );
+                faults.extend((output == StepOutput::Killed).then_some(killed));
+                // The battery may not outlast the slowest app. The end of the round repeats a mark that has failed.
+                let _ = autostart::set(context, core::slice::from_ref(mark)).await;
+            }
+            Err(error) => faults.push(format!(
+                "Workload {workload} didn't stop: {}.",
+                error.describe()
+            )),
+        }
+    }
+    faults
+}
+
+async fn mark(context: &Context, record: &ShutdownRecord) -> Result<(), Error> {
+    let snapshot = retry_transient(|| read_basic(&context.cluster)).await?;
+    let marks = record.marks(&snapshot.view(&context.cluster.project));
+    retry_transient(|| autostart::set(context, &marks)).await
+}
+
+/// Starts the workloads that the shutdown has stopped, and lets the agent work again. Returns whether there was a shutdown.
+pub async fn cancel(context: &Context) -> Result<bool, Error> {
+    let snapshot = retry_transient(|| read_basic(&context.cluster)).await?;
+    let Some(record) = &snapshot.fleet.shutdown else {
+        return Ok(false);
+    };
+    let (view, fence) = (snapshot.view(&context.cluster.project), Fence::new(context));
+    // With its mark, the agent retries a workload that fails to start here.
+    let mut result = autostart::set(context, &record.marks(&view)).await;
+    for workload in record.stopped(&view) {
+        result = result.and(retry_transient(|| start(&fence, &workload.name)).await);
+    }
+    retry_transient(|| note::delete(&context.cluster, ShutdownRecord::PROFILE)).await?;
+    log(context, "stays on, because its shutdown was cancelled").await;
+    result.map(|()| true)
+}
+
+/// Ends the shutdown as the agent. `marks` are those that an interrupted command has not written.
+pub(crate) async fn end(context: &Context, marks: &[Change]) -> Result<(), Error> {
+    autostart::set(context, marks).await?;
+    Fence::new(context).check_role().await?;
+    note::delete(&context.cluster, ShutdownRecord::PROFILE).await?;
+    log(context, "has booted after its shutdown").await;
+    Ok(())
+}
+
+async fn log(context: &Context, text: &str) {
+    let event = context.author().event(EventKind::Stop, "the site", text);
+    history::add(&context.cluster, event).await;
+}
+
+/// Returns the members that answer, and run IncusOS.
+pub async fn incusos_members(cluster: &Cluster, snapshot: &Snapshot) -> Vec<String> {
+    let asked = snapshot
+        .listing
+        .machine_names()
+        .into_iter()
+        .map(|member| async move {
+            let request = cluster
+                .client
+                .send(snapshot.aim(os::environment(), &member));
+            matches!(timeout(ANSWER_TIME, request).await, Ok(Ok(Some(_)))).then_some(member)
+        });
+    join_all(asked).await.into_iter().flatten().collect()
+}
+
+/// Asks IncusOS to power `members` off. Returns a sentence for each one that has not agreed.
+pub async fn power_off(cluster: &Cluster, members: &[String]) -> Result<Vec<String>, Error> {
+    let server = cluster.client.send(incus::server::get()).await?;
+    let own = &server.environment.server_name;
+    let ask = async |member: &String, request| {
+        let error = Error::from(cluster.client.send::<()>(request).await.err()?);
+        Some(format!(
+            "Member {member} may still be on: {}.",
+            error.describe()
+        ))
+    };
+    // The connected member needs the quorum to pass a request on. So the others go together, and it goes last.
+    let others = members.iter().filter(|member| *member != own);
+    let mut faults =
+        join_all(others.map(|member| ask(member, os::power_off().target(member)))).await;
+    if members.contains(own) {
+        faults.push(ask(own, os::power_off()).await);
+    }
+    Ok(faults.into_iter().flatten().collect())
+}

@@ -1,0 +1,116 @@
+//! Tests `homelabctl shutdown`.
+
+use domain::power::Action;
+use domain::protection::Standby;
+use reconcile::app::power;
+use reconcile::shutdown;
+use simulator::server::{Driver, Fate};
+use tokio::time::{sleep, timeout};
+
+use crate::site::{Site, seconds, spec};
+
+/// Starts `web`, and `db` with a standby. After a boot, Incus starts the first and the agent the second.
+async fn household() -> Site {
+    let (site, mut db) = (Site::on_driver(3, Driver::Btrfs).await, spec("db", "v1"));
+    site.deploy("agent", "v1").await;
+    site.deploy("web", "v1").await;
+    db.protection.standby = Some(Standby::new(60));
+    site.apply(&db).await.expect("an app");
+    sleep(seconds(90)).await;
+    site
+}
+
+async fn prepare(site: &Site) {
+    let faults = Box::pin(shutdown::prepare(&site.person())).await;
+    assert_eq!(faults.expect("a shutdown"), [""; 0]);
+    assert_eq!(states(site), ["web-g0 v1 off", "db-g0 v1 off"]);
+}
+
+async fn power_cycle(site: &Site, members: &[String]) {
+    for member in members {
+        site.control.shut_down(member);
+        sleep(seconds(100)).await;
+    }
+    members
+        .iter()
+        .for_each(|member| site.control.bring_back(member));
+    sleep(seconds(180)).await;
+}
+
+fn states(site: &Site) -> Vec<String> {
+    [site.describe("web"), site.describe("db")].concat()
+}
+
+async fn expect_back(site: &Site) {
+    assert_eq!(states(site), ["web-g0 v1", "db-g0 v1"]);
+    site.settles_within(60).await;
+    assert_eq!(site.fleet().await.app("db").work.crashes.last, None);
+    site.deploy("web", "v2").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_apps_stay_off_until_the_boot_and_then_return() {
+    let site = household().await;
+    site.deploy("idle", "v1").await;
+    let stopped = Box::pin(power::run(&site.person(), "idle", Action::Stop)).await;
+    stopped.expect("a stop");
+    prepare(&site).await;
+    site.expect_quiet(900).await;
+    site.expect_reported("shutdown --cancel").await;
+    let refusal = site.apply(&spec("web", "v2")).await.expect_err("a refusal");
+    assert!(
+        refusal.describe().contains("shutdown --cancel"),
+        "{refusal}"
+    );
+
+    power_cycle(&site, &site.control.members()).await;
+    expect_back(&site).await;
+    assert_eq!(site.describe("idle"), ["idle-g0 v1 off"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_cancel_starts_the_apps_also_after_a_second_shutdown() {
+    let site = household().await;
+    prepare(&site).await;
+    prepare(&site).await;
+    for expected in [true, false] {
+        let cancelled = Box::pin(shutdown::cancel(&site.person())).await;
+        assert_eq!(cancelled.expect("a cancel"), expected);
+    }
+    expect_back(&site).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_boot_of_one_member_brings_back_the_apps_of_all() {
+    let site = household().await;
+    prepare(&site).await;
+    power_cycle(&site, &[site.other_than(&site.member_of("db"))]).await;
+    expect_back(&site).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_apps_return_if_the_command_dies_after_their_stop() {
+    let site = household().await;
+    site.disturb(|who, line| match who {
+        "apply" if line.starts_with("PATCH") => Fate::RequestLost,
+        _ => Fate::Answered,
+    });
+    let _ = timeout(seconds(10), Box::pin(shutdown::prepare(&site.person()))).await;
+    assert_eq!(states(&site), ["web-g0 v1 off", "db-g0 v1 off"]);
+    site.disturb(|_, _| Fate::Answered);
+    power_cycle(&site, &site.control.members()).await;
+    expect_back(&site).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_apps_return_without_an_agent() {
+    let site = Site::bare(3).await;
+    site.deploy("web", "v1").await;
+    site.deploy("db", "v1").await;
+    prepare(&site).await;
+    site.expect_reported("shutdown --cancel").await;
+    power_cycle(&site, &site.control.members()).await;
+    assert_eq!(states(&site), ["web-g0 v1", "db-g0 v1"]);
+    assert!(!format!("{:?}", site.report().await).contains("shutdown"));
+    site.deploy("web", "v2").await;
+}

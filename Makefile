@@ -8,6 +8,8 @@ BUILD = cargo build --quiet --workspace --test tidy --bin acceptance --bin terra
 ACCEPTANCE = $(BUILD) && $${CARGO_TARGET_DIR:-target}/debug/acceptance
 # Builds Incus 7.0 and the OCI images of real programs.
 IMAGES = ./acceptance/rootfs-7.0 && ./acceptance/images/build
+# With LAB_INCUS=monthly, the labs run the monthly Incus with LXC 7 instead of Incus 7.0.
+MONTHLY = $(if $(filter monthly,$(LAB_INCUS)),./acceptance/rootfs-monthly)
 
 .PHONY: check fuzz sim stories docs install device release help
 .PHONY: test smoke demo scenarios earlier-scenarios soak bench lab-up lab-down prerequisites lab-prerequisites
@@ -73,7 +75,7 @@ test: ## Run `make check`, cargo-deny and a scenario for each feature; the last 
 	@($(IMAGES)) & $(BUILD) --bins --features tfplugin/testing; built=$$?; wait; exit $$built
 	@$(ACCEPTANCE) test
 
-smoke: prerequisites ## Run one scenario for each main feature; a few minutes after the build
+smoke: prerequisites ## Run one scenario for each main feature; a few minutes after the build [LAB_INCUS=monthly]
 	@$(ACCEPTANCE) smoke
 
 demo: ## Run examples/quickstart step by step in a temporary lab
@@ -101,8 +103,9 @@ bench: prerequisites ## Run the benchmarks of docs/performance.md [ARGS="plan cr
 # With LAB_INCUS=7.0 the lab also has the images of acceptance/images/recipes, such as postgres:17.
 # With LAB_INCUS=incusos its members run Incus 7.0, and imitate the network and the API of IncusOS.
 MEMBERS ?= 1
-lab-up: lab-prerequisites ## Start a lab: a temporary Incus to try things on [MEMBERS=3] [LAB_INCUS=7.0|incusos]
-	@$(if $(filter 7.0 incusos,$(LAB_INCUS)),$(IMAGES))
+lab-up: lab-prerequisites ## Start a lab: a temporary Incus to try things on [MEMBERS=3] [LAB_INCUS=7.0|incusos|monthly]
+	@$(if $(filter 7.0 incusos monthly,$(LAB_INCUS)),$(IMAGES))
+	@$(MONTHLY)
 	@$(ACCEPTANCE) lab up --members $(MEMBERS)
 
 lab-down: ## Remove the lab that this checkout started, or another one [LAB=ID]
@@ -111,6 +114,7 @@ lab-down: ## Remove the lab that this checkout started, or another one [LAB=ID]
 prerequisites: ## Install the tools and build the images that the tests need
 	@./acceptance/prerequisites
 	@$(IMAGES) || true
+	@$(MONTHLY)
 
 lab-prerequisites: ## Install only the tools that a lab and the demo need
 	@./acceptance/prerequisites lab

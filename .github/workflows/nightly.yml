@@ -42,6 +42,10 @@ jobs:
           - --shard 7/8
           - --shard 8/8
           - chaos
+        tofu: [conda-forge]
+        include:
+          # conda-forge may have an older series of OpenTofu than acceptance/tofu pins.
+          - { arguments: smoke, tofu: pinned }
     container:
       image: rust:1-trixie
       # ci.yml explains these settings.
@@ -62,6 +66,17 @@ jobs:
           chmod 1777 /tmp
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           rustup toolchain install
-      - run: make soak ARGS="${{ matrix.arguments }}"
+      - if: matrix.tofu == 'pinned'
+        uses: actions/setup-go@v6
+        with:
+          go-version-file: acceptance/tofu/go.mod
+          cache: false
+      - if: matrix.tofu == 'pinned'
+        run: |
+          go -C acceptance/tofu build -ldflags '-X github.com/opentofu/opentofu/version.dev=no' \
+            -o /usr/local/bin/tofu github.com/opentofu/opentofu/cmd/tofu
+          make smoke
+      - if: matrix.tofu != 'pinned'
+        run: make soak ARGS="${{ matrix.arguments }}"
         env:
           CHAOS_SEED: ${{ github.run_number }}

@@ -5,14 +5,14 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use super::record::Host;
-use super::version::{INCUSD, Incus};
+use super::version::{INCUSD, Incus, is_monthly};
 
 /// A script that bind-mounts the host's cgroups on an empty folder, and then runs [`INSIDE`] in a network namespace.
 /// Its first argument is the name of the namespace. It passes all further arguments to [`INSIDE`].
 const OUTSIDE: &str = r#"
 mount --make-rprivate /
 mkdir -p "$2"
-mount --rbind /sys/fs/cgroup "$2"
+mount --rbind "${CGROUPS:-/sys/fs/cgroup}" "$2"
 namespace=$1
 shift
 exec nsenter --net="/run/netns/$namespace" sh -ec "$INSIDE" sh "$@"
@@ -80,6 +80,11 @@ pub(super) fn program(place: &Host, incus: Incus, program: &str) -> Command {
         .env("INCUS_DIR", &place.directory)
         .env("INCUS_SECURITY_APPARMOR", "false")
         .env("INCUS_SKIP_INSTANCE_TYPES", "true");
+    // LXC 7 starts no container on a machine that has both versions of cgroups.
+    let unified = Path::new("/sys/fs/cgroup/unified");
+    if incus != Incus::V6 && is_monthly() && unified.exists() {
+        command.env("CGROUPS", unified);
+    }
     command
 }
 

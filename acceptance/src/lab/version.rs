@@ -14,7 +14,14 @@ pub(super) const INCUSD: &str = "/usr/libexec/incus/incusd";
 /// The environment variable that selects the release for labs that don't require a specific one.
 const CHOICE: &str = "LAB_INCUS";
 
-/// An LTS release of Incus.
+/// With this value of [`CHOICE`], each lab that would run 7.0 runs the monthly Incus with LXC 7.
+const MONTHLY: &str = "monthly";
+
+pub(super) fn is_monthly() -> bool {
+    std::env::var(CHOICE).is_ok_and(|name| name == MONTHLY)
+}
+
+/// A release of Incus.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Incus {
     /// 6.0, installed on the machine itself.
@@ -35,9 +42,9 @@ impl Incus {
     fn named(name: &str) -> Result<Incus> {
         match name {
             "" | "6.0" => Ok(Incus::V6),
-            "7.0" => Ok(Incus::V7),
+            "7.0" | MONTHLY => Ok(Incus::V7),
             "incusos" => Ok(Incus::Os),
-            other => bail!("{CHOICE} must be incusos, 6.0 or 7.0, not {other:?}"),
+            other => bail!("{CHOICE} must be incusos, monthly, 6.0 or 7.0, not {other:?}"),
         }
     }
 
@@ -45,6 +52,7 @@ impl Incus {
     pub fn number(self) -> &'static str {
         match self {
             Incus::V6 => "6.0",
+            Incus::V7 if is_monthly() => MONTHLY,
             Incus::V7 => "7.0",
             Incus::Os => "incusos",
         }
@@ -54,6 +62,7 @@ impl Incus {
     pub(super) fn rootfs(self) -> Option<PathBuf> {
         match self {
             Incus::V6 => None,
+            _ if is_monthly() => Some(repository().join("target/incus-monthly")),
             Incus::V7 | Incus::Os => Some(repository().join("target/incus-7.0")),
         }
     }
@@ -74,6 +83,7 @@ impl Incus {
         }
         let from = match self {
             Incus::V6 => "acceptance/prerequisites installs incus-base",
+            _ if is_monthly() => "acceptance/rootfs-monthly makes it",
             Incus::V7 | Incus::Os => "acceptance/rootfs-7.0 makes it",
         };
         Err(Missing(format!("{} ({from})", daemon.display())).into())

@@ -12,7 +12,7 @@ IMAGES = ./acceptance/rootfs-7.0 && ./acceptance/images/build
 MONTHLY = $(if $(filter monthly,$(LAB_INCUS)),./acceptance/rootfs-monthly)
 
 .PHONY: check fuzz sim stories docs install device release help
-.PHONY: test smoke demo scenarios earlier-scenarios soak bench lab-up lab-down prerequisites lab-prerequisites
+.PHONY: test smoke demo scenarios all-scenarios earlier-scenarios soak bench lab-up lab-down prerequisites lab-prerequisites
 
 ##@ These need no root, no Incus and, once cargo has the dependencies, no network
 
@@ -41,8 +41,12 @@ sim: ## Run random rollouts, member changes, moves and failovers on the simulate
 		--package simulator --test executor --test members --test agent --quiet
 
 # Each story that fails is saved in target/tmp/stories. crates/simulator/tests/stories/main.rs says how to replay it.
-STORY_SEEDS ?= 0..2000
-stories: ## Play stories that mix all operations and faults, with the real agents [STORY_SEEDS=0..2000]
+# Each run takes new seeds and prints them. `make check` plays fixed seeds and the saved stories.
+STORIES ?= 2000
+NEW_SEEDS := $(shell first=$$(date +%s)00; echo $$first..$$((first + $(STORIES))))
+STORY_SEEDS ?= $(NEW_SEEDS)
+stories: ## Play new stories that mix all operations and faults, with the real agents [STORIES=2000] [STORY_SEEDS=0..2000]
+	@echo "To repeat this run: make stories STORY_SEEDS=$(STORY_SEEDS)"
 	@STORY_SEEDS=$(STORY_SEEDS) nice cargo test --profile sim --package simulator --test stories --quiet -- --nocapture
 	@STORY_SEEDS=$(STORY_SEEDS) nice cargo test --profile sim --package domain --test device_stories --quiet
 	@STORY_SEEDS=$(STORY_SEEDS) nice cargo test --profile sim --package domain --test lease_stories --quiet -- --nocapture
@@ -89,6 +93,9 @@ demo: ## Run examples/quickstart step by step in a temporary lab
 
 scenarios: prerequisites ## Run scenarios by name [ARGS="rollout --test-threads 1"], or list them with ARGS=--describe
 	@$(ACCEPTANCE) scenarios $(ARGS)
+
+all-scenarios: prerequisites ## Run the scenarios that have not passed on this source yet, or the next ones [COUNT=40]
+	@$(ACCEPTANCE) all-scenarios $(COUNT)
 
 earlier-scenarios: prerequisites ## Run the scenarios of an earlier release against today's programs: RELEASE=COMMIT [ARGS=rollout]
 	@./acceptance/earlier-scenarios $(or $(RELEASE),$(error Name a commit or a tag, such as RELEASE=052d7a3)) $(ARGS)

@@ -17,6 +17,7 @@ pub mod observer;
 pub mod pair;
 pub mod process;
 pub mod proxy;
+pub mod resume;
 pub mod scenario;
 pub mod scenarios;
 pub mod simulator;

@@ -10,7 +10,7 @@ use std::process::ExitCode;
 use acceptance::lab::{self, Incus, Lab, Record, Tunnel};
 use acceptance::process::Missing;
 use acceptance::scenario::{self, Options, Tier};
-use acceptance::{bench, demo, interrupt, scenarios, smoke, soak, suite};
+use acceptance::{bench, demo, interrupt, resume, scenarios, smoke, soak, suite};
 use anyhow::{Context, Result, bail};
 use serde_json::json;
 
@@ -21,6 +21,7 @@ const USAGE: &str = "usage:
                                                   runner, all
   acceptance lab list                             labs on this machine
   acceptance scenarios [--describe] [--strict] [--allow-skip TAG] [FILTER] [--list] [--test-threads N]
+  acceptance all-scenarios [COUNT]                the next scenarios that have not passed on this source
   acceptance test                                 all checks and unit tests, and a scenario for each feature
   acceptance smoke                                one scenario for each main feature
   acceptance demo                                 examples/quickstart, step by step
@@ -45,6 +46,8 @@ fn main() -> ExitCode {
         ["lab", "hold-registry", slug] => hold_lab(slug, true).map(|()| 0),
         ["lab", "hold", slug] => hold_lab(slug, false).map(|()| 0),
         ["scenarios", options @ ..] => scenarios(options),
+        ["all-scenarios"] => resume::run(None),
+        ["all-scenarios", count] => resume::run(Some(count)),
         ["test"] => suite::run(),
         ["smoke"] => smoke::run(),
         ["demo"] => demo::run().map(|()| 0),

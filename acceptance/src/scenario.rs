@@ -4,6 +4,8 @@
 mod tier;
 
 use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -211,6 +213,8 @@ pub struct Options {
     pub strict: bool,
     /// The prerequisites, as [`Need::tag`] names them, whose absence may skip a scenario even in strict mode.
     pub allowed_skips: BTreeSet<String>,
+    /// The file that gets a line `passed NAME` or `failed NAME` as soon as a scenario ends.
+    pub journal: Option<PathBuf>,
     /// The arguments for libtest-mimic, such as filters, `--list` and `--test-threads`.
     pub rest: Vec<String>,
 }
@@ -312,7 +316,10 @@ pub fn run(scenarios: &[Scenario], options: &Options) -> Result<Tally> {
     let unmet = |scenario: &Scenario| scenario.needs.iter().copied().find(|need| !need.is_met());
     let trials = scenarios
         .iter()
-        .map(|scenario| trial(*scenario, context.clone(), unmet(scenario).is_some()))
+        .map(|scenario| {
+            trial(*scenario, context.clone(), options.journal.clone())
+                .with_ignored_flag(unmet(scenario).is_some())
+        })
         .collect();
     let conclusion = libtest_mimic::run(&arguments, trials);
     let mut tally = Tally {
@@ -348,17 +355,20 @@ fn prepare() -> Result<Context> {
     Ok(Context::new(programs))
 }
 
-fn trial(scenario: Scenario, context: Option<Arc<Context>>, unmet: bool) -> Trial {
+fn trial(scenario: Scenario, context: Option<Arc<Context>>, journal: Option<PathBuf>) -> Trial {
     let run = move || match &context {
         Some(context) => {
             let held = timed(scenario.name, || (scenario.run)(context));
+            if let Some(journal) = journal {
+                let result = if held.is_ok() { "passed" } else { "failed" };
+                let mut file = File::options().create(true).append(true).open(journal)?;
+                file.write_all(format!("{result} {}\n", scenario.name).as_bytes())?;
+            }
             held.map_err(|error| Failed::from(format!("{error:#}")))
         }
         None => Err(Failed::from("scenarios are only listed")),
     };
-    Trial::test(scenario.name, run)
-        .with_kind(scenario.group)
-        .with_ignored_flag(unmet)
+    Trial::test(scenario.name, run).with_kind(scenario.group)
 }
 
 /// Whether the filters select a scenario. Like libtest-mimic, this also matches against `[group] name`.

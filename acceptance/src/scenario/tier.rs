@@ -33,13 +33,30 @@ mod tests {
     #[test]
     fn the_quick_targets_keep_to_their_time() {
         // Two cores run five scenarios at a time.
-        for (tier, limit) in [(Tier::Smoke, 750), (Tier::Test, 3300)] {
+        for (tier, limit) in [(Tier::Smoke, 750), (Tier::Test, 4400)] {
             let seconds: u32 = up_to(tier).iter().map(|one| one.seconds).sum();
             assert!(
                 (1..=limit).contains(&seconds),
                 "the scenarios of `{}` take {seconds} s, and the limit is {limit} s; give one a later tier",
                 tier.command()
             );
+        }
+    }
+
+    /// A new feature must not push these out of CI.
+    #[test]
+    fn make_test_runs_the_key_scenarios() {
+        let names = Vec::from_iter(up_to(Tier::Test).iter().map(|one| one.name));
+        for key in [
+            "the_readme_example_and_prometheus_run_on_another_member",
+            "logs_follows_an_app_and_leaves_a_failed_rollout_its_output",
+            "a_renamed_app_gets_its_data_from_its_volume_and_over_sftp",
+            "postgresql_survives_a_bad_upgrade_and_a_power_cut",
+            "the_proxy_gets_a_certificate_and_keeps_it",
+            "an_address_follows_its_app",
+            "an_apply_crosses_two_nats_and_survives_a_restart_of_the_hub",
+        ] {
+            assert!(names.contains(&key), "`make test` must run {key}");
         }
     }
 

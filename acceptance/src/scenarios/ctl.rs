@@ -28,7 +28,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "images",
         needs: &[],
         seconds: 35,
-        tier: Tier::Scenarios,
+        tier: Tier::Test,
         run: logs::follows,
     },
     Scenario {

@@ -24,7 +24,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "data",
         needs: WITH_BACKUPS,
         seconds: 240,
-        tier: Tier::Scenarios,
+        tier: Tier::Test,
         run: upgrade::and_power_cut,
     },
     Scenario {
@@ -44,7 +44,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "data",
         needs: WITH_COPIES,
         seconds: 70,
-        tier: Tier::Scenarios,
+        tier: Tier::Test,
         run: rename::run,
     },
     Scenario {

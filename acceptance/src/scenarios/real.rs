@@ -44,7 +44,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "real",
         needs: &[Need::Images],
         seconds: 140,
-        tier: Tier::Scenarios,
+        tier: Tier::Test,
         run: readme::run,
     },
     Scenario {
@@ -55,7 +55,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "real",
         needs: &[Need::Images],
         seconds: 70,
-        tier: Tier::Scenarios,
+        tier: Tier::Test,
         run: |context| proxy::run(context, 1),
     },
     Scenario {

@@ -94,7 +94,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "service",
         needs: &[Need::Incus7],
         seconds: 100,
-        tier: Tier::Scenarios,
+        tier: Tier::Test,
         run: |context| address::run(context, Incus::Os),
     },
     Scenario {

@@ -23,7 +23,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "tunnel",
         needs: &[Need::WireGuard],
         seconds: 40,
-        tier: Tier::Scenarios,
+        tier: Tier::Test,
         run: |context| applies(context, "sites", Program::WgQuick, Program::Homelabctl),
     },
     Scenario {

@@ -1,0 +1,90 @@
+//! `make all-scenarios`: runs all of `make scenarios` in parts. It repeats no scenario that has passed on the same source.
+#![allow(clippy::print_stdout, reason = "this command prints its results")]
+
+use std::fs;
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::path::PathBuf;
+
+use anyhow::{Context as _, Result};
+
+use crate::process::{self, tool};
+use crate::scenario::{self, Options, Scenario, Tier};
+use crate::{interrupt, scenarios, tofu};
+
+/// The exit code if no scenario has failed, but some are left.
+const INCOMPLETE: u8 = 3;
+
+/// Runs the next `count` scenarios, or all that are left.
+pub fn run(count: Option<&str>) -> Result<u8> {
+    let count = count
+        .map_or(Ok(usize::MAX), str::parse)
+        .context("COUNT must be a number")?;
+    interrupt::listen()?;
+    let (all, journal) = (scenarios::up_to(Tier::Scenarios), journal()?);
+    let left = || remaining(&all, &fs::read_to_string(&journal).unwrap_or_default());
+    let mut part = left();
+    part.truncate(count);
+    let mut options = Options::default().in_parallel()?;
+    options.journal = Some(journal.clone());
+    tofu::build_all()?;
+    let tally = scenario::run(&part, &options)?;
+    let left = left().len();
+    println!(
+        "{} of {} scenarios have passed on this source.",
+        all.len() - left,
+        all.len()
+    );
+    if left == 0 {
+        return Ok(0);
+    }
+    println!(
+        "Run the command again to continue. {} has each result.",
+        journal.display()
+    );
+    Ok(if tally.failed > 0 { 1 } else { INCOMPLETE })
+}
+
+/// Returns the file for the results of this commit, its uncommitted changes, and the chosen programs.
+fn journal() -> Result<PathBuf> {
+    let git = |words: &[&str]| process::run(tool("git", words).current_dir(tofu::repository()));
+    let mut hasher = DefaultHasher::new();
+    git(&["diff", "--binary", "HEAD"])?.hash(&mut hasher);
+    for new in git(&["ls-files", "--others", "--exclude-standard"])?.lines() {
+        (new, fs::read(tofu::repository().join(new)).ok()).hash(&mut hasher);
+    }
+    ["LAB_INCUS", "TOFU", "PROVIDER"]
+        .map(std::env::var_os)
+        .hash(&mut hasher);
+    let folder = tofu::target().join("scenario-results");
+    fs::create_dir_all(&folder)?;
+    let commit = git(&["rev-parse", "--short", "HEAD"])?;
+    Ok(folder.join(format!("{}-{:016x}", commit.trim(), hasher.finish())))
+}
+
+/// Returns the scenarios that have not passed. Those that have failed come last, so that they don't fill each part.
+fn remaining(all: &[Scenario], journal: &str) -> Vec<Scenario> {
+    let has = |result, one: &Scenario| {
+        journal
+            .lines()
+            .any(|line| line.split_once(' ') == Some((result, one.name)))
+    };
+    let mut left = all.to_vec();
+    left.retain(|one| !has("passed", one));
+    left.sort_by_key(|one| has("failed", one));
+    left
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_run_continues_with_the_untried_scenarios_and_then_the_failed_ones() {
+        let all = ["a", "b", "bb", "c"].map(|name| Scenario {
+            name,
+            ..scenarios::all()[0]
+        });
+        let left = remaining(&all, "failed a\nfailed c\npassed bb\npassed c\n");
+        assert_eq!(Vec::from_iter(left.iter().map(|one| one.name)), ["b", "a"]);
+    }
+}

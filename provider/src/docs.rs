@@ -100,7 +100,7 @@ fn pages(provider: &dyn Provider, files: &Files) -> BTreeMap<String, String> {
         guides.insert(guide::PATH.to_owned(), guide.clone());
         pages.insert(guide::PATH.to_owned(), guide);
     }
-    let index = page::index(&provider.schema(), &guides, files);
+    let index = page::index(&provider.schema(), &guides, &pages, files);
     pages.insert("docs/index.md".to_owned(), index);
     pages
 }

@@ -79,7 +79,7 @@ impl<'a> Shell<'a> {
         );
         let prelude = format!(
             "mkdir -p incus; touch incus/config.yml; export PATH={programs}:$PATH HOMELAB_ENDPOINTS={endpoint} INCUS_SOCKET={socket} INCUS_CONF=$PWD/incus
-             tofu() {{ {tofu} \"$@\" -auto-approve -no-color; }}; sudo() {{ \"$@\"; }}"
+             tofu() {{ {tofu} \"$@\" -auto-approve -no-color; }}; sudo() {{ test \"$1\" = ~/.local/bin/homelabctl && shift && homelabctl \"$@\"; }}"
         );
         Self { site, prelude }
     }

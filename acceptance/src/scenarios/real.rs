@@ -48,6 +48,15 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         run: readme::run,
     },
     Scenario {
+        name: "the_readme_leads_from_new_machines_to_a_cluster",
+        proves: "The README's five resources write three seeds, join the machines that start from them, and run the agents.",
+        group: "real",
+        needs: &[Need::Incus7, Need::OpenTofu],
+        seconds: 90,
+        tier: Tier::Test,
+        run: readme::machines,
+    },
+    Scenario {
         name: "the_proxy_gets_a_certificate_and_keeps_it",
         proves: "The module proxy gets a certificate by ACME and serves a verified request. An upgrade of the app leaves it \
                  unchanged. It keeps the certificate through its own upgrade, and reaches an app on its own server \

@@ -17,9 +17,9 @@ pub fn timeouts_attribute(operations: &[&str]) -> Attribute {
                 "How long `{operation}` may take, such as `30s` or `1h30m`."
             ))
     });
-    Attribute::single("timeouts", durations).optional().describe(
-        "How long operations may take. OpenTofu silently ignores misspelled keys in this object.",
-    )
+    Attribute::single("timeouts", durations)
+        .optional()
+        .describe("How long operations may take.")
 }
 
 /// The parsed `timeouts` attribute. A field is `None` if the configuration omits it.

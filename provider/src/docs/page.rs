@@ -11,15 +11,38 @@ use super::{IMPORTS, Kind, PROVIDER_EXAMPLE, RESOURCE, attributes};
 pub(super) const GUIDES: &str = "docs/guides/";
 
 /// Renders the provider's index page, with links to `guides`.
-pub(super) fn index(schema: &Schema, guides: &BTreeMap<String, String>, files: &Files) -> String {
+pub(super) fn index(
+    schema: &Schema,
+    guides: &BTreeMap<String, String>,
+    pages: &BTreeMap<String, String>,
+    files: &Files,
+) -> String {
     let mut page = front_matter("homelab Provider", &schema.description);
     page.push_str("# homelab Provider\n\n");
     page.push_str(&schema.description);
     page.push_str("\n\n");
     page.push_str(&example(PROVIDER_EXAMPLE, files));
     page.push_str(&list(guides));
+    page.push_str(&reference(pages));
     page.push_str(&attributes::section(&schema.attributes));
     with_final_newline(page)
+}
+
+/// Renders the links to the reference pages, because a git host has no sidebar.
+fn reference(pages: &BTreeMap<String, String>) -> String {
+    let row = |kind: &Kind| {
+        let folder = format!("docs/{}/", kind.folder);
+        let names = pages
+            .keys()
+            .filter_map(|path| path.strip_prefix(&folder)?.strip_suffix(".md"));
+        let links =
+            Vec::from_iter(names.map(|name| format!("[{name}]({}/{name}.md)", kind.folder)));
+        (!links.is_empty()).then(|| format!("- {}s: {}\n", kind.word, links.join(", ")))
+    };
+    format!(
+        "## Reference\n\n{}\n",
+        String::from_iter(super::KINDS.iter().filter_map(row))
+    )
 }
 
 /// Renders the page of a resource, including its import section.

@@ -60,7 +60,8 @@ impl Resource for Instance {
             0,
             "Describes a machine: its network card, its address, its role in the cluster, and how to install IncusOS \
              on it. It changes nothing outside of the state. Pass the whole resource to `homelab_seed`, which makes \
-             the install seed, and to `homelab_cluster_member`, which adds the machine to the cluster.",
+             the install seed. Pass its `name`, `address` and `role` to `homelab_cluster_member`, which adds the machine \
+             to the cluster.",
         )
         .attributes(declared_attributes().into_iter().chain([
             Attribute::string("hostname").computed().describe("The machine's hostname."),

@@ -179,12 +179,10 @@ fn copy_data(context: &Context, site: &Site) -> Result<()> {
     let script = blocks
         .find(|block| block.contains("cp --replace"))
         .context("the guide has no commands that copy data")?;
-    let script = script
-        .replace(
-            "homelabctl",
-            &context.programs.homelabctl()?.to_string_lossy(),
-        )
-        .replace("sudo ", "");
+    let script = script.replace(
+        "sudo ~/.local/bin/homelabctl",
+        &context.programs.homelabctl()?.to_string_lossy(),
+    );
     site.workspace
         .shell(&format!("echo metrics-prometheus | {script}"))?
         .succeeded()

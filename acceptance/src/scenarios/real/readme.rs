@@ -1,20 +1,23 @@
-//! Follows the README's example as printed, on three members like IncusOS. The apps run on m3, and the only endpoint is
-//! the socket of m1.
+//! Follows the README's examples as printed, on three members like IncusOS.
 
-use std::fs;
+use std::time::Duration;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Result, ensure};
 use serde_json::json;
 
 use super::miniflux::{self, add_category, expect_category};
-use super::prometheus;
+use super::page::blocks;
 use super::site::Site;
-use crate::lab::Incus;
+use super::{prometheus, tutorial};
+use crate::lab::{Incus, Lab, Member};
 use crate::scenario::Context;
 use crate::scenarios::endpoint;
+use crate::scenarios::packaging::installed::Installed;
 use crate::scenarios::service::client::Client;
-use crate::tofu::repository;
 
+const PAGE: &str = "README.md";
+
+/// The apps run on m3, and the only endpoint is the socket of m1.
 pub(super) fn run(context: &Context) -> Result<()> {
     let mut site = Site::up_with(&context.programs, "readme", 3, Incus::Os)?;
     let observer = site.lab.observer();
@@ -34,7 +37,8 @@ pub(super) fn run(context: &Context) -> Result<()> {
     folder.enter(&site.lab);
     folder.set("HOMELAB_ENDPOINTS", &m1);
     folder.set("TF_VAR_password", miniflux::PASSWORD);
-    folder.write("main.tf", &example()?)?;
+    let [_, example] = blocks(PAGE, "hcl")?;
+    folder.write("main.tf", &example)?;
     folder.run(&["init", "-no-color"])?.succeeded()?;
     folder.apply_to_empty_plan()?;
     let feeds = Client::new(
@@ -52,11 +56,35 @@ pub(super) fn run(context: &Context) -> Result<()> {
     Ok(())
 }
 
-/// Returns the README's first block of HCL.
-fn example() -> Result<String> {
-    let readme = fs::read_to_string(repository().join("README.md"))?;
-    let block = readme
-        .split_once("```hcl\n")
-        .and_then(|(_, rest)| rest.split_once("```"));
-    Ok(block.context("the README has no example")?.0.to_owned())
+/// Changes only the addresses and the pool's driver, and applies each seed's Incus settings instead of booting it.
+pub(super) fn machines(context: &Context) -> Result<()> {
+    let ([example, _], [_, _, seeds, _]) = (blocks(PAGE, "hcl")?, blocks(PAGE, "sh")?);
+    let mut folder = context.workspace("readme-machines")?;
+    let installed = Installed::make_install(context, &folder)?;
+    let lab = Lab::up_bare("readme-pcs", 3, Incus::Os)?;
+    folder.enter(&lab);
+    folder.set_timeout(Duration::from_secs(600));
+    folder.write("main.tf", &example)?;
+    folder.write(
+        "lab_override.tf",
+        "resource \"homelab_cluster_member\" \"pc\" {\n  storage = { pool = \"local\", driver = \"dir\" }\n}\n",
+    )?;
+    lab.members().iter().try_for_each(Member::power_off)?;
+    installed.shell(&folder, &seeds)?.succeeded()?;
+    for member in lab.members() {
+        member.set_env("LAB_HOSTNAME", Some(member.name()));
+        tutorial::install(&folder, member, &format!("cat seeds/{}.tar", member.name()))?;
+    }
+    installed
+        .shell(
+            &folder,
+            "tofu apply; tofu fmt -check; tofu plan -detailed-exitcode",
+        )?
+        .succeeded()?;
+    let agents = lab.observer().workloads("agent")?;
+    ensure!(
+        agents.len() == 3 && agents.iter().all(|one| one.is_running()),
+        "{agents:#?}"
+    );
+    Ok(())
 }

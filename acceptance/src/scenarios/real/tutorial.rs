@@ -174,19 +174,16 @@ impl Tutorial {
     }
 
     fn install(&self) -> Result<()> {
-        self.lab
-            .members()
-            .iter()
-            .try_for_each(|member| install(&self.workspace, member))
+        self.lab.members().iter().try_for_each(|member| {
+            let read = format!("age -d -i keys/media.txt seeds/{}.tar.age", member.name());
+            install(&self.workspace, member, &read)
+        })
     }
 }
 
-/// Starts a machine as IncusOS does after its installation from the machine's seed file.
-fn install(workspace: &Workspace, member: &Member) -> Result<()> {
-    let unpack = format!(
-        "age -d -i keys/media.txt seeds/{}.tar.age | tar -xO incus.json",
-        member.name()
-    );
+/// Starts a machine as IncusOS does after its installation from the machine's seed, which the command `read` prints.
+pub(super) fn install(workspace: &Workspace, member: &Member, read: &str) -> Result<()> {
+    let unpack = format!("{read} | tar -xO incus.json");
     let seed: Value = serde_json::from_str(&workspace.shell(&unpack)?.succeeded()?.output)
         .context("reading the seed")?;
     member.start()?;

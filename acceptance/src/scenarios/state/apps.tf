@@ -11,8 +11,8 @@ resource "homelab_stack" "feeds" {
   name = "feeds"
 }
 
-resource "homelab_app" "db" {
-  name     = "db"
+resource "homelab_app" "feeds_db" {
+  name     = "feeds-db"
   type     = "generic-exclusive"
   replicas = 1
   stack    = homelab_stack.feeds.name

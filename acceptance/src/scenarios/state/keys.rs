@@ -25,7 +25,7 @@ pub(super) fn change_and_lose(context: &Context) -> Result<()> {
     let observer = lab.observer();
     let backend = Backend::pg(&lab)?;
     let mut laptop = deploy(context, &lab, &backend)?;
-    let db = observer.only_workload("db")?.name;
+    let db = observer.only_workload("feeds-db")?.name;
     exec_in(&observer, &db, "echo rows >/data/table")?;
     let names = instance_names(&observer)?;
     let before =

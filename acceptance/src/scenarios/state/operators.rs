@@ -70,7 +70,7 @@ impl Site {
 
     fn expect_token(&self, token: &str) -> Result<()> {
         let observer = self.lab.observer();
-        let instance = observer.instance(&observer.only_workload("db")?.name)?;
+        let instance = observer.instance(&observer.only_workload("feeds-db")?.name)?;
         let found = &instance["config"]["environment.TOKEN"];
         ensure!(found == token, "the app has {found}, not {token}");
         Ok(())
@@ -197,7 +197,7 @@ fn clone(context: &Context, site: &Site, backend: &Backend) -> Result<Workspace>
     ];
     search::expect_none_below(bob.folder(), &private)?;
     let observer = site.lab.observer();
-    let instance = observer.instance(&observer.only_workload("db")?.name)?;
+    let instance = observer.instance(&observer.only_workload("feeds-db")?.name)?;
     let token = instance["config"]["environment.TOKEN"].as_str();
     bob.set("TF_VAR_token", token.context("the app has no token")?);
     Ok(bob)

@@ -11,8 +11,7 @@ use super::text::Text;
 use crate::hcl::Object;
 use crate::yaml::Node;
 
-pub(super) const FLATTEN: &str =
-    "Write one file with `docker compose config --no-interpolate --no-path-resolution`";
+pub(super) const FLATTEN: &str = "Copy the services that it names into this file";
 
 /// The settings that need no equivalent, and why.
 const HARMLESS: [(&str, &str); 10] = [

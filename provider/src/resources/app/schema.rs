@@ -163,7 +163,8 @@ fn service() -> Attribute {
     .describe(
         "Makes the app reachable at an address that stays the same through rollouts. Each member with a healthy \
          replica forwards these ports to one replica; other replicas on that member are standbys. The workloads need \
-         a NIC on a managed bridge. Changing the service doesn't start a rollout.",
+         a NIC on a managed bridge. Changing the service starts no rollout, unless a new or removed `address` gives the app another \
+         bridge, as on IncusOS.",
     )
 }
 

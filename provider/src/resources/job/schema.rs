@@ -90,12 +90,33 @@ fn of_container(attribute: Attribute) -> Option<Attribute> {
     };
     let kept = inner
         .iter()
-        .filter(|one| !without.contains(&one.name.as_str()));
+        .filter(|one| !without.contains(&one.name.as_str()))
+        .cloned()
+        .map(without_rollouts);
     let reduced = match nesting {
-        Nesting::Map => Attribute::nested_map(&attribute.name, kept.cloned()),
-        _ => Attribute::single(&attribute.name, kept.cloned()),
+        Nesting::Map => Attribute::nested_map(&attribute.name, kept),
+        _ => Attribute::single(&attribute.name, kept),
     };
     Some(reduced.optional().describe(description))
+}
+
+/// Rewrites the descriptions that mention what only apps have.
+fn without_rollouts(attribute: Attribute) -> Attribute {
+    match attribute.name.as_str() {
+        "config" => attribute.describe(
+            "Incus configuration keys, such as `limits.memory`. You can't set `user.homelab-ops.…`, `environment.…`, `volatile.…`, \
+             `image.…` and `security.protection.delete`.",
+        ),
+        "init" => attribute.describe(
+            "Whether the program runs under an init, which reaps orphans and sends `SIGTERM` to all processes. By default the \
+             program is process 1, as under Docker.",
+        ),
+        "devices_everywhere" => attribute.describe(
+            "The names of those `devices` that other members have too. The job then runs only on members that really have them.",
+        ),
+        "hostname" => attribute.describe("The host name of the container, also in `$HOSTNAME`. The default is the name of its instance."),
+        _ => attribute,
+    }
 }
 
 fn exec() -> Attribute {

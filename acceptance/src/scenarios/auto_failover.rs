@@ -73,7 +73,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "auto_failover_begins_with_the_upgrade_of_the_agents",
-        proves: "One apply upgrades the agents of the last release and turns the automatic failover on. PostgreSQL keeps running.",
+        proves: "One apply upgrades the agents of the third release and turns the automatic failover on. PostgreSQL keeps running.",
         group: GROUP,
         needs: WITH_HISTORY,
         seconds: 180,
@@ -82,7 +82,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "auto_failover_begins_after_the_upgrade_of_the_agents",
-        proves: "One apply upgrades the agents of the last release, and the next turns the automatic failover on. PostgreSQL \
+        proves: "One apply upgrades the agents of the third release, and the next turns the automatic failover on. PostgreSQL \
                  keeps running.",
         group: GROUP,
         needs: WITH_HISTORY,

@@ -74,7 +74,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         run: process::restricted,
     },
     Scenario {
-        name: "an_app_of_the_last_release_loses_its_init_only_in_a_rollout",
+        name: "an_app_of_the_third_release_loses_its_init_only_in_a_rollout",
         proves: "The plan says so, and the old workload gets its whole grace period. A repair keeps the init.",
         group: "containers",
         needs: &[Need::Registry, Need::History],
@@ -83,7 +83,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         run: changeover::in_a_rollout,
     },
     Scenario {
-        name: "an_app_of_the_last_release_saves_its_data_in_a_move_and_a_reboot",
+        name: "an_app_of_the_third_release_saves_its_data_in_a_move_and_a_reboot",
         proves: "Both give the workload its whole grace period, and neither makes the program process 1.",
         group: "containers",
         needs: &[Need::Registry, Need::History],

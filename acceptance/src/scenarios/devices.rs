@@ -85,7 +85,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         run: volumes::run,
     },
     Scenario {
-        name: "a_device_mixes_with_the_last_release",
+        name: "a_device_mixes_with_the_third_release",
         proves: "Each provider works with each agent, with empty plans. The volume with a random name keeps its data.",
         group: "devices",
         needs: &[Need::Registry],

@@ -128,8 +128,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         run: trust::killed,
     },
     Scenario {
-        name: "a_proxy_of_the_last_release_keeps_its_certificates",
-        proves: "A proxy of the last release gets today's provider and module. It shows the same certificate under the same root.",
+        name: "a_proxy_of_the_third_release_keeps_its_certificates",
+        proves: "A proxy of the third release gets today's provider and module. It shows the same certificate under the same root.",
         group: "privacy",
         needs: &[Need::Images, Need::History],
         seconds: 60,

@@ -4,6 +4,7 @@
 //! Comments in the fixture's configuration describe the history of each app.
 
 pub(super) mod agents;
+mod features;
 mod fleet;
 mod interface;
 mod points;
@@ -49,8 +50,19 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "releases",
         needs: &[Need::X86, Need::Images, Need::S3],
         seconds: 150,
-        tier: Tier::Test,
+        tier: Tier::Scenarios,
         run: |context| fleet::taken_over(context, &THIRD),
+    },
+    Scenario {
+        name: "a_fleet_of_the_fourth_release_is_taken_over_as_it_is",
+        proves: "The current build opens the state and cluster of the fourth release, with an isolated stack, \
+                 `homelab_trust` and its module `proxy`. The plan changes only the agents. Its jobs, kept log, stopped app, \
+                 reload and lease keep working.",
+        group: "releases",
+        needs: &[Need::X86, Need::Registry],
+        seconds: 180,
+        tier: Tier::Test,
+        run: |context| fleet::taken_over(context, &FOURTH),
     },
     Scenario {
         name: "a_device_of_the_third_release_is_taken_over_as_it_is",
@@ -99,12 +111,21 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
 ];
 
+/// What a fixture has. OCI images need Incus 7.0 and [`servers::Servers`].
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Content {
+    SystemContainers,
+    /// OCI images, and the restore points of [`points`].
+    Backups,
+    /// OCI images, and what [`features`] uses.
+    Failover,
+}
+
 pub(super) struct Release {
     folder: &'static str,
     /// The version that the release reported.
     version: &'static str,
-    /// Whether the fleet has OCI images and a protected stack. It then needs Incus 7.0 and [`servers::Servers`].
-    has_stack: bool,
+    content: Content,
     /// The alias of the fixture's image.
     image: &'static str,
     /// The resources that the current build's first plan changes.
@@ -119,7 +140,7 @@ pub(super) struct Release {
 const FIRST: Release = Release {
     folder: "first-release",
     version: "0.1.0",
-    has_stack: false,
+    content: Content::SystemContainers,
     image: "first/v1",
     changes: &["homelab_app.failed"],
     warnings: &[],
@@ -130,7 +151,7 @@ const FIRST: Release = Release {
 const SECOND: Release = Release {
     folder: "second-release",
     version: "0.1.0",
-    has_stack: false,
+    content: Content::SystemContainers,
     image: "second/v1",
     changes: &["homelab_app.agent", "homelab_app.failed"],
     warnings: &["App failed is on hold", "looking into it"],
@@ -141,20 +162,35 @@ const SECOND: Release = Release {
 pub(super) const THIRD: Release = Release {
     folder: "third-release",
     version: "0.2.0",
-    has_stack: true,
+    content: Content::Backups,
     image: "third:v1",
     changes: &["homelab_app.agent"],
     warnings: &[],
     endpoints: &["10.99.0.220:80", "10.99.0.11:443"],
 };
 
-const RELEASES: [Release; 3] = [FIRST, SECOND, THIRD];
+/// Commit c1a2aaa.
+const FOURTH: Release = Release {
+    folder: "fourth-release",
+    version: "0.3.0",
+    content: Content::Failover,
+    image: "fourth:v1",
+    changes: &["homelab_app.agent"],
+    warnings: &[],
+    endpoints: &["10.99.0.220:80", "10.99.0.221:80", "10.99.0.11:443"],
+};
+
+const RELEASES: [Release; 4] = [FIRST, SECOND, THIRD, FOURTH];
 
 fn fixtures() -> PathBuf {
     repository().join("acceptance/fixtures")
 }
 
 impl Release {
+    fn has_oci_images(&self) -> bool {
+        self.content != Content::SystemContainers
+    }
+
     fn path(&self, name: &str) -> PathBuf {
         fixtures().join(self.folder).join(name)
     }

@@ -9,8 +9,11 @@ use anyhow::{Context as _, Result};
 use super::{AGENT, HOMELABCTL, PROVIDER, Programs, repository};
 use crate::process::{run, tool};
 
-/// The commit of the last release. `make scenarios` builds no other one.
-pub const LAST: &str = "052d7a3c004ebbb85e93c60ae2ea9df73870a171";
+/// The commit of the last release.
+pub const LAST: &str = "c1a2aaa5decf4c23a0d0668ce20e1539a3983fc7";
+
+/// The commit of the third release.
+pub const THIRD: &str = "052d7a3c004ebbb85e93c60ae2ea9df73870a171";
 
 /// The commit of the second release, for `make soak`.
 pub const SECOND: &str = "a808cbeb90ec07f7cca1b2cfde789bf23a905f2f";

@@ -13,7 +13,7 @@ pub(super) const DB_ADDRESS: &str = "10.99.0.222";
 /// The first member of [`DB`]. It isn't the database leader.
 pub(super) const HOME: &str = "m3";
 
-/// The values of `standby` for [`DB`]. The last release accepts the manual one.
+/// The values of `standby` for [`DB`]. The third release accepts the manual one.
 pub(super) const AUTO: &str = r#"{ every = "10s", failover = "auto" }"#;
 pub(super) const MANUAL: &str = r#"{ every = "1m" }"#;
 

@@ -119,9 +119,9 @@ fn keep_cores_busy(_: &Site) -> Result<()> {
     Ok(())
 }
 
-/// Starts with the last release, and applies each value of `standby` with today's.
+/// Starts with the third release, and applies each value of `standby` with today's.
 pub(super) fn upgrade(context: &Context, name: &str, standbys: &[&str]) -> Result<()> {
-    let last = earlier::programs(earlier::LAST, &context.programs)?;
+    let last = earlier::programs(earlier::THIRD, &context.programs)?;
     last.agent()?;
     let site = Site::up(context, name, &[DB])?;
     site.workspace.use_provider_of(&last)?;

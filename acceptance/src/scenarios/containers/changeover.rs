@@ -18,7 +18,7 @@ fn expect_log(site: &Site, app: &str, expected: &str) -> Result<()> {
 }
 
 pub(super) fn in_a_rollout(context: &Context) -> Result<()> {
-    let earlier = Context::new(earlier::programs(earlier::LAST, &context.programs)?);
+    let earlier = Context::new(earlier::programs(earlier::THIRD, &context.programs)?);
     let (_registry, mut site) = site(&earlier, "changeover", 1, Incus::V7)?;
     let fleet = |change| app("db", SLOW_SAVER, change, QUICK) + &app("lost", SLOW_SAVER, "", QUICK);
     site.deploy(&fleet(""))?;
@@ -46,7 +46,7 @@ pub(super) fn in_a_rollout(context: &Context) -> Result<()> {
 }
 
 pub(super) fn in_a_move_and_a_reboot(context: &Context) -> Result<()> {
-    let earlier = Context::new(earlier::programs(earlier::LAST, &context.programs)?);
+    let earlier = Context::new(earlier::programs(earlier::THIRD, &context.programs)?);
     let (_registry, mut site) = site(&earlier, "old-init", 3, Incus::Os)?;
     let on = |name, member| {
         let more = format!("{QUICK}\nplacement = {{ member = {member:?}, allow_stop = true }}");

@@ -1,4 +1,4 @@
-//! Mixes the real provider and the real agent of the last release with today's.
+//! Mixes the real provider and the real agent of the third release with today's.
 
 use std::fs;
 use std::path::Path;
@@ -13,9 +13,9 @@ use crate::tofu::earlier;
 
 pub(super) fn run(context: &Context) -> Result<()> {
     let old_agent =
-        earlier::build(earlier::LAST, &["homelab-device"])?.join("target/debug/homelab-device");
+        earlier::build(earlier::THIRD, &["homelab-device"])?.join("target/debug/homelab-device");
     let (old, new) = (
-        &earlier::programs(earlier::LAST, &context.programs)?,
+        &earlier::programs(earlier::THIRD, &context.programs)?,
         &context.programs,
     );
     let mut fleet = Fleet::up(context, "dev-mixed")?;

@@ -1,4 +1,4 @@
-//! Tests the upgrade of a proxy that the last release has created.
+//! Tests the upgrade of a proxy that the third release has created.
 
 use anyhow::{Result, ensure};
 
@@ -9,8 +9,8 @@ use crate::tofu::earlier;
 const HOST: &str = "web.home.arpa";
 
 pub(super) fn run(context: &Context) -> Result<()> {
-    let old = Context::new(earlier::programs(earlier::LAST, &context.programs)?);
-    let old_module = earlier::source(earlier::LAST)?.join("modules/proxy");
+    let old = Context::new(earlier::programs(earlier::THIRD, &context.programs)?);
+    let old_module = earlier::source(earlier::THIRD)?.join("modules/proxy");
     let mut site = Site::one_server(&old, "old-proxy")?;
     let member = site.lab.first().address().to_owned();
     site.workspace.set("PROXY", &member);

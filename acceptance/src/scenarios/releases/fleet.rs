@@ -13,7 +13,7 @@ use super::super::service::client::Client;
 use super::super::service::site::forwards;
 use super::restore::{restore, upload};
 use super::servers::Servers;
-use super::{Release, points};
+use super::{Content, Release, features, points};
 use crate::lab::{Incus, Lab, POOL};
 use crate::observer::{Observer, Workload};
 use crate::process::wait_until;
@@ -23,18 +23,18 @@ use crate::workspace::Workspace;
 const LEFT: &str = "/data/left";
 
 pub(super) fn taken_over(context: &Context, release: &Release) -> Result<()> {
-    let incus = if release.has_stack {
+    let incus = if release.has_oci_images() {
         Incus::V7
     } else {
         Incus::V6
     };
     let lab = Lab::up_with(release.folder.trim_end_matches("-release"), 3, incus)?;
     let servers = release
-        .has_stack
+        .has_oci_images()
         .then(|| Servers::start(&lab, release))
         .transpose()?;
     let observer = lab.observer();
-    let instances = restore(context, &observer, release)?;
+    let instances = restore(context, &lab, release)?;
     let db = observer.only_workload("db")?;
     leave(&observer, &db.name)?;
     let names: Vec<&str> = instances.iter().map(String::as_str).collect();
@@ -60,6 +60,9 @@ pub(super) fn taken_over(context: &Context, release: &Release) -> Result<()> {
     workspace.write("terraform.tfvars", "fails = false\n")?;
     expect_changes(&workspace, release)?;
     workspace.apply()?.succeeded()?;
+    if release.content == Content::Failover {
+        features::use_each(context, &workspace, &observer)?;
+    }
     before.is_untouched(&observer)?;
     expect_at_rest(&lab, &workspace, release)?;
 
@@ -81,7 +84,7 @@ pub(super) fn taken_over(context: &Context, release: &Release) -> Result<()> {
     expect_workloads(&observer, "web", &web[..1])?;
     expect_at_rest(&lab, &workspace, release)?;
 
-    if release.has_stack {
+    if release.content == Content::Backups {
         points::restore_each(context, &workspace, &observer, release)?;
         points::delete_rescue_volumes(&observer)?;
     }

@@ -5,19 +5,17 @@ use std::{fs, thread};
 use anyhow::{Result, anyhow, ensure};
 use serde_json::{Value, json};
 
-use super::super::service::site::forwards;
+use super::super::agent::site::AGENT_TIMEOUT;
 use super::Release;
-use crate::lab::{self, POOL};
+use crate::lab::{self, Lab, NETWORK, POOL};
 use crate::observer::Observer;
+use crate::process::wait_until;
 use crate::scenario::Context;
 
-/// Recreates the Incus objects in the fixture of an earlier homelab release. Returns the non-agent instances' names.
-pub(super) fn restore(
-    context: &Context,
-    observer: &Observer,
-    release: &Release,
-) -> Result<Vec<String>> {
-    if !release.has_stack {
+/// Recreates the Incus objects in the fixture of an earlier homelab release. Returns the running workloads of its apps.
+pub(super) fn restore(context: &Context, lab: &Lab, release: &Release) -> Result<Vec<String>> {
+    let observer = &lab.observer();
+    if !release.has_oci_images() {
         lab::give_image(observer, release.image, &release.path("image.tar.xz"))?;
     }
     let kept = objects(release)?;
@@ -44,6 +42,9 @@ pub(super) fn restore(
         }
         observer.post("/1.0/networks", &network)?;
     }
+    for certificate in list("certificates") {
+        observer.post("/1.0/certificates", &certificate)?;
+    }
     for image in list("images") {
         observer.post("/1.0/images", &image)?;
     }
@@ -61,7 +62,11 @@ pub(super) fn restore(
         }
     }
     for forward in list("forwards") {
-        let path = format!("{}?target={}", forwards(), text(&forward["location"]));
+        let network = forward["network"].as_str().unwrap_or(NETWORK);
+        let path = format!(
+            "/1.0/networks/{network}/forwards?target={}",
+            text(&forward["location"])
+        );
         observer.post(&path, &forward)?;
     }
     let image = |instance: &Value| text(&instance["config"]["user.homelab-ops.image"]);
@@ -73,7 +78,6 @@ pub(super) fn restore(
         give_agent(context, observer, release)?;
     }
     for instance in &instances {
-        ensure!(instance["status"] == "Running", "{instance}");
         let mut new = instance.clone();
         if new["source"].is_null() {
             new["source"] = json!({ "type": "image", "alias": image(instance) });
@@ -83,10 +87,38 @@ pub(super) fn restore(
         for file in instance["files"].as_array().into_iter().flatten() {
             write_file(observer, &text(&instance["name"]), file)?;
         }
+        let logs = lab
+            .member(&text(&instance["location"]))?
+            .directory()
+            .join("logs")
+            .join(text(&instance["name"]));
+        for (name, content) in instance["logs"].as_object().into_iter().flatten() {
+            fs::create_dir_all(&logs)?;
+            fs::write(logs.join(name), text(content))?;
+        }
     }
+    start_all(observer, &apps, &agents)
+}
+
+/// Brings the instances into their recorded state. Returns the names of the running `apps`.
+fn start_all(observer: &Observer, apps: &[&Value], agents: &[&Value]) -> Result<Vec<String>> {
     let start =
         |one: &Value| observer.change_state(&text(&one["name"]), &json!({ "action": "start" }));
-    apps.iter().try_for_each(|app| start(app))?;
+    for app in apps {
+        start(app)?;
+        // Without its lease, a guarded workload gets no address. The agent starts it, as after a boot.
+        let (name, is_guarded) = (
+            text(&app["name"]),
+            text(&app["config"]["raw.lxc"]).contains("homelab-lease"),
+        );
+        if is_guarded || app["status"] == "Stopped" {
+            observer.change_state(&name, &json!({ "action": "stop", "force": true }))?;
+        }
+        if is_guarded {
+            let mark = json!({ "config": { "volatile.last_state.power": "RUNNING" }, "description": app["description"] });
+            observer.request("PATCH", &format!("/1.0/instances/{name}"), Some(&mark))?;
+        }
+    }
     // Start the agents last and together. An agent that runs earlier would repair the instances that are still stopped.
     thread::scope(|scope| {
         let starts: Vec<_> = agents
@@ -97,7 +129,14 @@ pub(super) fn restore(
             .into_iter()
             .try_for_each(|start| start.join().map_err(|_| anyhow!("a start panicked"))?)
     })?;
-    Ok(apps.iter().map(|one| text(&one["name"])).collect())
+    let running = apps.iter().filter(|one| one["status"] == "Running");
+    let names = Vec::from_iter(running.map(|one| text(&one["name"])));
+    for name in &names {
+        wait_until(&format!("{name} runs"), AGENT_TIMEOUT, || {
+            Ok(observer.get(&format!("/1.0/instances/{name}"))?["status"] == "Running")
+        })?;
+    }
+    Ok(names)
 }
 
 /// Reads the fixture's objects. Each build of the lab's images gives restic another digest, so this puts in today's.

@@ -5,23 +5,21 @@ use std::fs;
 use anyhow::{Context as _, Result};
 use serde_json::json;
 
-use super::Release;
+use super::{Content, Release};
 use crate::lab::{Lab, Mirror, Registry, S3};
 use crate::process::{run, tool};
 
 /// Dropping this stops the servers.
 pub(super) struct Servers {
-    _mirror: Mirror,
     _registry: Registry,
-    _s3: S3,
+    _backups: Option<(S3, Mirror)>,
 }
 
 impl Servers {
     /// Serves the fixture's image and its backups. Adds what the image needs to the profile `default`.
     pub(super) fn start(lab: &Lab, release: &Release) -> Result<Self> {
         // The members and skopeo see only the lab's folder.
-        let [busybox, image, backups] =
-            ["busybox", "image.tar", "backups"].map(|name| lab.directory().join(name));
+        let [busybox, image] = ["busybox", "image.tar"].map(|name| lab.directory().join(name));
         run(tool("cp", &["/bin/busybox"]).arg(&busybox))?;
         let disk = json!({ "type": "disk", "source": busybox, "path": "/bin/busybox", "readonly": "true" });
         let profile = json!({ "devices": { "busybox": disk } });
@@ -38,6 +36,18 @@ impl Servers {
             registry.push_archive(&image, repository, tag)?;
         }
 
+        let has_backups = release.content == Content::Backups;
+        Ok(Self {
+            _registry: registry,
+            _backups: has_backups
+                .then(|| Self::for_backups(lab, release))
+                .transpose()?,
+        })
+    }
+
+    /// Serves the repository, and the image of restic.
+    fn for_backups(lab: &Lab, release: &Release) -> Result<(S3, Mirror)> {
+        let backups = lab.directory().join("backups");
         let s3 = lab.s3(&lab.directory().join("s3"))?;
         s3.request("PUT", "backups")?;
         fs::create_dir(&backups)?;
@@ -46,10 +56,6 @@ impl Servers {
         for object in run(unpack.current_dir(&backups))?.lines() {
             s3.upload(&format!("backups/{object}"), &backups.join(object))?;
         }
-        Ok(Self {
-            _mirror: lab.mirror()?,
-            _registry: registry,
-            _s3: s3,
-        })
+        Ok((s3, lab.mirror()?))
     }
 }

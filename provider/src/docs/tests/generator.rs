@@ -107,6 +107,15 @@ fn a_function_shows_its_signature() {
 }
 
 #[test]
+fn the_index_links_to_each_reference_page() {
+    let pages = pages(&Sample, &Files::of([]));
+    for path in pages.keys().filter(|path| *path != "docs/index.md") {
+        let link = format!("]({})", path.trim_start_matches("docs/"));
+        assert!(pages["docs/index.md"].contains(&link), "{link}");
+    }
+}
+
+#[test]
 fn the_index_shows_the_guides() {
     let files = Files::of([(
         "docs/guides/first.md",

@@ -6,6 +6,8 @@
 //! | the shutdown or power cut of its member | at once | if Incus hasn't started it after 30 s |
 //! | a person | after ten minutes | never: the person may be restoring its data |
 //! | unknown | at once | never, unless it has shares or is in a stack, and has just booted |
+//!
+//! An agent that a person has stopped restarts at once, because the addresses and leases of its member's apps need it.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -142,6 +144,7 @@ pub(super) fn restart(spec: &AppSpec, stop: Option<&Stop>, applying: Option<u64>
         StopCause::Rollout => Restart::After(Duration::ZERO),
         StopCause::Itself => after(Duration::ZERO),
         StopCause::Person(_) if applying > Some(stop.revision) => Restart::After(Duration::ZERO),
+        StopCause::Person(_) if spec.r#type == AppType::Agent => Restart::After(Duration::ZERO),
         StopCause::Person(_) if is_exclusive => Restart::Never,
         StopCause::Person(_) => Restart::At(stop.at.plus(MANUAL_STOP_DELAY)),
     }

@@ -47,6 +47,28 @@ async fn after_a_stop_by_a_person_only_a_stateless_workload_returns() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_stopped_agent_restarts_at_once_unless_it_is_on_hold() {
+    let site = Site::with(&[]).await;
+    let all = site.describe("agent");
+    let acting = site.acting().await.name;
+    for agent in [&acting, "agent-m1-g0", "agent-m2-g0", "agent-m3-g0"] {
+        site.power(agent, "stop").await;
+        sleep(seconds(10)).await;
+        assert_eq!(site.describe("agent"), all);
+        site.settles_within(60).await;
+    }
+    site.hold("agent", None).await;
+    site.power("agent-m3-g0", "stop").await;
+    sleep(seconds(60)).await;
+    site.expect_reported(
+        "with an automatic failover. It stays off until you run `incus start agent-m3-g0`",
+    )
+    .await;
+    site.unhold().await;
+    site.settles_within(30).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_stop_that_no_agent_saw_keeps_only_a_database_off() {
     let site = Site::bare(3).await;
     for app in ["web", "db"] {

@@ -12,7 +12,7 @@ use crate::app::rollout::phase::{self, Phase};
 use crate::app::rollout::placement;
 use crate::app::rollout::slot::{self, Slot};
 use crate::app::share;
-use crate::app::spec::AppSpec;
+use crate::app::spec::{AppSpec, AppType};
 use crate::protection::{failed_upgrade, readiness};
 use crate::recovery;
 use crate::store::hold::Hold;
@@ -239,7 +239,7 @@ impl App<'_> {
                         _ if self.record.stopped().is_some() => {
                             format!("Run `homelabctl stop {name}` again, or `tofu apply`.")
                         }
-                        None if self.record.last_good() == Some(self.spec) => format!(
+                        None if self.record.last_good() == Some(self.spec) && self.spec.r#type != AppType::Agent => format!(
                             "Remove the cause, such as a stopped database, and run `homelabctl start {name}`. \
                              Correct the declaration and run `tofu apply` if the cause is there."
                         ),
@@ -376,6 +376,7 @@ impl App<'_> {
         };
         let applying = is_unfinished(self.record).then(|| self.record.revision());
         let (next_attempt, help) = match restart(self.spec, stop, applying) {
+            _ if self.spec.r#type == AppType::Agent => (None, self.stopped_agent_help(name)),
             Restart::At(at) if self.is_repaired_by_agent => (
                 Some(at),
                 format!(
@@ -403,6 +404,21 @@ impl App<'_> {
             next_attempt,
             ..Finding::new(what, help)
         })
+    }
+
+    /// `homelabctl stop` and `start` refuse the agent app.
+    fn stopped_agent_help(&self, workload: &str) -> String {
+        let next = if self.is_repaired_by_agent {
+            format!(
+                "The acting agent restarts it. To keep an agent stopped, first run `homelabctl hold {}`.",
+                self.name
+            )
+        } else {
+            format!("It stays off until you run `incus start {workload}` or `tofu apply`.")
+        };
+        format!(
+            "Without it, its member answers for no `service.address`, and cuts off its apps with an automatic failover. {next}"
+        )
     }
 
     /// Reports the app's phase if the app is not serving or still needs rollout steps.

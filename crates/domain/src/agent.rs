@@ -4,6 +4,7 @@
 
 pub mod compatibility;
 pub mod delays;
+pub mod duties;
 mod jobs;
 mod members;
 mod moves;

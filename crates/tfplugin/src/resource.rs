@@ -32,6 +32,11 @@ pub trait Resource: Send + Sync + 'static {
         Diagnostics::new()
     }
 
+    /// Like [`Resource::check_plan`], for an object that the plan destroys.
+    async fn check_destroy(&self, _prior: &Value, _call: &Call) -> Diagnostics {
+        Diagnostics::new()
+    }
+
     /// Creates the object.
     async fn create(&self, request: CreateRequest, call: &Call) -> Applied;
 

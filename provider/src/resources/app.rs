@@ -87,6 +87,10 @@ impl Resource for App {
         plan.diagnostics.extend(filled.diagnostics);
     }
 
+    async fn check_destroy(&self, prior: &Value, _call: &Call) -> Diagnostics {
+        Diagnostics::from_iter(agent::check_destroy(&self.session, prior).await)
+    }
+
     async fn check_unchanged(&self, config: &Value, prior: &Value, _call: &Call) -> Diagnostics {
         secret_check::of_app(&self.session, &defaults::fill(config, prior), prior).await
     }

@@ -1,4 +1,4 @@
-//! The PlanResourceChange RPC: computes the plan, then runs the resource's `check_plan` or `check_unchanged`.
+//! The PlanResourceChange RPC: computes the plan, then runs the resource's check of that plan.
 
 use super::{Server, failed};
 use crate::wire::tfplugin6 as message;
@@ -18,8 +18,10 @@ impl Server {
             let before = before.filter(|_| !request.prior.is_null());
             let (config, prior) = (request.config.clone(), request.prior.clone());
             let mut planned = planning::plan(&*kind.handler, kind.schema(), request);
-            if !planned.state.is_null() && !planned.diagnostics.has_errors() {
-                let found = if planned.state == prior {
+            if !planned.diagnostics.has_errors() {
+                let found = if planned.state.is_null() {
+                    kind.handler.check_destroy(&prior, &call).await
+                } else if planned.state == prior {
                     kind.handler.check_unchanged(&config, &prior, &call).await
                 } else {
                     kind.handler.check_plan(&config, &prior, &call).await

@@ -1,14 +1,42 @@
-//! Checks, during an app's refresh, whether the agent is managing the app.
+//! Checks, during an app's refresh, whether the agent is managing the app. Says what a destroy of the agents ends.
 
+use core::time::Duration;
+
+use domain::agent::duties::ended_by_destroy;
 use domain::agent::stops::autorestart_key;
 use domain::app::rollout::phase::Phase;
+use domain::app::spec::AppType;
 use domain::store::{AppRecord, Progress};
 use reconcile::cluster::Cluster;
 use reconcile::observe::snapshot::Snapshot;
-use tfplugin::Diagnostics;
+use reconcile::store;
+use tfplugin::{Diagnostic, Diagnostics, Value};
+use tokio::time::timeout;
 
 use crate::diagnose;
 use crate::session::Session;
+
+/// The plan goes on without the warning after this time.
+const TIME_LIMIT: Duration = Duration::from_secs(15);
+
+/// Names each address, copy and schedule that ends, if `prior` is the agent app.
+pub(super) async fn check_destroy(session: &Session, prior: &Value) -> Option<Diagnostic> {
+    if prior.attr("type").as_str() != Some(AppType::Agent.name()) {
+        return None;
+    }
+    let cluster = session.cluster().ok()?;
+    let fleet = timeout(TIME_LIMIT, Box::pin(store::read_fleet(&cluster)))
+        .await
+        .ok()?
+        .ok()?;
+    let ended = ended_by_destroy(&fleet);
+    (!ended.is_empty()).then(|| {
+        Diagnostic::warning("The fleet still needs the agent").detail(format!(
+            "After the destroy of the agent app:\n- {}\n\nKeep the agent app, unless you destroy these too.",
+            ended.join("\n- ")
+        ))
+    })
+}
 
 /// Warns about anything that stops the agent from managing the app. Returns whether an agent is active and the app is
 /// not on hold.

@@ -106,6 +106,20 @@ fn without_a_table_on_its_member_the_app_keeps_running_and_stays_manual() {
 }
 
 #[test]
+fn a_destroy_of_the_agents_names_the_copy_and_the_failover() {
+    play(async {
+        let site = armed().await;
+        assert_eq!(
+            domain::agent::duties::ended_by_destroy(&*site.fleet().await),
+            [
+                "The standby copy of app db is no longer refreshed.",
+                "The automatic failover of app db ends."
+            ]
+        );
+    });
+}
+
+#[test]
 fn the_record_of_a_destroyed_app_covers_no_successor_although_its_agent_is_stopped() {
     play(async {
         let site = armed().await;

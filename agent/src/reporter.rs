@@ -100,9 +100,14 @@ impl Reporter {
         self.usage
             .wanted
             .send_replace(is_needed.then(|| (cluster.clone(), Meter::new(cluster, view, None))));
-        self.status.usage.clone_from(&self.usage.latest.borrow());
+        self.status
+            .usage
+            .clone_from(&self.usage.latest.borrow().usage);
         let report = is_needed.then(|| {
             let mut report = report::complete(view, &self.volumes.borrow());
+            report
+                .problems
+                .extend_from_slice(&self.usage.latest.borrow().failed_pools);
             report.notes.extend(forecast::notes(&self.status.usage));
             let certificates = self.certificates.borrow();
             report

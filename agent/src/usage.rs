@@ -1,7 +1,8 @@
-//! Samples the use of resources, while the status page or the notifications need it.
+//! Samples the use of resources and the state of the pools, while the status page or the notifications need them.
 
 use core::time::Duration;
 
+use domain::agent::report::Finding;
 use domain::usage::Usage;
 use reconcile::cluster::Cluster;
 use reconcile::observe::stored;
@@ -12,10 +13,16 @@ use tokio::time::sleep;
 
 const INTERVAL: Duration = Duration::from_secs(60);
 
+#[derive(Default)]
+pub(crate) struct Sample {
+    pub(crate) usage: Usage,
+    pub(crate) failed_pools: Vec<Finding>,
+}
+
 /// Dropping it stops the task.
 pub(crate) struct Sampler {
     pub(crate) wanted: watch::Sender<Option<(Cluster, Meter)>>,
-    pub(crate) latest: watch::Receiver<Usage>,
+    pub(crate) latest: watch::Receiver<Sample>,
     _task: JoinSet<Option<()>>,
 }
 
@@ -23,7 +30,7 @@ impl Sampler {
     pub(crate) fn start() -> Self {
         let ((wanted, wishes), (found, latest), mut task) = (
             watch::channel(None),
-            watch::channel(Usage::default()),
+            watch::channel(Sample::default()),
             JoinSet::new(),
         );
         task.spawn(run(wishes, found));
@@ -37,17 +44,24 @@ impl Sampler {
 
 async fn run(
     mut wanted: watch::Receiver<Option<(Cluster, Meter)>>,
-    found: watch::Sender<Usage>,
+    found: watch::Sender<Sample>,
 ) -> Option<()> {
     let mut volumes = Vec::new();
     loop {
         let (cluster, meter) = wanted.wait_for(Option::is_some).await.ok()?.clone()?;
         volumes = Box::pin(stored::read(&cluster)).await.unwrap_or(volumes);
-        let previous = found.borrow().clone();
-        found.send_replace(Box::pin(meter.all(&volumes, &previous)).await);
+        let previous = found.borrow().usage.clone();
+        let (usage, failed_pools) = tokio::join!(
+            Box::pin(meter.all(&volumes, &previous)),
+            Box::pin(meter.failed_pools(&volumes))
+        );
+        found.send_replace(Sample {
+            usage,
+            failed_pools,
+        });
         sleep(INTERVAL).await;
         if wanted.borrow().is_none() {
-            found.send_replace(Usage::default());
+            found.send_replace(Sample::default());
         }
     }
 }

@@ -148,6 +148,10 @@ impl Scope {
             &look.inventory(&cluster.project),
             unit.as_ref(),
         );
+        let meter = Meter::new(cluster, &view, apps.as_deref());
+        report
+            .problems
+            .extend(Box::pin(meter.failed_pools(&look.stored_volumes)).await);
         if subject.is_none() {
             // The rest of the status is useful without them.
             let certificates = reconcile::trust::certificates(cluster)

@@ -1,6 +1,8 @@
 //! The use of CPU, memory and disks. Nothing stores it, and no repair depends on it.
 
 pub mod forecast;
+pub mod mounts;
+pub mod pools;
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,8 @@
 //! Reads the use of resources. A read that fails or takes long only leaves its figures out.
 
+mod btrfs;
+mod pools;
+
 use core::time::Duration;
 use std::collections::BTreeMap;
 
@@ -13,7 +16,7 @@ use domain::volume_config::SIZE;
 use domain::volume_copy::StoredVolume;
 use futures_util::future::join_all;
 use futures_util::stream::{self, StreamExt as _};
-use incus::{Request, metrics, resources, storage};
+use incus::{Request, file, metrics, resources, storage};
 use tokio::time::timeout;
 
 use crate::app::volume::used_bytes;
@@ -32,6 +35,8 @@ pub struct Meter {
     is_clustered: bool,
     /// The app and the start time of each running workload.
     workloads: BTreeMap<String, (String, Moment)>,
+    /// The workloads on each machine, also the stopped ones.
+    placed: BTreeMap<String, Vec<String>>,
     /// The apps whose volumes count, if not all.
     only: Option<Vec<String>>,
 }
@@ -54,7 +59,20 @@ impl Meter {
         let running = all.clone().filter(|(app, one)| {
             one.status == Status::Running && only.is_none_or(|only| only.contains(app))
         });
+        let mut placed = BTreeMap::<_, Vec<_>>::new();
+        for (_, one) in all
+            .clone()
+            .filter(|(app, _)| only.is_none_or(|only| only.contains(app)))
+        {
+            if let Some(machine) = standalone.as_ref().or(one.member.as_ref()) {
+                placed
+                    .entry(machine.clone())
+                    .or_default()
+                    .push(one.name.clone());
+            }
+        }
         Self {
+            placed,
             cluster: cluster.clone(),
             is_clustered: standalone.is_none(),
             machines: online
@@ -89,12 +107,24 @@ impl Meter {
     }
 
     async fn ask<T>(&self, request: Request<T>, machine: &str) -> Option<T> {
-        let request = if self.is_clustered {
+        self.read(self.aim(request, machine)).await
+    }
+
+    fn aim<T>(&self, request: Request<T>, machine: &str) -> Request<T> {
+        if self.is_clustered {
             request.target(machine)
         } else {
             request
-        };
-        timeout(TIMEOUT, self.cluster.client.send(request))
+        }
+    }
+
+    async fn read_file(&self, workload: &str, path: &str) -> Option<String> {
+        self.read(file::read_to_end(&self.cluster.project, workload, path))
+            .await
+    }
+
+    async fn read<T>(&self, request: Request<T>) -> Option<T> {
+        timeout(TIMEOUT, Box::pin(self.cluster.client.send(request)))
             .await
             .ok()?
             .ok()
@@ -183,6 +213,7 @@ impl Meter {
     }
 
     async fn volumes(&self, all: &[StoredVolume]) -> Vec<VolumeUsage> {
+        let pools = &self.read(storage::pools()).await.unwrap_or_default();
         let read = |index: usize| async move {
             let volume = &all[index];
             let app = volume.config.get(key::APP).cloned();
@@ -194,19 +225,27 @@ impl Meter {
                     .as_ref()
                     .is_none_or(|only| app.as_ref().is_some_and(|app| only.contains(app)));
             is_wanted.then_some(())?;
-            let used_bytes = timeout(
-                TIMEOUT,
-                Box::pin(used_bytes(&self.cluster, location(volume))),
-            )
-            .await
-            .ok()?
-            .ok()
-            .filter(|bytes| *bytes > 0)?;
+            let size_bytes = volume.config.get(SIZE).and_then(|size| parse_size(size));
+            let is_btrfs = pools
+                .iter()
+                .any(|pool| pool.name == volume.pool && pool.driver == "btrfs");
+            let used_bytes = if let Some(size) = size_bytes.filter(|_| is_btrfs)
+                && let Some(bytes) = Box::pin(self.referenced_bytes(volume, size)).await
+            {
+                bytes
+            } else {
+                let reading = Box::pin(used_bytes(&self.cluster, location(volume)));
+                timeout(TIMEOUT, reading)
+                    .await
+                    .ok()?
+                    .ok()
+                    .filter(|bytes| *bytes > 0)?
+            };
             Some(VolumeUsage {
                 name: volume.name.clone(),
                 app,
                 used_bytes,
-                size_bytes: volume.config.get(SIZE).and_then(|size| parse_size(size)),
+                size_bytes,
             })
         };
         let found: Vec<_> = stream::iter((0..all.len()).map(read))

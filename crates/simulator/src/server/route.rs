@@ -108,6 +108,7 @@ async fn instances(incus: &Arc<Incus>, call: &Call, path: &[&str]) -> HandlerRes
         ("DELETE", [_, "logs", "exec-output", file]) => inside::delete_output(incus, &of, file),
         ("GET", [_, "logs", file]) => inside::log(incus, &of, file),
         ("GET" | "HEAD", [_, "files"]) => inside::file(incus, &of, call),
+        ("GET", [_, "sftp"]) => Err(no_route()),
         ("POST", [_, "files"]) => inside::write_file(incus, &of, call),
         ("DELETE", [_, "files"]) => inside::delete_file(incus, &of, call),
         _ => Err(unknown(call)),

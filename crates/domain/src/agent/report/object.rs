@@ -21,6 +21,10 @@ pub enum Object {
     /// The copies, backups or failovers of an app or a stack.
     Data(Unit, Activity),
     RestoreTest(Unit),
+    /// The firewall of isolated stacks on one machine. With such a note, nothing counts as "as declared".
+    Isolation(String),
+    /// A storage pool on one machine.
+    Pool(String),
     /// A storage volume, as `pool/name`.
     Volume(String),
     /// An image that the agent looks up, or its server.
@@ -49,6 +53,8 @@ impl fmt::Display for Object {
             Self::Job(name) => write!(formatter, "job {name}"),
             Self::Data(unit, activity) => write!(formatter, "{} of {unit}", activity.as_str()),
             Self::RestoreTest(unit) => write!(formatter, "restore test of {unit}"),
+            Self::Isolation(name) => write!(formatter, "isolation on {name}"),
+            Self::Pool(name) => write!(formatter, "pool {name}"),
             Self::Volume(name) => write!(formatter, "volume {name}"),
             Self::Image(name) => write!(formatter, "image {name}"),
             Self::Sync(name) => write!(formatter, "sync {name}"),

@@ -21,6 +21,7 @@ use tokio::time::{Instant, timeout};
 use crate::Config;
 use crate::address::Addresses;
 use crate::events::Events;
+use crate::firewall::FirewallMonitor;
 use crate::health::Monitor;
 use crate::jobs::Jobs;
 use crate::leases::Leases;
@@ -53,6 +54,7 @@ struct Controller<'a> {
     addresses: &'a Addresses,
     leases: Leases,
     network_leases: &'a NetworkLeases,
+    firewall: &'a FirewallMonitor,
     log_times: LogTimes,
     started_at: Instant,
     /// The name prefix of all agent instances.
@@ -72,16 +74,18 @@ pub(crate) async fn run(
     reporter: Reporter,
     addresses: &Addresses,
     network_leases: &NetworkLeases,
+    firewall: &FirewallMonitor,
 ) {
     let mut events = Events::listen(config.clone(), Arc::clone(&addresses.lan));
     let mut this = Controller {
         cluster: config.cluster(),
         agent: Agent::new(&config.instance),
+        leases: Leases::start(jobs.outcomes.clone()),
         jobs,
         monitor,
         reporter,
         addresses,
-        leases: Leases::start(),
+        firewall,
         network_leases,
         log_times: LogTimes::start(),
         started_at: Instant::now(),
@@ -145,7 +149,9 @@ impl Controller<'_> {
         self.monitor.update(cluster, &view, &pass);
         self.leases.update(cluster, &view, &pass);
         self.log_times.update(cluster, &view, &pass);
-        let refresh = self.reporter.update(cluster, &view, &pass);
+        self.firewall.update(cluster, &view, &pass);
+        let outcomes = *self.jobs.outcomes.borrow();
+        let refresh = self.reporter.update(cluster, &view, &pass, outcomes);
         self.network = snapshot.network();
         self.member.clone_from(&pass.own.member);
         self.prefix = format!("{}-", pass.app);

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use domain::agent::order::{Order, Task};
+use domain::agent::outcomes::Outcomes;
 use domain::agent::schedule::{Action, JobKey, Version};
 use domain::app::observation::Workload;
 use domain::app::rollout::policy::{Limits, Scope};
@@ -27,6 +28,7 @@ pub(crate) struct Jobs {
     pub(crate) tunnels: Arc<Tunnels>,
     member_changes: Arc<reconcile::member::Changes>,
     polls: Polls,
+    pub(crate) outcomes: watch::Sender<Outcomes>,
 }
 
 struct Job {
@@ -49,6 +51,7 @@ impl Jobs {
             tunnels: Arc::default(),
             member_changes: Arc::default(),
             polls,
+            outcomes: watch::Sender::default(),
         }
     }
 
@@ -99,6 +102,7 @@ impl Jobs {
                 tunnels: Arc::clone(&self.tunnels),
                 member_changes: Arc::clone(&self.member_changes),
                 polls: self.polls.clone(),
+                outcomes: self.outcomes.clone(),
             };
             let run = agent::run_job(cluster.clone(), acting, task, order.backoff, stop.clone());
             let id = self.tasks.spawn(run).id();

@@ -7,6 +7,7 @@ use core::time::Duration;
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use domain::agent::outcomes::Outcomes;
 use domain::agent::role::Role;
 use domain::agent::{FleetView, Pass};
 use domain::app::observation::Workload;
@@ -43,10 +44,10 @@ pub(crate) struct Leases {
 }
 
 impl Leases {
-    pub(crate) fn start() -> Self {
+    pub(crate) fn start(outcomes: watch::Sender<Outcomes>) -> Self {
         let (observed, updates) = watch::channel(None);
         let mut task = JoinSet::new();
-        task.spawn(watch_leases(updates));
+        task.spawn(watch_leases(updates, outcomes));
         Self {
             observed,
             _task: task,
@@ -73,12 +74,15 @@ impl Leases {
     }
 }
 
-async fn watch_leases(mut updates: watch::Receiver<Option<Observed>>) -> Option<()> {
+async fn watch_leases(
+    mut updates: watch::Receiver<Option<Observed>>,
+    outcomes: watch::Sender<Outcomes>,
+) -> Option<()> {
     let (mut drivers, mut has_failed) = (None, false);
     loop {
         updates.changed().await.ok()?;
         let observed = updates.borrow_and_update().clone()?;
-        let result = timeout(TIMEOUT, Box::pin(check(&observed, &mut drivers))).await;
+        let result = timeout(TIMEOUT, Box::pin(check(&observed, &mut drivers, &outcomes))).await;
         let error = result.unwrap_or_else(|elapsed| Err(elapsed.into())).err();
         if !core::mem::replace(&mut has_failed, error.is_some())
             && let Some(error) = error
@@ -94,6 +98,7 @@ async fn watch_leases(mut updates: watch::Receiver<Option<Observed>>) -> Option<
 async fn check(
     observed: &Observed,
     drivers: &mut Option<(BTreeSet<String>, bool)>,
+    outcomes: &watch::Sender<Outcomes>,
 ) -> Result<(), BoxError> {
     let Observed {
         cluster,
@@ -123,16 +128,21 @@ async fn check(
         ];
         devices::add(cluster, own, SANLOCK_DEVICE, &device).await?;
     }
-    let lockspaces = sanlock::lockspaces(Path::new(SOCKET)).await?;
+    let lockspaces = sanlock::lockspaces(Path::new(SOCKET))
+        .await
+        .inspect_err(|_| {
+            outcomes.send_modify(|all| all.fence_probes.failed += observed.suspects.len() as u64);
+        })?;
     let leases = LeaseRecord::own(&lockspaces);
     if observed.recorded.as_ref() != Some(&leases) {
         recovery::store_leases(cluster, member, &leases).await?;
     }
-    for suspect in observed
-        .suspects
-        .iter()
-        .filter(|suspect| suspect.leases.is_dead(&lockspaces))
-    {
+    for suspect in &observed.suspects {
+        let is_dead = suspect.leases.is_dead(&lockspaces);
+        outcomes.send_modify(|all| all.fence_probes.count(is_dead));
+        if !is_dead {
+            continue;
+        }
         tracing::info!("the lease of member {} is dead", suspect.member);
         recovery::fence_by_lease(cluster, suspect).await?;
     }

@@ -1,10 +1,11 @@
 //! The agent. `controller` repairs apps, `address` answers for their addresses, `health` checks them,
-//! `network_lease` lets them fail over, and `reporter` tells people about them.
+//! `network_lease` lets them fail over, `firewall` restores their rules, and `reporter` tells people about them.
 
 mod address;
 mod bridge;
 mod controller;
 mod events;
+mod firewall;
 mod health;
 mod jobs;
 mod leases;
@@ -27,6 +28,7 @@ use tokio::sync::{mpsc, watch};
 
 use address::Addresses;
 pub use address::hand_over;
+use firewall::FirewallMonitor;
 use health::Monitor;
 use jobs::Jobs;
 use network_lease::NetworkLeases;
@@ -69,6 +71,8 @@ pub async fn run(config: Config, host: Arc<dyn LeaseHost>, stop: impl Future<Out
     let (polls, requests) = mpsc::channel(1);
     let jobs = Jobs::new(polls);
     let reporter = Reporter::start(&config, Arc::clone(&jobs.nic), report.clone());
+    let firewall = FirewallMonitor::default();
+    let until_flush = Box::pin(firewall.run(Arc::clone(&jobs.nic), report.clone()));
     let monitor = Monitor::start(
         config.cluster(),
         Arc::clone(&jobs.nic),
@@ -84,7 +88,8 @@ pub async fn run(config: Config, host: Arc<dyn LeaseHost>, stop: impl Future<Out
             // The health checks of a rollout may need the agent's proxy devices. If those break, the container must restart.
             () = tunnels.broken() => tracing::warn!("Incus has lost the devices of this container; the agent exits, so that Incus restarts it"),
             () = leases.needs_restart() => tracing::info!("the agent exits, so that its next start loads the table of network leases"),
-            () = controller::run(config, jobs, monitor, reporter, &addresses, &leases) => {}
+            () = until_flush => tracing::warn!("the agent exits, so that its next start loads the firewall of isolated stacks"),
+            () = controller::run(config, jobs, monitor, reporter, &addresses, &leases, &firewall) => {}
         }
         addresses.shut_down().await;
     };

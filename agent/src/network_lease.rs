@@ -144,7 +144,7 @@ impl NetworkLeases {
             .keys()
             .filter_map(|name| Some((port(name)?, boot(name))));
         let address = port(member).map(|port| *port.ip());
-        let is_rolling_out = view.fleet.is_changing(&pass.app) || is_on_trial(view, pass);
+        let is_rolling_out = pass.is_rolling_out(view);
         let (is_used, steps, needs_restart) = self.with(|driver| {
             driver.peers.set_members(members.collect());
             driver.releases.set_member(member, address);
@@ -173,16 +173,4 @@ impl NetworkLeases {
         }));
         address.filter(|_| is_used && self.with(|driver| driver.host.needs_lan_nic()))
     }
-}
-
-/// Whether a rollout has yet to accept this agent. A repair, such as on a new member, changes no revision.
-fn is_on_trial(view: &FleetView<'_>, Pass { app, own, .. }: &Pass) -> bool {
-    let slot = view
-        .fleet
-        .apps
-        .get(app)
-        .and_then(|record| record.work.slots.get(&own.place));
-    slot.is_some_and(|slot| {
-        slot.generation == own.generation && slot.serving != Some(own.generation)
-    })
 }

@@ -3,6 +3,7 @@
 use core::time::Duration;
 use std::sync::Arc;
 
+use domain::agent::outcomes::Outcomes;
 use domain::agent::role::Role;
 use domain::agent::{FleetView, Pass, report};
 use domain::app::spec::agent::VERSION;
@@ -89,6 +90,7 @@ impl Reporter {
         cluster: &Cluster,
         view: &FleetView<'_>,
         pass: &Pass,
+        outcomes: Outcomes,
     ) -> Duration {
         let settings = view.fleet.agent_settings();
         let port = settings.and_then(|settings| settings.status_port);
@@ -103,6 +105,7 @@ impl Reporter {
         self.status
             .usage
             .clone_from(&self.usage.latest.borrow().usage);
+        self.status.outcomes = outcomes;
         let report = is_needed.then(|| {
             let mut report = report::complete(view, &self.volumes.borrow());
             report

@@ -3,10 +3,12 @@
 mod applies;
 mod container;
 mod failures;
+mod firewall;
 mod life;
 mod members;
 pub(crate) mod site;
 mod socket;
+mod storage;
 
 use crate::lab::{Incus, Lab};
 use crate::scenario::{Need, Scenario, Tier};
@@ -20,6 +22,33 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 60,
         tier: Tier::Smoke,
         run: |context| life::by_hand(context, Lab::up("agent-alone", 1)?),
+    },
+    Scenario {
+        name: "a_flushed_isolation_is_reported_and_loaded_again",
+        proves: "After a flush, `status` calls an isolated stack unchecked without an agent, and open with one. The agent closes it, and restarts no app.",
+        group: "agent",
+        needs: &[Need::Incus7],
+        seconds: 130,
+        tier: Tier::Scenarios,
+        run: firewall::isolation,
+    },
+    Scenario {
+        name: "the_flushed_rules_of_incus_return",
+        proves: "An agent on hold reports a flush. Afterwards it restores the NAT and the filter of a NIC.",
+        group: "agent",
+        needs: &[],
+        seconds: 80,
+        tier: Tier::Scenarios,
+        run: firewall::rules_of_incus,
+    },
+    Scenario {
+        name: "status_reports_a_full_volume_and_a_failed_pool",
+        proves: "On btrfs, `status` reports a full volume whose data a snapshot shares. It reports a dead disk before and after a reboot.",
+        group: "agent",
+        needs: &[Need::Incus7],
+        seconds: 40,
+        tier: Tier::Scenarios,
+        run: storage::run,
     },
     Scenario {
         name: "the_agent_repairs_a_cluster_of_the_newer_incus",

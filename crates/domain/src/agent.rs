@@ -5,10 +5,12 @@
 pub mod compatibility;
 pub mod delays;
 pub mod duties;
+pub mod firewall;
 mod jobs;
 mod members;
 mod moves;
 pub mod order;
+pub mod outcomes;
 mod protection;
 pub mod report;
 mod restarts;
@@ -157,6 +159,22 @@ pub struct Pass {
     pub expired: Vec<String>,
     /// The longest time until the next pass.
     pub wait: Duration,
+}
+
+impl Pass {
+    /// Whether a restart of this agent would fail a rollout. A repair, such as on a new member, changes no revision.
+    pub fn is_rolling_out(&self, view: &FleetView<'_>) -> bool {
+        let Self { app, own, .. } = self;
+        let slot = view
+            .fleet
+            .apps
+            .get(app)
+            .and_then(|record| record.work.slots.get(&own.place));
+        view.fleet.is_changing(app)
+            || slot.is_some_and(|slot| {
+                slot.generation == own.generation && slot.serving != Some(own.generation)
+            })
+    }
 }
 
 /// Checks that the read was fast enough and lists the agent's own `member` as Online.

@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::agent::firewall::Firewall;
 use crate::app::observation::{ListedInstance, Power, Status, Workload};
 use crate::value::moment::Moment;
 
@@ -165,6 +166,9 @@ pub struct HealthReport {
     /// Why the agent can't serve the status page.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub page_error: Option<String>,
+    /// The member's firewall, if it isolates a stack or has lost rules.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub firewall: Option<Firewall>,
 }
 
 impl HealthReport {
@@ -191,6 +195,7 @@ impl HealthReport {
         if self.conditions == Conditions::default()
             && self.lan_error.is_none()
             && self.page_error.is_none()
+            && self.firewall.is_none()
         {
             return String::new();
         }

@@ -1,6 +1,7 @@
 //! Executes the jobs that `domain::agent` has chosen, and writes the agent's own state to the cluster.
 
 pub mod devices;
+pub mod firewall;
 mod nic;
 mod restart;
 mod tunnels;
@@ -9,6 +10,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use domain::agent::order::Task;
+use domain::agent::outcomes::Outcomes;
 use domain::agent::schedule::Action;
 use domain::app::observation::Workload;
 use domain::app::rollout::policy::{Limits, Scope};
@@ -54,6 +56,18 @@ pub struct Acting {
     pub member_changes: Arc<Changes>,
     /// Asks the voters of a network lease.
     pub polls: crate::network_lease::Polls,
+    pub outcomes: watch::Sender<Outcomes>,
+}
+
+impl Context {
+    /// Counts a recovery for the metrics, if the caller is an agent.
+    pub(crate) fn count_recovery(&self, has_succeeded: bool) {
+        if let Some(agent) = self.agent() {
+            agent
+                .outcomes
+                .send_modify(|all| all.recoveries.count(has_succeeded));
+        }
+    }
 }
 
 /// Runs one job of the agent. The result says when to run the job again. `backoff` is the delay after a failure.

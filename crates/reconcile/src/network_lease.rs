@@ -45,7 +45,7 @@ async fn remove_hook(cluster: &Cluster, name: &str) -> Result<(), Error> {
 }
 
 /// Changes an instance, unless another process has changed it since the read. Returns whether it needed a change.
-async fn patch(
+pub(crate) async fn patch(
     cluster: &Cluster,
     name: &str,
     decide: impl FnOnce(&Instance) -> Result<Patch, String>,

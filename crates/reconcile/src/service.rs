@@ -5,7 +5,7 @@ mod check;
 mod connections;
 mod endpoints;
 mod handover;
-mod host;
+pub(crate) mod host;
 mod marks;
 pub mod netfilter;
 mod observe;
@@ -116,7 +116,7 @@ async fn is_intercepted(dialer: Dialer<'_>, address: Ipv4Addr) -> bool {
 }
 
 /// Sets the request's target member, if Incus is clustered.
-fn on<T>(request: Request<T>, member: &Option<String>) -> Request<T> {
+pub(crate) fn on<T>(request: Request<T>, member: &Option<String>) -> Request<T> {
     member
         .iter()
         .fold(request, |request, member| request.target(member))

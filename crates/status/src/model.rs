@@ -18,6 +18,8 @@ pub struct AgentStatus {
     /// The number of complete passes since the agent has started.
     pub passes: u64,
     pub failed_passes: u64,
+    #[serde(default)]
+    pub outcomes: domain::agent::outcomes::Outcomes,
     /// Why the last pass has failed. If set, `fleet` is outdated.
     pub read_error: Option<String>,
     /// The result of the last complete pass.

@@ -78,8 +78,15 @@ impl Report {
     pub fn summary(&self, only: Option<&str>) -> String {
         let subject = only.unwrap_or("The fleet");
         let changes = self.problems.iter().filter(|one| one.is_change).count();
+        let is_unchecked = self
+            .notes
+            .iter()
+            .any(|one| matches!(one.object, Object::Isolation(_)));
         match (self.problems.len() - changes, only) {
             (0, _) if changes > 0 => format!("{subject} is changing."),
+            (0, _) if is_unchecked => {
+                format!("{subject} has no known problem, but its isolation is unchecked.")
+            }
             (0, None) => "Everything is as declared.".to_owned(),
             (0, Some(_)) => format!("{subject} is as declared."),
             (1, _) => format!("{subject} has 1 problem."),
@@ -158,6 +165,7 @@ pub fn for_apps(view: &FleetView<'_>, only: Option<&[&str]>) -> Report {
             });
         }
     }
+    super::firewall::report::add_published(&mut report, view, only);
     crate::job::report::add(&mut report, view, only);
     report
 }

@@ -63,7 +63,7 @@ impl Target {
     }
 }
 
-/// Whether any app has a check or an endpoint that the agents reach over the network, a machine waits to join, the fleet
+/// Whether any app is isolated or has a check or an endpoint that the agents reach over the network, a machine waits to join, the fleet
 /// uses network leases, or [`needs_dns`] holds.
 pub fn needs_network(fleet: &Fleet) -> bool {
     let records = fleet.apps.values().filter(|record| !record.is_destroyed());
@@ -75,7 +75,7 @@ pub fn needs_network(fleet: &Fleet) -> bool {
                 .ports()
                 .iter()
                 .any(|port| port.protocol == Transport::Tcp);
-            has_tcp || spec.health.check.port().is_some()
+            has_tcp || spec.is_isolated || spec.health.check.port().is_some()
         })
 }
 

@@ -11,7 +11,9 @@ use crate::value::mac::Mac;
 /// The start of our line in `raw.lxc`. The guarded MAC addresses follow.
 const MARK: &str = "lxc.hook.pre-start = /bin/sh -c ': homelab-lease";
 
-const PATH: &str = "PATH=$PATH:/usr/sbin:/sbin";
+/// A hook may inherit the environment of the app. The last folder is that of NixOS.
+pub(crate) const PATH: &str =
+    "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/run/current-system/sw/bin";
 
 /// Without this setting, a workload could leave its guard by sending from another MAC address.
 const MAC_FILTERING: &str = "security.mac_filtering";
@@ -104,12 +106,7 @@ pub fn for_agent(
     fleet_project: &str,
     bridge: &str,
 ) -> Result<Patch, String> {
-    if !config
-        .get("boot.autorestart")
-        .is_some_and(|text| is_true(text))
-    {
-        return Err("the agent must restart once, but its boot.autorestart is off".to_owned());
-    }
+    check_autorestart(config)?;
     let folder = folder(fleet_project);
     let [lease, reset] = [include_str!("lease.nft"), include_str!("reset.nft")].map(one_line);
     // Each agent may have its own range of user ids, so all may write into the folder.
@@ -118,6 +115,17 @@ pub fn for_agent(
          nft \"{reset} add element inet homelab bridges {{ {bridge} }};\"; true'"
     );
     Ok(with_hook(config, Some(&hook)))
+}
+
+/// Fails unless Incus restarts an agent that exits, which runs its hooks.
+pub(crate) fn check_autorestart(config: &BTreeMap<String, String>) -> Result<(), String> {
+    if !config
+        .get("boot.autorestart")
+        .is_some_and(|text| is_true(text))
+    {
+        return Err("the agent must restart once, but its boot.autorestart is off".to_owned());
+    }
+    Ok(())
 }
 
 /// Returns the change that removes the hook of a workload or an agent.
@@ -167,6 +175,22 @@ mod tests {
         let again = guard(&patch.config["raw.lxc"], &nic).expect("a patch");
         assert_eq!(again.config, BTreeMap::new());
         assert_eq!(removal(&patch.config).config["raw.lxc"], own);
+    }
+
+    #[test]
+    fn the_hook_has_a_fixed_path_and_the_mark_of_earlier_releases() {
+        let start = "lxc.hook.pre-start = /bin/sh -c ': homelab-lease 10:66:6a:00:00:01; PATH=";
+        let earlier = format!("{start}$PATH:/usr/sbin:/sbin; nft'");
+        let patch = guard(&earlier, &[("type", "nic"), ("network", "br0")]).expect("a patch");
+        let hook = &patch.config["raw.lxc"];
+        assert!(
+            hook.starts_with(start) && !hook.contains(['$', '\n']),
+            "{hook}"
+        );
+        assert_eq!(
+            guarded(&map(&[("raw.lxc", &earlier)])),
+            guarded(&patch.config)
+        );
     }
 
     #[test]

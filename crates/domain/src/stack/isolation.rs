@@ -11,6 +11,7 @@ use crate::app::observation::Link;
 use crate::app::oci::raw_lxc;
 use crate::app::preflight::{Facts, devices_of_profiles};
 use crate::app::spec::{AppSpec, Extension, Kind};
+use crate::network_lease::guard::PATH;
 use crate::service::bridge;
 use crate::store::{Fleet, Progress};
 use crate::value::issue::{Issue, Step, attribute};
@@ -40,16 +41,28 @@ pub fn bridge_name(project: &str, stack: &str) -> String {
 
 /// Returns the line of `raw.lxc` that loads the firewall. The start fails if nft does.
 pub(crate) fn hook(bridge: &str, api_ports: &BTreeSet<u16>) -> String {
+    let script = load_script([bridge], api_ports);
+    format!("lxc.hook.pre-start = /bin/sh -c '{script}'")
+}
+
+/// Returns the shell commands that load the firewall for the stacks with these bridges.
+pub(crate) fn load_script<'a>(
+    bridges: impl IntoIterator<Item = &'a str>,
+    api_ports: &BTreeSet<u16>,
+) -> String {
+    let own = Vec::from_iter(
+        bridges
+            .into_iter()
+            .map(|bridge| format!("{bridge} . {bridge}")),
+    )
+    .join(", ");
     let ports = api_ports.iter().chain([&API_PORT]).collect::<BTreeSet<_>>();
     let ports = Vec::from_iter(ports.iter().map(ToString::to_string)).join(", ");
     let (table, add) = (
         raw_lxc::one_line(include_str!("isolation.nft")),
         "add element inet homelab-isolation",
     );
-    format!(
-        "lxc.hook.pre-start = /bin/sh -c 'PATH=$PATH:/usr/sbin:/sbin; nft \"{table} {add} own {{ {bridge} . {bridge} }}; \
-         {add} api {{ {ports} }};\"'"
-    )
+    format!("{PATH}; nft \"{table} {add} own {{ {own} }}; {add} api {{ {ports} }};\"")
 }
 
 /// Returns the change of a stack's bridge that makes its DNS server answer for `names`; `None` if it does.

@@ -83,7 +83,7 @@ pub(crate) async fn own_subnet(cluster: &Cluster) -> Result<Option<ipnet::Ipv4Ne
 }
 
 /// Returns the LAN address of `member`. `networks` is the list of Incus.
-pub(super) async fn address(
+pub(crate) async fn address(
     cluster: &Cluster,
     networks: &[Network],
     member: &Option<String>,

@@ -1,0 +1,205 @@
+//! Probes the firewall rules of the agent's member, and loads them again after a flush. Every agent does this, acting or
+//! not. `domain::agent::firewall` makes the decisions.
+
+mod probe;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use domain::agent::firewall::probe::{Subnets, isolated_workloads};
+use domain::agent::firewall::{Firewall, Repair, Repairs, Rules};
+use domain::agent::{FleetView, Pass};
+use domain::app::observation::{Status, Workload};
+use domain::health::HealthReport;
+use reconcile::agent::Nic;
+use reconcile::agent::firewall::{self, reload};
+use reconcile::cluster::Cluster;
+use reconcile::error::Error;
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep};
+
+/// The pause between two probes of the isolation. They cost no request, and don't leave the member.
+const INTERVAL: Duration = Duration::from_secs(2);
+
+/// The pause between two probes of the NAT. Each one causes three ARP requests on the LAN.
+const NAT_INTERVAL: Duration = Duration::from_secs(30);
+
+/// The longest time between two reads of the subnets.
+const SUBNET_REFRESH: Duration = Duration::from_secs(900);
+
+/// The pause after a failed request.
+const RETRY_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The state that the last complete pass has read.
+#[derive(Clone)]
+struct Observed {
+    cluster: Cluster,
+    own: Workload,
+    own_bridge: String,
+    /// The running workloads on this member.
+    workloads: Vec<String>,
+    /// The bridges of the isolated stacks that run on this member.
+    isolated: BTreeSet<String>,
+    is_held: bool,
+    is_rolling_out: bool,
+}
+
+#[derive(Default)]
+pub(crate) struct FirewallMonitor(watch::Sender<Option<Observed>>);
+
+impl FirewallMonitor {
+    pub(crate) fn update(&self, cluster: &Cluster, view: &FleetView<'_>, pass: &Pass) {
+        let isolated = isolated_workloads(view, None).remove(&pass.own.member);
+        let all = view.apps.values().flat_map(|seen| &seen.workloads);
+        let here = all.filter(|one| one.member == pass.own.member && one.status == Status::Running);
+        self.0.send_replace(Some(Observed {
+            cluster: cluster.clone(),
+            own: pass.own.clone(),
+            own_bridge: firewall::bridge_of_agents(cluster, &pass.app),
+            workloads: here.map(|one| one.name.clone()).collect(),
+            isolated: isolated
+                .into_iter()
+                .flatten()
+                .map(|one| one.bridge)
+                .collect(),
+            is_held: view.fleet.hold(&pass.app, view.now).is_some(),
+            is_rolling_out: pass.is_rolling_out(view),
+        }));
+    }
+
+    /// Completes when the container must restart, so that its hook loads the isolation.
+    pub(crate) async fn run(&self, nic: Arc<Nic>, report: watch::Sender<HealthReport>) {
+        let mut watcher = Watcher::new(report);
+        loop {
+            sleep(INTERVAL).await;
+            let observed = nic.error().is_none().then(|| self.0.borrow().clone());
+            let Some(observed) = observed.flatten() else {
+                watcher.publish(Firewall::default());
+                continue;
+            };
+            match Box::pin(watcher.round(&observed)).await {
+                Ok(Some(Repair::RestartAgent)) => return,
+                Ok(_) => {}
+                Err(error) => tracing::warn!(
+                    "could not load the firewall rules of Incus, retrying: {}",
+                    error.describe()
+                ),
+            }
+        }
+    }
+}
+
+struct Watcher {
+    report: watch::Sender<HealthReport>,
+    started_at: Instant,
+    found: Firewall,
+    next_nat_probe: Instant,
+    subnets: Subnets,
+    /// The isolated bridges for which the watcher has last prepared, and when it does so again.
+    prepared: (BTreeSet<String>, Instant),
+    /// Whether a restart of the agent loads an isolation.
+    has_hook: bool,
+    repairs: Repairs,
+}
+
+impl Watcher {
+    fn new(report: watch::Sender<HealthReport>) -> Self {
+        let now = Instant::now();
+        Self {
+            report,
+            started_at: now,
+            found: Firewall::default(),
+            next_nat_probe: now,
+            subnets: Subnets::default(),
+            prepared: (BTreeSet::new(), now),
+            has_hook: false,
+            repairs: Repairs::default(),
+        }
+    }
+
+    async fn round(&mut self, observed: &Observed) -> Result<Option<Repair>, Error> {
+        let Observed {
+            cluster,
+            own,
+            own_bridge,
+            isolated,
+            ..
+        } = observed;
+        if self.prepared.0 != *isolated || self.prepared.1 <= Instant::now() {
+            let result = self.prepare(observed).await.inspect_err(|error| {
+                tracing::info!(
+                    "could not prepare the checks of the firewall, retrying: {}",
+                    error.describe()
+                );
+            });
+            self.prepared = (
+                isolated.clone(),
+                Instant::now() + result.map_or(RETRY_INTERVAL, |()| SUBNET_REFRESH),
+            );
+        }
+        let to_stack = isolated
+            .iter()
+            .find_map(|to| self.subnets.isolation_probe(own_bridge, to));
+        let isolation = probe::send(to_stack, Rules::Unknown).await;
+        self.publish(Firewall {
+            isolation,
+            ..self.found
+        });
+        if self.next_nat_probe <= Instant::now() {
+            self.probe_nat(own_bridge).await;
+        }
+        if observed.is_held {
+            return Ok(None);
+        }
+        let may_restart = self.has_hook && !observed.is_rolling_out;
+        let repair = self
+            .repairs
+            .next(self.found, may_restart, self.started_at.elapsed());
+        match repair {
+            Some(Repair::RestartAgent) => {
+                reload::record(cluster, own, "load the firewall of isolated stacks").await
+            }
+            Some(Repair::ReloadIncusRules) => {
+                tracing::warn!(
+                    "the firewall rules of Incus are missing; the agent makes Incus load them"
+                );
+                reload::record(cluster, own, "load the firewall rules of Incus").await;
+                reload::incus_rules(cluster, own, own_bridge, &observed.workloads).await?;
+                self.probe_nat(own_bridge).await;
+            }
+            None => {}
+        }
+        Ok(repair)
+    }
+
+    /// Reads the subnets. Sets the hook before any flush, so that one restart loads all tables.
+    async fn prepare(&mut self, observed: &Observed) -> Result<(), Error> {
+        self.has_hook = false;
+        self.subnets = firewall::subnets(&observed.cluster).await?;
+        if !observed.isolated.is_empty() {
+            if reload::set_hook(&observed.cluster, &observed.own, &observed.isolated).await? {
+                self.repairs.record_new_hook();
+            }
+            self.has_hook = true;
+        }
+        Ok(())
+    }
+
+    async fn probe_nat(&mut self, own_bridge: &str) {
+        let incus = probe::send(self.subnets.nat_probe(own_bridge), Rules::Missing).await;
+        self.publish(Firewall {
+            incus,
+            ..self.found
+        });
+        self.next_nat_probe = Instant::now() + NAT_INTERVAL;
+    }
+
+    fn publish(&mut self, found: Firewall) {
+        self.found = found;
+        self.repairs.observe(found);
+        let new = found.is_published().then_some(found);
+        self.report
+            .send_if_modified(|report| core::mem::replace(&mut report.firewall, new) != new);
+    }
+}

@@ -1,0 +1,39 @@
+//! Reads what the probes of a member's firewall need. `domain::agent::firewall` makes the decisions.
+
+pub mod reload;
+
+use domain::agent::firewall::probe::{Interface, Subnets};
+use incus::network::{self, Network};
+
+use crate::cluster::Cluster;
+use crate::error::Error;
+use crate::service::{bridge, host};
+
+/// Only this project can have bridges.
+const PROJECT: &str = "default";
+
+/// Returns the subnets of the member to which the client is connected.
+pub async fn subnets(cluster: &Cluster) -> Result<Subnets, Error> {
+    let networks = cluster.client.send(network::list(PROJECT)).await?;
+    let mut lan = None;
+    if let Some(address) = host::address(cluster, &networks, &None).await?
+        && let Some(interface) = host::lan_interface(cluster, address).await?
+    {
+        lan = Interface::parse(&format!("{address}/{}", interface.prefix_length));
+    }
+    let bridges = networks
+        .into_iter()
+        .filter(is_bridge)
+        .map(|one| (one.name, one.config))
+        .collect();
+    Ok(Subnets { bridges, lan })
+}
+
+fn is_bridge(network: &Network) -> bool {
+    network.is_managed_bridge() && network.status == "Created"
+}
+
+/// Returns the name of the bridge of the agent app.
+pub fn bridge_of_agents(cluster: &Cluster, app: &str) -> String {
+    bridge::name(cluster, app)
+}

@@ -1,0 +1,103 @@
+//! Loads the rules of an agent's member again. Each step may run twice.
+
+use std::collections::BTreeSet;
+
+use domain::agent::firewall::reload::{agent_hook, bridge_changes, nic_change};
+use domain::app::observation::Workload;
+use domain::store::history::{Author, EventKind, of_member};
+use incus::instance::Instance;
+use incus::network;
+
+use super::{PROJECT, is_bridge};
+use crate::app::preflight::server_info;
+use crate::cluster::Cluster;
+use crate::context::clock;
+use crate::error::{Error, ignore_not_found};
+use crate::network_lease::patch;
+use crate::service::on;
+use crate::store::history;
+
+/// Makes the agent's next start load the isolation of `bridges`. Returns whether the hook has changed.
+pub async fn set_hook(
+    cluster: &Cluster,
+    own: &Workload,
+    bridges: &BTreeSet<String>,
+) -> Result<bool, Error> {
+    let ports = server_info(cluster).await?.api_ports;
+    patch(cluster, &own.name, |instance| {
+        agent_hook(
+            &instance.expanded_config.clone().unwrap_or_default(),
+            bridges,
+            &ports,
+        )
+    })
+    .await
+}
+
+/// Makes Incus load the rules of the member's bridges, and the filters of `workloads`.
+///
+/// The bridge `probed` comes last, and only if all else has worked. So the probe keeps failing until then.
+pub async fn incus_rules(
+    cluster: &Cluster,
+    own: &Workload,
+    probed: &str,
+    workloads: &[String],
+) -> Result<(), Error> {
+    let mut result = Ok(());
+    for bridge in cluster.client.send(network::list(PROJECT)).await? {
+        if is_bridge(&bridge) && bridge.name != probed {
+            result = result.and(ignore_not_found(
+                reload_bridge(cluster, &own.member, &bridge.name).await,
+            ));
+        }
+    }
+    for workload in workloads {
+        result = result.and(ignore_not_found(reload_filters(cluster, workload).await));
+    }
+    result?;
+    reload_bridge(cluster, &own.member, probed).await
+}
+
+async fn reload_bridge(
+    cluster: &Cluster,
+    member: &Option<String>,
+    name: &str,
+) -> Result<(), Error> {
+    let bridge = cluster
+        .client
+        .send(on(network::get(PROJECT, name), member))
+        .await?;
+    let changes = bridge_changes(&bridge.config).ok_or_else(|| {
+        Error::refused(format!(
+            "the bridge {name} has both BGP next hops, so only a restart of Incus loads its rules"
+        ))
+    })?;
+    for change in changes {
+        let request = network::patch(PROJECT, name, &bridge.description, &change);
+        cluster.client.send(on(request, member)).await?;
+    }
+    Ok(())
+}
+
+async fn reload_filters(cluster: &Cluster, workload: &str) -> Result<(), Error> {
+    let respell =
+        |instance: &Instance| Ok(nic_change(&instance.devices.clone().unwrap_or_default()));
+    if patch(cluster, workload, respell).await? {
+        patch(cluster, workload, respell).await?;
+    }
+    Ok(())
+}
+
+/// Adds a repair to the history, where the user finds it after the problem has gone.
+pub async fn record(cluster: &Cluster, own: &Workload, text: &str) {
+    let author = Author {
+        name: own.name.clone(),
+        at: clock::now(),
+    };
+    let subject = own
+        .member
+        .as_deref()
+        .map_or_else(|| "server".to_owned(), of_member);
+    let event = author.event(EventKind::Restart, subject, text);
+    history::add(cluster, event.because("a program has flushed nftables")).await;
+}

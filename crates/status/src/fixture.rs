@@ -44,6 +44,7 @@ pub(crate) fn status(text: &str) -> AgentStatus {
     });
     let status = json!({
         "usage": usage,
+        "outcomes": { "fence_probes": { "ended": 2, "unproven": 3 }, "recoveries": { "succeeded": 1 } },
         "agent": text, "member": text, "version": text, "is_acting": true,
         "passes": 7, "failed_passes": 1, "fleet": fleet,
     });

@@ -3,6 +3,7 @@
 //! An agent with outdated data reports only its own metrics. So no query has to filter such agents out.
 
 mod gauges;
+mod outcomes;
 #[cfg(test)]
 mod tests;
 mod usage;
@@ -25,6 +26,7 @@ pub(crate) fn render(status: &AgentStatus, now: Timestamp) -> Result<String, fmt
     let mut registry = Registry::with_prefix("homelab");
     let current = status.current_fleet(now);
     add_agent(&mut registry, status, current.is_some());
+    outcomes::add(&mut registry, status.outcomes);
     if let Some(fleet) = current {
         add_fleet(&mut registry, fleet);
         add_members(&mut registry, &fleet.members);

@@ -85,6 +85,9 @@ impl<'a> Mover<'a> {
             let phase = self.record.phase;
             let next = self.record.advance(outcome, clock::unique());
             if phase != Phase::CleaningUp && self.record.phase == Phase::CleaningUp {
+                if self.record.abandons() {
+                    self.context.count_recovery(self.record.error.is_none());
+                }
                 history::add(
                     &self.context.cluster,
                     self.record.event(clock::now(), clock::rfc3339),
@@ -93,7 +96,12 @@ impl<'a> Mover<'a> {
             }
             match next {
                 Next::Continue => continue,
-                Next::Pause => self.store().await?,
+                Next::Pause => {
+                    if self.record.abandons() && self.record.phase != Phase::CleaningUp {
+                        self.context.count_recovery(false);
+                    }
+                    self.store().await?;
+                }
                 Next::End => task::end(&self.context, &self.latest).await?,
             }
             return self.result();

@@ -44,6 +44,9 @@ pub(crate) async fn poll(
     };
     let _ = agent.polls.send(request).await;
     let silence = silence.await.ok();
+    agent
+        .outcomes
+        .send_modify(|all| all.fence_probes.count(silence.is_some()));
     let age = clock::now().since(copy.at);
     fence::check_proof(&record.member, silence, age, standby.max_loss())
         .map(drop)

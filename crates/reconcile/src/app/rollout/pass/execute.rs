@@ -43,7 +43,9 @@ impl Passes<'_, '_> {
         {
             return Err(Error::Store(StoreError::RecordTaken { app: self.app() }));
         }
-        let results = self.run_lanes(lanes(&decision.steps, observation)).await;
+        let results = self
+            .run_lanes(lanes(&decision.steps, observation), observation)
+            .await;
         let succeeded = results.iter().filter(|(_, result)| result.is_ok()).count();
         if let Some(error) = self.remember(results)? {
             return self.catch_up(error).await.map(|()| Next::Again);
@@ -68,7 +70,11 @@ impl Passes<'_, '_> {
     }
 
     /// Runs the lanes (lists of steps) concurrently, each up to its first failure or the deadline. Returns the results.
-    async fn run_lanes(&self, lanes: Vec<Vec<Step>>) -> Vec<(Step, Result<StepOutput, Error>)> {
+    async fn run_lanes(
+        &self,
+        lanes: Vec<Vec<Step>>,
+        observation: &Observation,
+    ) -> Vec<(Step, Result<StepOutput, Error>)> {
         let (rollout, deadline) = (&*self.rollout, self.deadline());
         let create = match self.goal {
             Goal::Declared(target) => &target.create,
@@ -97,6 +103,13 @@ impl Passes<'_, '_> {
                     &rollout.secrets,
                 );
                 let has_failed = result.is_err();
+                if let Step::Migrate { name, .. } = &step
+                    && observation
+                        .workload(name)
+                        .is_some_and(|one| !one.status.is_reachable())
+                {
+                    rollout.context.count_recovery(!has_failed);
+                }
                 results.push((step, result));
                 if has_failed {
                     break;

@@ -104,7 +104,7 @@ async fn relocate(context: &Context, plan: &Plan, fleet: &Fleet) -> Result<(), E
         },
     ) = (&context.cluster, &plan.request);
     let mut record = fleet.app(unit.name());
-    if record.stopped().is_some() {
+    if record.stopped().is_some() && plan.method != Method::Live {
         return Err(Error::refused(format!(
             "{unit} is stopped, and has no local data to move. Run `homelabctl start {}` first",
             unit.name()

@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::{MoveRecord, Unit, check};
-use crate::app::observation::{Member, Observation, Workload};
+use crate::app::observation::{Member, Observation, Status, Workload};
 use crate::app::preflight::Facts;
+use crate::app::rollout::relocation::migrates;
 use crate::app::spec::place::Place;
 use crate::app::spec::{AppSpec, Strategy, VolumeClass};
 use crate::stack::StackSpec;
@@ -55,7 +56,7 @@ pub struct Site {
 pub enum Method {
     /// A new generation starts next to the old one.
     Replace,
-    /// The virtual machine moves while it runs.
+    /// The virtual machine moves with its root disk, and keeps running.
     Live,
     /// The old generation stops, and a new one starts.
     Restart,
@@ -74,7 +75,21 @@ impl Method {
             Self::Copy
         } else if spec.live_migration {
             Self::Live
-        } else if spec.strategy() == Strategy::BlueGreen {
+        } else {
+            Self::of_new_generation(spec)
+        }
+    }
+
+    /// Like [`of`](Self::of), for a workload that may be outdated.
+    pub fn of_workload(spec: &AppSpec, workload: &Workload) -> Self {
+        match Self::of(spec) {
+            Self::Live if !migrates(spec, workload) => Self::of_new_generation(spec),
+            method => method,
+        }
+    }
+
+    fn of_new_generation(spec: &AppSpec) -> Self {
+        if spec.strategy() == Strategy::BlueGreen {
             Self::Replace
         } else {
             Self::Restart
@@ -263,7 +278,7 @@ impl Plan {
             format!(
                 "Workload {} {}.",
                 one.name_and_member(),
-                self.method.describe(to)
+                self.method.describe(one, to)
             )
         });
         volumes.chain(workloads).collect()
@@ -272,10 +287,13 @@ impl Plan {
 
 impl Method {
     /// Completes a sentence about a workload that moves to `to`.
-    pub fn describe(self, to: &str) -> String {
+    pub fn describe(self, workload: &Workload, to: &str) -> String {
         match self {
             Self::Replace => format!("keeps serving until a new generation on {to} is healthy"),
-            Self::Live => format!("migrates to {to} while it runs"),
+            Self::Live if workload.status == Status::Running => {
+                format!("migrates to {to} while it runs")
+            }
+            Self::Live => format!("migrates to {to} with its root disk while it is off"),
             Self::Restart => format!("stops, and a new generation starts on {to}"),
             Self::Copy => format!(
                 "stops while the last changes are copied, and a new generation starts on {to}"

@@ -3,17 +3,16 @@
 mod aborted;
 mod blockers;
 pub(crate) mod interrupted;
+mod machines;
 
 use crate::fixtures::stacks::{app, apply_stack, names_in};
 use crate::site::{Site, seconds, spec};
-use domain::app::spec::{AppSpec, AppType, Kind, Placement, Replicas};
+use domain::app::spec::{AppSpec, AppType, Placement};
 use domain::moves::{Request, Unit};
-use incus::image;
 use reconcile::error::Error;
 use reconcile::moves;
 use serde_json::json;
 use simulator::server::Fate;
-use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 use tokio::time::sleep;
 
@@ -196,46 +195,6 @@ async fn a_stateless_app_moves_without_a_stop() {
     site.apply(&pinned("web", "m3")).await.expect("an apply");
     assert_eq!(site.member_of("web"), "m2");
     site.expect_quiet(300).await;
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_virtual_machine_with_live_migration_moves_while_it_runs() {
-    let site = Site::with(&[]).await;
-    let client = &site.cluster.client;
-    let disk = client
-        .finish(image::upload(
-            "default",
-            crate::archive::archive(&[], "rootfs.img").into(),
-            &BTreeMap::new(),
-        ))
-        .await
-        .expect("an image");
-    let fingerprint = disk.metadata["fingerprint"]
-        .as_str()
-        .expect("a fingerprint");
-    client
-        .send(image::create_alias("default", "disk", fingerprint))
-        .await
-        .expect("an alias");
-    let mut vm = AppSpec {
-        image: spec("web", "disk").image,
-        ..pinned("web", "m1")
-    };
-    (vm.workload.kind, vm.live_migration, vm.replicas) = (Kind::Vm, true, Replicas::Count(1));
-    site.apply(&vm).await.expect("an app");
-    site.requests();
-    move_to(&site, Unit::App("web".to_owned()), "m2")
-        .await
-        .expect("a move");
-    assert_eq!(
-        (site.describe("web"), site.member_of("web")),
-        (vec!["web-g0 disk".to_owned()], "m2".to_owned())
-    );
-    assert!(
-        site.requests()
-            .iter()
-            .all(|(_, line)| !line.starts_with("PUT"))
-    );
 }
 
 #[tokio::test(start_paused = true)]

@@ -222,7 +222,7 @@ impl<'a> Pass<'a> {
             return None;
         };
         let in_place = match self.relocation(serving) {
-            Some(relocation) => self.migrate_live(serving, relocation),
+            Some(relocation) => self.migrate_machine(serving, relocation),
             None if self.work.must_restart(serving) => None,
             None => self.begin_reload(serving).or_else(|| self.resize(serving)),
         };

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Inputs;
 use crate::app::observation::Workload;
+use crate::app::spec::AppSpec;
 use crate::store::rollout_record::RolloutRecord;
 use crate::store::{AppRecord, Progress};
 
@@ -36,6 +37,11 @@ impl Relocation {
             .map(|one| (one.name.clone(), relocation()))
             .collect()
     }
+}
+
+/// Whether a relocation takes the instance itself along. Otherwise a new generation replaces it.
+pub fn migrates(spec: &AppSpec, workload: &Workload) -> bool {
+    spec.live_migration && workload.spec == spec.hash()
 }
 
 impl<'a> Inputs<'a> {

@@ -51,7 +51,7 @@ pub(super) fn before_rollout(
         format!(
             "{}: move to {to}: the workload {}",
             one.place,
-            Method::of(spec).describe(to)
+            Method::of_workload(spec, one).describe(one, to)
         )
     });
     if Method::of(spec) != Method::Copy {

@@ -1,26 +1,41 @@
-//! Moves an instance itself to another member, instead of replacing it: a running virtual machine, or the workload of a
+//! Moves an instance itself to another member, instead of replacing it: a virtual machine, or the workload of a
 //! fenced member.
 
 use super::Pass;
 use crate::app::observation::{Status, Workload};
-use crate::app::rollout::Decision;
-use crate::app::rollout::relocation::Relocation;
-use crate::app::rollout::slot::Slot;
+use crate::app::rollout::relocation::{Relocation, migrates};
+use crate::app::rollout::slot::{Slot, is_down};
 use crate::app::rollout::step::Step;
+use crate::app::rollout::{Decision, Next, PROBE_INTERVAL};
 use crate::app::spec::place::Place;
 use crate::recovery;
 
 impl<'a> Pass<'a> {
-    /// Moves a running virtual machine, unless it needs a new generation anyway.
-    pub(super) fn migrate_live(
+    /// Moves a virtual machine with its root disk, unless it needs a new generation anyway.
+    pub(super) fn migrate_machine(
         &self,
         workload: &Workload,
         relocation: &Relocation,
     ) -> Option<Decision> {
-        let can_migrate = self.spec.live_migration
-            && workload.status == Status::Running
-            && workload.spec == self.spec_hash;
-        can_migrate.then(|| self.migrate(workload, &relocation.to, &relocation.reason))
+        migrates(self.spec, workload).then(|| match workload.status {
+            Status::Running | Status::Stopped | Status::Evacuated => {
+                self.migrate(workload, &relocation.to, &relocation.reason)
+            }
+            // A guest that hangs or is frozen can't migrate while it runs.
+            Status::Failed | Status::Other => self.stop(workload),
+            Status::Moving | Status::Unknown | Status::Lost => Decision {
+                next: Next::Wait(PROBE_INTERVAL),
+                ..self.no_steps()
+            },
+        })
+    }
+
+    /// Moves a virtual machine of an app that a person has stopped.
+    pub(super) fn migrate_stopped(&self) -> Option<Decision> {
+        let workloads = self.observation.workloads.iter();
+        workloads
+            .filter(|one| is_down(one))
+            .find_map(|one| self.migrate_machine(one, self.relocation(one)?))
     }
 
     /// Takes a workload off its member, if the member is fenced and all disks of the workload are on a shared pool.

@@ -16,6 +16,7 @@ impl<'a> Pass<'a> {
         }
         self.first_slot(Self::recover)
             .or_else(|| self.first_slot(Self::delete_unwanted))
+            .or_else(|| self.migrate_stopped())
             .or_else(|| self.create_all_missing())
             .or_else(|| self.wait())
             .unwrap_or_else(|| {

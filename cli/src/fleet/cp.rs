@@ -89,6 +89,7 @@ pub(super) async fn run(args: Cp) -> Result<String> {
     if args.replace {
         return replace::run(
             &cluster,
+            &look,
             &look.fleet.unit_of(app),
             mounts.volume_at(path)?,
             &args,

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use clap::Args;
+use domain::app::root_disk;
 use domain::recovery::{Fate, Outlook};
 use domain::usage::{Usage, forecast};
 use reconcile::context::Context;
@@ -107,7 +108,14 @@ pub(super) async fn confirm(args: FenceConfirm) -> Result<String> {
     let mut lines = vec![format!(
         "Confirm only if you have seen that {member} is off. If it runs, an app may run twice and damage its data."
     )];
-    for (_, name, fate) in Outlook::of(&snapshot.view(&cluster.project), member).workloads {
+    let mut disks = Vec::new();
+    for (app, name, fate) in Outlook::of(&snapshot.view(&cluster.project), member).workloads {
+        if matches!(fate, Fate::FailsOver { .. }) {
+            let seen = snapshot.app(&app);
+            disks.extend(root_disk::warnings(&snapshot.fleet, &app, &seen, |one| {
+                one.name == name
+            }));
+        }
         match fate {
             Fate::RestartsWhenFenced(to) => lines.push(format!("  {name} {}", Fate::Restarts(to))),
             Fate::FailsOver {
@@ -125,7 +133,7 @@ pub(super) async fn confirm(args: FenceConfirm) -> Result<String> {
             Fate::Stays(_) | Fate::StopsWithMember => {}
         }
     }
-    text::print(lines)?;
+    text::print(lines.into_iter().chain(disks))?;
     text::confirm(member, args.yes)?;
     let deadline = Deadline::new(Default::default(), Duration::MAX);
     recovery::confirm(&Context::new(&cluster, &deadline), member, recovery::probe).await?;

@@ -1,6 +1,7 @@
 //! `homelabctl stop`, `start` and `restart`.
 
 use clap::Args;
+use domain::interruption;
 use domain::moves::Unit;
 use domain::power::Action;
 use domain::store::Progress;
@@ -58,6 +59,9 @@ pub(super) async fn run(args: Power, action: Action) -> Result<String> {
         siblings.filter(|other| action != Action::Stop && !runs(other) && !apps.contains(other))
     {
         text::print([format!("App {other} of the same stack stays stopped.")])?;
+    }
+    for line in interruption::of_power(&look.view(&cluster.project), &apps, action) {
+        text::print([line])?;
     }
     let (mut lines, mut evacuated) = (Vec::new(), Vec::new());
     for app in &apps {

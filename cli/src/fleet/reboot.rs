@@ -3,8 +3,8 @@
 use core::time::Duration;
 
 use clap::Args;
-use domain::app::observation::Status;
-use reconcile::observe::snapshot::{self, Snapshot};
+use domain::interruption::{MemberWork, only_on};
+use reconcile::observe::snapshot;
 use reconcile::reboot;
 use serde_json::json;
 
@@ -47,30 +47,24 @@ pub(super) async fn run(args: Reboot) -> Result<String> {
     }
     let members = if args.all { known } else { args.members };
     reboot::check(&cluster, &snapshot)?;
+    let view = snapshot.view(&cluster.project);
+    let effects =
+        |member: &str| MemberWork::Reboot.describe(&view, &snapshot.stored_volumes, member);
     if args.json {
         let object = |member: &String| {
-            let apps = interrupted_apps(&snapshot, &cluster.project, member);
-            let moved = moved_apps(&snapshot, &cluster.project, member);
-            json!({ "name": member, "interrupted_apps": apps, "moved_apps": moved })
+            let units = domain::reboot::leaving(&view, member);
+            let moved = Vec::from_iter(units.iter().flat_map(|unit| unit.apps(view.fleet)));
+            let mut apps = only_on(&view, member);
+            apps.retain(|app| !moved.contains(app));
+            json!({ "name": member, "interrupted_apps": apps, "moved_apps": moved, "effects": effects(member) })
         };
         return Ok(output::json(
             &json!({ "members": Vec::from_iter(members.iter().map(object)) }),
         )?);
     }
-    let lines = members.iter().map(|member| {
-        let sentence = |text: &str, apps: Vec<String>| match apps.as_slice() {
-            [] => String::new(),
-            apps => format!(" {text}: {}.", apps.join(", ")),
-        };
-        let moved = sentence(
-            "These apps first move to their standby, and stop briefly",
-            moved_apps(&snapshot, &cluster.project, member),
-        );
-        let interrupted = sentence(
-            "These apps run only there, and are down meanwhile",
-            interrupted_apps(&snapshot, &cluster.project, member),
-        );
-        format!("Reboot {member}.{moved}{interrupted}")
+    let lines = members.iter().flat_map(|member| {
+        let details = effects(member).into_iter().map(|line| format!("  {line}"));
+        [format!("Reboot {member}.")].into_iter().chain(details)
     });
     text::print(lines)?;
     if args.dry_run {
@@ -88,28 +82,4 @@ pub(super) async fn run(args: Reboot) -> Result<String> {
         "Rebooted {}. All apps are healthy.",
         members.join(", ")
     ))
-}
-
-/// Returns the apps that move off `member` before it reboots.
-fn moved_apps(snapshot: &Snapshot, project: &str, member: &str) -> Vec<String> {
-    let units = domain::reboot::leaving(&snapshot.view(project), member);
-    let apps = units.iter().flat_map(|unit| unit.apps(&snapshot.fleet));
-    apps.collect()
-}
-
-/// Returns the apps that stay on `member`, and have no running workload elsewhere.
-fn interrupted_apps(snapshot: &Snapshot, project: &str, member: &str) -> Vec<String> {
-    let view = snapshot.view(project);
-    let only_there = view.apps.iter().filter(|(_, seen)| {
-        let mut running = seen
-            .workloads
-            .iter()
-            .filter(|one| one.status == Status::Running)
-            .peekable();
-        running.peek().is_some()
-            && running.all(|one| one.member.as_deref().is_none_or(|name| name == member))
-    });
-    let moved = moved_apps(snapshot, project, member);
-    let names = only_there.map(|(app, _)| (*app).to_owned());
-    names.filter(|app| !moved.contains(app)).collect()
 }

@@ -9,6 +9,7 @@ pub mod preflight;
 pub mod reload;
 pub mod render;
 pub mod rollout;
+pub mod root_disk;
 pub mod share;
 pub mod spec;
 pub mod unpack;

@@ -13,6 +13,7 @@ pub mod health;
 pub mod helper;
 pub mod image;
 pub mod install;
+pub mod interruption;
 pub mod job;
 pub mod logs;
 pub mod member;

@@ -5,6 +5,7 @@
 
 mod abort;
 mod check;
+mod effects;
 mod evacuation;
 mod lock;
 mod loss;
@@ -33,7 +34,9 @@ use crate::store::{AppRecord, Fleet, Progress};
 pub use abort::Abort;
 pub(crate) use check::ties;
 pub use check::{PoolSpace, check_space};
-pub use evacuation::evacuation_requests;
+pub use effects::describe_declared;
+pub(crate) use effects::losses;
+pub use evacuation::{Departure, evacuation_requests};
 pub use lock::Starter;
 pub use pin::kept_member_warning;
 pub use plan::{Method, Plan, Request, Site};
@@ -100,7 +103,7 @@ impl Unit {
             .map_or_else(|| Self::App(spec.name.clone()), Self::Stack)
     }
 
-    /// Returns the units that only a move of data takes off their member, and that allow its stop.
+    /// Returns the units that only a move of data takes off their member, and whose declaration may allow that move.
     pub fn with_data(fleet: &Fleet) -> BTreeSet<Self> {
         let specs = fleet
             .apps
@@ -111,7 +114,7 @@ impl Unit {
             .filter(|spec| Method::of(spec) == Method::Copy)
             .map(Self::of);
         apps.chain(fleet.stacks.keys().cloned().map(Self::Stack))
-            .filter(|unit| unit.allows_stop(fleet))
+            .filter(|unit| unit.allows_stop(fleet) || fleet.has_auto_failover(unit))
             .collect()
     }
 

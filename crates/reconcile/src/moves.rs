@@ -4,6 +4,7 @@
 
 mod abort;
 mod clean_up;
+mod evacuation;
 mod mover;
 mod observe;
 mod restore;
@@ -13,7 +14,7 @@ mod switch;
 use core::time::Duration;
 
 use domain::app::rollout::relocation::Relocation;
-use domain::moves::{Method, MoveRecord, Phase, Plan, Request, Site, Unit, evacuation_requests};
+use domain::moves::{Method, MoveRecord, Phase, Plan, Request, Site, Unit};
 use futures_util::FutureExt as _;
 use mover::Mover;
 
@@ -23,8 +24,9 @@ use crate::error::{Error, RolloutError};
 use crate::store::{self, Fleet, run};
 
 pub use abort::{Unfinished, abort, plan_abort};
+pub use evacuation::{away_from, movable};
 pub use observe::dry_run;
-pub(crate) use observe::{dry_run_of, movable, site};
+pub(crate) use observe::{dry_run_of, site};
 
 /// The time limit of a move that `homelabctl` or the agent makes.
 pub const TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
@@ -201,23 +203,5 @@ fn unfinished(context: &Context, unit: &Unit, site: &Site) -> Result<Option<Move
             obstacle,
         }
         .into()
-    })
-}
-
-/// Moves a unit off `member`, to the least busy member that can take it.
-pub(crate) async fn away_from(context: &Context, unit: &Unit, member: &str) -> Result<(), Error> {
-    let listing = crate::observe::list(&context.cluster).await?;
-    run::with_heartbeat(&context.cluster, settle(context, unit, &log)).await?;
-    let mut issues = Vec::new();
-    for request in evacuation_requests(unit, member, &listing.members, &listing.instances) {
-        let (mut plan, _) = dry_run(&context.cluster, &request).await?;
-        if plan.issues.is_empty() {
-            return run(context, &request, &log).await;
-        }
-        issues.append(&mut plan.issues);
-    }
-    Err(Error::Preflight {
-        app: unit.name().to_owned(),
-        issues,
     })
 }

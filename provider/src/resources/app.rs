@@ -129,10 +129,18 @@ impl Resource for App {
             }
             found
         };
+        let of_move = async {
+            let name = prior.attr("name").as_str().map(str::to_owned);
+            let members = [prior, config].map(|object| object.attr("placement").attr("member"));
+            let unit = name.map(domain::moves::Unit::App);
+            Diagnostics::from_iter(
+                super::interruptions::of_move(&self.session, unit, members).await,
+            )
+        };
         let all = async {
-            <[Diagnostics; 9]>::from(tokio::join!(
+            <[Diagnostics; 10]>::from(tokio::join!(
                 of_new_app, of_service, of_bridge, of_change, of_stack, of_data, of_volumes,
-                of_secrets, of_standby
+                of_secrets, of_standby, of_move
             ))
         };
         tokio::select! {

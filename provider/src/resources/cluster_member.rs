@@ -24,6 +24,7 @@ use tfplugin::{
     Plan, ReadRequest, ReadState, Resource, Schema, UpdateRequest, Value,
 };
 
+use super::interruptions;
 use crate::diagnose::{self, UnresponsiveReason};
 use crate::session::{NoCluster, Session};
 use change::ChangeContext;
@@ -75,6 +76,14 @@ impl Resource for ClusterMember {
         plan::plan(plan);
         let warnings = self.outlook.warnings(plan);
         plan.diagnostics.extend(warnings);
+    }
+
+    async fn check_plan(&self, config: &Value, prior: &Value, _call: &Call) -> Diagnostics {
+        Diagnostics::from_iter(interruptions::of_member(&self.session, config, prior).await)
+    }
+
+    async fn check_destroy(&self, prior: &Value, call: &Call) -> Diagnostics {
+        self.check_plan(&Value::Null, prior, call).await
     }
 
     async fn create(&self, request: CreateRequest, call: &Call) -> Applied {
@@ -132,7 +141,12 @@ impl Resource for ClusterMember {
         {
             Ok(cluster) => {
                 self.session.about_to_write().await;
-                change::update(&self.change_context(&cluster, call), request).await
+                let prior = request.prior.clone();
+                let mut applied =
+                    change::update(&self.change_context(&cluster, call), request).await;
+                let down = interruptions::after_update(&cluster, &applied.state, &prior).await;
+                applied.diagnostics.extend(down);
+                applied
             }
             Err(none) => Applied::failed(request.prior, none.diagnostic()).private(request.private),
         }

@@ -5,6 +5,7 @@ mod cluster_member;
 mod deposed;
 mod devices;
 mod instance;
+mod interruptions;
 mod job;
 mod network;
 mod protection;

@@ -134,6 +134,13 @@ impl Resource for Stack {
         }
         diagnostics
             .extend(super::standby::warnings(&self.session, Unit::Stack, config, prior).await);
+        let unit = prior
+            .attr("name")
+            .as_str()
+            .map(str::to_owned)
+            .map(Unit::Stack);
+        let members = [prior.attr("member"), config.attr("member")];
+        diagnostics.extend(super::interruptions::of_move(&self.session, unit, members).await);
         diagnostics.extend(diagnose::warnings(&warnings));
         diagnostics
             .extend(secret_check::of_backup(&self.session, Unit::Stack, config, prior).await);

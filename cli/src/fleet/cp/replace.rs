@@ -1,12 +1,14 @@
 //! `homelabctl cp --replace`: fills a new volume, and switches to it as a restore does.
 
+use domain::app::root_disk;
+use domain::interruption;
 use domain::moves::Unit;
 use domain::protection::PointKind;
 use domain::volume_copy::StoredVolume;
 use reconcile::cluster::Cluster;
 use reconcile::moves::TIMEOUT;
+use reconcile::observe::snapshot::Snapshot;
 use reconcile::protection::{catalog, import};
-use reconcile::store::read_fleet;
 
 use super::remote::Remote;
 use super::{Cp, Local, Transfer};
@@ -15,6 +17,7 @@ use crate::fleet::{Result, interruptible, text};
 
 pub(super) async fn run(
     cluster: &Cluster,
+    look: &Snapshot,
     unit: &Unit,
     volume: &StoredVolume,
     args: &Cp,
@@ -28,19 +31,21 @@ pub(super) async fn run(
     import::check(cluster, unit, volume, transfer.bytes())
         .await
         .map_err(|error| format!("{}. Nothing was changed", error.describe()))?;
-    text::print([
+    let apps = unit.apps(&look.fleet);
+    let disks = |app: &String| root_disk::warnings(&look.fleet, app, &look.app(app), |_| true);
+    let mut lines = vec![
         format!(
             "{} will replace all data of volume {name}. The {unit} stops for the switch.",
             transfer.summary()
         ),
         "The current data stays as a rescue volume.".to_owned(),
-        read_fleet(cluster)
-            .await?
-            .stopped_notice(unit)
-            .unwrap_or_else(|| {
-                format!("If the {unit} fails on the new data, it returns to the current data.")
-            }),
-    ])?;
+        look.fleet.stopped_notice(unit).unwrap_or_else(|| {
+            format!("If the {unit} fails on the new data, it returns to the current data.")
+        }),
+    ];
+    lines.extend(interruption::of_stop(&look.fleet, &apps));
+    lines.extend(apps.iter().flat_map(disks));
+    text::print(lines)?;
     text::confirm(unit.name(), args.yes)?;
     let fill = async |stream| text::print(transfer.run(&Remote::open(stream).await?, "/").await?);
     // The copy has a bar of its own.

@@ -229,6 +229,9 @@ pub struct Observation {
     /// The workloads that are OCI containers, by instance name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub containers: BTreeMap<String, Container>,
+    /// The workloads that Incus has created from an OCI image. `containers` lacks those without `oci.entrypoint`.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub from_oci_image: BTreeSet<String>,
     /// The files that reload, by instance name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub files: BTreeMap<String, ObservedFiles>,

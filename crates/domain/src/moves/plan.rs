@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::{MoveRecord, Unit, check};
+use super::{MoveRecord, Unit, check, effects};
 use crate::app::observation::{Member, Observation, Status, Workload};
 use crate::app::preflight::Facts;
 use crate::app::rollout::relocation::migrates;
@@ -111,6 +111,8 @@ pub struct Plan {
     pub volumes: Vec<(Option<Place>, StoredVolume)>,
     /// The reasons why the move can't work.
     pub issues: Vec<Issue>,
+    /// What the move interrupts and deletes, one sentence per line.
+    effects: Vec<String>,
 }
 
 impl Site {
@@ -202,6 +204,7 @@ impl Plan {
                 .collect(),
             volumes,
             issues: Vec::new(),
+            effects: Vec::new(),
             request,
         };
         if plan.method != Method::Copy {
@@ -209,6 +212,7 @@ impl Plan {
             plan.volumes.clear();
         }
         plan.issues = check::all(&plan, site);
+        plan.effects = effects::of_plan(&plan, site);
         plan
     }
 
@@ -281,7 +285,10 @@ impl Plan {
                 self.method.describe(one, to)
             )
         });
-        volumes.chain(workloads).collect()
+        volumes
+            .chain(workloads)
+            .chain(self.effects.clone())
+            .collect()
     }
 }
 

@@ -2,6 +2,9 @@
 
 use super::{MoveRecord, Restore, Site};
 use crate::agent::report::in_seconds;
+use crate::app::observation::Workload;
+use crate::app::root_disk;
+use crate::interruption;
 use crate::volume_copy::{Source, StoredVolume};
 
 impl MoveRecord {
@@ -28,6 +31,11 @@ impl MoveRecord {
             )
         }];
         lines.extend(site.fleet.stopped_notice(unit));
+        lines.extend(interruption::of_stop(&site.fleet, &unit.apps(&site.fleet)));
+        for (app, seen) in &site.apps {
+            let is_replaced = |one: &Workload| self.place.iter().all(|place| *place == one.place);
+            lines.extend(root_disk::warnings(&site.fleet, app, seen, is_replaced));
+        }
         if self.copy.from != self.copy.to {
             lines.push(format!("It then runs on {}.", self.copy.to));
         }

@@ -14,6 +14,15 @@ pub fn outlook<'a>(view: &FleetView<'a>, unit: &Unit) -> Result<&'a Point, Strin
         return Err("its failover is manual".to_owned());
     }
     let home = failover::home(view, unit).ok_or("it has no workload yet")?;
+    if is_evacuated(view, home) {
+        return Err(format!(
+            "{home} is evacuated. Bring that member online, or run `homelabctl move {} MEMBER --allow-stop` while it has power",
+            unit.argument()
+        ));
+    }
+    if let Some(record) = view.fleet.unreadable_of(unit) {
+        return Err(format!("its record {} is unreadable", record.profile));
+    }
     let copy = check_possible(view, unit, home)?;
     let workloads = workloads_on(view, unit, home);
     let names = || {
@@ -42,6 +51,12 @@ pub fn outlook<'a>(view: &FleetView<'a>, unit: &Unit) -> Result<&'a Point, Strin
     } else {
         Err(format!("{reason}, which takes up to three minutes"))
     }
+}
+
+/// Incus never lists an evacuated member as offline, so nothing fails over from it.
+pub(crate) fn is_evacuated(view: &FleetView<'_>, member: &str) -> bool {
+    let mut members = view.members.iter();
+    members.any(|one| one.name == member && one.status == MemberStatus::Evacuated)
 }
 
 /// Returns the record, if the silence of its voters would prove that all `workloads` on `home` are cut off.

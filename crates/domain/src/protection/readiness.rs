@@ -7,7 +7,7 @@ use crate::agent::FleetView;
 use crate::agent::report::{Finding, Object};
 use crate::app::observation::{Status, Workload};
 use crate::moves::Unit;
-use crate::network_lease::outlook::outlook;
+use crate::network_lease::outlook::{is_evacuated, outlook};
 use crate::store::history::{self, EventKind};
 
 /// The agents begin a failover within this time after they have recorded a member's failure, unless they still hear that
@@ -59,8 +59,7 @@ pub(super) fn sentence(view: &FleetView<'_>, unit: &Unit) -> Option<String> {
     view.fleet.standby(unit)?;
     let home = failover::home(view, unit)
         .filter(|home| !is_running(view, unit) && !failover::is_confirmed(view, home))?;
-    let by_hand = failover::copy(view, unit, home)
-        .is_ok()
+    let by_hand = (failover::copy(view, unit, home).is_ok() && !is_evacuated(view, home))
         .then(|| format!("If {home} is off, run `homelabctl fence-confirm {home}`."));
     Some(match (Readiness::of(view, unit), by_hand) {
         (Readiness::Automatic, _) if duty::is_offline(view, home) => {

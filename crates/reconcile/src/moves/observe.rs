@@ -1,6 +1,6 @@
 //! Reads the state that a move needs, and makes its dry run.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use domain::app::observation::MemberStatus;
 use domain::app::spec::{AppSpec, Placement};
@@ -109,18 +109,4 @@ pub(crate) async fn dry_run_of(
         }
     }
     Ok((plan, site))
-}
-
-/// Returns the units on `member` that have local data and allow a stop, each with the names of its volumes there.
-pub(crate) async fn movable(
-    cluster: &Cluster,
-    member: &str,
-) -> Result<BTreeMap<Unit, BTreeSet<String>>, Error> {
-    let mut movable = BTreeMap::new();
-    for unit in Unit::with_data(&*crate::store::read_fleet(cluster).await?) {
-        if let Some(volumes) = site(cluster, &unit).await?.volumes_on(&unit, member) {
-            movable.insert(unit, volumes);
-        }
-    }
-    Ok(movable)
 }

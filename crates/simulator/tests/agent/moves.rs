@@ -2,6 +2,7 @@
 
 mod aborted;
 mod blockers;
+mod effects;
 pub(crate) mod interrupted;
 mod machines;
 

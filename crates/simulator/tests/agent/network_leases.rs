@@ -1,5 +1,6 @@
 //! Tests of `failover = "auto"`: the agents arm a lease, fail over without a person, and end their guards.
 
+mod evacuation;
 mod failover;
 mod release;
 mod setup;

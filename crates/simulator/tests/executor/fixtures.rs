@@ -66,3 +66,12 @@ pub(crate) fn declare(name: &str, r#type: AppType, replicas: Replicas, alias: &s
     }
     spec
 }
+
+/// Makes the workloads count as OCI containers, whose root disk holds no data. The simulator has no registry.
+#[allow(dead_code, reason = "not all test programs use it")]
+pub(crate) fn as_oci(mut spec: AppSpec) -> AppSpec {
+    spec.workload
+        .config
+        .insert("image.type".to_owned(), "oci".to_owned());
+    spec
+}

@@ -2,6 +2,7 @@
 //! during the apply and requires the same result, so this module uses the last refresh's time instead of the clock.
 
 mod known;
+mod losses;
 mod moves;
 
 use domain::app::COMPUTED_ATTRIBUTES;
@@ -9,7 +10,7 @@ use domain::app::adoption::{self, Refusal};
 use domain::app::observation::Observation;
 use domain::app::oci;
 use domain::app::rollout::Inputs;
-use domain::app::rollout::forecast;
+use domain::app::rollout::forecast::{self, Forecast};
 use domain::app::rollout::phase;
 use domain::app::spec::declared::SpecError;
 use domain::app::spec::{self, AppSpec, AppType, Replicas};
@@ -27,6 +28,7 @@ use super::model::declared;
 use super::private::{self, Private};
 use super::schema::no_steps;
 use crate::diagnose;
+use losses::Change;
 
 /// The attributes that are unknown in the plan of a changed app, unless [`known`] can predict their values.
 const CHANGING: [&str; 5] = ["workloads", "endpoints", "phase", "revision", "last_error"];
@@ -37,6 +39,8 @@ pub(super) fn plan(plan: &mut Plan<'_>, is_isolated: Option<bool>) {
         if plan.prior.attr("type").as_str() == Some(AppType::Agent.name()) {
             plan.diagnostics.push(diagnose::agent_destroyed());
         }
+        let seen = Private::read(&plan.private);
+        warn_of_losses(plan, seen.as_ref(), Change::Destroys);
         return;
     }
     let spec = match declared(plan.config).spec() {
@@ -135,7 +139,10 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>, is_isolated: Option<b
             .with_member_of(published),
         None => spec,
     });
+    let is_replaced = !plan.prior.attr("type").is_null() && plan.attr_changed("type")
+        || plan.attr_changed("name");
     let Some(spec) = spec else {
+        warn_of_losses(plan, private.as_ref(), Change::Unknown);
         mark_changed(plan, Value::Unknown);
         plan.set_unknown("image_digest");
         return;
@@ -199,8 +206,16 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>, is_isolated: Option<b
         return plan.diagnostics.push(refusal);
     }
     let steps = match &private {
-        Some(seen) => match steps(&spec, seen) {
-            Ok(steps) => texts(steps),
+        Some(seen) => match predict(&spec, seen) {
+            Ok(Forecast { steps, remaining }) => {
+                let change = if is_replaced {
+                    Change::Destroys
+                } else {
+                    Change::Keeps(&remaining)
+                };
+                warn_of_losses(plan, Some(seen), change);
+                texts(steps)
+            }
             Err(refused) => {
                 let refused = import::adoption_refused(&spec.name, &refused);
                 return plan.diagnostics.push(refused);
@@ -250,16 +265,20 @@ fn fill_after_import(plan: &mut Plan<'_>, spec: Option<&AppSpec>) {
 }
 
 /// Predicts the steps of the apply, starting with adoptions.
-fn steps(spec: &AppSpec, seen: &Private) -> Result<Vec<String>, Vec<Refusal>> {
+fn predict(spec: &AppSpec, seen: &Private) -> Result<Forecast, Vec<Refusal>> {
     let (mut steps, after) = adoption::forecast(spec, &seen.adopts, &seen.observation, seen.at)?;
     let (moves, after, work) = moves::before_rollout(spec, seen, after);
     steps.extend(moves);
+    let Forecast {
+        steps: rollout,
+        remaining,
+    } = forecast::when_started(&Inputs::new(spec, &after, &work, seen.at));
     if seen.work.is_stopped {
         steps.push(format!(
             "stay stopped; `homelabctl start {}` rolls the changes out",
             spec.name
         ));
-        return Ok(steps);
+        return Ok(Forecast { steps, remaining });
     }
     if seen
         .spec
@@ -269,7 +288,7 @@ fn steps(spec: &AppSpec, seen: &Private) -> Result<Vec<String>, Vec<Refusal>> {
         let verb = if spec.is_isolated { "join" } else { "leave" };
         steps.push(format!("{verb} the isolated network of the stack"));
     }
-    steps.extend(forecast::steps(&Inputs::new(spec, &after, &work, seen.at)));
+    steps.extend(rollout);
     let before = seen.spec.as_ref().map_or(&[][..], AppSpec::ports);
     steps.extend(known::service_steps(
         before,
@@ -278,7 +297,7 @@ fn steps(spec: &AppSpec, seen: &Private) -> Result<Vec<String>, Vec<Refusal>> {
     ));
     let login = seen.changed_login.iter();
     steps.extend(login.map(|registry| format!("update the stored login for {registry}")));
-    Ok(steps)
+    Ok(Forecast { steps, remaining })
 }
 
 /// Sets the image digest of `spec`, so that the apply uses the image that the plan showed.
@@ -322,6 +341,11 @@ fn nothing_to_do(spec: &AppSpec, seen: &Private) -> bool {
         phase::has_work(&Inputs::new(spec, &seen.observation, &seen.work, seen.at))
     };
     published && seen.changed_login.is_none() && (seen.with_agent || converged && !has_work)
+}
+
+fn warn_of_losses(plan: &mut Plan<'_>, seen: Option<&Private>, change: Change<'_>) {
+    let warnings = seen.map(|seen| losses::warnings(seen, change));
+    plan.diagnostics.extend(warnings.unwrap_or_default());
 }
 
 fn stays_stopped(app: &str) -> Diagnostic {

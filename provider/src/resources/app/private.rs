@@ -54,6 +54,9 @@ pub(super) struct Private {
     /// The stacks of the fleet that are isolated. The app may be about to join any of them.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) isolated_stacks: BTreeSet<String>,
+    /// A sentence for each job or move that a change of the app would interrupt.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) running_work: Vec<String>,
     /// The published settings of an agent app.
     #[serde(default, skip_serializing_if = "AgentSettings::is_default")]
     pub(super) agent_settings: AgentSettings,
@@ -155,6 +158,7 @@ impl Private {
             followed: None,
             remade: None,
             changed_login: None,
+            running_work: Vec::new(),
             machines_with_secrets,
             adopts: Vec::new(),
             with_agent: record.progress() == Progress::WithAgent,
@@ -226,6 +230,7 @@ fn trim_observation(app: &str, observation: &Observation) -> Observation {
         workloads: observation.workloads.clone(),
         volumes: observation.volumes.clone(),
         containers: observation.containers.clone(),
+        from_oci_image: observation.from_oci_image.clone(),
         files: observation.files.clone(),
         foreign: observation.foreign.clone(),
         unclear: observation.unclear.clone(),

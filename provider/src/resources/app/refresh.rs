@@ -187,6 +187,7 @@ impl App {
             failed_image: looked_up.failed,
             followed: looked_up.followed,
             remade: looked_up.remade,
+            running_work: domain::interruption::running_work(&look.fleet, name),
             isolated_stacks: look
                 .fleet
                 .stacks

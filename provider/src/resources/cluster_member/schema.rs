@@ -53,7 +53,7 @@ fn inputs() -> Vec<Attribute> {
         ),
         Attribute::string("state").optional().describe(
             "The desired state: `online` or `evacuated`. Evacuating first moves the apps and stacks that have \
-             `allow_stop`, with their volumes. Incus then moves the other instances to other members, and \
+             `allow_stop` or an automatic failover, with their volumes. Incus then moves the other instances to other members, and \
              stops those that cannot move. If unset, the member keeps its current state.",
         ),
         storage(),
@@ -69,7 +69,7 @@ Attribute::bool("wait").optional().describe(
 Attribute::single("on_destroy", [
             Attribute::bool("evacuate").optional().describe(
                 "Whether to move the member's instances to other members before the removal, and the volumes of apps \
-                 and stacks that have `allow_stop`. If unset, the provider \
+                 and stacks that have `allow_stop` or an automatic failover. If unset, the provider \
                  refuses to remove a member that has instances.",
             ),
             Attribute::bool("force").optional().describe(

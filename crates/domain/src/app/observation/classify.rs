@@ -84,6 +84,9 @@ pub(super) fn of_app(
                     .config
                     .as_ref()
                     .and_then(|config| Container::of(config, &instance.started_at));
+                if container.is_some() || value("image.type").is_some_and(|kind| kind == "oci") {
+                    observation.from_oci_image.insert(workload.name.clone());
+                }
                 observation
                     .containers
                     .extend(container.map(|container| (workload.name.clone(), container)));

@@ -2,6 +2,7 @@
 //! step succeeds and every check is healthy, so the plan matches an apply without failures.
 
 use core::time::Duration;
+use std::collections::BTreeSet;
 
 use crate::app::observation::{Observation, ObservedVolume, Probe, Status, Workload};
 use crate::app::rollout::Inputs;
@@ -20,9 +21,34 @@ const MAX_PASSES: usize = 50_000;
 /// The simulated duration of a pass. It only gives each pass a distinct time.
 const PASS_DURATION: Duration = Duration::from_millis(1);
 
-/// Returns one line per step, such as "replica 0: create generation 1 from postgres:17". A line never contains a
-/// member, a resolved digest or a time.
+/// What a rollout without failures does.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Forecast {
+    /// One line per step, such as "replica 0: create generation 1 from postgres:17". A line never contains a member, a
+    /// resolved digest or a time.
+    pub steps: Vec<String>,
+    /// The names of the workloads that exist afterwards.
+    pub remaining: BTreeSet<String>,
+}
+
+/// Returns [`Forecast::steps`].
 pub fn steps(inputs: &Inputs<'_>) -> Vec<String> {
+    predict(inputs).steps
+}
+
+/// Predicts the rollout. For an app that a person has stopped, that is the rollout of its next start.
+pub fn when_started(inputs: &Inputs<'_>) -> Forecast {
+    let work = RolloutRecord {
+        is_stopped: false,
+        ..inputs.work.clone()
+    };
+    predict(&Inputs {
+        work: &work,
+        ..inputs.clone()
+    })
+}
+
+fn predict(inputs: &Inputs<'_>) -> Forecast {
     // Simulate without `service_state`, so that the plan doesn't list each change of a network forward.
     let observation = Observation {
         service_state: None,
@@ -69,7 +95,11 @@ pub fn steps(inputs: &Inputs<'_>) -> Vec<String> {
             | Next::OutOfReach(_) => break,
         }
     }
-    lines
+    let workloads = simulation.observation.workloads.into_iter();
+    Forecast {
+        steps: lines,
+        remaining: workloads.map(|one| one.name).collect(),
+    }
 }
 
 /// Returns a workload as it looks right after a successful create.

@@ -1,6 +1,7 @@
 //! Tests of which values an app's plan keeps and which it marks as unknown.
 
 mod known;
+mod losses;
 
 use domain::app::adoption::AdoptableInstance;
 use domain::app::observation::{Status, Workload};

@@ -1,0 +1,73 @@
+//! Moves the units with local data off a member, before Incus evacuates it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use domain::moves::{Departure, Request, Unit, evacuation_requests};
+use futures_util::FutureExt as _;
+
+use super::{dry_run, log, settle, site};
+use crate::cluster::Cluster;
+use crate::context::Context;
+use crate::error::Error;
+use crate::observe::snapshot;
+use crate::store::{self, run};
+
+/// Returns the units that an evacuation moves off `member`, each with the names of its volumes there.
+pub async fn movable(
+    cluster: &Cluster,
+    member: &str,
+) -> Result<BTreeMap<Unit, BTreeSet<String>>, Error> {
+    let mut movable = BTreeMap::new();
+    for unit in Unit::with_data(&*store::read_fleet(cluster).await?) {
+        let site = site(cluster, &unit).await?;
+        let Some(volumes) = site.volumes_on(&unit, member) else {
+            continue;
+        };
+        let departure = Departure::of(&site.fleet, &unit, |app| {
+            let found = site.apps.iter().find(|(name, _)| name == app);
+            found.map(|(_, seen)| seen)
+        });
+        let leaves = match departure {
+            Departure::Stays => false,
+            // An unfinished move fails each dry run, until `away_from` has ended it.
+            Departure::IfPossible if !site.fleet.moves.contains_key(&unit) => {
+                match possible_move(cluster, &unit, member).boxed().await {
+                    Err(Error::Preflight { .. }) => false,
+                    found => found.map(|_| true)?,
+                }
+            }
+            Departure::IfPossible | Departure::Required => true,
+        };
+        if leaves {
+            movable.insert(unit, volumes);
+        }
+    }
+    Ok(movable)
+}
+
+/// Moves a unit off `member`.
+pub async fn away_from(context: &Context, unit: &Unit, member: &str) -> Result<(), Error> {
+    run::with_heartbeat(&context.cluster, settle(context, unit, &log)).await?;
+    let request = possible_move(&context.cluster, unit, member)
+        .boxed()
+        .await?;
+    super::run(context, &request, &log).await
+}
+
+/// Returns the first move that passes its dry run, or else [`Error::Preflight`].
+async fn possible_move(cluster: &Cluster, unit: &Unit, member: &str) -> Result<Request, Error> {
+    let look = snapshot::read_basic(cluster).await?;
+    let (members, instances) = (&look.listing.members, &look.listing.instances);
+    let mut issues = Vec::new();
+    for request in evacuation_requests(&look.fleet, unit, member, members, instances) {
+        let (mut plan, _) = dry_run(cluster, &request).await?;
+        if plan.issues.is_empty() {
+            return Ok(request);
+        }
+        issues.append(&mut plan.issues);
+    }
+    Err(Error::Preflight {
+        app: unit.name().to_owned(),
+        issues,
+    })
+}

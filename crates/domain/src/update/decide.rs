@@ -6,6 +6,7 @@ use super::lookup::key;
 use super::{Rejection, check_snapshot};
 use crate::agent::FleetView;
 use crate::app::observation::Status;
+use crate::app::root_disk;
 use crate::app::spec::AppSpec;
 use crate::image::Track;
 use crate::moves::Unit;
@@ -35,6 +36,8 @@ pub(super) enum Obstacle<'a> {
     /// A restore has left the image.
     Restored,
     NoSnapshot(Issue),
+    /// The update would erase the root disk of this workload.
+    RootDisk(String),
     /// `min_age` is reached at this time.
     TooYoung(Moment),
     Maintenance,
@@ -120,6 +123,10 @@ pub(super) fn newer_image<'a>(
         Some(Obstacle::Rejected(rejection))
     } else if restored == Some(&tag.digest) {
         Some(Obstacle::Restored)
+    } else if let Some(seen) = view.apps.get(spec.name.as_str())
+        && let Some(holder) = root_disk::holders(spec, seen).next()
+    {
+        Some(Obstacle::RootDisk(holder.name.clone()))
     } else if let Some(issue) = check_snapshot(spec, fleet) {
         Some(Obstacle::NoSnapshot(issue))
     } else if tag.checked_at < mature_at {

@@ -46,6 +46,12 @@ pub(crate) fn note(view: &FleetView<'_>, spec: &AppSpec, record: &AppRecord) -> 
         // The report of the data has a note about this.
         Obstacle::Restored => return None,
         Obstacle::NoSnapshot(issue) => waits(&issue.detail),
+        Obstacle::RootDisk(workload) => Finding::new(
+            format!("The agent skips the update of app {app} to {image}"),
+            format!(
+                "It would erase the root disk of {workload}. Update the system from inside, and remove `track`. If that disk has no data, set `track = \"follow\"`, and run `tofu apply`."
+            ),
+        ),
         Obstacle::TooYoung(at) => Finding {
             next_attempt: Some(at),
             ..waits("The agent rolls the image out once it has reached `min_age`.")

@@ -14,13 +14,14 @@ use serde_json::{Value, json};
 use simulator::server::Fate;
 use tokio::time::sleep;
 
+use crate::fixtures::as_oci;
 use crate::fixtures::stacks::{app, apply_protected_stack, apply_stack};
 use crate::site::{ApplyOptions, Site, seconds, spec};
 
 const INTERVAL: u64 = 60;
 
 fn auto(name: &str) -> AppSpec {
-    let mut spec = spec(name, "stable");
+    let mut spec = as_oci(spec(name, "stable"));
     spec.image.track = Track::Auto;
     spec.protection.snapshot_before_upgrade = name == "db";
     spec
@@ -252,7 +253,7 @@ async fn a_broken_image_fails_once_whichever_write_of_the_update_is_lost() {
 async fn the_apps_of_a_stack_need_its_snapshot_and_get_one_each() {
     let site = with(&auto("other"), AgentSettings::default()).await;
     let in_stack = |name, r#type| {
-        let mut spec = app(name, r#type, "stable");
+        let mut spec = as_oci(app(name, r#type, "stable"));
         spec.image.track = Track::Auto;
         spec
     };
@@ -312,4 +313,15 @@ async fn a_failover_during_an_update_starts_the_last_good_image() {
         "{}",
         site.history().await
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_agent_skips_an_update_that_would_erase_a_root_disk() {
+    let mut system_container = auto("db");
+    system_container.workload.config.clear();
+    let site = with(&system_container, AgentSettings::default()).await;
+    move_and_wait(&site, "v2").await;
+    expect_image(&site, "db", "v1").await;
+    site.expect_reported("It would erase the root disk of db-g0")
+        .await;
 }

@@ -88,7 +88,7 @@ impl Setup {
         if image == Image::Tag {
             spec.image.track = Track::Auto;
         }
-        spec
+        crate::fixtures::as_oci(spec)
     }
 
     fn database(self, alias: &str) -> AppSpec {

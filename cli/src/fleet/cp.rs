@@ -8,6 +8,7 @@ mod replace;
 mod transfer;
 
 use clap::Args;
+use domain::moves::check_upload;
 use reconcile::observe::snapshot;
 
 use super::connection::Connection;
@@ -104,7 +105,14 @@ pub(super) async fn run(args: Cp) -> Result<String> {
     }
     let transfer = Transfer::scan(&Local, &args.source, args.chown).await?;
     let target = transfer.target(&args.source, &remote, &inner).await?;
-    let mut lines = transfer.run(&remote, &target).await?;
+    let copied = transfer.run(&remote, &target).await;
+    // A move or a restore also explains a transfer that has failed.
+    let after = snapshot::read_basic(&cluster).await;
+    if let Ok(after) = &after {
+        check_upload(&after.view(&cluster.project), app, &workloads[0])?;
+    }
+    let mut lines = copied?;
+    after?;
     lines.extend(
         (!mounts.persists(path) && !mounts.persists(&target)).then(|| {
             format!("{path} is in no volume, so the next instance of the app won't have the copy.")

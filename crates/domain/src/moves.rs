@@ -21,6 +21,7 @@ mod restore_report;
 mod restore_volumes;
 mod round;
 mod switch;
+mod upload;
 mod volumes;
 
 use core::fmt;
@@ -45,6 +46,7 @@ pub use restore::Restore;
 pub use restore_plan::{RestoreOptions, RestoreRequest};
 pub use restore_volumes::NewVolume;
 pub use round::Round;
+pub use upload::check_upload;
 pub use volumes::Rename;
 
 /// What moves as a whole.

@@ -99,3 +99,29 @@ async fn work_on_a_member_names_the_apps_and_jobs_that_it_interrupts() {
     );
     assert_eq!(interruption::running_work(&look.fleet, "db"), [of_jobs[1]]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_upload_fails_if_a_move_has_begun_or_ended_meanwhile() {
+    let site = with_db_on_m1().await;
+    let read = async || snapshot::read_basic(&site.cluster).await.expect("a look");
+    let workload = read().await.app("db").workloads.remove(0);
+    let check =
+        async || domain::moves::check_upload(&read().await.view("default"), "db", &workload);
+    assert_eq!(check().await, Ok(()));
+    let (moved, during) = tokio::join!(move_to(&site, db(), "m2"), async {
+        while site.fleet().await.moves.is_empty() {}
+        check().await
+    });
+    moved.expect("a move");
+    assert!(
+        during
+            .expect_err("a move")
+            .contains("the move of app db has begun")
+    );
+    assert!(
+        check()
+            .await
+            .expect_err("a move")
+            .contains("db-g0 was replaced")
+    );
+}

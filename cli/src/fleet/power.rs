@@ -87,7 +87,12 @@ pub(super) async fn run(args: Power, action: Action) -> Result<String> {
         return Err(format!("{} can't start on an evacuated member. Run `incus cluster restore MEMBER`, and then this command again", evacuated.join(", ")).into());
     }
     let unit = args.apps.unit();
+    let is_partial = !lines.is_empty();
     lines.push(match action {
+        Action::Stop if is_partial => format!(
+            "The {unit} is stopped on the members that answer. It stays off until you run `homelabctl start {}`.",
+            args.apps.argument()
+        ),
         Action::Stop => format!(
             "The {unit} is stopped. It stays off until you run `homelabctl start {}`.",
             args.apps.argument()

@@ -24,6 +24,7 @@ use crate::moves::Request;
 use crate::operation::Kind;
 use crate::protection::standby::ROUND_WAIT;
 use crate::store::Fleet;
+use crate::store::history::{EventKind, of_member};
 use crate::store::unreadable::UnknownFields;
 use crate::value::moment::Moment;
 
@@ -264,6 +265,19 @@ impl RebootRecord {
             cancelled_at: Some(now),
             ..self.clone()
         })
+    }
+
+    /// Returns the members that are left, except those whose reboot another process has added to the history.
+    pub fn unconfirmed(&self, fleet: &Fleet) -> Vec<String> {
+        let has_rebooted = |member: &str| {
+            fleet.history.values().any(|event| {
+                event.kind == EventKind::Reboot
+                    && event.subject == of_member(member)
+                    && event.at >= self.since
+            })
+        };
+        let left = self.members.iter().filter(|member| !has_rebooted(member));
+        left.cloned().collect()
     }
 
     /// Whether the round has failed so recently that the agent leaves the record, and begins no new round.

@@ -8,7 +8,7 @@ use crate::store::Fleet;
 pub struct Skipped {
     /// The workloads that can't start, because their member is evacuated.
     pub evacuated: Vec<String>,
-    /// A text for each workload that may still run after a stop.
+    /// A text for each workload that is out of reach.
     pub warnings: Vec<String>,
 }
 
@@ -17,9 +17,20 @@ impl Skipped {
         let workloads = seen.workloads.iter();
         if action != Action::Stop {
             let evacuated = workloads.filter(|one| one.status == Status::Evacuated);
+            let unreachable = seen
+                .workloads
+                .iter()
+                .filter(|one| !one.status.is_reachable());
+            let warn = |one: &Workload| {
+                format!(
+                    "Workload {} is out of reach, so the {} has left it out.",
+                    one.name_and_member(),
+                    action.verb()
+                )
+            };
             return Self {
                 evacuated: evacuated.map(Workload::name_and_member).collect(),
-                warnings: Vec::new(),
+                warnings: unreachable.map(warn).collect(),
             };
         }
         let unreachable = workloads.filter(|one| !one.status.is_reachable()).map(|one| {

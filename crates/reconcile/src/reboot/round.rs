@@ -84,7 +84,7 @@ impl<'a> Round<'a> {
         let cluster = &self.context.cluster;
         let snapshot = snapshot::read(cluster).await?;
         let Some((_, record)) = snapshot.fleet.reboot.clone() else {
-            return Ok(Some(Ok(())));
+            return Ok(Some(self.ended_elsewhere(&snapshot)));
         };
         let run = self
             .context
@@ -142,6 +142,21 @@ impl<'a> Round<'a> {
             }
         }
         Ok(None)
+    }
+
+    /// Returns the result of a round whose record is gone. The agent may have ended it while this process was cut off.
+    fn ended_elsewhere(&self, snapshot: &Snapshot) -> Result<(), RebootError> {
+        let (Some((_, last)), None) = (&self.stored, self.context.agent()) else {
+            return Ok(());
+        };
+        match (&last.phase, last.unconfirmed(&snapshot.fleet)) {
+            (Phase::Failed(error), _) => Err(RebootError::Failed(error.clone())),
+            (_, left) if left.is_empty() => Ok(()),
+            (_, left) => Err(RebootError::Failed(format!(
+                "another process has ended it. `homelabctl history` shows no reboot of {}",
+                left.join(", ")
+            ))),
+        }
     }
 
     /// Returns the phase that follows the move.

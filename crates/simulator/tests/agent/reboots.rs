@@ -167,3 +167,18 @@ async fn an_agent_that_is_added_much_later_continues_no_killed_round() {
         "{history}"
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_round_whose_record_vanishes_is_no_success() {
+    let site = with_web().await;
+    let result = reboot_all(&site, &site.person(), async |_| {
+        let (last, _) = site.fleet().await.reboot.clone().expect("a round");
+        for number in 1..=last {
+            let line = format!("DELETE /1.0/profiles/reboot.members.r{number}?project=homelab");
+            site.control.ask(&line, &serde_json::Value::Null).await;
+        }
+    })
+    .await;
+    let error = result.expect_err("no member has rebooted").to_string();
+    assert!(error.ends_with("no reboot of m1, m2, m3"), "{error}");
+}

@@ -145,6 +145,11 @@ pub(super) async fn run(args: Move) -> Result<String> {
     )
     .await
     .map_err(|error| describe_failure(&request, &error))?;
+    // A move also ends when nothing is left to move, as after a destroy.
+    let site = moves::site(&cluster, unit).await?;
+    if !site.is_on(unit, to) {
+        return Err(format!("{unit} is not on {to}. `homelabctl status` shows its state").into());
+    }
     Ok(format!("The {unit} has moved to {to}."))
 }
 

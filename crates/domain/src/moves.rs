@@ -4,6 +4,7 @@
 //! phases of a [`MoveRecord`]. [`Plan`] says which applies, and why a move can't work.
 
 mod abort;
+mod arrival;
 mod check;
 mod effects;
 mod evacuation;

@@ -7,14 +7,14 @@ mod clean_up;
 mod evacuation;
 mod mover;
 mod observe;
+mod relocation;
 mod restore;
 mod start;
 mod switch;
 
 use core::time::Duration;
 
-use domain::app::rollout::relocation::Relocation;
-use domain::moves::{Method, MoveRecord, Phase, Plan, Request, Site, Unit};
+use domain::moves::{Method, MoveRecord, Phase, Request, Site, Unit};
 use futures_util::FutureExt as _;
 use mover::Mover;
 
@@ -25,8 +25,8 @@ use crate::store::{self, Fleet, run};
 
 pub use abort::{Unfinished, abort, plan_abort};
 pub use evacuation::{away_from, movable};
-pub use observe::dry_run;
-pub(crate) use observe::{dry_run_of, site};
+pub(crate) use observe::dry_run_of;
+pub use observe::{dry_run, site};
 
 /// The time limit of a move that `homelabctl` or the agent makes.
 pub const TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
@@ -75,7 +75,7 @@ pub async fn run(
                 Some(record) if plan.method == Method::Copy => {
                     begin(context, record, &site.fleet, on_progress).await?;
                 }
-                _ => return relocate(context, &plan, &site.fleet).await,
+                _ => return relocation::run(context, &plan, &site.fleet).boxed().await,
             }
         }
     };
@@ -95,31 +95,6 @@ pub(crate) async fn begin(
         .run()
         .boxed()
         .await
-}
-
-/// Moves workloads without local data, in the rollout of a new revision.
-async fn relocate(context: &Context, plan: &Plan, fleet: &Fleet) -> Result<(), Error> {
-    let (
-        cluster,
-        Request {
-            unit, to, reason, ..
-        },
-    ) = (&context.cluster, &plan.request);
-    let mut record = fleet.app(unit.name());
-    if record.stopped().is_some() && plan.method != Method::Live {
-        return Err(Error::refused(format!(
-            "{unit} is stopped, and has no local data to move. Run `homelabctl start {}` first",
-            unit.name()
-        )));
-    }
-    let relocations = Relocation::of_all(&plan.workloads, to, reason);
-    record.entry = record
-        .entry
-        .map(|entry| entry.relocating(to, Some(cluster.run.id.clone()), relocations));
-    if let Some(entry) = &record.entry {
-        store::publish(cluster, unit.name(), entry).await?;
-    }
-    crate::app::resume(context, unit.name(), &record).await
 }
 
 /// Ends an unfinished move of `unit` for a person's process, so that the unit runs and its entries are unlocked.

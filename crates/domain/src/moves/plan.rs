@@ -185,12 +185,6 @@ impl Plan {
                 .iter()
                 .all(|key| place.is_some_and(|place| place.key() == *key))
         };
-        let workloads = site.apps.iter().flat_map(|(app, seen)| {
-            let work = site.fleet.apps.get(app).map(|record| &record.work);
-            seen.workloads
-                .iter()
-                .filter(move |one| !work.is_some_and(|work| work.is_pending_delete(one)))
-        });
         let mut volumes = site.live_volumes(&request.unit);
         volumes.retain(|(place, volume)| leaves(place.as_ref(), Some(&volume.member)));
         let mut plan = Self {
@@ -198,7 +192,8 @@ impl Plan {
                 (Unit::App(_), Some((spec, _))) => Method::of(spec),
                 _ => Method::Copy,
             },
-            workloads: workloads
+            workloads: site
+                .workloads()
                 .filter(|one| leaves(Some(&one.place), one.member.as_ref()))
                 .cloned()
                 .collect(),

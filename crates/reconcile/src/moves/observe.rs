@@ -13,7 +13,7 @@ use crate::context::retry::retry_transient;
 use crate::error::Error;
 use crate::observe::{self, snapshot};
 
-pub(crate) async fn site(cluster: &Cluster, unit: &Unit) -> Result<Site, Error> {
+pub async fn site(cluster: &Cluster, unit: &Unit) -> Result<Site, Error> {
     retry_transient(|| Box::pin(read(cluster, unit))).await
 }
 

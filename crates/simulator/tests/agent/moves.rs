@@ -1,6 +1,7 @@
 //! Tests of moves, with a client that writes all the time and remembers each confirmed write.
 
 mod aborted;
+mod arrival;
 mod blockers;
 mod effects;
 pub(crate) mod interrupted;

@@ -83,6 +83,7 @@ impl<'a> Pass<'a> {
             .or_else(|| self.first_slot(Self::upgrade))
             .or_else(|| self.first_slot(Self::restart_in_place))
             .or_else(|| self.delete_surplus())
+            .or_else(|| self.fail_if_not_relocated())
             .unwrap_or_else(|| self.converged())
     }
 

@@ -3,6 +3,7 @@
 
 use super::Pass;
 use crate::app::observation::{Status, Workload};
+use crate::app::rollout::placement::NoMember;
 use crate::app::rollout::relocation::{Relocation, migrates};
 use crate::app::rollout::slot::{Slot, is_down};
 use crate::app::rollout::step::Step;
@@ -36,6 +37,24 @@ impl<'a> Pass<'a> {
         workloads
             .filter(|one| is_down(one))
             .find_map(|one| self.migrate_machine(one, self.relocation(one)?))
+    }
+
+    /// Fails the rollout if the declared member has gone away before a workload has moved there.
+    pub(super) fn fail_if_not_relocated(&self) -> Option<Decision> {
+        let member = self.spec.member().filter(|_| !self.only_repairs())?;
+        let has_stayed = |one: &Workload| {
+            self.work.relocations.contains_key(&one.name)
+                && one.member.as_deref() != Some(member)
+                && !self.work.is_pending_delete(one)
+        };
+        (!self.is_open(member) && self.observation.workloads.iter().any(has_stayed)).then(|| {
+            Decision {
+                next: Next::NoMember(NoMember::Declared {
+                    member: member.to_owned(),
+                }),
+                ..self.no_steps()
+            }
+        })
     }
 
     /// Takes a workload off its member, if the member is fenced and all disks of the workload are on a shared pool.

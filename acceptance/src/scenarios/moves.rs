@@ -3,6 +3,7 @@
 mod aborts;
 pub(crate) mod database;
 mod hardware;
+mod spreading;
 mod stack;
 mod stories;
 
@@ -29,6 +30,16 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 60,
         tier: Tier::Scenarios,
         run: hardware::run,
+    },
+    Scenario {
+        name: "the_agent_spreads_two_replicas",
+        proves: "With `rebalance`, the agent moves one of two replicas off their common member. Both replicas keep running, \
+                 and the next plan is empty.",
+        group: "moves",
+        needs: &[Need::Incus7],
+        seconds: 120,
+        tier: Tier::Scenarios,
+        run: spreading::run,
     },
     Scenario {
         name: "postgresql_moves_on_btrfs",

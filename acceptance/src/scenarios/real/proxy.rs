@@ -59,7 +59,7 @@ module "proxy" {{
   sites  = {{ "{HOST}" = homelab_app.web.endpoints }}
   email  = "admin@example.org"
   acme   = {{ directory = "{directory}", root_certificate = file("{root}") }}
-  image  = "caddy:2.10"
+  image  = "caddy:2.6"
   member = {first}
 }}
 
@@ -94,7 +94,7 @@ output "address" {{ value = module.proxy.address }}
     // Stop the ACME server, so that the upgraded Caddy must reuse the certificate in its volume.
     drop(acme);
     site.edit("email", &format!("address = \"{ADDRESS}\"\n  email"))?;
-    site.edit("caddy:2.10", "caddy:2.11")?;
+    site.edit("caddy:2.6", "caddy:2.11")?;
     workspace.apply_succeeds_with(&format!("address = \"{ADDRESS}\""))?;
     site.expect_tag("proxy", "2.11")?;
     let kept = expect_https(ask(ADDRESS), "v2")?;

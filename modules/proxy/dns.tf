@@ -8,7 +8,9 @@ variable "dns" {
     environment            = optional(map(string), {})
     resolvers              = optional(list(string), [])
     skip_propagation_check = optional(bool, false)
-    image                  = optional(string, "goacme/lego:v4.28.1")
+    propagation_seconds    = optional(number, 120)
+    renew_days             = optional(number)
+    image                  = optional(string, "goacme/lego:v4.35.2")
   })
   default = null
 
@@ -28,6 +30,16 @@ variable "dns" {
   validation {
     condition     = var.dns == null || try(alltrue([for one in var.dns.resolvers : can(regex("^[a-z0-9][a-z0-9.-]*(:[0-9]{1,5})?$", one))]), false)
     error_message = "An entry of `dns.resolvers` is not an address. Write it like \"9.9.9.9:53\"."
+  }
+
+  validation {
+    condition     = var.dns == null || can(regex("^[1-9][0-9]{0,3}$", var.dns.propagation_seconds))
+    error_message = "`dns.propagation_seconds` is not a whole number from 1 to 9999. Write it like 120."
+  }
+
+  validation {
+    condition     = try(var.dns.renew_days, null) == null || can(regex("^[1-9][0-9]{0,2}$", var.dns.renew_days))
+    error_message = "`dns.renew_days` is not a whole number from 1 to 999. Write it like 30."
   }
 }
 
@@ -76,15 +88,19 @@ locals {
       ["/bin/sh", "/certificates.sh", "--accept-tos", "--email=${coalesce(var.email, "unset")}", "--dns=${var.dns.provider}"],
       var.acme == null ? [] : ["--server=${var.acme.directory}"],
       [for resolver in var.dns.resolvers : "--dns.resolvers=${resolver}"],
-      var.dns.skip_propagation_check ? ["--dns.disable-cp"] : [],
     )
     environment = merge(
       var.dns.environment,
       { DOMAINS = join(" ", local.domains), LEGO_PATH = local.lego_path },
+      var.dns.skip_propagation_check ? { PROPAGATION_WAIT = "${var.dns.propagation_seconds}s" } : {},
+      var.dns.renew_days == null ? {} : { RENEW_DAYS = tostring(var.dns.renew_days) },
       local.root_certificate == null ? {} : { LEGO_CA_CERTIFICATES = "/acme-root.crt" },
     )
     devices = var.network == null ? null : { eth0 = { type = "nic", network = var.network } }
   }
+
+  # lego waits once for each domain.
+  lego_timeout = "${30 + ceil(length(local.domains) * try(var.dns.skip_propagation_check ? var.dns.propagation_seconds : 0, 0) / 60)}m"
 
   # Let's Encrypt asks clients not to renew at the same minute.
   minute = parseint(substr(sha256(jsonencode(local.domains)), 0, 4), 16) % 60
@@ -128,7 +144,7 @@ resource "homelab_job" "issue" {
   name               = "${var.name}-issue"
   stack              = homelab_stack.this[0].name
   image              = { reference = var.dns.image }
-  timeout            = "30m"
+  timeout            = local.lego_timeout
   workload           = local.lego
   files              = local.lego_files
   volumes            = { certificates = local.certificates_volume }
@@ -143,7 +159,7 @@ resource "homelab_job" "renew" {
   schedule           = "${local.minute} 3,15 * * *"
   stack              = homelab_stack.this[0].name
   image              = { reference = var.dns.image }
-  timeout            = "30m"
+  timeout            = local.lego_timeout
   workload           = local.lego
   files              = local.lego_files
   volumes            = { certificates = local.certificates_volume }

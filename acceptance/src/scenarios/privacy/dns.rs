@@ -48,6 +48,8 @@ fn with_dns(acme: &Acme, hosts: &[&str]) -> String {
       RFC2136_POLLING_INTERVAL = "1"
     }}
     skip_propagation_check = true
+    propagation_seconds = 1
+    renew_days = 30
   }}
   dns_secrets = {{ RFC2136_TSIG_SECRET = var.key }}"#
     ))
@@ -55,7 +57,7 @@ fn with_dns(acme: &Acme, hosts: &[&str]) -> String {
 
 pub(super) fn run(context: &Context) -> Result<()> {
     let mut site = Site::one_server(context, "dns")?;
-    // lego renews a certificate with less than 30 days left.
+    // With `renew_days`, these certificates are always due.
     let mut acme = site.lab.acme_with_zone(20)?;
     let issuer = acme.issuer_root.to_string_lossy().into_owned();
     site.workspace.set("TF_VAR_key", Acme::UPDATE_KEY);
@@ -85,6 +87,22 @@ pub(super) fn run(context: &Context) -> Result<()> {
     ensure!(renewed != first, "the proxy shows the old certificate");
     ensure!(site.run_of("proxy")? == proxy, "the proxy has restarted");
     site.workspace.expect_empty_plan()?;
+
+    let config = with_dns(&acme, &[HOST]);
+    let shown_with = |setting: &str| {
+        site.deploy(&config.replace("renew_days = 30", setting))?;
+        site.sh("$CTL run proxy-reload")?;
+        site.certificates(HOST, &issuer)
+    };
+    ensure!(
+        shown_with("")? == renewed,
+        "lego has renewed a fresh certificate"
+    );
+    ensure!(
+        shown_with(r#"image = "goacme/lego:v4.9.1""#)? != renewed,
+        "an old lego hasn't renewed with 20 days left"
+    );
+    site.deploy(&config)?;
 
     acme.stop_name_server();
     site.workspace

@@ -61,9 +61,31 @@ variable "networks" {
   }
 }
 
+variable "trusted_proxies" {
+  description = "The tunnels and proxies in front of this one, which name their visitor in `X-Forwarded-For`: `lan`, keys of `networks`, or address ranges."
+  type        = list(string)
+  default     = []
+  nullable    = false
+
+  validation {
+    condition = try(alltrue([
+      for one in var.trusted_proxies :
+      contains(concat(["lan"], keys(var.networks)), one) || can(cidrhost(one, 0)) && can(regex("^[0-9a-fA-F.:]+/[0-9]+$", one))
+    ]), false)
+    error_message = "An entry of `trusted_proxies` is not \"lan\", a key of `networks`, or a range in CIDR form. Write one address like \"192.168.1.5/32\"."
+  }
+
+  validation {
+    condition     = !anytrue([for range in flatten([for one in var.trusted_proxies : try(var.networks[one], [one])]) : can(regex("/0+$", range))])
+    error_message = "`trusted_proxies` covers all addresses, so the proxy can't tell a visitor from a tunnel. List only your tunnels, or write [\"lan\"]."
+  }
+}
+
 locals {
   # 100.64.0.0/10 has the addresses of Tailscale.
   networks = merge({ lan = ["10.0.0.0/8", "100.64.0.0/10", "127.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "::1/128", "fc00::/7"] }, var.networks)
+
+  trusted_proxies = distinct(flatten([for one in var.trusted_proxies : lookup(local.networks, one, [one])]))
 
   # Any other site gets its certificate through a port that is open to the internet.
   default_allow = { for host in keys(var.sites) : host => local.has_private_name[host] || local.certificates[host] != null ? ["lan"] : ["everyone"] }

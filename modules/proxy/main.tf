@@ -14,11 +14,19 @@ locals {
   has_private_name = { for host in keys(var.sites) : host => can(regex("\\.(home\\.arpa|internal|lan|local|localhost)$", host)) }
   is_https         = { for host, endpoints in var.sites : host => anytrue([for one in endpoints : startswith(one, "https://")]) }
 
+  # The 11 of `caddy:2.11-alpine`; null if the tag doesn't say.
+  caddy_minor = try(tonumber(regex(":v?2\\.([0-9]+)[^/]*$", var.image)[0]), null)
+
+  # Caddy 2.6 refuses `stream_close_delay`. A digest without a version may be that old.
+  can_keep_streams = local.caddy_minor == null ? !strcontains(var.image, "@") : local.caddy_minor >= 7
+
   caddyfile = templatefile("${path.module}/Caddyfile.tftpl", {
     email               = var.email
     directory           = try(var.acme.directory, null)
     root_path           = local.root_certificate == null ? null : local.root_path
     upstream_roots_path = local.upstream_roots_path
+    trusted_proxies     = local.trusted_proxies
+    stream_close_delay  = coalesce(var.stream_close_delay, local.can_keep_streams ? "24h" : "0s")
     sites = {
       for host, endpoints in var.sites : host => {
         # Sorted, so that another order of the same replicas doesn't reload the proxy.
@@ -80,6 +88,10 @@ resource "homelab_app" "this" {
   depends_on = [homelab_job.issue]
 
   lifecycle {
+    precondition {
+      condition     = length(var.trusted_proxies) == 0 || coalesce(local.caddy_minor, 8) >= 8
+      error_message = "`trusted_proxies` needs Caddy 2.8 or later, but `image` is ${var.image}. Choose a newer image."
+    }
     precondition {
       condition     = length(local.unknown_hosts) == 0
       error_message = "`access` or `upstream_tls` has ${jsonencode(local.unknown_hosts)}, but `sites` doesn't. Use the same host name in both."

@@ -78,6 +78,17 @@ variable "image" {
   nullable    = false
 }
 
+variable "stream_close_delay" {
+  description = "How long WebSockets stay open after a reload; 24h if unset. Caddy 2.6 needs `0s`, which is the default if `image` names that version, or has a digest and no version."
+  type        = string
+  default     = null
+
+  validation {
+    condition     = var.stream_close_delay == null || can(regex("^[0-9]{1,5}[smh]$", var.stream_close_delay))
+    error_message = "`stream_close_delay` is not a duration. Write it like \"24h\", \"5m\" or \"0s\"."
+  }
+}
+
 variable "email" {
   description = "The contact address of your ACME account."
   type        = string

@@ -11,6 +11,7 @@ mod reload_cluster;
 mod site;
 mod sites;
 mod trust;
+mod visitors;
 
 use crate::scenario::{Need, Scenario, Tier};
 
@@ -57,12 +58,22 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         run: sites::run,
     },
     Scenario {
+        name: "a_tunnel_names_its_visitor_and_a_reload_keeps_websockets",
+        proves: "A WebSocket stays open while the proxy gains `trusted_proxies`. A visitor who comes through a tunnel then opens \
+                 only the public site, and the app learns that visitor's address.",
+        group: "privacy",
+        needs: &[Need::Images],
+        seconds: 40,
+        tier: Tier::Scenarios,
+        run: visitors::run,
+    },
+    Scenario {
         name: "a_wildcard_certificate_comes_by_dns_and_is_renewed",
         proves: "A running proxy gets a wildcard certificate from Pebble through Knot with RFC 2136, and keeps its root. Its \
                  jobs renew it without an apply. A failed renewal is a problem in `status`. The key is in no state.",
         group: "privacy",
         needs: &[Need::Images],
-        seconds: 110,
+        seconds: 150,
         tier: Tier::Scenarios,
         run: dns::run,
     },

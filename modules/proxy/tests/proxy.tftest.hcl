@@ -321,3 +321,101 @@ run "a_path_instead_of_a_certificate" {
 
   expect_failures = [var.acme]
 }
+
+run "websockets_outlive_a_reload" {
+  command = plan
+
+  variables {
+    image = "registry.example.org:5000/caddy:2.10-alpine"
+  }
+
+  assert {
+    condition     = strcontains(local.caddyfile, "stream_close_delay 24h")
+    error_message = "A reload closes WebSockets."
+  }
+}
+
+run "an_old_caddy_gets_no_newer_option" {
+  command = plan
+
+  variables {
+    image = "caddy:2.6.4-alpine"
+  }
+
+  assert {
+    condition     = !can(regex("stream_close_delay|client_ip|trusted_proxies", local.caddyfile))
+    error_message = "Caddy 2.6 refuses the Caddyfile."
+  }
+}
+
+run "a_digest_without_a_version_gets_no_newer_option" {
+  command = plan
+
+  variables {
+    image = "caddy:2@sha256:0000000000000000000000000000000000000000000000000000000000000000"
+  }
+
+  assert {
+    condition     = !can(regex("stream_close_delay|client_ip|trusted_proxies", local.caddyfile))
+    error_message = "Caddy 2.6 refuses the Caddyfile."
+  }
+}
+
+run "trusted_proxies_by_name_and_by_range" {
+  command = plan
+
+  variables {
+    networks        = { lan = ["192.168.1.0/24"] }
+    trusted_proxies = ["lan", "203.0.113.5/32"]
+  }
+
+  assert {
+    condition     = strcontains(local.caddyfile, "trusted_proxies static 192.168.1.0/24 203.0.113.5/32\n")
+    error_message = "Caddy trusts other addresses."
+  }
+}
+
+run "trusted_proxies_with_an_old_caddy" {
+  command = plan
+
+  variables {
+    image           = "caddy:2.7"
+    trusted_proxies = ["lan"]
+  }
+
+  expect_failures = [homelab_app.this]
+}
+
+run "a_trusted_proxy_with_a_directive" {
+  command = plan
+
+  variables {
+    trusted_proxies = ["10.0.0.0/8\n\tdebug"]
+  }
+
+  expect_failures = [var.trusted_proxies]
+}
+
+run "everyone_as_a_trusted_proxy" {
+  command = plan
+
+  variables {
+    trusted_proxies = ["0.0.0.0/0"]
+  }
+
+  expect_failures = [var.trusted_proxies]
+}
+
+run "lego_waits_in_place_of_its_check" {
+  command = plan
+
+  variables {
+    email = "admin@example.org"
+    dns   = { provider = "cloudflare", domains = ["*.example.org", "feeds.example.org"], skip_propagation_check = true }
+  }
+
+  assert {
+    condition     = local.lego.environment.PROPAGATION_WAIT == "120s" && homelab_job.renew[0].timeout == "34m"
+    error_message = "lego doesn't wait, or its job has no time for that."
+  }
+}

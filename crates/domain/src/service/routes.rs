@@ -282,7 +282,20 @@ pub fn need_repair(inputs: &Inputs<'_>) -> bool {
 }
 
 /// Returns the addresses that users connect to, such as `192.168.1.10:80`, ordered by replica and then by port.
+///
+/// An offline member is left out only if another one serves the app. Otherwise an apply during the outage would take
+/// the app out of its clients' configuration, and they would miss its return.
 pub fn endpoints(observation: &Observation) -> Vec<String> {
+    let serving = endpoints_of(observation, |one| one.status != Status::Lost);
+    if serving.is_empty() {
+        endpoints_of(observation, |_| true)
+    } else {
+        serving
+    }
+}
+
+/// Returns the endpoints on the members of the workloads that match.
+fn endpoints_of(observation: &Observation, matches: fn(&Workload) -> bool) -> Vec<String> {
     let rules = observation
         .service_state
         .iter()
@@ -291,8 +304,7 @@ pub fn endpoints(observation: &Observation) -> Vec<String> {
         .filter(|(_, rule)| !rule.is_check)
         .filter_map(|(listen, rule)| {
             let mut workloads = observation.workloads.iter();
-            let first = workloads
-                .position(|one| one.member == listen.member && one.status != Status::Lost)?;
+            let first = workloads.position(|one| one.member == listen.member && matches(one))?;
             Some((first, format!("{}:{}", listen.address, rule.port)))
         });
     let mut located: Vec<_> = located.collect();

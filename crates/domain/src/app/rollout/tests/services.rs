@@ -460,3 +460,13 @@ fn an_address_that_nothing_serves_gets_its_forward_while_the_workload_is_created
     assert!(!is_forwarded_early(address, "v1 x2"));
     assert!(!is_forwarded_early(None, "v1 x1 alone"));
 }
+
+#[test]
+fn an_app_that_waits_for_its_member_keeps_its_endpoint() {
+    let endpoints = |workloads| {
+        routes::endpoints(&service_fixture("v1 x1", workloads, "web-0-g0 web-0-g1").observation)
+    };
+    assert_eq!(endpoints("0 g0 v1 lost @m2"), ["192.0.2.2:80"]);
+    let replaced = "0 g0 v1 lost @m2, 0 g1 v1 running healthy @m1";
+    assert_eq!(endpoints(replaced), ["192.0.2.1:80"]);
+}

@@ -56,7 +56,9 @@ fn main() {
         wireguard: known("aGVyZSBpcyBhIGtleSB0aGF0IG9wZW5zIG5vdGhpbmc=")
             .known()
             .cloned(),
-        metrics_certificate: include_str!("../tests/seeds/certificates/metrics.pem").to_owned(),
+        metrics_certificate: Some(
+            include_str!("../tests/seeds/certificates/metrics.pem").to_owned(),
+        ),
     };
     let since = Instant::now();
     let mut rendered = 0_u32;

@@ -1,6 +1,7 @@
 //! The `homelab_seed` resource: renders a machine's install seed offline and writes it to a file. The machine's keys
 //! are generated once and kept in the state.
 
+mod installed;
 mod keys;
 pub(super) mod model;
 mod output;
@@ -17,6 +18,7 @@ use tfplugin::{
 };
 
 use crate::diagnose;
+pub(super) use installed::SWAP_ROLES;
 use keys::MachineKeys;
 use model::{declared, machine_name};
 pub(crate) use output::Outputs;
@@ -64,7 +66,7 @@ impl Resource for Seed {
 
     /// Returns a state even if writing the file fails, so that the generated keys are kept.
     async fn create(&self, request: CreateRequest, _call: &Call) -> Applied {
-        self.render(&request.config, request.planned, None)
+        self.render(&request.config, request.planned, MachineKeys::default())
     }
 
     /// Checks whether the output file still exists with the content that was written. Nothing else can drift.
@@ -83,12 +85,7 @@ impl Resource for Seed {
 
     async fn update(&self, request: UpdateRequest, _call: &Call) -> Applied {
         let (config, prior) = (request.config, request.prior);
-        let kept = if config.attr("rotate") == prior.attr("rotate") {
-            MachineKeys::from_state(&prior, &declared(&config))
-        } else {
-            Ok(None)
-        };
-        let mut applied = match kept {
+        let mut applied = match MachineKeys::kept(&prior, &config) {
             Ok(kept) => self.render(&config, request.planned, kept),
             Err(diagnostic) => Applied::failed(prior.clone(), diagnostic),
         };
@@ -132,7 +129,7 @@ impl Resource for Seed {
 
 impl Seed {
     /// Generates any missing keys, renders the seed and writes the output file.
-    fn render(&self, config: &Value, planned: Value, kept: Option<MachineKeys>) -> Applied {
+    fn render(&self, config: &Value, planned: Value, kept: MachineKeys) -> Applied {
         let seed = declared(config);
         // Validate again before writing, because some values were unknown during the plan.
         let mut refused = diagnose::issues(&seed.check());
@@ -144,18 +141,18 @@ impl Seed {
             };
         }
         let name = machine_name(config);
-        let kept = match MachineKeys::complete(kept, name, seed.wireguard.is_set()) {
+        let kept = match kept.complete(name, seed.wireguard.is_set()) {
             Ok(kept) => kept,
             Err(diagnostic) => return Applied::failed(Value::Null, diagnostic),
         };
-        let rendered = plan::files(&seed, Some(&kept));
+        let rendered = plan::files(&seed, &kept);
         let mut state = planned;
         state.set_attr("files", plan::map(rendered.as_ref(), String::clone));
         state.set_attr(
             "sha256",
             plan::map(rendered.as_ref(), |content| plan::sha256(content)),
         );
-        let of_keys = plan::key_attribute_values(&seed, Some(&kept));
+        let of_keys = plan::key_attribute_values(&seed, &kept);
         for (attribute, value) in schema::KEY_ATTRIBUTES.into_iter().zip(of_keys) {
             state.set_attr(attribute, value);
         }

@@ -73,6 +73,8 @@ pub(super) fn preseeds(context: &Context) -> Result<()> {
         "{members:#?}"
     );
     expect_trusted(first, &["break-glass client", "m1-metrics metrics"])?;
+    let expiry = observer.get("/1.0")?["config"]["cluster.join_token_expiry"].take();
+    ensure!(expiry == "10M", "join tokens expire after {expiry}");
     let profile = observer.get("/1.0/profiles/incus-socket")?;
     ensure!(
         profile["devices"]["incus-socket"]["type"] == "proxy",

@@ -27,6 +27,12 @@ pub use files::{SOCKET_PATH, SOCKET_PROFILE, tunnel_key};
 pub(crate) use files::{proxy_json, window_json};
 pub use release::{NEWEST_FIELDS, OLDEST_SUPPORTED};
 
+/// The server key for the lifetime of join tokens.
+pub const TOKEN_EXPIRY_KEY: &str = "cluster.join_token_expiry";
+
+/// Ten minutes, for a cluster that we create. Whoever has a token can join, and Incus's default is three hours.
+pub const TOKEN_EXPIRY: &str = "10M";
+
 impl Declared {
     /// Validates the known values and returns all issues. The path of an issue about the machine starts at `machine`.
     pub fn check(&self) -> Vec<Issue> {

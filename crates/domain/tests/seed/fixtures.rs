@@ -26,7 +26,7 @@ pub(crate) fn list(texts: &[&str]) -> Given<Vec<Given<String>>> {
 pub(crate) fn keys() -> Keys {
     Keys {
         wireguard: Some(PRIVATE_KEY.to_owned()),
-        metrics_certificate: METRICS.to_owned(),
+        metrics_certificate: Some(METRICS.to_owned()),
     }
 }
 

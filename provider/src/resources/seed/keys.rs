@@ -1,9 +1,9 @@
-//! Generates a machine's keys. Later applies reuse the keys in the state, until `rotate` changes. The WireGuard private
-//! key is stored inside the rendered network file, and the metrics key in its own attribute.
+//! Generates a machine's keys. Later applies reuse the keys in the state, until `rotate` or `rotate_metrics` changes.
+//! The WireGuard private key is stored inside the rendered network file, and the metrics key in its own attribute.
 
 use core::time::Duration;
 
-use domain::install::seed::{Declared, Keys, tunnel_key};
+use domain::install::seed::{Keys, tunnel_key};
 use incus::certificate::{CertificateSpec, self_signed};
 use jiff::Timestamp;
 use tfplugin::{Diagnostic, Path, Value};
@@ -15,60 +15,64 @@ use crate::keys;
 const METRICS_VALIDITY: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
 
 /// A machine's keys. Doesn't implement `Debug`, because it holds private keys.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(super) struct MachineKeys {
     /// The keys that go into the seed files.
     pub(super) keys: Keys,
     /// The private key of the metrics certificate.
-    pub(super) metrics_key: String,
+    pub(super) metrics_key: Option<String>,
 }
 
 impl MachineKeys {
-    /// Reads the keys from a state. Drops the WireGuard key if `seed` no longer has a tunnel.
+    /// Returns the keys of `state` that stay with `config`.
     ///
     /// # Errors
     /// If the WireGuard keys in the state don't match each other. Silently generating new keys would disconnect an
     /// installed machine.
-    pub(super) fn from_state(
-        state: &Value,
-        seed: &Declared,
-    ) -> Result<Option<MachineKeys>, Diagnostic> {
+    pub(super) fn kept(state: &Value, config: &Value) -> Result<MachineKeys, Diagnostic> {
+        let is_same = |name: &str| state.attr(name) == config.attr(name);
+        if state.is_null() || !is_same("rotate") {
+            return Ok(MachineKeys::default());
+        }
         let text = |name: &str| state.attr(name).as_str().map(str::to_owned);
-        let (Some(metrics_certificate), Some(metrics_key)) =
-            (text("metrics_certificate"), text("metrics_key"))
-        else {
-            return Ok(None);
-        };
         let network = state.attr("files").attr("network.json");
         let wireguard = tunnel_key(network.as_str().unwrap_or_default());
-        let public_key = text("wireguard_public_key");
-        if wireguard.as_deref().and_then(public_key_of) != public_key {
+        if wireguard.as_deref().and_then(public_key_of) != text("wireguard_public_key") {
             return Err(damaged(machine_name(state)));
         }
-        Ok(Some(MachineKeys {
+        let metrics = text("metrics_certificate").zip(text("metrics_key"));
+        let (metrics_certificate, metrics_key) =
+            metrics.filter(|_| is_same("rotate_metrics")).unzip();
+        Ok(MachineKeys {
             keys: Keys {
-                wireguard: wireguard.filter(|_| seed.wireguard.is_set()),
+                wireguard: wireguard.filter(|_| !config.attr("wireguard").is_null()),
                 metrics_certificate,
             },
             metrics_key,
-        }))
+        })
     }
 
-    /// Returns the existing keys (`kept`), and generates any that are missing.
+    /// Generates the keys that are missing.
     pub(super) fn complete(
-        kept: Option<MachineKeys>,
+        mut self,
         machine: &str,
         tunnel: bool,
     ) -> Result<MachineKeys, Diagnostic> {
-        let mut kept = match kept {
-            Some(kept) => kept,
-            None => metrics(machine)?,
-        };
-        if tunnel && kept.keys.wireguard.is_none() {
-            let pair = keys::wireguard().map_err(|error| generation_failed(machine, &error))?;
-            kept.keys.wireguard = Some(pair.private_key);
+        if self.metrics_key.is_none() {
+            let wanted = CertificateSpec {
+                common_name: format!("{machine}-metrics"),
+                validity: METRICS_VALIDITY,
+                now: Timestamp::now().into(),
+            };
+            let pair = self_signed(&wanted).map_err(|error| generation_failed(machine, &error))?;
+            self.keys.metrics_certificate = Some(pair.certificate);
+            self.metrics_key = Some(pair.private_key);
         }
-        Ok(kept)
+        if tunnel && self.keys.wireguard.is_none() {
+            let pair = keys::wireguard().map_err(|error| generation_failed(machine, &error))?;
+            self.keys.wireguard = Some(pair.private_key);
+        }
+        Ok(self)
     }
 
     /// Returns the WireGuard public key.
@@ -79,22 +83,6 @@ impl MachineKeys {
 
 fn public_key_of(private_key: &str) -> Option<String> {
     keys::wireguard_public_key(private_key).ok()
-}
-
-fn metrics(machine: &str) -> Result<MachineKeys, Diagnostic> {
-    let wanted = CertificateSpec {
-        common_name: format!("{machine}-metrics"),
-        validity: METRICS_VALIDITY,
-        now: Timestamp::now().into(),
-    };
-    let pair = self_signed(&wanted).map_err(|error| generation_failed(machine, &error))?;
-    Ok(MachineKeys {
-        keys: Keys {
-            wireguard: None,
-            metrics_certificate: pair.certificate,
-        },
-        metrics_key: pair.private_key,
-    })
 }
 
 fn generation_failed(machine: &str, error: &dyn core::error::Error) -> Diagnostic {

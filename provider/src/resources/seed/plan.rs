@@ -9,6 +9,7 @@ use domain::value::hex::hex;
 use sha2::{Digest as _, Sha256};
 use tfplugin::{Diagnostic, Plan, Value};
 
+use super::installed;
 use super::keys::MachineKeys;
 use super::model::{declared, holds_secrets, machine_name};
 use super::schema::KEY_ATTRIBUTES;
@@ -29,8 +30,8 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
     };
     // A missing output file also counts as a change. Render everything again, as the apply will.
     if plan.changed() || plan.prior.attr("written") != &written || lacks_trust_file(plan) {
-        match reusable_keys(plan) {
-            Ok(kept) => complete(plan, &declared(config), kept.as_ref()),
+        match MachineKeys::kept(plan.prior, config) {
+            Ok(kept) => complete(plan, &declared(config), &kept),
             Err(diagnostic) => plan.diagnostics.push(diagnostic),
         }
         warn_of_plain_text(plan);
@@ -45,15 +46,7 @@ fn lacks_trust_file(plan: &Plan<'_>) -> bool {
     file.is_some_and(|name| plan.prior.attr("files").attr(&name).is_null())
 }
 
-/// Returns the machine's keys from the state. Returns `None` if the seed is new or `rotate` has changed.
-fn reusable_keys(plan: &Plan<'_>) -> Result<Option<MachineKeys>, Diagnostic> {
-    if plan.is_create() || plan.attr_changed("rotate") {
-        return Ok(None);
-    }
-    MachineKeys::from_state(plan.prior, &declared(plan.config))
-}
-
-fn complete(plan: &mut Plan<'_>, seed: &Declared, kept: Option<&MachineKeys>) {
+fn complete(plan: &mut Plan<'_>, seed: &Declared, kept: &MachineKeys) {
     let name = machine_name(plan.config);
     let rendered = files(seed, kept);
     plan.set("files", map(rendered.as_ref(), String::clone));
@@ -68,20 +61,20 @@ fn complete(plan: &mut Plan<'_>, seed: &Declared, kept: Option<&MachineKeys>) {
     plan.diagnostics
         .extend(advice.map(|one| warning(name, one)));
     if plan.is_update() {
-        let changed = changed_files(plan.prior.attr("sha256"), plan.planned.attr("sha256"));
-        plan.diagnostics.extend(reinstall(name, &changed));
+        let warnings = installed::warnings(plan.prior, &plan.planned);
+        plan.diagnostics.extend(warnings);
     }
 }
 
 /// Renders the seed's files. Returns `None` while the set of file names is unknown.
-pub(super) fn files(seed: &Declared, kept: Option<&MachineKeys>) -> Option<Files> {
-    let keys = kept.map(|kept| &kept.keys);
-    seed.file_names_are_known().then(|| seed.render(keys))
+pub(super) fn files(seed: &Declared, kept: &MachineKeys) -> Option<Files> {
+    seed.file_names_are_known()
+        .then(|| seed.render(Some(&kept.keys)))
 }
 
 /// Returns the values of the [`KEY_ATTRIBUTES`] attributes, in order.
-pub(super) fn key_attribute_values(seed: &Declared, kept: Option<&MachineKeys>) -> [Value; 4] {
-    let public_key = match (&seed.wireguard, kept.and_then(MachineKeys::public_key)) {
+pub(super) fn key_attribute_values(seed: &Declared, kept: &MachineKeys) -> [Value; 4] {
+    let public_key = match (&seed.wireguard, kept.public_key()) {
         (Given::Absent, _) => Given::Absent,
         (Given::Known(_), Some(key)) => Given::Known(key),
         _ => Given::Unknown,
@@ -91,13 +84,12 @@ pub(super) fn key_attribute_values(seed: &Declared, kept: Option<&MachineKeys>) 
         Given::Absent => Given::Absent,
         Given::Unknown => Given::Unknown,
     };
-    let of_kept =
-        |read: fn(&MachineKeys) -> &String| kept.map_or(Value::Unknown, |kept| read(kept).into());
+    let or_unknown = |text: Option<&String>| text.map_or(Value::Unknown, Value::from);
     [
         value(public_key),
         value(hub_peer),
-        of_kept(|kept| &kept.keys.metrics_certificate),
-        of_kept(|kept| &kept.metrics_key),
+        or_unknown(kept.keys.metrics_certificate.as_ref()),
+        or_unknown(kept.metrics_key.as_ref()),
     ]
 }
 
@@ -123,30 +115,6 @@ pub(super) fn map(files: Option<&Files>, read: impl Fn(&String) -> String) -> Va
 
 pub(super) fn sha256(content: impl AsRef<[u8]>) -> String {
     hex(&Sha256::digest(content))
-}
-
-/// Returns the names of the files that were changed, added or removed.
-fn changed_files(before: &Value, after: &Value) -> Vec<String> {
-    let (Some(before), Some(after)) = (before.as_map(), after.as_map()) else {
-        return Vec::new();
-    };
-    let names = before
-        .keys()
-        .chain(after.keys().filter(|name| !before.contains_key(*name)));
-    let differs = |name: &&String| before.get(*name) != after.get(*name);
-    names.filter(differs).cloned().collect()
-}
-
-/// Warns that an installed machine ignores changes to its seed.
-fn reinstall(name: &str, changed: &[String]) -> Option<Diagnostic> {
-    (!changed.is_empty()).then(|| {
-        Diagnostic::warning(format!("Machine {name} must be installed again to use its new seed")).detail(format!(
-            "These files change: {}. IncusOS reads its seed only at the first start, so an installed machine doesn't \
-             notice. Erase the machine's disk (`wipefs --all` from any live system), write the install medium again, \
-             and reinstall. Or change the setting on the running machine with `incus admin os`.",
-            changed.join(", ")
-        ))
-    })
 }
 
 fn warn_of_plain_text(plan: &mut Plan<'_>) {

@@ -91,7 +91,7 @@ fn wireguard_attributes() -> [Attribute; 4] {
     ]
 }
 
-fn options() -> [Attribute; 10] {
+fn options() -> [Attribute; 11] {
     [
         Attribute::list("applications", Type::String).optional().describe(
             "What IncusOS downloads and installs at its first start; `[\"incus\"]` if unset. That is the monthly release of Incus, \
@@ -133,8 +133,12 @@ fn options() -> [Attribute; 10] {
             .optional()
             .describe(
                 "Any text. Changing it generates new keys for the machine. You must then give the new `hub_peer` to \
-                 the WireGuard hub, and the new `metrics_key` and its certificate to your collector.",
+                 the WireGuard hub, and the new `metrics_key` and its certificate to your collector. An installed \
+                 machine can't take a new WireGuard key.",
             ),
+        Attribute::string("rotate_metrics").optional().describe(
+            "Any text. Changing it generates a new `metrics_certificate` and `metrics_key`, and keeps the WireGuard key.",
+        ),
     ]
 }
 

@@ -1,5 +1,6 @@
 //! In-process tests of a seed's lifecycle: which keys and files the provider keeps, replaces and deletes.
 
+mod changes;
 mod outputs;
 
 use std::fs;

@@ -127,10 +127,10 @@ pub struct DeclaredTailscale {
 }
 
 /// The keys that the provider generates once for each machine. Doesn't implement `Debug`, because it holds a secret.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, Default, PartialEq, Eq)]
 pub struct Keys {
     /// The WireGuard private key in base64, or `None` without an overlay. Secret.
     pub wireguard: Option<String>,
-    /// The certificate of the metrics collector, in PEM form.
-    pub metrics_certificate: String,
+    /// The certificate of the metrics collector, in PEM form. `None` until it is generated.
+    pub metrics_certificate: Option<String>,
 }

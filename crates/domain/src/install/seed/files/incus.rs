@@ -7,6 +7,7 @@ use serde::Serialize;
 
 use super::{VERSION, if_known, to_json};
 use crate::install::seed::declared::{Declared, Keys};
+use crate::install::seed::{TOKEN_EXPIRY, TOKEN_EXPIRY_KEY};
 use crate::value::certificate;
 
 /// The profile that gives a workload the Incus socket of its member. It works only for containers, because Incus
@@ -94,14 +95,18 @@ pub(super) fn render(seed: &Declared, keys: Option<&Keys>) -> Option<String> {
     certificates.push(trusted(
         format!("{name}-metrics"),
         "metrics",
-        &keys?.metrics_certificate,
+        keys?.metrics_certificate.as_ref()?,
     ));
+    let mut config = listen_addresses(&start, has_overlay);
+    if let BootRole::Bootstrap { .. } = start {
+        config.insert(TOKEN_EXPIRY_KEY, TOKEN_EXPIRY.to_owned());
+    }
     to_json(&File {
         version: VERSION,
         // Always set `apply_defaults`. Its default in IncusOS depends on whether `incus.json` exists.
         apply_defaults: !matches!(start, BootRole::Join { .. }),
         preseed: Preseed {
-            config: config(&start, has_overlay),
+            config,
             profiles: match start {
                 BootRole::Bootstrap { .. } => vec![socket_profile()],
                 BootRole::Join { .. } | BootRole::Standalone => Vec::new(),
@@ -121,7 +126,7 @@ pub(super) fn render(seed: &Declared, keys: Option<&Keys>) -> Option<String> {
 /// Returns the config keys for the listen addresses. Every member listens on its own IP address for cluster traffic. A
 /// bootstrap machine with a WireGuard overlay also listens on the wildcard `:8443`. A joining machine gets `:8443` only
 /// after the join, because Incus refuses to join a machine that listens on a wildcard.
-fn config(start: &BootRole<'_>, has_overlay: bool) -> BTreeMap<&'static str, String> {
+fn listen_addresses(start: &BootRole<'_>, has_overlay: bool) -> BTreeMap<&'static str, String> {
     match start {
         BootRole::Bootstrap { address } if has_overlay => BTreeMap::from([
             ("cluster.https_address", format!("{address}:8443")),

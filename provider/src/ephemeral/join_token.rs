@@ -39,7 +39,7 @@ impl EphemeralResource for JoinToken {
             Attribute::string("token").computed().sensitive().describe("The token, for `incus admin init` or a preseed."),
             Attribute::string("expires_at").computed().describe(
                 "When the token expires (RFC 3339). The cluster's `cluster.join_token_expiry` sets the lifetime, which \
-                 is three hours by default.",
+                 is ten minutes if the provider has created the cluster, and otherwise three hours by default.",
             ),
             Attribute::list("addresses", Type::String).computed().describe("The addresses of the cluster, each as `host:port`."),
             Attribute::string("fingerprint").computed().describe(

@@ -84,11 +84,6 @@ pub(super) fn all(context: &Context) -> Result<()> {
             "server_fingerprint",
         ],
     )?;
-    site.refuses(
-        MemberConfig::first("m3"),
-        "m3",
-        &["There is a cluster already"],
-    )?;
 
     let pool = json!({ "name": "mine", "driver": "dir" });
     let observer = fresh.observer();
@@ -106,11 +101,11 @@ pub(super) fn all(context: &Context) -> Result<()> {
     elsewhere(&site)?;
     unreachable(&site, fresh)?;
 
-    // With the correct fingerprint, the machine joins.
+    // With the correct fingerprint, the machine joins, even with the role of the first member.
     fresh.start()?;
     let seen = fresh.observer().server_info("certificate_fingerprint")?;
     let pinned = format!("server_fingerprint = \"{seen}\"");
-    site.declare(&["m1"], &[MemberConfig::join("m3").with(&pinned)])?;
+    site.declare(&["m1"], &[MemberConfig::first("m3").with(&pinned)])?;
     site.apply_to_members(&["m1", "m2", "m3"])?;
 
     // Reinstall m3 without removing it from the cluster. Its name is then taken, so a new join must fail.
@@ -132,6 +127,11 @@ fn elsewhere(site: &Site) -> Result<()> {
     machine
         .observer()
         .request_and_wait("PUT", "/1.0/cluster", Some(&enable))?;
+    site.refuses(
+        MemberConfig::first("m5"),
+        "m5",
+        &["There is a cluster already"],
+    )?;
     site.refuses(
         MemberConfig::join("m5"),
         "m5",

@@ -5,7 +5,7 @@ use super::drift;
 use super::history::History;
 use super::join;
 use super::leftover::revoke_unused_token;
-use super::machine::{clustered_but_unlisted, trusted_server};
+use super::machine::trusted_server;
 use super::observation::{Candidate, Cluster, Member, Observation, Server, Status, System};
 use super::spec::{Address, MemberSpec, Role};
 use super::step::{AddressKey, Step};
@@ -32,12 +32,7 @@ pub fn decide(spec: &MemberSpec, observation: &Observation, history: &History) -
     };
     match cluster.member(&spec.name) {
         Some(member) => decide_listed(spec, cluster, member, candidate),
-        None if spec.role == Role::Bootstrap => match candidate.fingerprint() {
-            Some(seen) if seen == cluster.fingerprint => {
-                clustered_but_unlisted(spec, cluster, candidate, history)
-            }
-            _ => Decision::Refuse(Refusal::SecondBootstrap),
-        },
+        // The role says only who creates the cluster. A machine that replaces the first one joins like any other.
         None => join::decide(spec, cluster, candidate, history),
     }
 }
@@ -68,6 +63,9 @@ fn bootstrap(spec: &MemberSpec, server: &Server) -> Decision {
             key: AddressKey::Cluster,
             address,
         });
+    }
+    if !server.has_token_expiry {
+        return Decision::Do(Step::ShortenTokenExpiry);
     }
     Decision::Do(Step::Bootstrap {
         name: spec.name.clone(),

@@ -27,9 +27,12 @@ impl Decision {
     pub fn keyword(&self) -> &'static str {
         match self {
             Decision::Wait(waiting) => waiting.keyword(),
-            Decision::Do(Step::Bootstrap { .. } | Step::Join(_) | Step::SetAddress { .. }) => {
-                "joining"
-            }
+            Decision::Do(
+                Step::Bootstrap { .. }
+                | Step::Join(_)
+                | Step::SetAddress { .. }
+                | Step::ShortenTokenExpiry,
+            ) => "joining",
             Decision::Do(
                 Step::RemoveCertificate { .. }
                 | Step::RevokeToken { .. }
@@ -181,7 +184,7 @@ pub enum Refusal {
     #[error("the machine is not empty, and a join would delete {}: move or delete them, then apply again", .holds.join(", "))]
     NotEmpty { holds: Vec<String> },
     #[error(
-        "there is a cluster already, and this machine is not in it. Use role = \"join\" to add it"
+        "there is a cluster already, and this machine is in another one, as after a seed with the role bootstrap. Give it role = \"join\", and give the role bootstrap to a member. Then reset the machine, with its new seed if it has one. {RESET_ADVICE}"
     )]
     SecondBootstrap,
     #[error(

@@ -7,7 +7,7 @@ use super::machine::{clustered_but_unlisted, trusted_server};
 use super::observation::{
     Candidate, Cluster, Member, MemberKey, Server, Status, System, TrustKind,
 };
-use super::spec::{MemberSpec, Storage};
+use super::spec::{MemberSpec, Role, Storage};
 use super::step::{Join, MemberSetting, Step};
 use crate::value::name::first_label;
 
@@ -60,6 +60,9 @@ fn check_preconditions(
     server: &Server,
     history: &History,
 ) -> Option<Decision> {
+    if server.clustered && spec.role == Role::Bootstrap {
+        return Some(Decision::Refuse(Refusal::SecondBootstrap));
+    }
     if server.clustered {
         return Some(Decision::Refuse(Refusal::OtherCluster {
             seen: server.name.clone(),

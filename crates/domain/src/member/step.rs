@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::certificate::Certificate;
 use super::spec::Address;
+use crate::install::seed::{TOKEN_EXPIRY, TOKEN_EXPIRY_KEY};
 use crate::member::os::OsSettings;
 use crate::member::os::Section;
 use crate::moves::Unit;
@@ -15,6 +16,8 @@ use crate::moves::Unit;
 pub enum Step {
     /// Set a listen address on a machine that is not a member yet.
     SetAddress { key: AddressKey, address: Address },
+    /// Set [`TOKEN_EXPIRY`] on the machine that is about to create the cluster.
+    ShortenTokenExpiry,
     /// Enable clustering on the machine, which becomes the first member.
     Bootstrap { name: String },
     /// Remove a certificate from the cluster's trust store.
@@ -153,6 +156,9 @@ impl fmt::Display for Step {
         match self {
             Step::SetAddress { key, address } => {
                 write!(formatter, "set {} to {address}", key.as_str())
+            }
+            Step::ShortenTokenExpiry => {
+                write!(formatter, "set {TOKEN_EXPIRY_KEY} to {TOKEN_EXPIRY}")
             }
             Step::Bootstrap { name } => write!(formatter, "create a cluster on {name}"),
             Step::RemoveCertificate { fingerprint } => {

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use domain::app::rollout::grace::Grace;
+use domain::install::seed::{TOKEN_EXPIRY, TOKEN_EXPIRY_KEY};
 use domain::member::observation::Candidate;
 use domain::member::spec::{Address, MemberSpec};
 use domain::member::step::Step;
@@ -37,6 +38,13 @@ pub(super) async fn execute(
     let done = match step {
         Step::SetAddress { key, address } => {
             set_address(incus.with_client(&machine()?), key.as_str(), address).await
+        }
+        Step::ShortenTokenExpiry => {
+            let config = BTreeMap::from([(TOKEN_EXPIRY_KEY.to_owned(), TOKEN_EXPIRY.to_owned())]);
+            incus
+                .with_client(&machine()?)
+                .send(patch_config(&config))
+                .await
         }
         Step::Bootstrap { name } => return join::bootstrap(context, spec, &machine()?, name).await,
         Step::RemoveCertificate { fingerprint } => distrust(incus, fingerprint).await,

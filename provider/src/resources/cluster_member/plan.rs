@@ -9,6 +9,7 @@ use super::model::{declared, is_same_after_join, name};
 use super::private;
 use super::{os, pending};
 use crate::diagnose;
+use crate::resources::seed::SWAP_ROLES;
 
 /// The attributes that any change of a member makes unknown.
 const CHANGING: [&str; 4] = ["join_state", "status", "roles", "server_version"];
@@ -45,6 +46,7 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
         plan.diagnostics
             .extend(address_change_warning(&declared, plan.prior, &plan.private));
         plan.diagnostics.extend(role_change_warning(plan));
+        plan.diagnostics.extend(dead_bootstrap_warning(plan));
     }
 }
 
@@ -135,6 +137,22 @@ fn role_change_warning(plan: &Plan<'_>) -> Option<Diagnostic> {
                  resource). A machine that has created a cluster has to be reinstalled before it can join another one."
             ))
             .at("role")
+    })
+}
+
+/// Warns at the first step of replacing a dead member. The seed can't warn of a new disk, which changes none of its files.
+fn dead_bootstrap_warning(plan: &Plan<'_>) -> Option<Diagnostic> {
+    let is_given_up = plan.prior.attr("status").as_str() == Some("Offline")
+        && plan.planned.attr("on_destroy").attr("force") == &Value::Bool(true);
+    (is_given_up && plan.planned.attr("role").as_str() == Some("bootstrap")).then(|| {
+        Diagnostic::warning(format!(
+            "Member {} needs another role before you reinstall IncusOS on it",
+            name(plan.prior)
+        ))
+        .detail(format!(
+            "{SWAP_ROLES} On plain Linux, an empty machine joins with either role."
+        ))
+        .at("role")
     })
 }
 

@@ -105,7 +105,12 @@ impl MemberOperation {
         );
         match self {
             MemberOperation::Removal => expect_left(site),
-            MemberOperation::Bootstrap | MemberOperation::Join => Ok(()),
+            MemberOperation::Bootstrap => {
+                let expiry = observer.get("/1.0")?["config"]["cluster.join_token_expiry"].take();
+                ensure!(expiry == "10M", "join tokens expire after {expiry}");
+                Ok(())
+            }
+            MemberOperation::Join => Ok(()),
         }
     }
 

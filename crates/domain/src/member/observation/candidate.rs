@@ -55,6 +55,8 @@ pub struct Server {
     pub cluster_address: Option<String>,
     /// `core.https_address`.
     pub https_address: Option<String>,
+    /// Whether `cluster.join_token_expiry` is set.
+    pub has_token_expiry: bool,
     pub pools: BTreeSet<String>,
     /// The managed networks.
     pub networks: BTreeSet<String>,

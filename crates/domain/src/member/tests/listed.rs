@@ -41,6 +41,7 @@ fn the_seed_bootstraps_on_incusos_and_the_provider_on_linux() {
     expect(other_address, "joining: set cluster.https_address");
     let in_use = linux(|server| {
         server.cluster_address = Some("10.0.0.2:8443".to_owned());
+        server.has_token_expiry = true;
         server.instances = set(&["web"]);
         server.pools = set(&["default"]);
     });
@@ -48,9 +49,6 @@ fn the_seed_bootstraps_on_incusos_and_the_provider_on_linux() {
     let joining = "joining: the machine is joining";
     expect(linux(|server| server.busy = true), joining);
 
-    let cluster_exists = "refused: there is a cluster already";
-    expect(before(), cluster_exists);
-    expect(with_candidate(silent()), cluster_exists);
     expect(machine(|server| server.busy = true), joining);
     // The machine was removed by force, and still runs.
     expect(
@@ -58,6 +56,34 @@ fn the_seed_bootstraps_on_incusos_and_the_provider_on_linux() {
         "refused: the machine behaves like a member of this cluster",
     );
     expect(complete(), "joined");
+}
+
+#[test]
+fn a_new_cluster_gets_short_lived_join_tokens() {
+    let ready = alone(|server| {
+        server.system = System::Other;
+        server.cluster_address = Some("10.0.0.2:8443".to_owned());
+    });
+    expect_for(
+        &bootstrap(),
+        ready,
+        "joining: set cluster.join_token_expiry to 10M",
+    );
+}
+
+#[test]
+fn an_empty_machine_that_replaces_the_first_one_joins() {
+    let expect = |observation, expected| expect_for(&bootstrap(), observation, expected);
+    expect(before(), "joining: join b");
+    expect(with_candidate(silent()), "waiting-for-host");
+    expect(
+        machine(|server| server.instances = set(&["web"])),
+        "refused: the machine is not empty",
+    );
+    expect(
+        machine(|server| server.clustered = true),
+        "refused: there is a cluster already",
+    );
 }
 
 #[test]

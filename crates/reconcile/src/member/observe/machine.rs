@@ -4,6 +4,7 @@ use super::convert::{is_incusos, managed, version};
 use crate::cluster::Cluster;
 use crate::error::{Error, StepError};
 use core::time::Duration;
+use domain::install::seed::TOKEN_EXPIRY_KEY;
 use domain::member::observation::{Candidate, Server as Machine, System};
 use domain::member::os::INCUS_APPLICATIONS;
 use domain::member::spec::Address;
@@ -84,6 +85,7 @@ async fn read_machine(client: &Client, server: Server) -> Result<Machine, incus:
         busy,
         cluster_address: key("cluster.https_address"),
         https_address: key("core.https_address"),
+        has_token_expiry: key(TOKEN_EXPIRY_KEY).is_some(),
         ..Machine::default()
     };
     // Pools, networks and instances matter only before the machine joins.

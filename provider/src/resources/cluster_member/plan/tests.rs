@@ -212,3 +212,22 @@ fn plan_warns_about_role_and_address_changes() {
         assert_eq!(warnings, expected, "{name} = {value:?}");
     }
 }
+
+#[test]
+fn plan_warns_before_the_dead_first_member_is_reinstalled() {
+    let warning = "Member b needs another role before you reinstall IncusOS on it";
+    for (role, status, expected) in [
+        ("bootstrap", "Offline", &[warning][..]),
+        ("bootstrap", "Online", &[]),
+        ("join", "Offline", &[]),
+    ] {
+        let (mut config, mut prior) = (with("role", role), applied());
+        config.set_attr("on_destroy", Value::object([("force", true.into())]));
+        prior.set_attr("status", status);
+        assert_eq!(
+            warning_summaries(config, prior),
+            expected,
+            "{role} {status}"
+        );
+    }
+}

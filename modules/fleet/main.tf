@@ -20,6 +20,12 @@ locals {
     }
   }
 
+  # A machine without Tailscale has no entry. A sensitive null would show as a change of its seed.
+  tailscale = {
+    for name in keys(var.machines) : name => merge(var.tailscale, { auth_key = try(var.tailscale_auth_keys[name], var.tailscale.auth_key) })
+    if nonsensitive(var.tailscale != null || contains(keys(var.tailscale_auth_keys), name))
+  }
+
   extension = {
     tar           = "tar"
     seed-data-img = "img"
@@ -75,9 +81,11 @@ resource "homelab_seed" "this" {
   update          = var.update
   time            = var.time
   proxy           = var.proxy
+  tailscale       = try(local.tailscale[each.key], null)
   extra_files     = var.machines[each.key].extra_files
   incusos_release = var.incusos_release
   rotate          = var.machines[each.key].rotate
+  rotate_metrics  = var.machines[each.key].rotate_metrics
   encrypt_to      = var.output == null ? null : var.encrypt_to
 
   output = var.output == null ? null : {

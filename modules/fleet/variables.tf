@@ -14,7 +14,7 @@ variable "machines" {
   description = <<-EOT
     The machines by name. `role` is `bootstrap` for the machine that creates the cluster, and `join` for the others. `pin` and
     `overlay_pin` choose an address. `disk`, `security` and `extra_files` become `install_disk`, `security` and `extra_files` of
-    homelab_instance and homelab_seed. Change `rotate` to get new keys.
+    homelab_instance and homelab_seed. Change `rotate` to get new keys, or `rotate_metrics` to get only a new metrics certificate.
   EOT
   type = map(object({
     mac         = string
@@ -32,14 +32,15 @@ variable "machines" {
       tpm         = optional(bool)
       secure_boot = optional(bool)
     }))
-    extra_files = optional(map(string))
-    rotate      = optional(string)
+    extra_files    = optional(map(string))
+    rotate         = optional(string)
+    rotate_metrics = optional(string)
   }))
   nullable = false
 
   validation {
     condition     = length([for machine in var.machines : machine if machine.role == "bootstrap"]) == 1
-    error_message = "Exactly one machine has the role \"bootstrap\": the cluster begins with it. All others have \"join\"."
+    error_message = "Exactly one machine has the role \"bootstrap\": the cluster begins with it. All others have \"join\". To replace that machine, give its role to a member that still runs."
   }
 }
 
@@ -153,6 +154,40 @@ variable "proxy" {
   })
   default   = null
   sensitive = true
+}
+
+variable "tailscale" {
+  description = "Joins every machine to a Tailscale network, as `tailscale` of homelab_seed. Several machines need a reusable `auth_key`, or `tailscale_auth_keys`."
+  type = object({
+    enabled                    = optional(bool)
+    login_server               = optional(string)
+    auth_key                   = optional(string)
+    accept_routes              = optional(bool)
+    accept_dns                 = optional(bool)
+    advertised_routes          = optional(list(string))
+    advertise_exit_node        = optional(bool)
+    exit_node                  = optional(string)
+    exit_node_allow_lan_access = optional(bool)
+    serve_enabled              = optional(bool)
+    serve_port                 = optional(number)
+    serve_service              = optional(string)
+    port                       = optional(number)
+  })
+  default   = null
+  sensitive = true
+}
+
+variable "tailscale_auth_keys" {
+  description = "Machine → its own auth key, in place of `tailscale.auth_key`. Without `tailscale`, only these machines join the Tailscale network."
+  type        = map(string)
+  default     = {}
+  nullable    = false
+  sensitive   = true
+
+  validation {
+    condition     = length(setsubtract(keys(var.tailscale_auth_keys), keys(var.machines))) == 0
+    error_message = "`tailscale_auth_keys` names a machine that `machines` doesn't have. Use the same name in both."
+  }
 }
 
 variable "incusos_release" {

@@ -173,3 +173,40 @@ run "a_base_port_that_is_no_port" {
 
   expect_failures = [var.overlay]
 }
+
+run "tailscale_reaches_every_seed" {
+  command = plan
+
+  variables {
+    tailscale           = { auth_key = "tskey-auth-shared", accept_routes = true }
+    tailscale_auth_keys = { b = "tskey-auth-own" }
+  }
+
+  assert {
+    condition     = alltrue([for name, seed in homelab_seed.this : seed.tailscale.accept_routes && strcontains(seed.files["services.json"], name == "b" ? "tskey-auth-own" : "tskey-auth-shared")])
+    error_message = "A seed lacks the settings, or has the wrong key."
+  }
+}
+
+run "one_machine_with_tailscale" {
+  command = plan
+
+  variables {
+    tailscale_auth_keys = { b = "tskey-auth-own" }
+  }
+
+  assert {
+    condition     = alltrue([for name, seed in homelab_seed.this : can(seed.sha256["services.json"]) == (name == "b")])
+    error_message = "Not exactly the machine with a key has Tailscale."
+  }
+}
+
+run "a_tailscale_key_for_no_machine" {
+  command = plan
+
+  variables {
+    tailscale_auth_keys = { d = "tskey-auth-own" }
+  }
+
+  expect_failures = [var.tailscale_auth_keys]
+}

@@ -1,4 +1,4 @@
-//! Sends one request to Podman's socket. Each has a connection of its own, so an idle Podman can exit.
+//! Sends one request to Podman's socket. Each has a connection of its own, so Podman may restart between two.
 
 use core::time::Duration;
 use std::path::Path;

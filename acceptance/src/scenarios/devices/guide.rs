@@ -27,6 +27,13 @@ podman system reset --force
 printf '[storage]\ndriver = "vfs"\nrunroot = "/run/containers/storage"\ngraphroot = "/var/lib/containers/storage"\n' >/etc/containers/storage.conf
 cd /proc/sys/vm; echo 0 >dirty_writeback_centisecs; echo 90 >dirty_ratio; echo 80 >dirty_background_ratio"#;
 
+const REINSTALL: &str = "apt-get remove -y homelab-device && ! systemctl is-active homelab-device && \
+    apt-get install -y ./homelab-device_*.deb && systemctl is-enabled homelab-device && systemctl is-active homelab-device";
+
+/// The agent asks Podman every 30 seconds.
+const IDLE: &str = r#"pid() { systemctl --user -M homelab-device@ show --value -p MainPID podman.service; }
+sleep 40; first=$(pid); sleep 40; [ "$first" -gt 0 ] && [ "$first" = "$(pid)" ]"#;
+
 const TIMEOUT: Duration = Duration::from_secs(900);
 
 /// Returns the first code block of a page that contains `part`.
@@ -173,6 +180,14 @@ fn follow(guide: &Guide, machines: &Machines, program: &Path) -> Result<()> {
         "the app runs as {}",
         owner()?
     );
+
+    machines
+        .shell(1, REINSTALL)
+        .context("the agent is off after `apt remove` and `apt install`")?;
+    machines
+        .shell(1, IDLE)
+        .context("Podman's service doesn't stay between two checks")?;
+    ensure!(answers()?, "the app has stopped with the package");
 
     let member = guide.site.lab.first();
     guide.site.lab.cut(member)?;

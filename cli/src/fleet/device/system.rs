@@ -27,6 +27,9 @@ const DNS_SETTINGS: (&str, &str) = (
 );
 const DNS_SERVER_PID: &str = "/run/containers/networks/aardvark-dns/aardvark.pid";
 
+/// The script that keeps Podman's service running between the agent's checks.
+const PODMAN_SERVICE: &str = include_str!("../../../../packaging/podman-service");
+
 /// The units. `@USER@` and `@PODMAN@` stand for the agent's user and for the unit that provides its Podman.
 const UNITS: [(&str, &str); 3] = [
     (
@@ -144,6 +147,7 @@ pub(super) fn start(account: Account, config: &Config, password: &str) -> Result
                 .replace("@PODMAN@", &podman),
         )?;
     }
+    run_with(&format!("sh -s keep {}", account.user()), PODMAN_SERVICE)?;
     run("systemctl daemon-reload")?;
     run(&format!("systemctl enable {SERVICE} {UPDATER} {TRIGGER}"))?;
     run(&format!("systemctl restart {SERVICE} {TRIGGER}"))?;

@@ -62,7 +62,7 @@ pub(super) fn order(state: &State, order: &AcceptedCreate) -> Result<(), ApiErro
     devices(state, of, instance).map_err(|refusal| failed(refusal.code, &refusal.text))
 }
 
-/// Checks that the instance has a root disk, and that its root pool and networks exist.
+/// Checks that the instance has a root disk, and that its root pool, networks and volumes exist.
 fn devices(state: &State, of: &Key, instance: &Instance) -> Result<(), ApiError> {
     let profiles = state.profiles_of(&of.0, &instance.profiles);
     let mut devices: Devices = profiles
@@ -91,6 +91,22 @@ fn devices(state: &State, of: &Key, instance: &Instance) -> Result<(), ApiError>
                 "Failed initializing instance: Invalid devices: Device validation failed for \"{name}\": Failed \
                  loading device \"{name}\": Failed to load network \"{network}\" for project \"default\": Network not \
                  found"
+            );
+            return Err(ApiError::new(404, text));
+        }
+        let (pool, source) = (text(device, "pool"), text(device, "source"));
+        // A source may name a folder inside the volume.
+        let volume = source.split('/').next().unwrap_or_default();
+        let exists = || {
+            state.volumes.iter().any(|one| {
+                one.path() == format!("{pool}/{volume}")
+                    && (one.location.is_empty() || one.location == instance.location)
+            })
+        };
+        if !pool.is_empty() && !volume.is_empty() && !exists() {
+            let text = format!(
+                "Failed initializing instance: Failed add validation for device \"{name}\": Failed loading custom \
+                 volume: Storage volume not found"
             );
             return Err(ApiError::new(404, text));
         }

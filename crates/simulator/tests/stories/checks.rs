@@ -91,34 +91,36 @@ impl Checks {
     }
 
     pub(crate) fn confirm_falsely(&mut self, survivor: TrueInstance) {
-        self.judge.confirm_falsely(&survivor.member);
         self.survivors.push(survivor);
+    }
+
+    /// Checks that an app runs only once, except on a member where a workload of this app has survived a confirmation.
+    fn check_exclusive(&mut self, app: App, workloads: &[TrueInstance]) -> Result<(), Violation> {
+        let is_own = |one: &&TrueInstance| one.name.split('-').next() == Some(app.name());
+        for survivor in self.survivors.iter().filter(is_own) {
+            self.judge.confirm_falsely(&survivor.member);
+        }
+        let workloads = workloads
+            .iter()
+            .cloned()
+            .map(|TrueInstance { name, member, .. }| Workload { name, member });
+        let verdict = self
+            .judge
+            .check_reachable(app.name(), &Vec::from_iter(workloads));
+        for survivor in &self.survivors {
+            self.judge.end_false_confirmation(&survivor.member);
+        }
+        verdict
     }
 
     /// Returns the workload that the app's client uses now.
     fn connect(&mut self, world: &World, app: App) -> Result<Option<TrueInstance>, Failure> {
         let is_same =
             |a: &TrueInstance, b: &TrueInstance| a.name == b.name && a.started_at == b.started_at;
-        let has_ended = |survivor: &mut TrueInstance| {
-            !world.writers().any(|workload| is_same(&workload, survivor))
-        };
-        for ended in Vec::from_iter(self.survivors.extract_if(.., has_ended)) {
-            // A rollout leaves two generations of an app on the member, and the agent may delete the stopped one first.
-            let is_sibling = |other: &TrueInstance| {
-                other.member == ended.member
-                    && other.name.split('-').next() == ended.name.split('-').next()
-            };
-            if !self.survivors.iter().any(is_sibling) {
-                self.judge.end_false_confirmation(&ended.member);
-            }
-        }
+        self.survivors
+            .retain(|survivor| world.writers().any(|workload| is_same(&workload, survivor)));
         let mut reachable = world.reachable(app);
-        let workloads = reachable
-            .iter()
-            .cloned()
-            .map(|TrueInstance { name, member, .. }| Workload { name, member });
-        self.judge
-            .check_reachable(app.name(), &Vec::from_iter(workloads))?;
+        self.check_exclusive(app, &reachable)?;
         // A client that has reached the new workload doesn't return to a survivor.
         let is_alone = reachable.len() == 1;
         reachable.retain(|workload| {

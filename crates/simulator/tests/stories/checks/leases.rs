@@ -4,8 +4,6 @@ use std::time::Duration;
 
 use domain::network_lease::HolderRecord;
 use domain::protection::Standby;
-use judge::Workload;
-use simulator::server::TrueInstance;
 use tokio_util::sync::CancellationToken;
 
 use super::{Checks, Failure, fail};
@@ -24,11 +22,7 @@ impl Checks {
     pub(super) fn check_lease(&mut self, world: &World) -> Result<(), Failure> {
         let mut serving = world.instances(App::Db.name());
         serving.retain(|workload| world.is_serving(workload));
-        let serving = serving
-            .into_iter()
-            .map(|TrueInstance { name, member, .. }| Workload { name, member });
-        self.judge
-            .check_reachable(App::Db.name(), &Vec::from_iter(serving))?;
+        self.check_exclusive(App::Db, &serving)?;
         self.accept_failover(world)
     }
 

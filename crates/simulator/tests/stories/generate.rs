@@ -3,6 +3,7 @@
 mod data;
 mod jobs;
 mod leases;
+mod losses;
 mod power;
 
 use domain::protection::PointKind;
@@ -65,6 +66,9 @@ pub(crate) fn story(seed: u64) -> Story {
     }
     if generator.random.below(3) == 0 {
         generator.jobs();
+    }
+    if generator.random.below(3) == 0 {
+        generator.lose_member();
     }
     Story {
         setup,

@@ -76,6 +76,7 @@ pub(super) async fn run(args: Restore) -> Result<String> {
         .map_err(refusal)?;
     let is_foreign = catalog.foreign_backups().any(|one| one == point);
     let mut steps = plan.describe_restore(&site);
+    steps.extend(plan.describe_survivors(&site));
     steps.extend(is_foreign.then(|| "Another fleet has made this backup.".to_owned()));
     if let Some(end) = args.announce(&unit, point, &plan.copy.to, steps)? {
         return Ok(end);
@@ -91,10 +92,9 @@ pub(super) async fn run(args: Restore) -> Result<String> {
         unit.argument(),
         catalog::read(&context.cluster, &unit, None).await?,
     );
-    let rescue = after
-        .local
-        .iter()
-        .rfind(|one| one.kind == PointKind::Rescue && one.at >= plan.since);
+    let rescue = after.local.iter().rfind(|one| {
+        one.kind == PointKind::Rescue && one.snapshot.is_none() && one.at >= plan.since
+    });
     let verb = if site.fleet.stopped_notice(&unit).is_some() {
         "has"
     } else {
@@ -127,9 +127,7 @@ impl Restore {
         }
         let steps = Steps::begin(&format!("Testing {point}"));
         match restore_test::run(context, &site, &plan, &|activity| steps.show(activity)).await {
-            Ok(()) => Ok(format!(
-                "The test has passed: {unit} is healthy with the data of {point}."
-            )),
+            Ok(()) => Ok(plan.describe_success()),
             Err(Error::Stopped { .. }) => Err("the test was stopped".into()),
             Err(error) => {
                 let lines = Vec::from_iter(error.describe().lines().map(output::plain));

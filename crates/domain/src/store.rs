@@ -171,6 +171,8 @@ pub struct AppRecord {
     pub status: Option<AppStatus>,
     /// Whether Incus must not start the app's workloads at a boot. It follows from the records of the app's unit.
     pub forbids_autostart: bool,
+    /// The members that still have the volumes from before a failover of the app's unit.
+    pub stale_members: BTreeSet<String>,
 }
 
 /// How far the rollout of an app's highest revision has come, and whether an apply or the agent is responsible for it.

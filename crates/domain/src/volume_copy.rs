@@ -25,6 +25,10 @@ pub const COUNTER: &str = "user.homelab-ops.counter";
 pub const MOUNT_PATH: &str = "user.homelab-ops.path";
 /// The config key with an id of the data. A volume that is created again gets another id.
 pub const DATA_ID: &str = "user.homelab-ops.data-id";
+/// The config key that says which data the last restore or failover has given to a live volume.
+pub const RESTORED_FROM: &str = "user.homelab-ops.restored-from";
+/// The config key with the id of that restore or failover.
+pub const RESTORE_ID: &str = "user.homelab-ops.restore-id";
 /// The beginning of the names of a move's snapshots.
 const SNAPSHOT_PREFIX: &str = "homelab-copy-";
 

@@ -104,7 +104,11 @@ pub(super) fn missing(source: &Source, member: &str) -> String {
 
 impl Fleet {
     /// Returns why the live volume `name` must not be created empty: an unfinished move keeps its data.
-    pub fn check_not_moving(&self, name: &str, volumes: &[StoredVolume]) -> Result<(), String> {
+    pub(crate) fn check_not_moving(
+        &self,
+        name: &str,
+        volumes: &[StoredVolume],
+    ) -> Result<(), String> {
         let mut records = self.moves.values().map(|(_, record)| record);
         match records.find(|record| volumes.iter().any(|one| record.keeps_data_of(name, one))) {
             Some(record) => Err(format!(

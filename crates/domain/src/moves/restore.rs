@@ -10,7 +10,7 @@ use super::{MoveRecord, Phase, Site, Unit};
 use crate::app::observation::MemberStatus;
 use crate::app::spec::AppSpec;
 use crate::image::Image;
-use crate::protection::{Images, Point, PointKind};
+use crate::protection::{Images, Point, PointKind, lineage};
 use crate::store::entry::{Entry, Executor};
 use crate::value::moment::Moment;
 use crate::volume_copy::{COUNTER, Source, counter};
@@ -147,6 +147,9 @@ impl MoveRecord {
     pub(super) fn restore_old_volumes(&mut self, outage: Option<String>, now: Moment) {
         let point = self.rescue_point(now);
         let failed = core::mem::replace(&mut self.copy.volumes, point.volumes.clone());
+        for (new, old) in self.copy.volumes.iter_mut().zip(&point.volumes) {
+            lineage::mark_origin(new, &point, old);
+        }
         count_above(
             &mut self.copy.volumes,
             failed.iter().map(|source| counter(&source.keys)),

@@ -2,8 +2,8 @@
 
 use super::{Restore, RestoreRequest, Site};
 use crate::app::spec::key;
-use crate::protection::{Certainty, Images, PointKind, match_volumes};
-use crate::volume_copy::{DATA_ID, Source};
+use crate::protection::{Certainty, Images, PointKind, lineage, match_volumes};
+use crate::volume_copy::{DATA_ID, RESTORED_FROM, Source};
 
 /// A volume of the unit, and the volume of the point whose data it gets.
 type Pair<'a> = (Source, Option<&'a Source>);
@@ -59,6 +59,10 @@ impl RestoreRequest {
                     .data_id()
                     .map(|id| (DATA_ID.to_owned(), id.clone())),
             );
+            new.keys.remove(RESTORED_FROM);
+            if let Some(old) = origin {
+                lineage::mark_origin(&mut new, &self.point, old);
+            }
             new.keys.remove(key::NEW);
             // Only an empty volume may get the files of an image.
             let empty = declared

@@ -7,7 +7,8 @@ use crate::app::observation::{Member, MemberStatus};
 use crate::app::rollout::placement::is_eligible;
 use crate::app::spec::{Placement, VolumeClass};
 use crate::operation::{self, Kind, Target};
-use crate::protection::{Point, autostart};
+use crate::protection::survivors::{Creator, check_may_create};
+use crate::protection::{DataRecord, Point, autostart};
 use crate::store::history::Author;
 use crate::volume_copy::{Source, StoredVolume, VolumeCopy, counter};
 
@@ -74,6 +75,7 @@ impl RestoreRequest {
         {
             reasons.push(format!("{point} is on {to}, but volume {} must keep its data on {from}. Run `homelabctl move {} {to}` first, or restore a backup", other.name, unit.argument()));
         }
+        reasons.extend(self.check_empty_volumes(site, &restore).err());
         let is_restored =
             |one: &&StoredVolume| volumes.iter().any(|source| source.name == one.name);
         let replaced: Vec<Source> = live.iter().filter(is_restored).map(Source::from).collect();
@@ -123,6 +125,12 @@ impl RestoreRequest {
             .chain(&live)
             .map(|one| counter(&one.config))
             .chain(point.volumes.iter().map(|source| counter(&source.keys)))
+            .chain(
+                site.fleet
+                    .data_of(unit)
+                    .into_iter()
+                    .flat_map(DataRecord::counters),
+            )
             .collect();
         count_above(&mut volumes, counters);
         let reason = if point.is_left_behind() {
@@ -150,6 +158,25 @@ impl RestoreRequest {
             reason,
             ..MoveRecord::new(unit, &site.facts.project, copy, author, run)
         })
+    }
+
+    /// Returns why a lost volume must not start empty. A failover has no better choice, and `backup = false` allows it.
+    fn check_empty_volumes(&self, site: &Site, restore: &Restore) -> Result<(), String> {
+        let Self { unit, point, .. } = self;
+        let mut exempt = site.excluded_volumes(unit);
+        let live = site.data_volumes(unit).into_iter();
+        exempt.extend(
+            live.filter(|one| site.is_reachable(&one.member))
+                .map(|one| one.name),
+        );
+        let creator = Creator::Restore(unit, point);
+        restore
+            .origins
+            .iter()
+            .filter(|(name, origin)| {
+                origin.is_none() && !self.is_failover && !exempt.contains(*name)
+            })
+            .try_for_each(|(name, _)| check_may_create(&site.fleet, name, &site.volumes, creator))
     }
 
     /// Returns the command that asks for this restore.

@@ -27,6 +27,7 @@ impl DataRecord {
             .filter(|point| point.exists(&site.volumes) || is_awaited(point))
             .cloned()
             .collect();
+        self.rescue_last_holders(site, &moving.copy.volumes);
         // The snapshots of the live volumes stay with them.
         self.points
             .iter_mut()

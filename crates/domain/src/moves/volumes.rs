@@ -6,7 +6,7 @@ use super::old_data::missing;
 use super::{MoveRecord, Site, check};
 use crate::app::observation::{MemberStatus, Status, Workload};
 use crate::operation::{self, Kind, Target};
-use crate::volume_copy::{DATA_OF, ORIGIN, Role, Source, StoredVolume, VolumeCopy, counter};
+use crate::volume_copy::{RESTORE_ID, Role, Source, StoredVolume, counter};
 
 /// A change of a volume's role: first its keys, and then its name.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -41,6 +41,7 @@ impl MoveRecord {
             return Err(format!("app {app} has changed during the move. {why}"));
         }
         self.check_members_stay(site)?;
+        site.fleet.check_not_outdated(&self.unit, &site.volumes)?;
         let mut live = site.live_volumes(&self.unit);
         live.retain(|(place, volume)| *place == self.place && volume.member == self.copy.from);
         let is_copied = |volume: &StoredVolume| self.copy.volumes.contains(&Source::from(volume));
@@ -115,9 +116,13 @@ impl MoveRecord {
             self.retirements(site)
         };
         let activate = |(index, source): (usize, &Source)| {
+            let mut keys = source.activation();
+            if self.restore.is_some() {
+                keys.insert(RESTORE_ID.to_owned(), self.copy.id.clone());
+            }
             Some(Rename {
                 volume: self.clone_of(index, site)?.clone(),
-                keys: source.activation(),
+                keys,
                 name: source.name.clone(),
             })
         };
@@ -199,38 +204,6 @@ impl MoveRecord {
             Some(source) => Err(missing(source, &self.copy.to)),
             None => Ok(()),
         }
-    }
-
-    /// Returns the volumes that the clean-up may delete. The caller keeps a rescue volume that has a user's snapshots.
-    pub fn leftovers<'a>(&self, site: &'a Site) -> Vec<(Role, &'a StoredVolume)> {
-        let role = |volume: &StoredVolume| {
-            let role = [Role::Copy, Role::Clone, Role::Rescue]
-                .into_iter()
-                .find(|role| role.is_role_of(volume))?;
-            // An old volume may be the last copy, unless its successor exists and answers.
-            let has_successor = site.volumes.iter().any(|live| {
-                volume.config.get(ORIGIN) == Some(&live.name) && site.is_reachable(&live.member)
-            });
-            let is_deletable = has_successor
-                && self
-                    .deletable
-                    .iter()
-                    .any(|id| volume.name.starts_with(&VolumeCopy::prefix(role, id)));
-            // The name tells our volume from a copy that a user has made of it.
-            let is_temporary = role != Role::Rescue
-                && volume
-                    .name
-                    .starts_with(&format!("homelab.{}.", role.as_str()));
-            (is_deletable || is_temporary).then_some(role)
-        };
-        let own = site
-            .volumes
-            .iter()
-            .filter(|volume| volume.config.get(DATA_OF) == Some(&self.copy.owner));
-        let mut leftovers = Vec::from_iter(own.filter_map(|volume| Some((role(volume)?, volume))));
-        // The old volumes go last, after the new member has answered once more.
-        leftovers.sort_by_key(|(role, _)| *role == Role::Rescue);
-        leftovers
     }
 
     /// Returns the live volumes that may still have snapshots of this move.

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{lost, unused};
+use super::{disposal, lost, unused};
 use crate::agent::report::{Finding, Object, Report};
 use crate::app::spec::key;
 use crate::moves::Unit;
@@ -56,7 +56,7 @@ impl Inventory {
                 format!("{}/{}", volume.pool, volume.name),
                 volume.delete_command(),
             );
-            if Role::Rescue.set_of(volume).is_some() && !fleet.moves.contains_key(&unit) {
+            if disposal::is_rescue(fleet, &unit, volume) && !fleet.moves.contains_key(&unit) {
                 let pause = fleet
                     .backup(&unit)
                     .map_or("", |_| " Until then, the agent deletes no old backups.");

@@ -2,8 +2,9 @@
 
 use core::time::Duration;
 
+use super::survivors::{Creator, check_may_create};
 use super::volumes::DeclaredVolume;
-use super::{Activity, DataRecord, Point, PointKind, report, standby};
+use super::{Activity, DataRecord, Point, PointKind, report};
 use crate::agent::report::{Finding, Object};
 use crate::app::preflight::image_volumes::NEEDS_PERSON;
 use crate::app::spec::{AppSpec, Replicas, key};
@@ -47,7 +48,7 @@ pub fn check_is_new(fleet: &Fleet, spec: &AppSpec, volume: &str) -> Result<(), S
     Ok(())
 }
 
-/// Returns the volumes of a unit that have existed, and are not among `stored`.
+/// Returns the volumes of a unit that have existed, and are not among `stored`. An outdated volume replaces none.
 pub fn volumes(fleet: &Fleet, unit: &Unit, stored: &[StoredVolume]) -> Vec<DeclaredVolume> {
     // A move renames the volumes, and has its own advice.
     if fleet
@@ -70,7 +71,12 @@ pub fn volumes(fleet: &Fleet, unit: &Unit, stored: &[StoredVolume]) -> Vec<Decla
             .is_some_and(|entry| entry.is_idle()),
     };
     let mut lost = fleet.declared_volumes(unit, "");
-    lost.retain(|one| has_existed(one) && stored.iter().all(|volume| !one.has_name(&volume.name)));
+    lost.retain(|one| {
+        has_existed(one)
+            && stored
+                .iter()
+                .all(|volume| !one.has_name(&volume.name) || fleet.is_outdated(volume))
+    });
     lost
 }
 
@@ -84,6 +90,43 @@ fn best_point<'a>(fleet: &'a Fleet, unit: &Unit, stored: &[StoredVolume]) -> Opt
         .into_iter()
         .chain(copy)
         .max_by_key(|point| point.at)
+}
+
+/// Offers the replaced data of the lost volume `name`, unless a copy or a backup is newer. The text begins with a space.
+fn rescue_advice(
+    fleet: &Fleet,
+    unit: &Unit,
+    name: &str,
+    stored: &[StoredVolume],
+) -> Option<String> {
+    if let Some(old) = stored
+        .iter()
+        .find(|one| one.name == name && fleet.is_outdated(one))
+    {
+        let condition = match fleet.agent() {
+            Some(_) => "When that member is online",
+            None => "After `homelabctl agent deploy`",
+        };
+        return Some(format!(
+            " Member {} still has the data from before the failover. {condition}, the agent turns it into a rescue volume, which you can restore.",
+            old.member
+        ));
+    }
+    let has_volume = |point: &&Point| {
+        let mut volumes = point.volumes.iter();
+        volumes.any(|old| old.name == name && point.holder(old, stored).is_some())
+    };
+    let rescue = fleet
+        .data_of(unit)?
+        .newest(PointKind::Rescue)
+        .find(has_volume)?;
+    best_point(fleet, unit, stored).is_none_or(|other| other.at < rescue.at).then(|| {
+        format!(
+            " A rescue volume has the newest data that is left. To start from it, run `homelabctl restore {} {}`.",
+            unit.argument(),
+            rescue.id
+        )
+    })
 }
 
 fn restore_advice(unit: &Unit, point: &Point) -> String {
@@ -122,10 +165,14 @@ pub(super) fn problem(fleet: &Fleet, unit: &Unit, stored: &[StoredVolume]) -> Op
             ),
         ),
     };
-    let has_others = fleet
-        .declared_volumes(unit, "")
-        .iter()
-        .any(|other| stored.iter().any(|one| other.has_name(&one.name)));
+    finding
+        .help
+        .extend(rescue_advice(fleet, unit, &name, stored));
+    let has_others = fleet.declared_volumes(unit, "").iter().any(|other| {
+        stored
+            .iter()
+            .any(|one| other.has_name(&one.name) && !fleet.is_outdated(one))
+    });
     let partial = report::last_backup(fleet, unit)
         .filter(|backup| has_others && backup.volumes.iter().any(|old| old.name == name));
     finding.help.extend(partial.map(|backup| {
@@ -171,17 +218,21 @@ pub fn warnings(
     stored: &[StoredVolume],
 ) -> Vec<Issue> {
     let warning = |DeclaredVolume { new, .. }| {
-        let effect = match standby::check_no_copy(&new.name, stored) {
+        let effect = match check_may_create(fleet, &new.name, stored, Creator::Rollout) {
             Ok(()) => "The apply creates it again, empty.",
             Err(_) => "The apply refuses to create it empty.",
         };
         let advice = best_point(fleet, unit, stored)
             .map(|point| format!(" Its data is in {point}. {}", restore_advice(unit, point)));
+        let rescue = rescue_advice(fleet, unit, &new.name, stored).unwrap_or_default();
         let path = element("volumes", new.config.get(key::VOLUME)?);
         let issue = Issue::new(
             path,
             format!("Volume {} of {unit} is gone", new.name),
-            format!("{effect}{} {NEEDS_PERSON}", advice.unwrap_or_default()),
+            format!(
+                "{effect}{}{rescue} {NEEDS_PERSON}",
+                advice.unwrap_or_default()
+            ),
         );
         (new.config.get(key::APP).map(String::as_str) == app).then_some(issue)
     };

@@ -86,6 +86,11 @@ impl Point {
         self.set.is_none() && self.snapshot.is_none()
     }
 
+    /// Whether this is a backup without a file, or with only empty ones.
+    pub fn is_empty(&self) -> bool {
+        self.bytes == Some(0)
+    }
+
     pub fn data_id(&self) -> Option<&String> {
         self.volumes
             .iter()
@@ -103,10 +108,12 @@ impl Point {
             .filter(|one| one.pool == source.pool && one.is_on(&self.member));
         let is_in_set = |one: &&StoredVolume| {
             one.config.get(ORIGIN) == Some(&source.name)
-                && [Role::Standby, Role::Rescue].iter().any(|role| {
-                    role.set_of(one)
-                        .is_some_and(|id| Some(id) == self.set.as_deref())
-                })
+                && [Role::Standby, Role::Copy, Role::Rescue]
+                    .iter()
+                    .any(|role| {
+                        role.set_of(one)
+                            .is_some_and(|id| Some(id) == self.set.as_deref())
+                    })
         };
         // A restore of only some volumes leaves the others live, with their snapshots.
         here.clone().find(is_in_set).or_else(|| {

@@ -13,7 +13,7 @@ use crate::store::Fleet;
 use crate::store::rollout_record::truncate_error;
 use crate::store::unreadable::UnknownFields;
 use crate::value::moment::Moment;
-use crate::volume_copy::{Source, counter};
+use crate::volume_copy::{RESTORE_ID, Source, counter};
 
 const FIRST_RETRY: Duration = Duration::from_secs(15);
 const MAX_RETRY: Duration = Duration::from_secs(15 * 60);
@@ -125,8 +125,8 @@ impl DataRecord {
             .filter(move |point| point.kind == kind)
     }
 
-    /// Whether a copy or a backup was made after the last restore or failover. A higher counter than that of the replaced
-    /// volumes proves it, whatever the clocks have said.
+    /// Whether a copy or a backup was made after the last restore or failover. Its id on a volume proves that, and so
+    /// does a higher counter than that of the replaced volumes, whatever the clocks have said.
     pub fn is_after_switch(&self, point: &Point) -> bool {
         let rescue = self
             .newest(PointKind::Rescue)
@@ -137,8 +137,21 @@ impl DataRecord {
                 .iter()
                 .any(|new| new.name == old.name && counter(&new.keys) > counter(&old.keys))
         };
-        rescue.is_some_and(|rescue| rescue.volumes.iter().any(is_above))
+        let mut ids = point
+            .volumes
+            .iter()
+            .filter_map(|new| new.keys.get(RESTORE_ID));
+        ids.any(|id| Some(id) == self.switched_to.as_ref())
+            || rescue.is_some_and(|rescue| rescue.volumes.iter().any(is_above))
             || Some(point.at) > self.switched_at
+    }
+
+    /// Returns the counters of all volumes on record, including the lost ones.
+    pub(crate) fn counters(&self) -> impl Iterator<Item = u64> {
+        let points = self.points.iter().chain(&self.backup.last);
+        points
+            .flat_map(|point| &point.volumes)
+            .map(|source| counter(&source.keys))
     }
 
     /// Adds a point, and forgets all but the newest `count` of its kind and those with the ids `kept`.
@@ -215,9 +228,18 @@ impl Fleet {
             .filter_map(|app| self.apps.get(&app)?.entry.as_ref()?.created)
     }
 
-    /// Tells the rollout record of each app which of its workloads are frozen or abandoned.
+    /// Tells the rollout record of each app which of its workloads are frozen or abandoned, and where.
     pub(crate) fn mark_workloads(&mut self) {
-        for (_, record) in self.data.values() {
+        for (unit, (_, record)) in &self.data {
+            for stale in &record.stale {
+                for app in unit.apps(self) {
+                    self.apps
+                        .entry(app)
+                        .or_default()
+                        .stale_members
+                        .insert(stale.member.clone());
+                }
+            }
             for (app, names) in record.freeze.iter().flat_map(|freeze| &freeze.workloads) {
                 self.apps
                     .entry(app.clone())

@@ -9,6 +9,7 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::Point;
 use super::report::last_backup;
 use crate::agent::FleetView;
 use crate::agent::report::{Finding, Object, Report, in_seconds};
@@ -25,6 +26,8 @@ pub use trial::{Sighting, Trial, Verdict, judge_network_check, network_check};
 /// The longest time until the agent repeats a failed test.
 const RETRY_INTERVAL: Duration = Duration::from_secs(24 * 60 * 60);
 
+const EMPTY_ADVICE: &str = "Check that the app writes its data below the `path` of a volume. A virtual machine mounts volumes only if it runs incus-agent.";
+
 /// The profile `restore-test.<unit>`: the result of the last test of the unit's newest backup.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -35,6 +38,9 @@ pub struct TestRecord {
     pub error: Option<String>,
     /// The time of the last test that has passed.
     pub passed_at: Option<Moment>,
+    /// Equal to `backup` if that has no file with any content. Release 0.3 keeps this id when it tests another backup.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub empty_backup: Option<String>,
     #[serde(flatten)]
     pub unknown: UnknownFields,
 }
@@ -50,8 +56,9 @@ impl TestRecord {
         Unit::parse(profile.strip_prefix("restore-test.")?)
     }
 
-    pub fn set_result(&mut self, backup: &str, error: Option<&str>, now: Moment) {
-        (self.at, self.backup, self.error) = (now, backup.to_owned(), error.map(truncate_error));
+    pub fn set_result(&mut self, backup: &Point, error: Option<&str>, now: Moment) {
+        (self.at, self.backup, self.error) = (now, backup.id.clone(), error.map(truncate_error));
+        self.empty_backup = backup.is_empty().then(|| backup.id.clone());
         if error.is_none() {
             self.passed_at = Some(now);
         }
@@ -96,6 +103,22 @@ pub(super) fn report(report: &mut Report, view: &FleetView<'_>, unit: &Unit) {
                 .test_every_seconds
                 .map(|_| format!("No restore test of {unit} has ended yet.")),
         ),
+        Some(TestRecord {
+            at,
+            backup,
+            error: None,
+            empty_backup: Some(empty),
+            ..
+        }) if empty == backup => {
+            report.data.push(format!(
+                "The restore test of {unit} {} ago found no data in backup {backup}.",
+                in_seconds(view.now, *at)
+            ));
+            let summary = format!("Backup {backup} of {unit} has no file, or only empty ones");
+            report
+                .notes
+                .push(Finding::new(summary, EMPTY_ADVICE).about(Object::RestoreTest(unit.clone())));
+        }
         Some(TestRecord {
             at,
             backup,

@@ -5,9 +5,9 @@ use core::time::Duration;
 use std::collections::BTreeSet;
 
 use super::repository::Ownership;
-use super::{Backup, StoredBackup};
+use super::{Backup, StoredBackup, disposal};
 use crate::moves::{Phase, Site, Unit};
-use crate::volume_copy::{DATA_OF, Role, Source, StoredVolume};
+use crate::volume_copy::{Source, StoredVolume};
 
 /// With this many backups a pause ends, because their list must fit into the agent's memory.
 const MAX_BACKUPS_IN_PAUSE: usize = 5000;
@@ -85,9 +85,7 @@ fn period(rule: &str, backup: &StoredBackup) -> String {
 /// Whether the unit keeps all its `stored` backups for now. A rescue volume shows that a restore or a failover has
 /// brought older data back, and that the user may still need another backup.
 pub fn is_paused(site: &Site, unit: &Unit, stored: usize) -> bool {
-    let is_rescue = |volume: &StoredVolume| {
-        Role::Rescue.set_of(volume).is_some() && volume.config.get(DATA_OF) == Some(&unit.key())
-    };
+    let is_rescue = |volume: &StoredVolume| disposal::is_rescue(&site.fleet, unit, volume);
     let is_restoring = site
         .fleet
         .moves

@@ -175,13 +175,11 @@ impl DataRecord {
                 .zip(point.data_id())
                 .is_some_and(|(old, new)| old != new)
         };
-        if base.is_some_and(|base| !has_base || is_other_data(base)) {
+        if base.is_some_and(|base| !has_base || is_other_data(base))
+            && let Some(set) = &set
+        {
             // The live volumes are new, or have lost their snapshots. The copies may be all that is left of the data.
-            let old = self
-                .points
-                .iter_mut()
-                .filter(|one| one.kind == PointKind::Copy && one.set == set);
-            old.for_each(|one| one.kind = PointKind::Rescue);
+            self.rescue_set(set);
         }
         let is_safe = |state: &StandbyState| {
             has_base
@@ -235,7 +233,10 @@ impl DataRecord {
     }
 
     /// Records that all refreshes of the round with the snapshot `point` have ended. `took_ms` is `None` if one failed.
-    pub fn end_round(&mut self, point: &Point, took_ms: Option<u64>) {
+    ///
+    /// `site` is the present state, if the record [has replaced copies](Self::has_replaced_copies). Their rescue volumes
+    /// may have been lost since the restore.
+    pub fn end_round(&mut self, point: &Point, took_ms: Option<u64>, site: Option<&Site>) {
         let is_current = self.pending.get(&PointKind::Copy) == point.snapshot.as_ref();
         let Some(state) = self.standby.as_mut().filter(|_| is_current) else {
             return;
@@ -250,38 +251,11 @@ impl DataRecord {
         self.pending.remove(&PointKind::Copy);
         if took_ms.is_some() {
             self.failures.remove(&Activity::Copy);
+            if let Some(site) = site {
+                self.rescue_last_holders(site, &good.volumes);
+            }
             self.add_copy(good);
         }
-    }
-
-    /// Returns the unit's copies that the next round doesn't use, each with whether it must become a rescue volume.
-    /// Omits those that still hold a good copy.
-    pub fn unused_copies<'a>(&self, unit: &Unit, site: &'a Site) -> Vec<(&'a StoredVolume, bool)> {
-        let own = site
-            .volumes
-            .iter()
-            .filter(|volume| volume.config.get(DATA_OF) == Some(&unit.key()));
-        let judge = |volume: &'a StoredVolume| {
-            let set = Role::Standby.set_of(volume)?;
-            let holds = |kind| {
-                self.newest(kind)
-                    .any(|point| point.set.as_deref() == Some(set))
-            };
-            let is_used = holds(PointKind::Copy)
-                || self
-                    .standby
-                    .as_ref()
-                    .is_some_and(|state| state.copy.id == set);
-            (!is_used && site.is_reachable(&volume.member))
-                .then(|| (volume, holds(PointKind::Rescue)))
-        };
-        // Without a good copy on record, the record may have been lost, and an unknown copy may be the only one.
-        let may_delete = self.newest(PointKind::Copy).next().is_some();
-        let is_known =
-            |volume: &StoredVolume| Role::Standby.set_of(volume) == self.incomplete_set.as_deref();
-        own.filter_map(judge)
-            .filter(|(volume, is_rescue)| *is_rescue || may_delete || is_known(volume))
-            .collect()
     }
 }
 
@@ -291,27 +265,4 @@ pub fn has_other_sets(site: &Site, set: &VolumeCopy) -> bool {
         volume.config.get(DATA_OF) == Some(&set.owner)
             && Role::Standby.set_of(volume).is_some_and(|id| id != set.id)
     })
-}
-
-/// Returns why the live volume `name` must not be created empty: a copy still has its data.
-pub fn check_no_copy(name: &str, volumes: &[StoredVolume]) -> Result<(), String> {
-    let is_copy = |one: &&StoredVolume| {
-        Role::Standby.set_of(one).is_some()
-            && one
-                .config
-                .get(crate::volume_copy::ORIGIN)
-                .is_some_and(|origin| origin == name)
-    };
-    let copies = Vec::from_iter(volumes.iter().filter(is_copy));
-    // The name of a copy has the time at which its set began.
-    let Some(newest) = copies.iter().max_by_key(|copy| &copy.name) else {
-        return Ok(());
-    };
-    let unit = newest.config.get(DATA_OF).and_then(|key| Unit::parse(key));
-    Err(format!(
-        "volume {name} is gone, but {} has a copy of it. `homelabctl restore {}` brings the data back. To start empty instead, run {}",
-        newest.member,
-        unit.map_or("NAME".to_owned(), |unit| unit.argument()),
-        Vec::from_iter(copies.iter().map(|copy| copy.delete_command())).join(" and ")
-    ))
 }

@@ -157,8 +157,9 @@ impl Site {
         volumes
     }
 
-    /// Returns why a snapshot would be incomplete: a declared volume doesn't exist.
+    /// Returns why a snapshot would be incomplete: a declared volume doesn't exist, or is outdated.
     pub fn check_complete(&self, unit: &Unit) -> Result<(), String> {
+        self.fleet.check_not_outdated(unit, &self.volumes)?;
         let live = self.data_volumes(unit);
         let declared = self.fleet.declared_volumes(unit, &self.facts.project);
         match declared

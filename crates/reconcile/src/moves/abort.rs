@@ -11,6 +11,7 @@ use crate::app::rollout::execute;
 use crate::cluster::Cluster;
 use crate::context::{Context, clock};
 use crate::error::Error;
+use crate::protection::record;
 use crate::store::{hold, run};
 use crate::volume_copy;
 
@@ -69,6 +70,19 @@ impl Mover<'_> {
     async fn prepare(&self, abort: &Abort) -> Result<(), Error> {
         let (fence, site) = (self.fence(), self.site().await?);
         self.record_switch(&site).await?;
+        // The standby may have what the app has written on a new member that is lost.
+        let MoveRecord { unit, copy, .. } = &abort.record;
+        if self.record.restore.is_none()
+            && site
+                .fleet
+                .data_of(unit)
+                .is_some_and(|data| data.copies_from(&copy.from))
+        {
+            record::update(&self.context, unit, |data| {
+                data.rescue_last_holders(&site, &[])
+            })
+            .await?;
+        }
         for (_, workload) in abort.old_workloads(&site) {
             execute::delete_and_verify(&fence, &workload.name).await?;
         }

@@ -3,6 +3,7 @@
 use core::time::Duration;
 
 use domain::moves::Site;
+use domain::protection::disposal::{Disposal, Occasion, decide};
 use domain::protection::{Point, autostart, snapshot};
 use domain::store::history::EventKind;
 use domain::volume_copy::{DATA_OF, Role, StoredVolume, is_own_snapshot};
@@ -11,13 +12,14 @@ use super::mover::Mover;
 use crate::app::rollout::execute;
 use crate::context::retry::retry_transient;
 use crate::error::Error;
+use crate::protection::disposal;
 use crate::store::history;
 use crate::volume_copy;
 use crate::{observe, protection};
 
 impl Mover<'_> {
     pub(super) async fn clean_up(&self) -> Result<(), Error> {
-        let (cluster, fence, site) = (
+        let (cluster, fence, mut site) = (
             &self.context.cluster,
             self.fence(),
             self.site_with_data().await?,
@@ -47,10 +49,23 @@ impl Mover<'_> {
                 execute::delete(&fence, &instance.name, Duration::ZERO).await?;
             }
         }
-        for (role, volume) in self.record.leftovers(&site) {
-            if role != Role::Rescue || !self.keep_old_volume(&site, volume).await? {
-                volume_copy::delete(&fence, volume).await?;
+        if disposal::keep_orphaned_copy(&self.context, &self.record, &site).await? {
+            site = self.site().await?;
+        }
+        let is_old = |volume: &StoredVolume| Role::Rescue.set_of(volume).is_some();
+        let mut volumes = Vec::from_iter(&site.volumes);
+        // The old volumes go last, after the new member has answered once more.
+        volumes.sort_by_key(|volume| is_old(volume));
+        for volume in volumes {
+            let occasion = Occasion::Move(&self.record, &site);
+            let decision = decide(&site.fleet, &self.record.unit, volume, occasion);
+            if decision == Disposal::Delete
+                && is_old(volume)
+                && self.keep_old_volume(&site, volume).await?
+            {
+                continue;
             }
+            disposal::execute(&fence, volume, &decision).await?;
         }
         Ok(())
     }

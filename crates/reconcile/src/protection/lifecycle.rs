@@ -7,15 +7,17 @@ use domain::app::spec::secret::{SecretMap, Secrets};
 use domain::app::spec::{AppSpec, AppType, Replicas};
 use domain::moves::Unit;
 use domain::protection::backup::BackupSecrets;
+use domain::protection::disposal::{Disposal, Occasion, decide};
 use domain::protection::restore_test::TestRecord;
-use domain::protection::{PointKind, Protection, admit, advice, declared, lost, standby};
+use domain::protection::survivors::{self, Creator};
+use domain::protection::{PointKind, Protection, admit, advice, declared, lost};
 use domain::store::Fleet;
 use domain::value::issue::Issue;
-use domain::volume_copy::{ORIGIN, Role};
+use domain::volume_copy::Role;
 
 use super::backup::cache;
 use super::snapshot::{self, log_leftover};
-use super::{record, scratch};
+use super::{disposal, record, scratch};
 use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::context::fence::Fence;
@@ -23,7 +25,7 @@ use crate::context::retry::retry_transient;
 use crate::error::Error;
 use crate::observe::snapshot::Snapshot;
 use crate::store::{self, note};
-use crate::{image, moves, observe, volume_copy};
+use crate::{image, moves, observe};
 
 /// Completes a declared protection for the next revision. Returns the reasons against it. Changes nothing.
 pub(crate) async fn prepare(
@@ -174,17 +176,22 @@ pub(crate) async fn on_loss(
     })
 }
 
-/// Fails if a standby or an unfinished move has the data of the live volume `name`, which is about to be created empty.
+/// Fails if another volume has the data of the live volume `name`, which is about to be created empty.
 pub(crate) async fn check_no_copy(cluster: &Cluster, name: &str) -> Result<(), Error> {
     let volumes = observe::stored::read(cluster).await?;
-    standby::check_no_copy(name, &volumes).map_err(Error::refused)?;
-    // Most fleets have no rescue volume, and needn't be read.
-    if volumes.iter().all(|one| Role::Rescue.set_of(one).is_none()) {
+    if !survivors::may_exist(name, &volumes) {
         return Ok(());
     }
     let fleet = store::read_fleet(cluster).await?;
+    survivors::check_may_create(&fleet, name, &volumes, Creator::Rollout).map_err(Error::refused)
+}
+
+/// Fails if the volumes of `app` are those from before a failover.
+pub(crate) async fn check_not_outdated(cluster: &Cluster, app: &str) -> Result<(), Error> {
+    let fleet = store::read_fleet(cluster).await?;
+    let volumes = observe::stored::read(cluster).await?;
     fleet
-        .check_not_moving(name, &volumes)
+        .check_not_outdated(&fleet.unit_of(app), &volumes)
         .map_err(Error::refused)
 }
 
@@ -213,12 +220,10 @@ pub(crate) async fn after_destroy(
         if Role::Standby.set_of(volume).is_some()
             && volume.config.get(domain::volume_copy::DATA_OF) == Some(&unit.key())
         {
-            let is_deleted = volume
-                .config
-                .get(ORIGIN)
-                .is_some_and(|origin| deleted.contains(origin));
+            let decision = decide(&fleet, unit, volume, Occasion::Destroy(deleted));
             // A copy on an offline member stays, and `status` names it.
-            has_data |= !is_deleted || volume_copy::delete(fence, volume).await.is_err();
+            has_data |= decision == Disposal::Keep
+                || disposal::execute(fence, volume, &decision).await.is_err();
         }
     }
     if is_whole_unit {

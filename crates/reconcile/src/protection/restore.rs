@@ -6,7 +6,7 @@ use domain::protection::{Point, failover};
 use domain::store::history::EventKind;
 use domain::volume_copy::Role;
 
-use super::{catalog, fetch, record};
+use super::{catalog, disposal, fetch, record};
 use crate::app::agents;
 use crate::context::Context;
 use crate::context::retry::retry_transient;
@@ -103,6 +103,7 @@ pub async fn run(
             }
         }
         let (site, record) = plan(context, unit, point, options).await?;
+        keep_copy_of_move(context, unit, &site).await?;
         moves::begin(context, record, &site.fleet, on_progress).await
     };
     run::with_heartbeat(&context.cluster, Box::pin(restoring)).await
@@ -134,12 +135,21 @@ pub(super) async fn fail_over(context: &Context, unit: &Unit) -> Result<(), Erro
     if planned.is_err() {
         catalog::forget_lost_copies(context).await?;
     }
-    let (_, mut record) = planned?;
+    let (site, mut record) = planned?;
+    keep_copy_of_move(context, unit, &site).await?;
     if let Some(restore) = &mut record.restore {
         restore.is_automatic = lease.is_some();
     }
     // The record must follow the one that `due` has seen.
     moves::begin(context, record, &snapshot.fleet, &moves::log).await
+}
+
+/// Only the record of a move says which of its snapshots is good, and a restore is about to replace that record.
+async fn keep_copy_of_move(context: &Context, unit: &Unit, site: &Site) -> Result<(), Error> {
+    if let Some((_, moving)) = site.fleet.moves.get(unit) {
+        disposal::keep_orphaned_copy(context, moving, site).await?;
+    }
+    Ok(())
 }
 
 /// Lets applies use the image again that a restore of `app` has left. Returns false if they refuse none.

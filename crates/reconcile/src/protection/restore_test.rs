@@ -156,11 +156,7 @@ async fn record(
                 .cloned()
                 .unwrap_or_default(),
         );
-        record.set_result(
-            &point.id,
-            error.map(Error::describe).as_deref(),
-            clock::now(),
-        );
+        record.set_result(point, error.map(Error::describe).as_deref(), clock::now());
         retry_transient(|| note::write(cluster, &name, TestRecord::KEY, &record)).await?;
     }
     result

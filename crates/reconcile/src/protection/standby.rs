@@ -2,21 +2,22 @@
 
 pub(crate) mod loan;
 
-use domain::moves::{Rename, Site, Unit};
+use domain::moves::{Site, Unit};
+use domain::protection::disposal::{Occasion, decide};
 use domain::protection::standby::{self, SnapshotLists};
 use domain::protection::{Point, PointKind};
-use domain::volume_copy::{ROLE, Role, StoredVolume, VolumeCopy};
+use domain::volume_copy::{Role, StoredVolume, VolumeCopy};
 use futures_util::future::{join_all, try_join_all};
 use tokio::time::Instant;
 
-use super::record;
 use super::snapshot::{self, Subject, log_leftover};
+use super::{disposal, record};
 use crate::app::volume::Location;
 use crate::cluster::Cluster;
 use crate::context::fence::Fence;
 use crate::context::{Context, clock};
 use crate::error::Error;
-use crate::{image, store, volume_copy};
+use crate::{image, moves, store, volume_copy};
 
 pub(super) async fn run(context: &Context, unit: &Unit) -> Result<(), Error> {
     match Box::pin(run_round(context, unit)).await {
@@ -64,7 +65,15 @@ async fn run_round(context: &Context, unit: &Unit) -> Result<(), Error> {
     let took = result
         .is_ok()
         .then(|| u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX));
-    record::update(context, unit, |record| record.end_round(&point, took)).await?;
+    let site = if took.is_some() && subject.record.has_replaced_copies() {
+        Some(moves::site(&context.cluster, unit).await?)
+    } else {
+        None
+    };
+    record::update(context, unit, |record| {
+        record.end_round(&point, took, site.as_ref())
+    })
+    .await?;
     log_leftover(unit, clean_up(context, unit, &subject, &copy).await);
     if result.is_ok() {
         log_leftover(
@@ -204,6 +213,12 @@ async fn match_snapshots(context: &Context, unit: &Unit, copy: &VolumeCopy) -> R
     }
     let fleet = store::read_fleet(&context.cluster).await?;
     let record = fleet.data_of(unit);
+    if record.is_some_and(|record| record.needs_set(PointKind::Rescue, &copy.id)) {
+        return Err(Error::refused(format!(
+            "the copy on {} has become a rescue volume",
+            copy.to
+        )));
+    }
     for (index, list) in lists.iter().enumerate() {
         let name = &copy.name(Role::Standby, index);
         for snapshot in list.only_on_copy() {
@@ -234,22 +249,9 @@ async fn drop_unused(context: &Context, unit: &Unit, subject: &Subject) -> Resul
         &Fence::new(context),
         store::read_fleet(&context.cluster).await?,
     );
-    let unused = fleet
-        .data_of(unit)
-        .map(|record| record.unused_copies(unit, &subject.site))
-        .unwrap_or_default();
-    for (volume, is_rescue) in unused {
-        if is_rescue {
-            let (old, new) = (Role::Standby.as_str(), Role::Rescue.as_str());
-            let rename = Rename {
-                volume: volume.clone(),
-                keys: [(ROLE.to_owned(), new.to_owned())].into(),
-                name: volume.name.replacen(old, new, 1),
-            };
-            volume_copy::rename(fence, &rename).await?;
-        } else {
-            volume_copy::delete(fence, volume).await?;
-        }
+    for volume in &subject.site.volumes {
+        let decision = decide(&fleet, unit, volume, Occasion::Round(&subject.site));
+        disposal::execute(fence, volume, &decision).await?;
     }
     Ok(())
 }

@@ -4,6 +4,7 @@ mod backups;
 mod blockers;
 mod changes;
 mod failover;
+mod last_holders;
 mod losses;
 mod overlaps;
 mod problems;

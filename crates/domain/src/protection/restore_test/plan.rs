@@ -1,5 +1,6 @@
 //! The dry run of a restore test.
 
+use super::EMPTY_ADVICE;
 use super::sandbox::MAX_APPS;
 use crate::agent::report::in_seconds;
 use crate::moves::{Restore, RestoreRequest, Site, Unit};
@@ -30,7 +31,7 @@ impl TestPlan {
                 site.apps.len()
             ));
         }
-        let (volumes, restore) = request.content(site, true, &mut reasons);
+        let (volumes, mut restore) = request.content(site, true, &mut reasons);
         if !reasons.is_empty() {
             return Err(reasons);
         }
@@ -45,6 +46,12 @@ impl TestPlan {
         };
         let is_newest =
             last_backup(&site.fleet, unit).is_none_or(|last| last.id == request.point.id);
+        // Before version 0.17, restic lists no sizes.
+        if let Some(last) =
+            last_backup(&site.fleet, unit).filter(|_| is_newest && request.options.from.is_none())
+        {
+            restore.point.bytes = restore.point.bytes.or(last.bytes);
+        }
         let is_recorded = is_newest
             && request.point.kind == PointKind::Backup
             && request.options.from.is_none()
@@ -75,6 +82,18 @@ impl TestPlan {
             reasons.push(format!("{unit} has no `backup`"));
         }
         reasons
+    }
+
+    /// Says what it shows that the copy has become healthy.
+    pub fn describe_success(&self) -> String {
+        let (unit, point) = (&self.unit, &self.restore.point);
+        if point.is_empty() {
+            format!(
+                "The copy of {unit} is healthy, but {point} has no file, or only empty ones.\n{EMPTY_ADVICE}"
+            )
+        } else {
+            format!("The test has passed: {unit} is healthy with the data of {point}.")
+        }
     }
 
     /// Describes the test, one sentence per line.

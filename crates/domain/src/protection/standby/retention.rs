@@ -21,6 +21,7 @@ impl DataRecord {
         let (synced, recent): (Vec<&Point>, Vec<&Point>) = self
             .newest(PointKind::Copy)
             .filter(|one| one.member == new.member && one.at <= new.at)
+            .filter(|one| self.is_after_switch(one))
             .partition(|one| arrival(&new).since(arrival(one)) >= SYNC_TIME);
         let kept = synced.first().into_iter().chain(recent.last());
         let kept = Vec::from_iter(kept.map(|one| one.id.clone()));

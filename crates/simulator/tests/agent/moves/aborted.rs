@@ -298,3 +298,30 @@ async fn an_interrupted_abort_that_is_repeated_still_returns_to_the_old_member()
     abort(&site).await.expect("an abort");
     expect_back_on_m1(&site).await;
 }
+
+#[test]
+fn a_move_that_loses_its_old_member_keeps_its_copy() {
+    play(async {
+        let site = site(false).await;
+        move_until(&site, Phase::Switching).await;
+        site.control.power_off("m1");
+        sleep(seconds(150)).await;
+        site.ask("DELETE /1.0/cluster/members/m1?force=1", json!(null))
+            .await;
+        sleep(seconds(900)).await;
+        let left = catalog::read(&site.cluster, &db(), None)
+            .await
+            .expect("the points");
+        let point = left.local.first().expect("a rescue point");
+        Box::pin(restore::run(
+            &site.person(),
+            &db(),
+            point,
+            &RestoreOptions::default(),
+            &|_| {},
+        ))
+        .await
+        .expect("a restore");
+        assert_eq!(running(&site), Some(("m2".to_owned(), vec![1])));
+    });
+}

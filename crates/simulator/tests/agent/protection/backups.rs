@@ -30,7 +30,7 @@ pub(super) fn declare(test_every_seconds: Option<u64>) -> AppSpec {
     spec
 }
 
-async fn up(spec: &AppSpec) -> Site {
+pub(super) async fn up(spec: &AppSpec) -> Site {
     let site = Site::on_driver(3, Driver::Zfs).await;
     site.control.allow_restic();
     ensure_images(&site.cluster.client, &["restic"]).await;
@@ -40,7 +40,7 @@ async fn up(spec: &AppSpec) -> Site {
     site
 }
 
-async fn back_up(site: &Site) -> Point {
+pub(super) async fn back_up(site: &Site) -> Point {
     backup::request(&site.person(), &db(), true)
         .await
         .expect("a backup")
@@ -198,4 +198,35 @@ async fn a_backup_waits_for_a_rollout_that_begins_while_restic_starts() {
     let (point, ()) = tokio::join!(back_up(&site), upgrade);
     assert_eq!(point.images["db"].reference.as_str(), "v2");
     assert!(!site.history().await.contains("has failed"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restore_test_says_that_the_backup_has_no_file() {
+    let mut spec = declare(None);
+    let site = up(&spec).await;
+    let volume = spec.volumes.remove("data").expect("a volume");
+    spec.volumes.insert("empty".to_owned(), volume);
+    site.apply(&spec).await.expect("an empty volume");
+    for is_empty in [true, false] {
+        let (point, person) = (back_up(&site).await, site.person());
+        let (seen, plan) = Box::pin(restore_test::plan(
+            &person,
+            &db(),
+            &point,
+            &RestoreOptions::default(),
+        ))
+        .await
+        .expect("a plan");
+        Box::pin(restore_test::run(&person, &seen, &plan, &|_| {}))
+            .await
+            .expect("a test");
+        for text in [
+            plan.describe_success(),
+            format!("{:?}", site.full_report().await),
+        ] {
+            assert_eq!(text.contains("has no file"), is_empty, "{text}");
+            assert_eq!(text.contains("passed"), !is_empty, "{text}");
+        }
+        site.write(2);
+    }
 }

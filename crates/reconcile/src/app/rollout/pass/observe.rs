@@ -18,6 +18,7 @@ use crate::app::rollout::{Target, busy_instances};
 use crate::context::clock;
 use crate::error::Error;
 use crate::observe::{self, Listing};
+use crate::protection::lifecycle;
 
 /// How many times a pass repeats the list request when an existing instance is missing from the result.
 const MAX_RELISTS: u32 = 3;
@@ -81,12 +82,17 @@ impl Passes<'_, '_> {
         crate::app::hardware::annotate(cluster, spec, &target.facts, &mut observation).await;
         if !spec.volumes.is_empty() {
             observation.volumes = observe::volumes(cluster, &spec.name).await?;
-            // If several pools have a volume of the same name, sort the declared pool first. The others hold backups.
-            observation.volumes.sort_by_key(|seen| {
-                let declared = spec.volumes.get(&seen.volume);
-                declared.and_then(|declared| cluster.pool_of(declared)) != Some(seen.pool.as_str())
-            });
         }
+        if self.may_be_outdated(&observation) {
+            Box::pin(lifecycle::check_not_outdated(cluster, &spec.name)).await?;
+            // The agent may have renamed the outdated volumes since the first list.
+            observation.volumes = observe::volumes(cluster, &spec.name).await?;
+        }
+        // If several pools have a volume of the same name, sort the declared pool first. The others hold backups.
+        observation.volumes.sort_by_key(|seen| {
+            let declared = spec.volumes.get(&seen.volume);
+            declared.and_then(|declared| cluster.pool_of(declared)) != Some(seen.pool.as_str())
+        });
         if is_exclusive(spec) {
             // Other apps may have taken host ports or addresses since the last pass, so read `Facts` again.
             let facts = preflight::facts(cluster).await?;
@@ -98,6 +104,17 @@ impl Passes<'_, '_> {
                 .observe(self.rollout.context, &inputs, &target.facts, &listing);
         observation.service_state = Box::pin(service_state).await?;
         Ok(observation)
+    }
+
+    /// Whether the app's data is on a member that a failover has left.
+    fn may_be_outdated(&self, observation: &Observation) -> bool {
+        let of_stack = self.rollout.stack.iter().map(|stack| &stack.member);
+        let members = observation.volumes.iter().map(|one| &one.member);
+        let stale = &self.rollout.found.stale_members;
+        members
+            .chain(of_stack)
+            .flatten()
+            .any(|member| stale.contains(member))
     }
 
     /// Lists the instances. Repeats the request if the list misses an instance that is moving between members, because

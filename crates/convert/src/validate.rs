@@ -93,6 +93,7 @@ fn mount(mount: Reader<'_>) -> DeclaredMount {
             username: share.text("username"),
             password_secret: share.text("password_secret"),
             domain: share.text("domain"),
+            server_inodes: share.flag("server_inodes"),
         })
     };
     DeclaredMount {

@@ -35,6 +35,9 @@ pub struct Share {
     /// The account on an SMB server. Without one, the member connects as a guest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub login: Option<Login>,
+    /// Whether the member numbers the files of an SMB share itself.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub ignores_server_inodes: bool,
 }
 
 /// The protocol of a share.

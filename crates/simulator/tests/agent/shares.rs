@@ -16,6 +16,7 @@ fn with_share(app: &str) -> AppSpec {
         version: None,
         owner: None,
         login: None,
+        ignores_server_inodes: false,
     };
     let mount = Mount {
         source: MountSource::Share(share),

@@ -222,6 +222,7 @@ fn share(share: &Value, folder: &str) -> DeclaredShare {
         username: text(share.attr("username")),
         password_secret: text(share.attr("password_secret")),
         domain: text(share.attr("domain")),
+        server_inodes: flag(share.attr("server_inodes")),
     }
 }
 

@@ -122,6 +122,9 @@ impl Share {
                 remote.set(key, context.public(value, location)?);
             }
         }
+        if !options.has_server_inodes {
+            remote.set("server_inodes", false);
+        }
         let mut entry = Object::default().with("path", mount.target.as_str());
         if mount.is_read_only || options.is_read_only {
             entry.set("read_only", true);

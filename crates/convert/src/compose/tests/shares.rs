@@ -185,3 +185,13 @@ fn a_faulty_share_is_an_error_only_if_a_service_mounts_it() {
     file(&compose("", "nfs", "rw", ":/a")).has("demo-web");
     share("ceph", "", ":/a").reports(Severity::Error, 4, "other than nfs");
 }
+
+#[test]
+fn noserverino_becomes_an_attribute() {
+    smb("guest,noserverino", "")
+        .has("server_inodes = false")
+        .lacks("noserverino");
+    smb("guest,serverino", "")
+        .has("smb =")
+        .lacks("server_inodes");
+}

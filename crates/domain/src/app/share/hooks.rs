@@ -76,8 +76,13 @@ fn smb_options(share: &Share, secrets: &SecretMap) -> String {
         Some(_) => "file_mode=0664,dir_mode=0775",
         None => "file_mode=0666,dir_mode=0777",
     };
+    let inodes = if share.ignores_server_inodes {
+        ",noserverino"
+    } else {
+        ""
+    };
     let Some(login) = &share.login else {
-        return format!("{SMB_OPTIONS},{modes},sec=none");
+        return format!("{SMB_OPTIONS}{inodes},{modes},sec=none");
     };
     let password = share.password_secret().and_then(|name| secrets.get(name));
     // The password comes last, because a backslash at its end would escape the next comma.
@@ -89,7 +94,7 @@ fn smb_options(share: &Share, secrets: &SecretMap) -> String {
     let values = values
         .into_iter()
         .filter_map(|(key, value)| Some(format!(",{key}={}", escape(&value?))));
-    format!("{SMB_OPTIONS},{modes}{}", String::from_iter(values))
+    format!("{SMB_OPTIONS}{inodes},{modes}{}", String::from_iter(values))
 }
 
 /// Writes all bytes but letters and digits in octal, as `/etc/fstab` allows.

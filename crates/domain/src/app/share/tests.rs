@@ -15,6 +15,7 @@ fn nfs(export: &str) -> Share {
         version: None,
         owner: "1000:100".parse().ok(),
         login: None,
+        ignores_server_inodes: false,
     }
 }
 
@@ -230,4 +231,33 @@ fn a_failed_start_names_the_share_and_the_cause() {
     assert_eq!(failure::explain(&app(smb("a")), ids), None);
     let quoted_hook = lines(&rendered(&app(nfs("/a")), ""), "lxc.hook").concat();
     assert_eq!(failure::explain(&app(nfs("/a")), &quoted_hook), None);
+}
+
+#[test]
+fn only_a_share_that_asks_for_it_ignores_the_inodes_of_its_server() {
+    let plain = app(smb("scans"));
+    assert!(
+        !lines(&rendered(&plain, "a"), "#")
+            .concat()
+            .contains("serverino")
+    );
+    assert!(
+        !serde_json::to_string(&plain)
+            .expect("a document")
+            .contains("inodes")
+    );
+    for login in [None, smb("scans").login] {
+        let spec = app(Share {
+            ignores_server_inodes: true,
+            login,
+            ..smb("scans")
+        });
+        assert!(
+            lines(&rendered(&spec, "a"), "#")
+                .concat()
+                .contains(",noserverino,")
+        );
+        assert_ne!(spec.hash(), plain.hash());
+        assert!(spec.new_settings().contains(&"mounts.*.smb.server_inodes"));
+    }
 }

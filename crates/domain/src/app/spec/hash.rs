@@ -237,6 +237,7 @@ fn hashed_whole(
             version: _,
             owner: _,
             login: _,
+            ignores_server_inodes: _,
         },
         Login {
             username: _,

@@ -115,6 +115,13 @@ impl AppSpec {
                 recent(plain("mounts.*.smb")),
             ),
             (
+                self.shares().any(|(.., share)| share.ignores_server_inodes),
+                Setting {
+                    since: "0.4.0",
+                    ..plain("mounts.*.smb.server_inodes")
+                },
+            ),
+            (
                 self.volumes.values().any(|volume| volume.owner.is_some()),
                 plain("volumes.*.owner"),
             ),

@@ -159,6 +159,10 @@ fn smb() -> Attribute {
              variable.",
         ),
         Attribute::string("domain").optional().describe("The domain or workgroup of the account."),
+        Attribute::bool("server_inodes").optional().describe(
+            "Whether the files get their inode numbers from the server; `true` if unset. Set it to `false` if reads fail \
+             with \"Stale file handle\", as on a FRITZ!Box. That is the mount option `noserverino`.",
+        ),
         Attribute::string("version").optional().describe(
             "`2.0`, `2.1`, `3`, `3.0`, `3.02` or `3.1.1`. The default is the newest that the server has, from `2.1` on.",
         ),

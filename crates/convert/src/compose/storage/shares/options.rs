@@ -30,6 +30,7 @@ pub(super) struct MountOptions {
     pub(super) version: Option<Text>,
     pub(super) is_read_only: bool,
     pub(super) needs_login: bool,
+    pub(super) has_server_inodes: bool,
     pub(super) username: Option<Text>,
     /// It has only secret variables.
     pub(super) password: Option<Text>,
@@ -57,6 +58,7 @@ impl MountOptions {
             version: version.map(Text::from),
             is_read_only: false,
             needs_login: false,
+            has_server_inodes: true,
             username: None,
             password: None,
             domain: None,
@@ -95,6 +97,7 @@ impl MountOptions {
             "username" | "user" if is_smb => self.username = filled,
             "password" | "pass" if is_smb => self.password = Some(value),
             "domain" | "dom" | "workgroup" if is_smb => self.domain = filled,
+            "serverino" | "noserverino" if is_smb => self.has_server_inodes = key == "serverino",
             "credentials" | "cred" if is_smb => {
                 self.needs_login = true;
                 self.warnings.insert("The converter doesn't read the file of `credentials`. Set the variables for its user and its password, and add its `domain` to the mount.");

@@ -19,6 +19,7 @@ pub struct DeclaredShare {
     pub username: Given<String>,
     pub password_secret: Given<String>,
     pub domain: Given<String>,
+    pub server_inodes: Given<bool>,
 }
 
 /// Reads the share of one mount.
@@ -46,6 +47,7 @@ impl Reader<'_> {
             version: version?,
             owner: owner?,
             login: login?,
+            ignores_server_inodes: share.server_inodes.optional(|flag| Some(*flag))? == Some(false),
         };
         if share.to_string().len() > MAX_VALUE {
             let detail = format!(

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use domain::app::spec::declared::SpecError;
 use domain::app::spec::secret;
+use domain::job::Schedule;
 use domain::job::admit::{self, Applier};
 use reconcile::cluster::Cluster;
 use reconcile::observe::snapshot::Snapshot;
@@ -97,6 +98,8 @@ impl Resource for Job {
             diagnostics.extend(diagnose::issues(&issues));
         }
         diagnostics.extend(diagnose::plain_http(config.attr("image")));
+        let ambiguous = config.attr("schedule").as_str().and_then(Schedule::warning);
+        diagnostics.extend(diagnose::warnings(ambiguous.as_slice()));
     }
 
     fn plan(&self, plan: &mut Plan<'_>) {

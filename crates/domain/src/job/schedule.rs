@@ -9,6 +9,7 @@ use croner::{
 };
 use serde::{Deserialize, Serialize};
 
+use crate::value::issue::{Issue, attribute};
 use crate::value::moment::{InZone, Moment};
 
 const DAY: i64 = 24 * 60 * 60;
@@ -47,6 +48,32 @@ impl Schedule {
             Ok(_) => Ok(()),
             Err(_) => Err(format!("It is {cron:?}, and no day matches that")),
         }
+    }
+
+    /// Warns if `cron` means other days here than in Vixie cron. That needs both the day and the weekday to match if one
+    /// of them begins with a star. `croner` does so only for a bare star.
+    pub fn warning(cron: &str) -> Option<Issue> {
+        let [minute, hour, day, month, weekday] = Vec::from_iter(cron.split_whitespace())[..]
+        else {
+            return None;
+        };
+        let is_open = |field: &str| matches!(field.split(',').next(), Some("*" | "?"));
+        let either = |test: fn(&str) -> bool| test(day) || test(weekday);
+        let differs = either(|field| field.starts_with("*/"))
+            && !either(is_open)
+            && !weekday.starts_with('+');
+        (differs && parse(cron).is_ok()).then(|| {
+            let (days, weekdays) = (day.replace('*', "1-31"), weekday.replace('*', "0-7"));
+            Issue::new(
+                attribute("schedule"),
+                format!("The schedule {cron:?} runs on more days than in a crontab"),
+                format!(
+                    "The job runs when the day or the weekday matches. In a crontab both must match, because one of them \
+                     begins with a star.\n\nTo require both, write \"{minute} {hour} {day} {month} +{weekday}\". To keep the \
+                     days and end this warning, write \"{minute} {hour} {days} {month} {weekdays}\"."
+                ),
+            )
+        })
     }
 
     /// Returns the first time of the schedule after `at`.

@@ -160,3 +160,29 @@ fn only_the_stderr_with_the_id_of_a_run_gives_its_exit_code() {
         assert_eq!(Progress::from_stderr(stderr, &run), progress, "{stderr:?}");
     }
 }
+
+#[test]
+fn a_schedule_that_a_crontab_reads_otherwise_gets_a_warning_and_keeps_its_days() {
+    // The days since Thursday, 1 January 1970.
+    let days = |cron: &str| {
+        let schedule = Schedule {
+            cron: cron.to_owned(),
+            timezone: "UTC".to_owned(),
+            since: Moment(0),
+        };
+        let times = core::iter::successors(Some(Moment(0)), |at| {
+            schedule.next_after(*at, |at, _| Some(at))
+        });
+        Vec::from_iter(times.skip(1).take(8).map(|at| at.0 / (24 * HOUR)))
+    };
+    let [written, both, same] = ["0 3 1-7 * */7", "0 3 1-7 * +*/7", "0 3 1-7 * 0-7/7"];
+    let detail = Schedule::warning(written).expect("a warning").detail;
+    assert!(detail.contains(both) && detail.contains(same), "{detail}");
+    assert_eq!(days(written), [0, 1, 2, 3, 4, 5, 6, 10]);
+    assert_eq!(days(same), days(written));
+    assert_eq!(days(both)[..2], [3, 31]);
+    assert!(Schedule::warning("0 3 */2 * MON").is_some());
+    for clear in [both, same, "0 3 */2 * *", "*/5 3 1 * 1", "@daily"] {
+        assert_eq!(Schedule::warning(clear), None, "{clear}");
+    }
+}

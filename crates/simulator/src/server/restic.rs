@@ -24,6 +24,7 @@ pub(super) struct Repository {
     exists: bool,
     pub(super) is_unreachable: bool,
     pub(super) has_stale_lock: bool,
+    pub(super) is_append_only: bool,
     pub(super) prunes: usize,
     /// Oldest first.
     pub(super) backups: Vec<StoredBackup>,
@@ -92,6 +93,8 @@ pub(super) async fn run(incus: &Incus, of: &Key, arguments: &[String]) -> Result
         "snapshots" => return Ok(repository.list(arguments).to_string()),
         "backup" => return back_up(state, of, arguments),
         "restore" => restore(state, of, arguments)?,
+        // restic 0.18 exits with 0 all the same.
+        "forget" if repository.is_append_only => {}
         "forget" => repository
             .backups
             .retain(|backup| !arguments.contains(&backup.id)),

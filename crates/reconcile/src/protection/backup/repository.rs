@@ -72,7 +72,7 @@ pub(super) async fn maintain(
     let ownership = Ownership::of(&site.fleet, unit, stored);
     let expired = retention::expired(declared, &ownership, stored, new);
     if !expired.is_empty() && !retention::is_paused(&site, unit, stored.len()) {
-        restic.run(restic::forget(&expired)).await?;
+        forget(restic, unit, &expired).await?;
         update(&context.cluster, unit, |record| {
             for backup in &expired {
                 record.adopted.remove(&backup.point.id);
@@ -99,4 +99,22 @@ pub(super) async fn maintain(
         .await?;
     }
     Ok(())
+}
+
+/// Deletes backups, and checks that they are gone. Before 0.19, restic exits with 0 if the repository refuses that.
+async fn forget(restic: &Restic<'_>, unit: &Unit, expired: &[&StoredBackup]) -> Result<(), Error> {
+    restic.run(restic::forget(expired)).await?;
+    let stored = restic.list(Some(unit)).await?;
+    let left = stored.iter().find(|one| {
+        expired
+            .iter()
+            .any(|old| old.point.snapshot == one.point.snapshot)
+    });
+    match left {
+        None => Ok(()),
+        Some(left) => Err(Error::refused(format!(
+            "restic has not deleted the expired backup {}. Check that the repository allows deletions",
+            left.point.id
+        ))),
+    }
 }

@@ -18,6 +18,10 @@ impl Control {
         self.0.state().repository.prunes
     }
 
+    pub fn make_repository_append_only(&self) {
+        self.0.state().repository.is_append_only = true;
+    }
+
     pub fn set_repository_reachable(&self, is_reachable: bool) {
         self.0.state().repository.is_unreachable = !is_reachable;
     }

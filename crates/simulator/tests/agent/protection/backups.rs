@@ -159,6 +159,17 @@ async fn a_stale_lock_blocks_no_backup() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_backup_that_restic_fails_to_delete_is_reported() {
+    let site = up(&declare(None)).await;
+    site.control.make_repository_append_only();
+    for _ in 0..4 {
+        back_up(&site).await;
+    }
+    site.expect_reported("has not deleted the expired backup")
+        .await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_prune_waits_for_readers_and_runs_once_a_week() {
     let site = up(&declare(None)).await;
     back_up(&site).await;

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::app::oci::ProcessModel;
 use crate::store::status::AppStatus;
+use crate::value::issue::{Issue, attribute};
 
 pub use config::{Healthcheck, ImageConfig};
 pub use oci::{OciName, Version};
@@ -26,6 +27,20 @@ pub fn is_damaged(error: &str, before: Option<&AppStatus>) -> bool {
     };
     let before = before.and_then(|status| status.last_error.as_deref());
     is_damage(error) && before.is_some_and(is_damage)
+}
+
+/// Warns that an app is about to use an image that Incus has only cached. No request makes such an image permanent.
+pub fn expiry_warning(app: &str, fingerprint: &str, project: &str) -> Issue {
+    Issue::new(
+        attribute("image"),
+        format!("Incus will delete the image of app {app}"),
+        format!(
+            "Incus has cached this image for another instance. By default it deletes such an image ten days after the last \
+             create, or when the server has a newer one. A repair or a failover then works only if the server still has it.\n\n\
+             Run `incus image delete {fingerprint} --project {project}` before you apply. The provider then pulls the image, \
+             and keeps it. Existing instances don't need it."
+        ),
+    )
 }
 
 /// The image of an app's workloads.

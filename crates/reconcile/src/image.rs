@@ -117,6 +117,13 @@ async fn resolve_local(cluster: &Cluster, reference: &ImageReference) -> Result<
     Ok(image.fingerprint.clone())
 }
 
+/// Returns the fingerprints of the images that Incus has cached for other instances, and will expire.
+pub async fn expiring(cluster: &Cluster) -> Result<Vec<String>, Error> {
+    let images = cluster.reads.images.last_or_read(list(cluster)).await?;
+    let cached = images.iter().filter(|image| image.cached);
+    Ok(cached.map(|image| image.fingerprint.clone()).collect())
+}
+
 /// Lists the cluster's images. Concurrent callers share one request.
 async fn all(cluster: &Cluster) -> Result<Arc<Vec<image::Image>>, Error> {
     cluster.reads.images.read(list(cluster)).await

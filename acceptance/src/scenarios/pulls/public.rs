@@ -4,7 +4,7 @@ use anyhow::{Context as _, Result, ensure};
 use serde_json::json;
 
 use super::site::{Site, app};
-use crate::lab::{Archive, Incus, Lab, SocketForwarder};
+use crate::lab::{Archive, Incus, Lab, POOL, SocketForwarder};
 use crate::observer::Observer;
 use crate::scenario::Context;
 
@@ -43,6 +43,8 @@ pub(super) fn incus(context: &Context) -> Result<()> {
         [app("web", 1, &image)]
     };
     let followed = web(r#"alias = "shelf/app", track = "follow""#);
+    site.declare(&followed)?;
+    warns_about_a_cached_image(&site, &server, &older.fingerprint)?;
     site.deploy(&followed)?;
     site.expect("web", 1, "v7")?;
     site.expect_digest("web", &older.fingerprint)?;
@@ -71,4 +73,20 @@ pub(super) fn incus(context: &Context) -> Result<()> {
     site.workspace.destroy()?.succeeded()?;
     site.expect_pulled(&[])?;
     site.lab.down()
+}
+
+/// Lets Incus cache the declared image for a person's instance, and then follows the advice of the plan.
+fn warns_about_a_cached_image(site: &Site, server: &str, fingerprint: &str) -> Result<()> {
+    let instance = json!({
+        "name": "theirs",
+        "source": { "type": "image", "mode": "pull", "protocol": "incus", "server": server, "alias": "shelf/app" },
+        "devices": { "root": { "type": "disk", "path": "/", "pool": POOL } },
+    });
+    site.observer.post("/1.0/instances", &instance)?;
+    let plan = || site.workspace.run(&["plan", "-no-color"])?.succeeded();
+    plan()?.says(&format!("incus image delete {fingerprint}"))?;
+    site.observer
+        .remove(&format!("/1.0/images/{fingerprint}"))?;
+    plan()?.says_not("will delete the image")?;
+    site.observer.remove("/1.0/instances/theirs")
 }

@@ -6,7 +6,7 @@ use domain::app::oci;
 use domain::app::preflight::image_volumes::{Loss, losses};
 use domain::app::preflight::{changed_mounts, unsupported};
 use domain::app::spec::AppSpec;
-use domain::image::Track;
+use domain::image::{Track, expiry_warning};
 use reconcile::app::preflight;
 use reconcile::cluster::Cluster;
 use reconcile::{image, store};
@@ -67,13 +67,21 @@ pub(super) async fn check(
         timeout(TIME_LIMIT, features(&cluster, spec)),
         timeout(TIME_LIMIT, project(&cluster, spec)),
         timeout(TIME_LIMIT, of_image),
+        timeout(
+            TIME_LIMIT,
+            Box::pin(expiry(session, &cluster, spec, before.as_ref()))
+        ),
     );
-    let finished = <[_; 3]>::from(checks)
+    let finished = <[_; 4]>::from(checks)
         .into_iter()
         .filter_map(|check| check.ok()?);
+    let home = match before {
+        Some(_) => Some(image_home::of_app(session, config).await),
+        None => None,
+    };
     let new_paths =
         before.map(|before| diagnose::warnings(&changed_mounts::new_paths(spec, &before)));
-    finished.chain(new_paths).flatten().collect()
+    finished.chain(new_paths).chain(home).flatten().collect()
 }
 
 async fn features(cluster: &Cluster, spec: &AppSpec) -> Option<Diagnostics> {
@@ -92,6 +100,35 @@ async fn project(cluster: &Cluster, spec: &AppSpec) -> Option<Diagnostics> {
     Some(diagnose::warnings(
         oci::warnings::of_project(spec, &facts).as_slice(),
     ))
+}
+
+/// Warns if a newly declared image is one that Incus has cached. A pull replaces an OCI image that was cached by its tag.
+async fn expiry(
+    session: &Session,
+    cluster: &Cluster,
+    spec: &AppSpec,
+    before: Option<&AppSpec>,
+) -> Option<Diagnostics> {
+    if spec.image.server.is_none()
+        || spec.image.is_oci()
+        || before.is_some_and(|before| before.names_same_image(spec))
+    {
+        return None;
+    }
+    let cached = image::expiring(cluster)
+        .await
+        .ok()
+        .filter(|all| !all.is_empty())?;
+    match session.names.look_up(cluster, spec).await {
+        LookupResult::Digest(digest) if cached.contains(&digest) => {
+            Some(diagnose::warnings(&[expiry_warning(
+                &spec.name,
+                &digest,
+                &cluster.project,
+            )]))
+        }
+        _ => None,
+    }
 }
 
 /// Returns the spec with the digest and the configuration of its OCI image.

@@ -50,6 +50,8 @@ pub enum Kind {
     On(u16),
     /// Serves like [`Kind::App`], and declares this path as a VOLUME.
     WithVolume(&'static str),
+    /// Serves like [`Kind::App`], and has this `HOME`.
+    WithHome(&'static str),
     /// Records the Alloy files that exist at its start, then serves like [`Kind::App`].
     Collector,
     /// Prints a line and exits.
@@ -72,7 +74,7 @@ impl Image {
         let archive = folder.join(format!("{version}.tar"));
         super::remove_folder(&root)?;
         let init = match kind {
-            Kind::App | Kind::On(_) | Kind::WithVolume(_) => image::INIT,
+            Kind::App | Kind::On(_) | Kind::WithVolume(_) | Kind::WithHome(_) => image::INIT,
             Kind::Collector => image::COLLECTOR_INIT,
             Kind::Broken => "#!/bin/sh\necho broken on purpose\nsleep 1\nexit 1\n",
         };
@@ -86,6 +88,9 @@ impl Image {
         let mut environment = vec!["PATH=/sbin:/bin".to_owned()];
         if let Kind::On(port) = kind {
             environment.push(format!("PORT={port}"));
+        }
+        if let Kind::WithHome(path) = kind {
+            environment.push(format!("HOME={path}"));
         }
         let start = ["/bin/sh", "-c", "echo \"$0\" && exec /sbin/init", line];
         let mut process = json!({ "Entrypoint": start, "Env": environment });

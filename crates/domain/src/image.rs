@@ -70,6 +70,9 @@ pub struct Image {
     // Older agents ignore an unknown field here, but not elsewhere in a spec.
     #[serde(default, skip_serializing_if = "ProcessModel::is_default")]
     pub process_model: ProcessModel,
+    /// Whether the process gets the `HOME` of the OCI image. The provider chooses that when it creates the app.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub passes_home: bool,
 }
 
 /// The name of an image.
@@ -121,6 +124,7 @@ impl Image {
             digest: None,
             config: None,
             process_model: ProcessModel::default(),
+            passes_home: false,
         }
     }
 

@@ -92,7 +92,10 @@ impl Resource for App {
     }
 
     async fn check_unchanged(&self, config: &Value, prior: &Value, _call: &Call) -> Diagnostics {
-        secret_check::of_app(&self.session, &defaults::fill(config, prior), prior).await
+        let config = &defaults::fill(config, prior);
+        let mut found = secret_check::of_app(&self.session, config, prior).await;
+        found.extend(super::image_home::of_app(&self.session, config).await);
+        found
     }
 
     async fn check_plan(&self, config: &Value, prior: &Value, call: &Call) -> Diagnostics {

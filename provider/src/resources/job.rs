@@ -125,6 +125,9 @@ impl Resource for Job {
             .ok();
         if let Some(container) = spec.as_ref().and_then(|spec| spec.container()) {
             found.extend(super::standby::check_app(&self.session, container, &[]).await);
+            if !prior.is_null() {
+                found.extend(super::image_home::of_job(&self.session, container, config).await);
+            }
         }
         found
     }

@@ -4,6 +4,7 @@ mod app;
 mod cluster_member;
 mod deposed;
 mod devices;
+mod image_home;
 mod instance;
 mod interruptions;
 mod job;

@@ -3,6 +3,7 @@
 mod container;
 pub mod exit;
 mod health;
+pub mod home;
 pub mod hosts;
 pub mod init;
 mod model;

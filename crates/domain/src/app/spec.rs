@@ -392,6 +392,7 @@ impl AppSpec {
         let mut spec = self.clone();
         (spec.image.digest, spec.secrets_revision) = (None, None);
         (spec.image.config, spec.image.process_model) = Default::default();
+        spec.image.passes_home = false;
         spec.adopts.clear();
         (spec.has_own_bridge, spec.is_isolated) = (false, false);
         spec.protection.clear_resolved();

@@ -29,6 +29,9 @@ pub struct ImageConfig {
     /// The names of ENV. Absent if release 0.2.0 has stored this configuration.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub variables: Option<BTreeSet<String>>,
+    /// The value of `HOME` in ENV. Releases before 0.4.0 didn't store it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub home: Option<String>,
     /// The image's HEALTHCHECK.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub healthcheck: Option<Healthcheck>,
@@ -38,6 +41,11 @@ impl ImageConfig {
     /// Whether this configuration has ENV and HEALTHCHECK, which release 0.2.0 didn't store.
     pub fn is_complete(&self) -> bool {
         self.variables.is_some()
+    }
+
+    /// Whether the image sets `HOME`, and an earlier release has stored this configuration without the value.
+    pub fn lacks_home(&self) -> bool {
+        self.home.is_none() && self.variables.iter().any(|names| names.contains("HOME"))
     }
 }
 

@@ -62,6 +62,7 @@ impl Restore {
                 track: spec.image.track,
                 min_age_seconds: spec.image.min_age_seconds,
                 process_model: spec.image.process_model,
+                passes_home: spec.image.passes_home,
                 ..image.clone()
             };
         }

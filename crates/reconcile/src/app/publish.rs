@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use domain::app::adoption;
 use domain::app::observation::Member;
-use domain::app::oci::ProcessModel;
+use domain::app::oci::{ProcessModel, home};
 use domain::app::preflight::{Facts, image_volumes};
 use domain::app::rollout::PROBE_INTERVAL;
 use domain::app::rollout::relocation::Relocations;
@@ -248,7 +248,10 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
     let mut spec = retry_transient(|| image::pin(cluster, spec.clone())).await?;
     image::check_login(cluster, &spec, &before).await?;
     spec.image.process_model = ProcessModel::for_apply(&spec, &before);
-    spec.image.config = image_config(cluster, &spec, &before).await?;
+    let workloads = home::workloads(&spec.name, &listing.instances);
+    let choice = home::earlier_choice(live_spec(fleet, &spec.name), &workloads, wanted.is_new);
+    spec.image.config = image_config(cluster, &spec, &before, choice).await?;
+    spec.image.passes_home = home::choose(&spec.image, choice);
     let mut issues =
         retry_transient(|| preflight::check(cluster, &spec, &before.work, &facts, listing)).await?;
     for check in [file::check_secrets, domain::app::share::password::check] {
@@ -330,6 +333,7 @@ async fn image_config(
     cluster: &Cluster,
     spec: &AppSpec,
     before: &AppRecord,
+    passes_home: Option<bool>,
 ) -> Result<Option<ImageConfig>, Error> {
     let Some(digest) = &spec.image.digest else {
         return Ok(None);
@@ -339,6 +343,14 @@ async fn image_config(
         .flatten();
     let mut same = earlier.filter(|earlier| earlier.image.digest.as_ref() == Some(digest));
     let recorded = same.find_map(|earlier| earlier.image.config.clone());
+    let lacks_home = passes_home != Some(false) && recorded.iter().any(ImageConfig::lacks_home);
+    let recorded = recorded.filter(|_| !lacks_home);
+    // Without the configuration, the app would get another home than it has now.
+    let has_home = passes_home == Some(true)
+        && (lacks_home
+            || before
+                .spec()
+                .is_some_and(|one| one.image.passed_home().is_some()));
     let is_enough = |config: &ImageConfig| {
         config.is_complete() || spec.image.process_model == ProcessModel::Incus
     };
@@ -347,7 +359,7 @@ async fn image_config(
     }
     let is_optional = match recorded {
         Some(_) => spec.health.check != Check::Image {},
-        None => !spec.needs_image_config(),
+        None => !spec.needs_image_config() && !has_home,
     };
     match image::config(cluster, spec, digest).await {
         // Only warn if the registry can't be read, because the cluster may already have the image.

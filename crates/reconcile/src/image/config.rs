@@ -12,6 +12,7 @@ use domain::app::spec::AppSpec;
 use domain::image::OciName;
 use domain::image::{Healthcheck, ImageConfig, Protocol};
 use incus::image_server::{self, oci};
+use tokio::sync::OnceCell;
 use tokio::time::{Duration, Instant};
 
 use super::{architecture, login};
@@ -23,7 +24,11 @@ const RETRY_AFTER: Duration = Duration::from_secs(10);
 
 /// A cache of image configurations, by server, repository and digest.
 #[derive(Default)]
-pub(crate) struct Configs(Mutex<BTreeMap<String, Arc<Slot>>>);
+pub(crate) struct Configs {
+    slots: Mutex<BTreeMap<String, Arc<Slot>>>,
+    /// The architecture for which all of them are read.
+    architecture: OnceCell<String>,
+}
 
 type Slot = tokio::sync::Mutex<Option<Answer>>;
 
@@ -34,7 +39,7 @@ struct Answer {
 
 impl Configs {
     fn slot(&self, key: String) -> Arc<Slot> {
-        let mut slots = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner);
         Arc::clone(slots.entry(key).or_default())
     }
 }
@@ -64,16 +69,20 @@ pub async fn config(
     let answer = match slot.take().filter(Answer::is_valid) {
         Some(answer) => answer,
         None => {
-            let architecture = architecture(cluster).await?;
+            let architecture = cluster
+                .image_configs
+                .architecture
+                .get_or_try_init(|| architecture(cluster))
+                .await?;
             let mut repository = login::repository(cluster, registry, &name.repository);
             let entry = cluster
                 .image_cache
                 .as_ref()
-                .map(|folder| disk::Entry::new(folder, &key, &architecture));
+                .map(|folder| disk::Entry::new(folder, &key, architecture));
             let result = match entry.as_ref().and_then(disk::Entry::read) {
                 Some(config) => Ok(config),
                 None => repository
-                    .config(digest, &architecture)
+                    .config(digest, architecture)
                     .await
                     .map(convert)
                     .inspect(|config| {
@@ -104,6 +113,11 @@ fn convert(config: oci::Config) -> ImageConfig {
     let timeout = Duration::from_nanos(config.healthcheck.timeout);
     ImageConfig {
         variables: Some(names.map(str::to_owned).collect()),
+        home: config
+            .env
+            .iter()
+            .rev()
+            .find_map(|one| Some(one.strip_prefix("HOME=")?.to_owned())),
         healthcheck: Healthcheck::new(&config.healthcheck.test, &config.shell, timeout),
         entrypoint: config.entrypoint,
         cmd: config.cmd,

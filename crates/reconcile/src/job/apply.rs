@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use domain::app::oci::ProcessModel;
+use domain::app::oci::{ProcessModel, home};
 use domain::app::spec::secret::{self, Secrets};
 use domain::app::spec::{AppSpec, file};
 use domain::job::admit::{self, Applier};
@@ -181,7 +181,9 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<(JobSpec, S
             .unwrap_or_default();
         issues.extend(file::check_secrets(container, &secrets));
         issues.extend(domain::app::share::password::check(container, &secrets));
-        **container = resolve_image(cluster, (**container).clone()).await?;
+        let choice =
+            predecessor.and_then(|one| home::earlier_choice(Some(one.spec), &[], wanted.is_new));
+        **container = resolve_image(cluster, (**container).clone(), choice).await?;
         let found = Box::pin(check_container(cluster, container, &snapshot)).await?;
         issues.extend(found.into_iter().map(about_job));
     }
@@ -198,13 +200,21 @@ async fn server_time(cluster: &Cluster) -> Result<Moment, Error> {
     Ok(shown.map_or_else(clock::now, |time| Moment(time.as_millisecond())))
 }
 
-async fn resolve_image(cluster: &Cluster, spec: AppSpec) -> Result<AppSpec, Error> {
+async fn resolve_image(
+    cluster: &Cluster,
+    spec: AppSpec,
+    passes_home: Option<bool>,
+) -> Result<AppSpec, Error> {
     let mut spec = retry_transient(|| image::pin(cluster, spec.clone())).await?;
     image::check_login(cluster, &spec, &AppRecord::default()).await?;
     spec.image.process_model = ProcessModel::for_apply(&spec, &AppRecord::default());
+    spec.image
+        .config
+        .take_if(|config| passes_home != Some(false) && config.lacks_home());
     if let (None, Some(digest)) = (&spec.image.config, &spec.image.digest) {
         spec.image.config = image::config(cluster, &spec, digest).await?;
     }
+    spec.image.passes_home = home::choose(&spec.image, passes_home);
     Ok(spec)
 }
 

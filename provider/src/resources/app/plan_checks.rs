@@ -16,6 +16,7 @@ use tokio::time::timeout;
 use super::model::declared;
 use crate::diagnose;
 use crate::image_cache::LookupResult;
+use crate::resources::image_home;
 use crate::session::Session;
 
 /// The timeout of each plan check. A check that times out is skipped, because the apply checks the server again.

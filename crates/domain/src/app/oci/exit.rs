@@ -2,12 +2,22 @@
 
 use core::fmt;
 
-/// The lines of `raw.lxc` that make LXC log the exit code.
-///
-/// Each `incus exec` reads the container's configuration file again, and would add 5 KiB to a log that only a restart
-/// rotates. So a hook lowers the level in that file, after the container's monitor has read it.
-pub(crate) const LOGGING: &str = r#"lxc.log.level = info
-lxc.hook.start-host = /bin/sh -c 'echo lxc.log.level = warn >>"$LXC_CONFIG_FILE" || true'"#;
+use super::raw_lxc::{self, ENTER_LOG_FOLDER, LOG_LEVEL};
+
+/// A second name of `lxc.log`. Incus deletes each `*.log` that is unchanged for 48 hours, even while LXC has it open.
+pub const LINKED_LOG: &str = "snapshot_homelab.lxc";
+
+/// LXC logs the whole text of each hook after these words.
+const RUNS_HOOK: &str = "Executing script";
+
+/// LXC logs one of these if it doesn't learn how the program has ended.
+const LOST_TRACK: [&str; 5] = [
+    "Failed to spawn container",
+    "LXC mainloop exited with error",
+    "Child process is not killed",
+    "Failed to retrieve status",
+    "Invalid exit status",
+];
 
 /// The code after SIGKILL.
 const KILLED: u8 = 137;

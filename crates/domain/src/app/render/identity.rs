@@ -1,10 +1,18 @@
 //! Renders the host name of an OCI container, and the variables that Docker sets and Incus doesn't.
 
 use super::{File, Rendered, Target};
-use crate::app::oci::{hosts, raw_lxc};
+use crate::app::oci::{home, hosts, raw_lxc};
 use crate::app::spec::{AppSpec, Owner};
 
 pub(super) fn render(rendered: &mut Rendered, spec: &AppSpec, instance: &str, target: &Target) {
+    let has_home = rendered.config.contains_key(home::VARIABLE)
+        || target.profile_config.contains_key(home::VARIABLE);
+    if let Some(path) = spec.image.passed_home().filter(|_| !has_home) {
+        rendered.set_variable("HOME", path);
+        rendered
+            .config
+            .insert(home::MARK.to_owned(), "true".to_owned());
+    }
     if !hosts::is_managed(spec, target) {
         return;
     }

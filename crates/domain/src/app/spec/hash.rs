@@ -135,6 +135,7 @@ fn hashed_image(image: &Image) -> Image {
         min_age_seconds: _,
         config: _,
         process_model: _,
+        passes_home: _,
     } = image;
     Image {
         server: server.clone(),

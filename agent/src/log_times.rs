@@ -6,15 +6,18 @@ use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
+use std::time::UNIX_EPOCH;
 
 use domain::agent::{FleetView, Pass};
 use domain::app::observation::{Status, Workload};
+use domain::app::spec::Kind;
 use domain::app::spec::agent::LOGS_DEVICE;
 use domain::logs::TIMES;
 use domain::logs::times::{self, Checkpoint};
 use domain::value::moment::Moment;
 use reconcile::agent::devices;
 use reconcile::cluster::Cluster;
+use reconcile::context::clock;
 use tokio::sync::watch;
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::sleep;
@@ -24,6 +27,8 @@ use crate::BoxError;
 const MOUNT: &str = "/homelab/logs";
 const INTERVAL: Duration = Duration::from_secs(1);
 const LONGEST_RETRY: Duration = Duration::from_secs(3600);
+/// Incus deletes a log that is unchanged for twice as long.
+const MAX_LOG_AGE: Duration = Duration::from_secs(24 * 3600);
 
 /// What the last pass has read.
 #[derive(Clone)]
@@ -115,6 +120,7 @@ async fn run(mut updates: watch::Receiver<Option<Observed>>) -> Option<()> {
         // A slow disk must not delay the answers for addresses.
         known = spawn_blocking(move || {
             let note = |path: PathBuf| {
+                let _ = keep_lxc_log(&path, clock::now());
                 note(&path, known.get(&path).copied())
                     .ok()
                     .map(|at| (path, at))
@@ -173,4 +179,15 @@ fn note(segment: &Path, known: Option<Moment>) -> io::Result<Moment> {
         )?;
     }
     Ok(at)
+}
+
+/// Keeps the log of LXC next to a segment from expiring. It will get the exit code, and the workloads that release 0.3.0
+/// has created have no hook that keeps it.
+fn keep_lxc_log(segment: &Path, now: Moment) -> io::Result<()> {
+    let log = segment.with_file_name(Kind::Container.start_log());
+    let now = UNIX_EPOCH + now.since(Moment(0));
+    if fs::metadata(&log)?.modified()? + MAX_LOG_AGE < now {
+        File::open(log)?.set_modified(now)?;
+    }
+    Ok(())
 }

@@ -1,12 +1,12 @@
 //! Reads kept logs through Incus.
 
+pub(crate) mod failed;
+pub(crate) mod lxc;
 mod reader;
 
 use std::collections::BTreeMap;
 
 use domain::app::observation::{Observation, Workload};
-use domain::app::oci::exit::ExitCode;
-use domain::app::spec::Kind;
 use domain::app::spec::place::Place;
 use domain::app::spec::secret::redact;
 use domain::logs::crash::{self, Crash};
@@ -168,16 +168,9 @@ async fn unrepaired_crash(
     let Some(workload) = seen.workloads.iter().find(|one| crash(one, None).is_some()) else {
         return Ok(None);
     };
-    let log = read(
-        cluster,
-        &workload.name,
-        Kind::Container.start_log(),
-        Range::From(0),
-    )
-    .await?;
     Ok(crash(
         workload,
-        log.and_then(|log| ExitCode::from_log(&String::from_utf8_lossy(&log.bytes))),
+        lxc::exit_code(cluster, &workload.name).await?,
     ))
 }
 

@@ -17,10 +17,12 @@ const WRAPPER: &str = r#"trap : TERM; echo "$1" >&2; shift; "$@" 2>&1; echo "exi
 const SIGNAL: &str = r#"cd /proc && for file in $(grep -ls "$0" [0-9]*/environ); do kill -s "$1" "${file%/*}"; done"#;
 
 /// How far a run has come.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub enum Progress {
     #[default]
     Unknown,
+    /// LXC has given the start up, for this reason.
+    NotStarted(String),
     Begun,
     Exited(ExitCode),
 }

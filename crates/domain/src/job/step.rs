@@ -90,9 +90,6 @@ impl Run {
                 Step::Wait
             };
         }
-        if let Progress::Exited(code) = follower.progress {
-            return Step::End(Outcome::Exited(code));
-        }
         let Some(workload) = self.workload(view, job) else {
             return if follower.unchanged_for < LIST_LAG || self.is_silent(view, job) {
                 Step::Wait
@@ -100,6 +97,16 @@ impl Run {
                 lost(format!("{} is gone", self.instance))
             };
         };
+        // The log of a container that has never started is that of an earlier one with its name.
+        if self.exec.is_some() || workload.ever_started {
+            match &follower.progress {
+                Progress::Exited(code) => return Step::End(Outcome::Exited(*code)),
+                Progress::NotStarted(reason) => {
+                    return Step::End(Outcome::NotStarted(reason.clone()));
+                }
+                Progress::Unknown | Progress::Begun => {}
+            }
+        }
         let is_off = matches!(workload.status, Status::Stopped | Status::Evacuated);
         let (has_started, is_interrupted) = match &self.exec {
             Some((_, start)) => (
@@ -155,21 +162,28 @@ impl Run {
 impl Outcome {
     /// Judges a start that Incus has reported as failed. It also does that for a program that exits at once.
     pub fn of_failed_start(error: &str, log: &str) -> Option<Self> {
-        match exit::exec_error(log) {
-            Some(reason) => Some(Self::NotStarted(reason)),
-            None if ExitCode::from_log(log).is_some() => None,
-            None => Some(Self::NotStarted(truncate_error(
-                format!("{error}\n{}", exit::start_errors(log)).trim(),
-            ))),
-        }
+        let reason = match Progress::from_log(log) {
+            Progress::Exited(_) => return None,
+            Progress::NotStarted(reason) => reason,
+            Progress::Unknown | Progress::Begun => start_failure(error, log),
+        };
+        Some(Self::NotStarted(reason))
     }
 }
 
 impl Progress {
     /// Reads the log of a stopped container.
     pub fn from_log(log: &str) -> Self {
+        if exit::has_failed_to_start(log) || exit::exec_error(log).is_some() {
+            return Self::NotStarted(start_failure("LXC has failed to start its container", log));
+        }
         ExitCode::from_log(log).map_or(Self::Unknown, Self::Exited)
     }
+}
+
+fn start_failure(error: &str, log: &str) -> String {
+    exit::exec_error(log)
+        .unwrap_or_else(|| truncate_error(format!("{error}\n{}", exit::start_errors(log)).trim()))
 }
 
 /// Returns the containers of the runs of `job` that have ended. Their member was offline at that time.

@@ -85,7 +85,7 @@ fn split_mark(line: &[u8]) -> Option<(&[u8], Entry)> {
                 image: image.to_owned(),
             },
         ),
-        ["homelab", "exit", at, cause] => (at, Content::Exit(ExitCode::from_log(cause))),
+        ["homelab", "exit", at, cause] => (at, Content::Exit(ExitCode::of_failure(cause))),
         _ => return None,
     };
     Some((

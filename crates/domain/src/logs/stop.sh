@@ -1,5 +1,6 @@
 # Runs after the last process has ended, with the variables of start.sh.
-printf "\036homelab exit %s %s\n" $(date +%s%3N) "$(grep -om1 "> ended on .*" lxc.log)" >>$o
+# LXC logs the text of this script too, which the pattern must not match.
+printf "\036homelab exit %s %s\n" $(date +%s%3N) "$(grep -om1 "> ended on [a-z].*[0-9])$" lxc.log)" >>$o
 # The count of kills for lack of memory vanishes with the cgroup.
 grep -h "^oom_kill " "/sys/fs/cgroup/lxc.payload.$LXC_NAME/memory.events" >>lxc.log
 rm /run/$o

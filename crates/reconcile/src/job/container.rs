@@ -18,6 +18,7 @@ use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
 use crate::error::{Error, RolloutError};
 use crate::image::{self, PullContext};
+use crate::logs::lxc;
 use crate::{stack, store};
 
 /// The time that LXC gets to log the end of a program that has exited during its start.
@@ -138,17 +139,9 @@ pub(super) async fn start(
             if retry_transient(state).await?.status != "Stopped" {
                 return Ok(None);
             }
-            let log = retry_transient(|| start_log(cluster, run)).await?;
+            let log =
+                retry_transient(|| lxc::of_start(cluster, &run.instance, Kind::Container)).await?;
             Ok(Outcome::of_failed_start(&error.describe(), &log))
         }
-    }
-}
-
-/// Returns the log of LXC, which has the exit code.
-pub(super) async fn start_log(cluster: &Cluster, run: &Run) -> Result<String, Error> {
-    let request = instance::log_file(&cluster.project, &run.instance, Kind::Container.start_log());
-    match cluster.client.send(request).await {
-        Err(error) if error.is_not_found() => Ok(String::new()),
-        log => Ok(log?),
     }
 }

@@ -11,13 +11,14 @@ use domain::job::{JobRecord, JobSpec, Outcome, Run, RunRecord, Stage, report};
 use domain::store::entry::Kind;
 use tokio::time::Instant;
 
-use super::{JobError, container, exec, output};
+use super::{JobError, exec, output};
 use crate::app::rollout::execute;
 use crate::cluster::event_waiter::EventWaiter;
 use crate::context::fence::Fence;
 use crate::context::retry::RetryBudget;
 use crate::context::{Context, clock};
 use crate::error::Error;
+use crate::logs::lxc;
 use crate::observe::snapshot;
 use crate::store::{history, task};
 
@@ -117,7 +118,7 @@ impl Watch<'_> {
                 .map(|(_, progress)| progress)
                 .unwrap_or_default(),
             Some(Status::Stopped | Status::Evacuated) => {
-                Progress::from_log(&container::start_log(cluster, run).await?)
+                Progress::from_log(&lxc::of_last_run(cluster, &run.instance).await?)
             }
             _ => Progress::Unknown,
         };

@@ -14,6 +14,12 @@ pub(crate) const INIT_COMMAND: &str = "lxc.init.cmd";
 /// The command that LXC runs under its own init. It takes precedence over [`INIT_COMMAND`], unless it is empty.
 pub(crate) const EXECUTE_COMMAND: &str = "lxc.execute.cmd";
 
+/// Incus passes the variables of the app to its hooks, so they need a `PATH` of their own. The last folder is that of NixOS.
+const HOOK_PATH: &str = "/usr/sbin:/usr/bin:/sbin:/bin:/run/current-system/sw/bin";
+
+/// The code with which a hook goes to the instance's log folder. The API of Incus doesn't say where that is.
+pub(crate) const ENTER_LOG_FOLDER: &str = r#"d=$(grep -m1 ^lxc.log.file "$LXC_CONFIG_FILE"); d=${d#*= }; d=${d%/*}; cd "${d:-/run}" || cd /run"#;
+
 /// Returns the value of the last line that sets `key`.
 pub(crate) fn get<'a>(text: &'a str, key: &str) -> Option<&'a str> {
     let mut lines = text.lines().filter_map(|line| line.split_once('='));
@@ -33,6 +39,11 @@ pub(crate) fn command(arguments: &[String]) -> Option<String> {
     let words: Option<Vec<String>> = arguments.iter().map(quote).collect();
     // LXC removes one pair of quotes around a whole value.
     Some(format!("\"{}\"", words?.join(" ")))
+}
+
+/// Returns the line that runs `code` on the member at an event, such as `pre-start`. `code` has no single quotes.
+pub(crate) fn hook(event: &str, code: &str) -> String {
+    format!("lxc.hook.{event} = /bin/sh -c 'export PATH={HOOK_PATH}; {code}'")
 }
 
 /// Joins the lines of a script for a hook, without its comments.

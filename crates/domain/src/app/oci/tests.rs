@@ -1,8 +1,9 @@
 //! Tests the process of OCI containers, from the spec through the rendered config to the observation.
 
+mod exits;
+mod homes;
 mod identity;
 
-use super::exit::{ExitCode, start_errors};
 use super::init::{Init, guard_next_start};
 use super::*;
 use crate::app::observation::{Observation, Workload};
@@ -191,32 +192,6 @@ fn only_a_new_generation_changes_the_model_and_the_plan_says_so() {
     }
     let marked = changed(|spec| spec.image.process_model = ProcessModel::Docker);
     assert!(marked.hash() == old.hash() && marked.declares_same(&old));
-}
-
-#[test]
-fn the_log_of_lxc_gives_the_exit_code() {
-    let hook = "lxc a 1 INFO utils - Executing script \"incusd callhook /x 'default' 'a' stopns\" for container \"a\"";
-    let failed = "lxc a 1 ERROR start - Failed to spawn container \"a\"";
-    for (line, expected) in [
-        (
-            "lxc a 1 INFO error - Child <7> ended on error (78)",
-            Some(78),
-        ),
-        (
-            "lxc a 1 INFO error - Child <7> ended on signal Killed(9)",
-            Some(137),
-        ),
-        ("", Some(0)),
-        (failed, None),
-    ] {
-        assert_eq!(
-            ExitCode::from_log(&format!("{line}\n{hook}")),
-            expected.map(ExitCode::from),
-            "{line}"
-        );
-    }
-    assert_eq!(ExitCode::from_log(""), None);
-    assert_eq!(start_errors(&format!("{failed}\n{hook}")), failed);
 }
 
 #[test]

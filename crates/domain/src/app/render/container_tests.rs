@@ -1,7 +1,7 @@
 //! Tests how the process, files and NICs of a container are rendered.
 
 use super::*;
-use crate::app::oci::exit::LOGGING;
+use crate::app::oci::exit::logging;
 use crate::app::spec::secret::Secret;
 use crate::app::spec::{Extension, File as DeclaredFile, FileSource, Mode, Owner, Volume};
 use crate::image::ImageConfig;
@@ -115,7 +115,7 @@ fn image_stop_signal_is_added_unless_overridden_or_forbidden() {
         let config = rendered(&postgres(), target).config;
         assert_eq!(
             config.get("raw.lxc").cloned(),
-            expected.map(|lines| format!("{lines}\n{LOGGING}")),
+            expected.map(|lines| format!("{lines}\n{}", logging())),
             "{of_profile:?}"
         );
     }
@@ -156,7 +156,10 @@ fn a_file_inside_a_volume_stays_in_the_root_disk_and_is_bound() {
         ]
     );
     let entry = r"lxc.mount.entry = .homelab/files/0 data/my\040app.conf none bind,relative,create=file 0 0";
-    assert_eq!(rendered.config["raw.lxc"], format!("{entry}\n{LOGGING}"));
+    assert_eq!(
+        rendered.config["raw.lxc"],
+        format!("{entry}\n{}", logging())
+    );
     let variables: Vec<_> = rendered
         .config
         .keys()

@@ -49,6 +49,6 @@ pub(super) fn render(rendered: &mut Rendered, spec: &AppSpec, target: &Target) {
         rendered.set_lxc(target, STOP_SIGNAL, &signal.to_string());
     }
     if may_set(rendered, LOG_LEVEL) {
-        rendered.append_raw_lxc(target, exit::LOGGING);
+        rendered.append_raw_lxc(target, &exit::logging());
     }
 }

@@ -46,11 +46,6 @@ pub fn explain(spec: &AppSpec, log: &str) -> Option<String> {
     })
 }
 
-/// Whether the hook has refused the start, so that the program has not run.
-pub(crate) fn has_failed(log: &str) -> bool {
-    report(log).is_some()
-}
-
 fn report(log: &str) -> Option<(&str, &str)> {
     let line = log.lines().find_map(|line| line.strip_prefix(MARK))?;
     line.split_once(' ')

@@ -44,7 +44,7 @@ pub(crate) fn render(spec: &AppSpec, secrets: &SecretMap, project: &str, instanc
         ("post-stop", include_str!("unmount.sh")),
     ] {
         let code = raw_lxc::one_line(script);
-        lines.push(format!("lxc.hook.{event} = /bin/sh -c 'b={link}; {code}'"));
+        lines.push(raw_lxc::hook(event, &format!("b={link}; {code}")));
     }
     lines.join("\n")
 }

@@ -2,7 +2,7 @@
 # hooks.rs joins the lines with spaces, inside single quotes. So each command ends with a semicolon.
 # The shares are comments in LXC's configuration. Their fields stay in quoted variables, and only a builtin sees $rest,
 # which has the password.
-PATH=$PATH:/usr/bin:/bin; export LC_ALL=C; umask 077; set -f;
+export LC_ALL=C; umask 077; set -f;
 c=$LXC_CONFIG_FILE; d=$b.$PPID;
 log=$(grep -m1 ^lxc.log.file "$c"); log=${log#*= };
 fail() { printf "homelab-share %s %s\n" "$name" "$1" >>"$log"; rm -f $d/.fstab; exit 1; };

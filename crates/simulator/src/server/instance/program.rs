@@ -45,9 +45,10 @@ pub(super) fn start(incus: &Arc<Incus>, of: &Key) -> Option<()> {
 
 /// Returns the lines in which LXC logs an exit.
 fn log(code: &str) -> String {
-    let hook = "Executing script \"incusd callhook stopns\"\n";
+    let start = "lxc a 1 NOTICE start - Started \"program\" with pid \"2\"\n";
+    let hook = "lxc a 2 INFO utils - Executing script \"incusd callhook stopns\"\n";
     match code {
-        "0" => hook.to_owned(),
-        code => format!("Child <2> ended on error ({code})\n{hook}"),
+        "0" => format!("{start}{hook}"),
+        code => format!("{start}lxc a 2 INFO error - Child <2> ended on error ({code})\n{hook}"),
     }
 }

@@ -3,11 +3,11 @@
 use domain::app::share::failure;
 use domain::app::spec::AppSpec;
 use domain::app::spec::secret::{Secrets, redact};
-use incus::instance;
 
 use super::power;
 use crate::context::fence::Fence;
 use crate::error::{Error, RolloutError};
+use crate::logs::lxc;
 
 /// Starts an instance that was rendered from `spec`.
 pub(crate) async fn start_with_shares(
@@ -21,9 +21,9 @@ pub(crate) async fn start_with_shares(
         Err(error) if spec.has_shares() && failure::is_of_lxc(&error.describe()) => error,
         result => return result,
     };
-    let cluster = fence.cluster();
-    let request = instance::log_file(&cluster.project, name, spec.workload.kind.start_log());
-    let log = cluster.client.send(request).await.unwrap_or_default();
+    let log = lxc::of_start(fence.cluster(), name, spec.workload.kind)
+        .await
+        .unwrap_or_default();
     let cause = failure::explain(spec, &log);
     Err(cause.map_or(error, |cause| {
         RolloutError::Share(redact(&cause, secrets)).into()

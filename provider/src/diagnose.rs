@@ -238,9 +238,10 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
                  workload or the health check and apply again, or undo your change. The next apply looks up the image again. \
                  Corrected or earlier secrets need a higher `secrets_wo_version`."
             ),
-            None => "The provider deleted the new workload, and there is no previous generation to go back to. Correct the image, \
-                the workload or the health check and apply again."
-                .to_owned(),
+            None => format!(
+                "The provider deleted the new workload, and there is no previous generation to go back to. `homelabctl logs {name}` \
+                 has up to 64 KiB of its output. Correct the image, the workload or the health check and apply again."
+            ),
         },
         Error::Store(StoreError::Refused { refusal, .. }) => refusal::hint(doing, name, refusal),
         Error::Store(StoreError::Overtaken { .. }) => {

@@ -109,17 +109,20 @@ async fn print(logs: Logs) -> Result<ExitCode> {
     for selection in &selections {
         selection.check(&cluster, &look)?;
     }
-    if let ([only], false) = (&selections[..], logs.follow) {
+    let mut printer = Printer::new(logs.timestamps);
+    let mut sources = Sources::new(&cluster, selections.clone(), logs.force);
+    sources.refresh(&look).await;
+    let failed = sources.failed_outputs(&look);
+    if let ([only], false, []) = (&selections[..], logs.follow, &failed[..]) {
         only.existing(&cluster, &look)?;
     }
-    let mut printer = Printer::new(logs.timestamps);
-    let mut sources = Sources::new(&cluster, selections, logs.force);
-    sources.refresh(&look).await;
     if logs.timestamps || logs.since.is_some() {
         sources.note_missing_times(&look);
     }
+    let mut entries = sources.read(!logs.follow).await;
+    entries.extend(failed);
     printer.print(
-        sources.read(!logs.follow).await,
+        entries,
         Filter {
             since: logs.since,
             tail: logs.tail,

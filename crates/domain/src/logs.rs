@@ -2,6 +2,7 @@
 //! `docs/decisions/logs.md` has the design.
 
 pub mod crash;
+pub mod failed;
 pub(crate) mod hooks;
 pub mod parse;
 #[cfg(test)]

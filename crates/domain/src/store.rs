@@ -169,6 +169,7 @@ pub struct AppRecord {
     pub secrets: BTreeMap<u64, Option<Secrets>>,
     /// The error of the last failed change or repair.
     pub status: Option<AppStatus>,
+    pub failed_output: Option<Box<crate::logs::failed::FailedOutput>>,
     /// Whether Incus must not start the app's workloads at a boot. It follows from the records of the app's unit.
     pub forbids_autostart: bool,
     /// The members that still have the volumes from before a failover of the app's unit.

@@ -105,6 +105,52 @@ impl<'a> Sources<'a> {
         }
     }
 
+    /// Returns the stored output of each app's failed workload, if that is deleted and no kept log has its lines.
+    pub(super) fn failed_outputs(&mut self, look: &Snapshot) -> Vec<(Origin, Vec<Entry>)> {
+        let found = Vec::from_iter(
+            self.selections
+                .iter()
+                .filter_map(|one| self.failed_output(one, look)),
+        );
+        for (
+            Origin {
+                workload,
+                replica: (app, _),
+                ..
+            },
+            _,
+        ) in &found
+        {
+            self.note(format!("{workload} has failed and was deleted. Its last lines have the time of that failure. `homelabctl status {app}` has the reason."));
+        }
+        found
+    }
+
+    fn failed_output(
+        &self,
+        selection: &Selection,
+        look: &Snapshot,
+    ) -> Option<(Origin, Vec<Entry>)> {
+        let (record, seen) = (
+            look.fleet.apps.get(&selection.app)?,
+            look.app(&selection.app),
+        );
+        let output = record.failed_output.as_ref()?;
+        let (workload, place) = (&output.workload, output.place(record.spec()?, &seen)?);
+        let is_selected = selection.replica.iter().all(|key| *key == place.key());
+        let has_log = seen.workload(workload).is_some()
+            || self
+                .segments
+                .iter()
+                .any(|(origin, _)| origin.workload == *workload);
+        let origin = Origin {
+            replica: (selection.app.clone(), place),
+            workload: workload.clone(),
+            is_prefixed: self.selections.len() > 1 || !selection.workloads(look).is_empty(),
+        };
+        (is_selected && !has_log && !output.text.is_empty()).then(|| (origin, output.entries()))
+    }
+
     /// Returns the new entries of each source.
     pub(super) async fn read(&mut self, is_last: bool) -> Vec<(Origin, Vec<Entry>)> {
         let mut all = Vec::new();

@@ -118,6 +118,7 @@ pub(super) async fn remove(context: &Context, record: &AppRecord) -> Result<Remo
     let Some(spec) = record.spec() else {
         return Ok(Removed::default());
     };
+    crate::logs::failed::delete(&context.cluster, &spec.name, record).await;
     let volumes = record
         .resume_info()
         .and_then(|resume_info| resume_info.delete_volumes.clone());

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use domain::app::spec::secret::Secrets;
 use domain::image::login::Logins;
 use domain::job::{Output, RunRecord};
+use domain::logs::failed::FailedOutput;
 use domain::member::pending::JoinRecord;
 use domain::moves::MoveRecord;
 use domain::moves::Unit;
@@ -135,6 +136,10 @@ pub(super) fn fleet(project: &str, profiles: &[Profile]) -> Fleet {
     for Profile { name, config, .. } in profiles {
         if let Some(record) = status::app_of(name).and_then(|app| fleet.apps.get_mut(app)) {
             record.status = read(config, status::KEY);
+        } else if let Some(record) =
+            FailedOutput::app_of(name).and_then(|app| fleet.apps.get_mut(app))
+        {
+            record.failed_output = read(config, FailedOutput::KEY);
         } else if let Some(job) = Output::job_of(name).and_then(|job| fleet.jobs.get_mut(job)) {
             job.output = read(config, Output::KEY);
         } else if name == domain::store::history::PROFILE {

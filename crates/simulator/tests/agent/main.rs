@@ -14,6 +14,7 @@ mod hardware;
 mod health;
 mod images;
 mod jobs;
+mod logs;
 mod members;
 mod moves;
 mod network_leases;

@@ -11,6 +11,7 @@ use super::Rollout;
 use crate::cluster::Cluster;
 use crate::context::clock;
 use crate::error::{Error, RolloutError};
+use crate::logs::failed;
 use crate::store::{AppRecord, note};
 
 impl Rollout<'_> {
@@ -55,6 +56,7 @@ pub(crate) async fn write_status(
         if found.status.is_some() {
             note::status(cluster, app, None).await;
         }
+        failed::delete(cluster, app, found).await;
         return;
     };
     let phase = match error {

@@ -12,12 +12,10 @@ pub(crate) mod unguarded;
 
 use std::collections::BTreeMap;
 
-use domain::app::oci::exit::{self, ExitCode};
 use domain::app::preflight::split_addresses;
 use domain::app::render::{Files, RenderContext, render};
 use domain::app::rollout::step::{AttachedVolume, Step, StepOutput, without_volume};
 use domain::app::spec::place::Place;
-use domain::app::spec::secret::redact;
 use domain::app::spec::{AppSpec, AppType, Strategy, Volume, VolumeClass, key};
 use domain::protection::lost::{self, OnLoss};
 use domain::service::Nic;
@@ -32,7 +30,7 @@ use crate::cluster::Cluster;
 use crate::context::clock;
 use crate::context::fence::Fence;
 use crate::error::Error;
-use crate::{agent, service, stack, store};
+use crate::{agent, logs, service, stack, store};
 
 pub(crate) use files::write as write_files;
 use owners::Owners;
@@ -59,9 +57,7 @@ pub(crate) struct Template<'a> {
 /// Executes one step. Returns what the next pass can't observe in Incus, such as a workload's console output.
 pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<StepOutput, Error> {
     let fence = &template.fence;
-    let Cluster {
-        client, project, ..
-    } = fence.cluster();
+    let Cluster { project, .. } = fence.cluster();
     match step {
         Step::Create {
             place,
@@ -195,33 +191,11 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
                 .await?;
         }
         Step::ReadOutput { name, never_ran } => {
-            let read = |request| async move {
-                match client.send(request).await {
-                    // There is no log if Incus refused to start the workload.
-                    Err(error) if error.is_not_found() => Ok(String::new()),
-                    output => output,
-                }
-            };
-            let mut output = match Box::pin(crate::logs::last_output(fence.cluster(), name)).await?
-            {
-                Some(output) => Ok(output),
-                None => read(instance::console_log(project, name)).await,
-            };
-            // Prefer the console output to the start log of Incus. If a program exits at once, the start log may show
-            // a misleading device error, while the console shows the real cause.
-            if *never_ran && output.iter().all(|text| tail(text).is_empty()) {
-                let log = template.spec.workload.kind.start_log();
-                output = read(instance::log_file(project, name, log))
-                    .await
-                    .map(|log| exit::start_errors(&log));
-            }
-            // Redact before truncating, because `redact` would miss a secret that is cut in half.
-            let output = redact(&output?, &template.render.secrets);
+            let output = Box::pin(logs::failed::keep(template, name, *never_ran)).await?;
             return Ok(StepOutput::Console(tail(&output)));
         }
         Step::ReadExitCode { name } => {
-            let log = instance::log_file(project, name, template.spec.workload.kind.start_log());
-            let code = ExitCode::from_log(&client.send(log).await?);
+            let code = logs::lxc::exit_code(fence.cluster(), name).await?;
             return Ok(code.map_or(StepOutput::None, StepOutput::Exited));
         }
         Step::Delete { name, grace, .. } => {

@@ -1,6 +1,8 @@
 //! Tests the container settings that an image's documentation typically asks for: process, files, mounts and owners.
 
+mod aged;
 mod changeover;
+mod failed_start;
 mod oci;
 mod process;
 mod shutdown;
@@ -63,6 +65,26 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 35,
         tier: Tier::Scenarios,
         run: process::exits,
+    },
+    Scenario {
+        name: "a_job_that_never_started_has_not_succeeded",
+        proves: "A failed start hook fails a job and an app with the error of LXC, and the app behind the job isn't created. \
+                 `logs` has the long output of a failed first apply.",
+        group: "containers",
+        needs: &[Need::Registry],
+        seconds: 35,
+        tier: Tier::Scenarios,
+        run: failed_start::run,
+    },
+    Scenario {
+        name: "exit_codes_repairs_and_failovers_work_after_90_days",
+        proves: "Incus has expired its old logs and images, and the registry is off. Apps and a job still get their exit codes. \
+                 An app is repaired and fails over, with its data and the HOME of its image.",
+        group: "containers",
+        needs: &[Need::Registry],
+        seconds: 200,
+        tier: Tier::Scenarios,
+        run: aged::run,
     },
     Scenario {
         name: "a_project_without_raw_lxc_gives_the_whole_grace_period",

@@ -48,6 +48,20 @@ resource "homelab_app" "{name}" {{
     )
 }
 
+/// Returns the HCL of a job that runs a script in the image of [`app`].
+pub(super) fn job(name: &str, script: &str, workload: &str, more: &str) -> String {
+    format!(
+        r#"
+resource "homelab_job" "{name}" {{
+  name     = "{name}"
+  image    = {{ reference = "http://10.99.0.254:5000/tool:v1" }}
+  workload = {{ entrypoint = ["/bin/sh", "-c", {script:?}], {workload} }}
+  {more}
+}}
+"#
+    )
+}
+
 pub(super) fn exits(context: &Context) -> Result<()> {
     let (_registry, site) = site(context, "exits", 1, Incus::V7)?;
     // `sleep` becomes process 1, and reaps no orphans. The first check of its run hangs.

@@ -144,9 +144,29 @@ impl World {
         Some(records.clone())
     }
 
+    /// Returns the listed snapshots of the copies that have become rescue volumes. A refresh may have torn the rest.
+    pub(crate) fn rescued_copies(&self, volumes: &[StoredVolume]) -> Vec<Store> {
+        let mut stores = Vec::new();
+        for point in self.points().unwrap_or_default() {
+            if point.kind == PointKind::Rescue && point.snapshot.is_some() {
+                stores.extend(point.volumes.iter().filter_map(|source| {
+                    Some(Store {
+                        app: source.name.clone(),
+                        place: Place::Copy {
+                            member: point.member.clone(),
+                        },
+                        values: self.content(&point, &source.name, volumes)?,
+                    })
+                }));
+            }
+        }
+        stores
+    }
+
     /// Returns the live volumes and rescue volumes among `volumes`, the listed copies, and the backups.
     pub(crate) fn stores(&self, volumes: &[StoredVolume]) -> Vec<Store> {
         let mut stores: Vec<Store> = volumes.iter().filter_map(store).collect();
+        stores.extend(self.rescued_copies(volumes));
         for backup in self
             .control
             .backups()

@@ -34,7 +34,11 @@ impl World {
         let is_it = |volume: &StoredVolume| volume.name == name && volume.member == member;
         let (deleted, others): (Vec<_>, Vec<_>) =
             self.control.stored_volumes().into_iter().partition(is_it);
-        for deleted in deleted.iter().filter_map(store) {
+        for deleted in deleted
+            .iter()
+            .filter_map(store)
+            .chain(self.rescued_copies(&deleted))
+        {
             self.checks
                 .borrow_mut()
                 .judge
@@ -66,7 +70,8 @@ impl World {
         let ids = self.points().into_iter().flatten().map(|point| point.id);
         self.checks.borrow_mut().copies.destroy(ids);
         for volume in self.control.stored_volumes() {
-            if volume.name.starts_with("homelab.standby.") {
+            // A request to an offline member takes long, and `db` may lose its own volume meanwhile.
+            if volume.name.starts_with("homelab.standby.") && !self.reachable(App::Db).is_empty() {
                 self.delete_volume(&volume.name, &volume.member).await;
             }
         }

@@ -1,4 +1,4 @@
-# The new member dies after a failover.
+# The new member dies after a second failover. Only a copy has its last values.
 {"driver":"Zfs","has_auto_failover":true,"has_two_volumes":false,"is_pinned":false}
 [{"Seconds":30},{"PullCable":[{"Source":"Db"},40]}]
 [{"Seconds":0},{"Push":["Db","Broken"]}]

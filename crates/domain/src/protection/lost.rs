@@ -92,7 +92,7 @@ fn best_point<'a>(fleet: &'a Fleet, unit: &Unit, stored: &[StoredVolume]) -> Opt
         .max_by_key(|point| point.at)
 }
 
-/// Offers the replaced data of the lost volume `name`, unless a copy or a backup is newer. The text begins with a space.
+/// Offers the replaced data of the lost volume `name`. Even a later backup may lack it. The text begins with a space.
 fn rescue_advice(
     fleet: &Fleet,
     unit: &Unit,
@@ -120,13 +120,11 @@ fn rescue_advice(
         .data_of(unit)?
         .newest(PointKind::Rescue)
         .find(has_volume)?;
-    best_point(fleet, unit, stored).is_none_or(|other| other.at < rescue.at).then(|| {
-        format!(
-            " A rescue volume has the newest data that is left. To start from it, run `homelabctl restore {} {}`.",
-            unit.argument(),
-            rescue.id
-        )
-    })
+    Some(format!(
+        " A rescue volume may have data that no copy or backup has. To start from it, run `homelabctl restore {} {}`.",
+        unit.argument(),
+        rescue.id
+    ))
 }
 
 fn restore_advice(unit: &Unit, point: &Point) -> String {

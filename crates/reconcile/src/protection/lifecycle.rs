@@ -159,21 +159,23 @@ pub(crate) async fn on_loss(
     fleet: &Fleet,
     app: &str,
 ) -> Result<lost::OnLoss, Error> {
-    let is_lost = fleet
+    if fleet
         .app(app)
         .last_good()
-        .is_some_and(|spec| !spec.volumes.is_empty())
-        && !lost::volumes(
-            fleet,
-            &fleet.unit_of(app),
-            &observe::stored::read(cluster).await?,
-        )
-        .is_empty();
-    Ok(if is_lost {
-        lost::OnLoss::CreateEmpty
-    } else {
-        lost::OnLoss::Refuse
-    })
+        .is_none_or(|spec| spec.volumes.is_empty())
+    {
+        return Ok(lost::OnLoss::Refuse);
+    }
+    let (unit, stored) = (fleet.unit_of(app), observe::stored::read(cluster).await?);
+    let is_lost = !lost::volumes(fleet, &unit, &stored).is_empty();
+    // The plan has announced a refusal, which must hold if the agent renames the outdated volume during the apply.
+    Ok(
+        if is_lost && fleet.check_not_outdated(&unit, &stored).is_ok() {
+            lost::OnLoss::CreateEmpty
+        } else {
+            lost::OnLoss::Refuse
+        },
+    )
 }
 
 /// Fails if another volume has the data of the live volume `name`, which is about to be created empty.

@@ -4,7 +4,7 @@ use domain::app::spec::AppSpec;
 use domain::moves::RestoreOptions;
 use domain::protection::{Point, PointKind};
 use reconcile::protection::restore::plan;
-use serde_json::Value;
+use serde_json::{Value, json};
 use simulator::server::Driver;
 use tokio::time::sleep;
 
@@ -136,18 +136,24 @@ fn status_offers_the_data_from_before_a_failover_whose_new_member_is_lost() {
     play(async {
         let site = with_copy(Driver::Zfs).await;
         site.write(2);
-        site.control.fill_pool("m3");
+        // The protection delays the clean-up after the failover.
+        let protect = async |is_on: &str| {
+            let patch = json!({ "config": { "security.protection.delete": is_on } });
+            site.ask("PATCH /1.0/instances/db-g0", patch).await;
+        };
+        protect("true").await;
         site.control.power_off("m1");
         site.fence("m1").await;
         sleep(seconds(60)).await;
+        site.control.bring_back("m1");
+        sleep(seconds(10)).await;
         lose(&site, "m2").await;
         site.expect_in_status("m1 still has the data from before the failover")
             .await;
-        site.control.bring_back("m1");
+        protect("false").await;
         sleep(seconds(200)).await;
         assert_eq!(site.running_db(), None);
-        site.expect_in_status("A rescue volume has the newest data")
-            .await;
+        site.expect_in_status("A rescue volume may have data").await;
         assert_eq!(rescued_records(&site).await, [1, 2]);
     });
 }

@@ -37,9 +37,13 @@ pub const BASE_IMAGE: &str = "volatile.base_image";
 /// Incus starts an instance at boot if this key is `RUNNING`. A person's stop sets it to `STOPPED`.
 pub(crate) const LAST_POWER: &str = "volatile.last_state.power";
 
+/// The config key that is `oci` on an instance of an OCI image.
+const IMAGE_TYPE: &str = "image.type";
+
 /// Whether to keep a key in [`ListedInstance::config`]. Most keys that Incus sets itself are dropped.
 pub fn is_relevant_key(key: &str) -> bool {
-    let is_of_incus = key.starts_with("volatile.") || key.starts_with("image.");
+    let is_of_incus =
+        key.starts_with("volatile.") || key.starts_with("image.") && key != IMAGE_TYPE;
     !is_of_incus || [UUID, BASE_IMAGE, LAST_POWER, moves::ORIGIN].contains(&key)
 }
 

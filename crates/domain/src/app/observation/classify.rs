@@ -84,7 +84,8 @@ pub(super) fn of_app(
                     .config
                     .as_ref()
                     .and_then(|config| Container::of(config, &instance.started_at));
-                if container.is_some() || value("image.type").is_some_and(|kind| kind == "oci") {
+                if container.is_some() || value(super::IMAGE_TYPE).is_some_and(|kind| kind == "oci")
+                {
                     observation.from_oci_image.insert(workload.name.clone());
                 }
                 observation

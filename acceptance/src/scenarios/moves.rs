@@ -37,7 +37,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
                  and the next plan is empty.",
         group: "moves",
         needs: &[Need::Incus7],
-        seconds: 120,
+        seconds: 150,
         tier: Tier::Scenarios,
         run: spreading::run,
     },

@@ -11,10 +11,12 @@ fn web() -> Unit {
 async fn without_m2(site: &Site, change: impl Future<Output = Result<(), Error>>) -> String {
     let revision = async || site.fleet().await.app("web").revision();
     let (before, mut change) = (revision().await, Box::pin(change));
+    site.disturb_all("POST /1.0/profiles", Fate::Late(seconds(1)));
     tokio::select! {
         result = &mut change => panic!("the change has ended: {result:?}"),
-        () = async { while revision().await == before {} } => {}
+        () = async { while revision().await == before { sleep(seconds(1) / 10).await; } } => {}
     }
+    site.disturb(|_, _| Fate::Answered);
     site.control.power_off("m2");
     sleep(seconds(40)).await;
     change.await.expect_err("m2 is off").describe()

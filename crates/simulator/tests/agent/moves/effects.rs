@@ -109,7 +109,9 @@ async fn an_upload_fails_if_a_move_has_begun_or_ended_meanwhile() {
         async || domain::moves::check_upload(&read().await.view("default"), "db", &workload);
     assert_eq!(check().await, Ok(()));
     let (moved, during) = tokio::join!(move_to(&site, db(), "m2"), async {
-        while site.fleet().await.moves.is_empty() {}
+        while site.fleet().await.moves.is_empty() {
+            sleep(seconds(1) / 100).await;
+        }
         check().await
     });
     moved.expect("a move");

@@ -79,6 +79,10 @@ impl Image {
             Kind::Broken => "#!/bin/sh\necho broken on purpose\nsleep 1\nexit 1\n",
         };
         image::lay_out(&root, version, init)?;
+        if let Kind::WithHome(_) = kind {
+            // Incus replaces `HOME` only if the user has an entry.
+            fs::write(root.join("etc/passwd"), "root:x:0:0::/root:/bin/sh\n")?;
+        }
         image::pack(&root, &["."], &archive)?;
         let layer = fs::read(&archive).with_context(|| format!("reading {}", archive.display()))?;
         Image::of(Blob::new(layer), kind, line)

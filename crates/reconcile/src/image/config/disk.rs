@@ -25,9 +25,10 @@ impl Entry {
         Self(folder.join(fingerprint(format!("{image} {architecture}").as_bytes())))
     }
 
-    /// A partly written file is no valid JSON, and counts as missing.
+    /// A partly written file is no valid JSON, and counts as missing. So does an entry without the value of `HOME`.
     pub(super) fn read(&self) -> Option<ImageConfig> {
-        serde_json::from_slice(&fs::read(&self.0).ok()?).ok()
+        let config: ImageConfig = serde_json::from_slice(&fs::read(&self.0).ok()?).ok()?;
+        (!config.lacks_home()).then_some(config)
     }
 
     pub(super) fn write(&self, config: &ImageConfig) -> Option<()> {

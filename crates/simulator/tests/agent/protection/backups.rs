@@ -165,7 +165,7 @@ async fn a_backup_that_restic_fails_to_delete_is_reported() {
     for _ in 0..4 {
         back_up(&site).await;
     }
-    site.expect_reported("has not deleted the expired backup")
+    site.expect_in_status("has not deleted the expired backup")
         .await;
 }
 

@@ -3,17 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::app::observation::Nics;
-use crate::app::oci::raw_lxc::{self, one_line};
+use crate::app::oci::raw_lxc::{self, HOOK_PATH, one_line};
 use crate::app::preflight::{Devices, is_true};
 use crate::service::{check_proxy, stable_hash};
 use crate::value::mac::Mac;
 
 /// The start of our line in `raw.lxc`. The guarded MAC addresses follow.
 const MARK: &str = "lxc.hook.pre-start = /bin/sh -c ': homelab-lease";
-
-/// A hook may inherit the environment of the app. The last folder is that of NixOS.
-pub(crate) const PATH: &str =
-    "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/run/current-system/sw/bin";
 
 /// Without this setting, a workload could leave its guard by sending from another MAC address.
 const MAC_FILTERING: &str = "security.mac_filtering";
@@ -90,7 +86,7 @@ pub fn for_workload(config: &BTreeMap<String, String>, devices: &Devices) -> Res
     let guards = macs().map(|mac| format!(" add element bridge homelab guarded {{ {mac} }};"));
     let table = one_line(include_str!("lease.nft"));
     let hook = format!(
-        "{MARK}{listed}; {PATH}; nft \"{table}{}\"'",
+        "{MARK}{listed}; PATH={HOOK_PATH}; nft \"{table}{}\"'",
         String::from_iter(guards)
     );
     Ok(Patch {
@@ -111,7 +107,7 @@ pub fn for_agent(
     let [lease, reset] = [include_str!("lease.nft"), include_str!("reset.nft")].map(one_line);
     // Each agent may have its own range of user ids, so all may write into the folder.
     let hook = format!(
-        "{MARK}; {PATH}; umask 022; mkdir -p -m 700 {FOLDERS}; mkdir -p -m 777 {folder}; nft \"{lease}\" 2>{folder}/{ERROR_FILE}; \
+        "{MARK}; PATH={HOOK_PATH}; umask 022; mkdir -p -m 700 {FOLDERS}; mkdir -p -m 777 {folder}; nft \"{lease}\" 2>{folder}/{ERROR_FILE}; \
          nft \"{reset} add element inet homelab bridges {{ {bridge} }};\"; true'"
     );
     Ok(with_hook(config, Some(&hook)))

@@ -8,10 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::StackSpec;
 use super::hosts::Names;
 use crate::app::observation::Link;
-use crate::app::oci::raw_lxc;
+use crate::app::oci::raw_lxc::{self, HOOK_PATH};
 use crate::app::preflight::{Facts, devices_of_profiles};
 use crate::app::spec::{AppSpec, Extension, Kind};
-use crate::network_lease::guard::PATH;
 use crate::service::bridge;
 use crate::store::{Fleet, Progress};
 use crate::value::issue::{Issue, Step, attribute};
@@ -62,7 +61,7 @@ pub(crate) fn load_script<'a>(
         raw_lxc::one_line(include_str!("isolation.nft")),
         "add element inet homelab-isolation",
     );
-    format!("{PATH}; nft \"{table} {add} own {{ {own} }}; {add} api {{ {ports} }};\"")
+    format!("PATH={HOOK_PATH}; nft \"{table} {add} own {{ {own} }}; {add} api {{ {ports} }};\"")
 }
 
 /// Returns the change of a stack's bridge that makes its DNS server answer for `names`; `None` if it does.

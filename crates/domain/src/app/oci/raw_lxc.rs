@@ -15,7 +15,8 @@ pub(crate) const INIT_COMMAND: &str = "lxc.init.cmd";
 pub(crate) const EXECUTE_COMMAND: &str = "lxc.execute.cmd";
 
 /// Incus passes the variables of the app to its hooks, so they need a `PATH` of their own. The last folder is that of NixOS.
-const HOOK_PATH: &str = "/usr/sbin:/usr/bin:/sbin:/bin:/run/current-system/sw/bin";
+pub(crate) const HOOK_PATH: &str =
+    "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/run/current-system/sw/bin";
 
 /// The code with which a hook goes to the instance's log folder. The API of Incus doesn't say where that is.
 pub(crate) const ENTER_LOG_FOLDER: &str = r#"d=$(grep -m1 ^lxc.log.file "$LXC_CONFIG_FILE"); d=${d#*= }; d=${d%/*}; cd "${d:-/run}" || cd /run"#;

@@ -62,27 +62,28 @@ pub fn is_declared(spec: &AppSpec) -> bool {
     spec.workload.environment.contains_key("HOME") || spec.workload.config.contains_key(VARIABLE)
 }
 
-/// Warns that an app whose choice is `false` has another `HOME` than its image.
+/// Warns that an app whose choice is `false` may have another `HOME` than its image.
 pub fn app_warning(spec: &AppSpec, workloads: &[&Config]) -> Option<Issue> {
-    let home = spec.image.home()?;
-    // A workload lacks the key if a profile sets it.
-    let mut homes = workloads.iter().filter_map(|config| config.get(VARIABLE));
-    let current = homes.find(|current| *current != home)?;
-    Some(Issue::new(
-        attribute("workload"),
-        format!("App {} doesn't get the HOME of its image", spec.name),
-        format!(
-            "The image sets HOME to {home:?}, and the app has {current:?}. The provider passes the image's value only to new \
-             apps, because this one may have data in its home.\n\n\
-             To change it, add `HOME = {home:?}` to `workload.environment`. First copy the files that the app needs with \
-             `homelabctl cp`. To keep the home and end this warning, add `HOME = {current:?}`. Both replace the app's instances."
-        ),
-    ))
+    let (app, home) = (&spec.name, unusual_home(&spec.image)?);
+    // Only some versions of Incus copy the variables of an image into the config.
+    let has_it = |config: &&Config| config.get(VARIABLE).is_some_and(|own| own == home);
+    (!workloads.iter().any(has_it)).then(|| {
+        Issue::new(
+            attribute("workload"),
+            format!("App {app} may not get the HOME of its image"),
+            format!(
+                "The image sets HOME to {home:?}, and Incus replaces that with the user's folder in /etc/passwd. The app keeps \
+                 that home, because it may have data there. `homelabctl exec {app} -- sh -c 'echo $HOME'` shows it.\n\n\
+                 To change it, copy the files that the app needs, and add `HOME = {home:?}` to `workload.environment`. To keep \
+                 it and end this warning, set `HOME` to the present folder. Both replace the app's instances."
+            ),
+        )
+    })
 }
 
-/// Like [`app_warning`], for a job. It has no instance that would show its `HOME`.
+/// Like [`app_warning`], for a job.
 pub fn job_warning(spec: &AppSpec) -> Option<Issue> {
-    let home = spec.image.home().filter(|home| *home != "/root")?;
+    let home = unusual_home(&spec.image)?;
     Some(Issue::new(
         attribute("workload"),
         format!("Job {} may not get the HOME of its image", spec.name),
@@ -91,4 +92,14 @@ pub fn job_warning(spec: &AppSpec) -> Option<Issue> {
              passes the image's value only to new jobs. To change it, add `HOME = {home:?}` to `workload.environment`."
         ),
     ))
+}
+
+/// Returns the image's `HOME`, unless that is the folder which `/etc/passwd` usually has for the image's user.
+fn unusual_home(image: &Image) -> Option<&str> {
+    let user = image.config.as_ref()?.user.as_deref().unwrap_or("root");
+    let usual = match user.split(':').next()? {
+        "root" | "0" => "/root".to_owned(),
+        name => format!("/home/{name}"),
+    };
+    image.home().filter(|home| *home != usual)
 }

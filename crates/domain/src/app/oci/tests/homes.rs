@@ -56,8 +56,13 @@ fn an_app_keeps_the_home_that_it_has() {
 
 #[test]
 fn the_plan_says_how_to_change_a_home_that_is_not_the_images() {
-    let warning = |path| home::app_warning(&with_home(false), &[&config([(home::VARIABLE, path)])]);
-    let detail = warning("/root").expect("a warning").detail;
-    assert!(detail.contains("add `HOME = \"/data\"`"), "{detail}");
-    assert_eq!(warning("/data"), None);
+    let mut spec = with_home(false);
+    for workload in [config([]), config([(home::VARIABLE, "/root")])] {
+        let warning = home::app_warning(&spec, &[&workload]).expect("a warning");
+        assert!(warning.detail.contains("add `HOME = \"/data\"`"));
+    }
+    let same = config([(home::VARIABLE, "/data")]);
+    assert_eq!(home::app_warning(&spec, &[&same]), None);
+    spec.image.config.as_mut().expect("a configuration").home = Some("/root".to_owned());
+    assert_eq!(home::app_warning(&spec, &[]), None);
 }

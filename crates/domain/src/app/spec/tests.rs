@@ -5,10 +5,11 @@ use serde_json::Value;
 use super::AppSpec;
 
 /// The app specs of each earlier release, with their hashes. Together they use every field of a spec.
-const DECLARATIONS: [&str; 3] = [
+const DECLARATIONS: [&str; 4] = [
     include_str!("../../../../../acceptance/fixtures/first-release/declarations.json"),
     include_str!("../../../../../acceptance/fixtures/second-release/declarations.json"),
     include_str!("../../../../../acceptance/fixtures/third-release/declarations.json"),
+    include_str!("../../../../../acceptance/fixtures/fourth-release/declarations.json"),
 ];
 
 impl super::Volume {

@@ -6,10 +6,11 @@ use serde_json::Value as Json;
 use super::*;
 
 /// Sample configurations that cover each `homelab_app` attribute, with the spec that a release published for each.
-const DECLARATIONS: [&str; 3] = [
+const DECLARATIONS: [&str; 4] = [
     include_str!("../../../../../acceptance/fixtures/first-release/declarations.json"),
     include_str!("../../../../../acceptance/fixtures/second-release/declarations.json"),
     include_str!("../../../../../acceptance/fixtures/third-release/declarations.json"),
+    include_str!("../../../../../acceptance/fixtures/fourth-release/declarations.json"),
 ];
 
 #[test]

@@ -259,7 +259,7 @@ pub(super) fn modules(context: &Context) -> Result<()> {
     let from = repository().join("modules");
     run(tool("cp", &["-R"]).arg(from).arg(workspace.folder()))?;
     prepare(context, &workspace)?;
-    for (module, passed) in [("fleet", 8), ("cluster", 7)] {
+    for (module, passed) in [("fleet", 11), ("cluster", 7)] {
         let folder = workspace.folder().join("modules").join(module);
         let at = |folder: &Path| format!("-chdir={}", folder.display());
         let tested = workspace.run(&[&at(&folder), "test", "-no-color"])?;
@@ -278,7 +278,7 @@ pub(super) fn modules(context: &Context) -> Result<()> {
     }
     // Run only `tofu test` for `modules/proxy`. Another scenario applies the example in that module's README.
     let tested = workspace.run(&["-chdir=modules/proxy", "test", "-no-color"])?;
-    tested.succeeded()?.says("28 passed, 0 failed")?;
+    tested.succeeded()?.says("36 passed, 0 failed")?;
     let tested = workspace.run(&["-chdir=modules/nats", "test", "-no-color"])?;
     tested.succeeded()?.says("5 passed, 0 failed")?;
     let formatted = workspace.run(&["fmt", "-check", "-recursive", "-no-color"])?;

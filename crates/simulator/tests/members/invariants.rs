@@ -59,17 +59,14 @@ pub(crate) fn invariant_settled_means_complete(fleet: &Fleet) {
         for volume in ["backups", "images", "logs"] {
             assert!(volumes(first).contains(&format!("{name} {volume}")));
         }
-        let mut expected = json!({
+        let expected = json!({
             "cluster.https_address": fleet[name].address,
+            "cluster.join_token_expiry": "10M",
             "core.https_address": format!(":{}", fleet.joiner(name).address.port),
             "storage.backups_volume": "local/backups",
             "storage.images_volume": "local/images",
             "storage.logs_volume": "local/logs",
         });
-        // The simulator shows a global key only on the member that has set it.
-        if name == "a" {
-            expected["cluster.join_token_expiry"] = json!("10M");
-        }
         assert_eq!(get(first, &format!("?target={name}"))["config"], expected);
         let member = get(first, &format!("/cluster/members/{name}"));
         assert_eq!(member["failure_domain"], format!("rack-{name}"));

@@ -41,18 +41,18 @@ pub(super) fn restarts_nothing(context: &Context) -> Result<()> {
     let fleet = quick_agent() + &app("web", 2, VERSION_1, WEB) + STACK;
     let mut site = Site::new(&earlier, lab, &fleet)?;
     let web = client(&site, WEB)?;
-    expect_agents(&site, "0.2.0")?;
+    expect_agents(&site, "0.3.0")?;
     let workloads = ["web-0-g0", "web-1-g0", "db-g0", "front-g0"];
     let before = InstanceSnapshot::of(&site.observer, &workloads)?;
 
     site.switch_to(context)?;
     site.declare(&fleet.replace(
         "volumes  =",
-        "workload = { hostname = \"wiki\" }\n  volumes =",
+        "mounts = { nas = { path = \"/nas\", smb = { server = \"10.99.0.254\", share = \"nas\", server_inodes = false } } }\n  volumes =",
     ))?
     .run_targeted("apply", "homelab_app.wiki")?
     .failed()?
-    .says("needs version 0.3.0 to read `workload.hostname`")?;
+    .says("needs version 0.4.0 to read `mounts.*.smb.server_inodes`")?;
     let attempts = web.load_during(|| {
         site.deploy(&fleet)?.says("0 added, 1 changed")?;
         site.wait_until_settled()

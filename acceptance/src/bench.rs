@@ -40,7 +40,7 @@ pub fn run(names: &[&str]) -> Result<()> {
     let chosen = choose(names)?;
     interrupt::listen()?;
     lab::check_machine()?;
-    let context = Context::new(Programs::find(Build::Release)?);
+    let context = Context::new(Programs::find(Build::Installed)?);
     println!("Host: {}", context.programs.tofu_description);
     for (name, benchmark) in chosen {
         timed(name, || benchmark(&context))?;

@@ -35,8 +35,8 @@ const SIMULATOR: &str = "simulator";
 pub enum Build {
     /// For scenarios: it has debug assertions, and builds ten times as fast.
     Debug,
-    /// For benchmarks: the build that users get.
-    Release,
+    /// For benchmarks: the build of `make install`.
+    Installed,
 }
 
 /// The programs under test for one run.
@@ -283,8 +283,8 @@ fn build_program(build: Build, name: &str) -> Result<PathBuf> {
     let packages = [PROVIDER, HOMELABCTL, AGENT, DEVICE]
         .map(|name| ["--package", name])
         .concat();
-    cargo_build(&[&["--release"][..], &packages].concat()).context("building the programs")?;
-    Ok(target().join("release").join(name))
+    cargo_build(&[&["--profile", "local"][..], &packages].concat()).context("building the programs")?;
+    Ok(target().join("local").join(name))
 }
 
 /// Users never run the toy provider, so a debug build is enough.

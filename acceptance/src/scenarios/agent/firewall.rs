@@ -90,6 +90,12 @@ pub(super) fn rules_of_incus(context: &Context) -> Result<()> {
 
 fn rules(site: &Site) -> Result<BTreeSet<String>> {
     let text = site.lab.first().run(&["nft", "list", "ruleset"], "")?;
+    // IncusOS has tables of its own, which are not the agent's to load.
+    let is_repaired = |table: &&str| {
+        let name = table.split(' ').nth(1).unwrap_or_default();
+        name == "incus" || name.starts_with("homelab")
+    };
+    let text = String::from_iter(text.split("table ").filter(is_repaired));
     // The elements of Incus's set of bridges return in another order.
     let is_rule = |line: &&str| {
         !line.starts_with("elements = { \"") && !line.starts_with('"') || line.contains(" . ")

@@ -283,7 +283,8 @@ fn build_program(build: Build, name: &str) -> Result<PathBuf> {
     let packages = [PROVIDER, HOMELABCTL, AGENT, DEVICE]
         .map(|name| ["--package", name])
         .concat();
-    cargo_build(&[&["--profile", "local"][..], &packages].concat()).context("building the programs")?;
+    cargo_build(&[&["--profile", "local"][..], &packages].concat())
+        .context("building the programs")?;
     Ok(target().join("local").join(name))
 }
 

@@ -20,7 +20,7 @@ pub(super) fn use_each(
     ctl("run migrate")?.succeeded()?.says("migrated")?;
 
     ensure!(
-        !observer.only_workload("idle")?.is_running(),
+        observer.get("/1.0/instances/idle-g0")?["status"] == "Stopped",
         "the stopped app runs"
     );
     ctl("start idle")?.succeeded()?;

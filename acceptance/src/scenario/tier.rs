@@ -33,7 +33,7 @@ mod tests {
     #[test]
     fn the_quick_targets_keep_to_their_time() {
         // Two cores run five scenarios at a time.
-        for (tier, limit) in [(Tier::Smoke, 750), (Tier::Test, 4400)] {
+        for (tier, limit) in [(Tier::Smoke, 750), (Tier::Test, 4600)] {
             let seconds: u32 = up_to(tier).iter().map(|one| one.seconds).sum();
             assert!(
                 (1..=limit).contains(&seconds),

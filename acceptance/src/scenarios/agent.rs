@@ -29,7 +29,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "agent",
         needs: &[Need::Incus7],
         seconds: 130,
-        tier: Tier::Scenarios,
+        tier: Tier::Test,
         run: firewall::isolation,
     },
     Scenario {
@@ -47,7 +47,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "agent",
         needs: &[Need::Incus7],
         seconds: 40,
-        tier: Tier::Scenarios,
+        tier: Tier::Test,
         run: storage::run,
     },
     Scenario {

@@ -73,7 +73,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "containers",
         needs: &[Need::Registry],
         seconds: 35,
-        tier: Tier::Scenarios,
+        tier: Tier::Test,
         run: failed_start::run,
     },
     Scenario {

@@ -120,9 +120,14 @@ async fn the_agent_gives_boot_autorestart_time_to_act_first() {
     site.settles_within(20).await;
 }
 
+/// Copies an instance on its member, which has its volumes.
 async fn copy(site: &Site, from: &str, to: &str) {
+    let original = site
+        .ask(&format!("GET /1.0/instances/{from}"), json!(null))
+        .await;
+    let member = original["location"].as_str().expect("a member");
     site.ask(
-        "POST /1.0/instances",
+        &format!("POST /1.0/instances?target={member}"),
         json!({ "name": to, "source": { "type": "copy", "source": from } }),
     )
     .await;

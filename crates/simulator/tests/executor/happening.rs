@@ -136,7 +136,15 @@ impl ExternalEvent {
             Self::Copied(_) => {
                 let source = json!({ "type": "copy", "source": name });
                 let copy = json!({ "name": format!("{COPY}{name}"), "source": source });
-                control.ask("POST /1.0/instances", &copy).await;
+                // Only the member of the original has its volumes.
+                let original = control
+                    .ask(&format!("GET /1.0/instances/{name}"), &json!(null))
+                    .await;
+                let line = match original["metadata"]["location"].as_str() {
+                    None | Some("none") => "POST /1.0/instances".to_owned(),
+                    Some(member) => format!("POST /1.0/instances?target={member}"),
+                };
+                control.ask(&line, &copy).await;
             }
             Self::NameTaken => {
                 let root = json!({ "root": { "type": "disk", "path": "/", "pool": "local" } });

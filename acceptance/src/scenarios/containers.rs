@@ -77,7 +77,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         run: failed_start::run,
     },
     Scenario {
-        name: "exit_codes_repairs_and_failovers_work_after_90_days",
+        name: "exit_codes_repairs_and_failovers_work_after_ninety_days",
         proves: "Incus has expired its old logs and images, and the registry is off. Apps and a job still get their exit codes. \
                  An app is repaired and fails over, with its data and the HOME of its image.",
         group: "containers",

@@ -238,9 +238,9 @@ impl Options {
         Ok(options)
     }
 
-    /// Runs 2.5 scenarios per core, because one scenario with its Incus daemons uses about a third of a core.
+    /// Runs 1.5 scenarios per core. With more, the long ones slow Incus down until the agents discard their reads.
     pub fn in_parallel(mut self) -> Result<Options> {
-        let at_a_time = std::thread::available_parallelism()?.get() * 5 / 2;
+        let at_a_time = std::thread::available_parallelism()?.get() * 3 / 2;
         self.rest
             .extend(["--test-threads".to_owned(), at_a_time.to_string()]);
         Ok(self)

@@ -32,7 +32,7 @@ mod tests {
 
     #[test]
     fn the_quick_targets_keep_to_their_time() {
-        // Two cores run five scenarios at a time.
+        // Two cores run three scenarios at a time.
         for (tier, limit) in [(Tier::Smoke, 750), (Tier::Test, 4600)] {
             let seconds: u32 = up_to(tier).iter().map(|one| one.seconds).sum();
             assert!(

@@ -24,7 +24,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         needs: &[Need::WireGuard],
         seconds: 40,
         tier: Tier::Test,
-        run: |context| applies(context, "sites", Program::WgQuick, Program::Homelabctl),
+        run: |context| applies(context, "two-nats", Program::WgQuick, Program::Homelabctl),
     },
     Scenario {
         name: "an_apply_needs_only_wg_quick",

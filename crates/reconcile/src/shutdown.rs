@@ -18,11 +18,14 @@ use crate::context::retry::retry_transient;
 use crate::error::Error;
 use crate::job;
 use crate::observe::snapshot::{Snapshot, read_basic};
-use crate::protection::autostart;
+use crate::protection::{autostart, freeze};
 use crate::store::{history, note};
 
 /// A rollout that the shutdown interrupts may start a workload again, so the stops are repeated.
 const ROUNDS: usize = 3;
+
+/// How long a stop waits for a running snapshot.
+const SNAPSHOT_TIME: Duration = Duration::from_secs(30);
 
 /// A request to a member that is off hangs until Incus lists the member as offline.
 const ANSWER_TIME: Duration = Duration::from_secs(10);
@@ -78,12 +81,18 @@ async fn stop_in_order(context: &Context, stops: &[Stop]) -> Vec<String> {
         workload,
         grace,
         mark,
+        freezable,
     } in stops
     {
         if context.deadline.is_expired() {
             break;
         }
-        match retry_transient(|| stop(&fence, workload, *grace)).await {
+        let stopping = Box::pin(retry_transient(|| stop(&fence, workload, *grace)));
+        let result = match freezable {
+            Some(unit) => freeze::prevent(context, unit, SNAPSHOT_TIME, stopping).await,
+            None => stopping.await,
+        };
+        match result {
             Ok(output) => {
                 let killed = format!(
                     "Workload {workload} didn't stop within its grace period, and was killed."

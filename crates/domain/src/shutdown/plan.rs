@@ -7,6 +7,7 @@ use crate::agent::FleetView;
 use crate::agent::compatibility::OutdatedAgents;
 use crate::app::rollout::grace::{Grace, grace_period};
 use crate::app::spec::AppType;
+use crate::moves::Unit;
 use crate::operation::{self, State};
 use crate::power::is_up;
 use crate::protection::autostart::{self, Change};
@@ -18,6 +19,8 @@ pub struct Stop {
     pub grace: Grace,
     /// Lets the stopped workload start at the next boot.
     pub mark: Change,
+    /// The unit, if a copy or a backup may freeze it. A frozen program can't use its grace period.
+    pub freezable: Option<Unit>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -81,6 +84,9 @@ impl Plan {
         let (Some(spec), seen) = (view.fleet.apps[app].spec(), &view.apps[app]) else {
             return Vec::new();
         };
+        let unit = Unit::of(spec);
+        let is_freezable =
+            view.fleet.standby(&unit).is_some() || view.fleet.backup(&unit).is_some();
         let mut stops = Vec::new();
         for one in &seen.workloads {
             let name = one.name_and_member();
@@ -99,6 +105,7 @@ impl Plan {
                     workload: one.name.clone(),
                     grace: grace_period(spec, seen, one),
                     mark: mark(one),
+                    freezable: is_freezable.then(|| unit.clone()),
                 });
             }
         }

@@ -7,7 +7,7 @@ use domain::protection::snapshot::{FREEZE_HEARTBEAT, FREEZE_TIMEOUT, check_froze
 use domain::protection::{Freeze, Workloads};
 use futures_util::future::{BoxFuture, join_all};
 use incus::instance::{self, Action};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::record;
 use crate::context::fence::Fence;
@@ -53,6 +53,31 @@ pub(super) async fn around(
         return Err(Error::refused(
             "another process has ended the freeze".to_owned(),
         ));
+    }
+    result
+}
+
+/// Runs `work` while no other process freezes the unit. If the lock isn't free within `patience`, runs it without.
+pub(crate) async fn prevent<T>(
+    context: &Context,
+    unit: &Unit,
+    patience: Duration,
+    work: impl Future<Output = T>,
+) -> T {
+    let holder = &clock::writer();
+    let locked = timeout(patience, lock(context, unit, holder, &Workloads::default())).await;
+    let Ok(Ok(frozen)) = locked else {
+        return work.await;
+    };
+    let thawed = set_all(context, &frozen, Action::Unfreeze).await;
+    let result = tokio::select! {
+        biased;
+        result = work => result,
+        () = heartbeat(context, unit, holder) => unreachable!("the heartbeat never ends"),
+    };
+    // The agent takes over a lock that stays.
+    if thawed.is_ok() {
+        let _ = record::update(context, unit, |record| record.unlock(holder)).await;
     }
     result
 }

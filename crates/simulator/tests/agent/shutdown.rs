@@ -11,7 +11,11 @@ use crate::site::{Site, seconds, spec};
 
 /// Starts `web`, and `db` with a standby. After a boot, Incus starts the first and the agent the second.
 async fn household() -> Site {
-    let (site, mut db) = (Site::on_driver(3, Driver::Btrfs).await, spec("db", "v1"));
+    household_on(Driver::Btrfs).await
+}
+
+async fn household_on(driver: Driver) -> Site {
+    let (site, mut db) = (Site::on_driver(3, driver).await, spec("db", "v1"));
     site.deploy("agent", "v1").await;
     site.deploy("web", "v1").await;
     db.protection.standby = Some(Standby::new(60));
@@ -66,6 +70,34 @@ async fn the_apps_stay_off_until_the_boot_and_then_return() {
     power_cycle(&site, &site.control.members()).await;
     expect_back(&site).await;
     assert_eq!(site.describe("idle"), ["idle-g0 v1 off"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stop_waits_for_the_end_of_a_freeze() {
+    let site = household_on(Driver::Dir).await;
+    site.disturb(|_, line| {
+        if line.starts_with("POST") && line.contains("/snapshots") {
+            Fate::Late(seconds(8))
+        } else {
+            Fate::Answered
+        }
+    });
+    let is_frozen = async || {
+        site.ask("GET /1.0/instances/db-g0", serde_json::Value::Null)
+            .await["status"]
+            == "Frozen"
+    };
+    let copying = async {
+        while !is_frozen().await {
+            sleep(seconds(1)).await;
+        }
+    };
+    timeout(seconds(300), copying).await.expect("a freeze");
+    let watching = async {
+        sleep(seconds(3)).await;
+        assert!(is_frozen().await);
+    };
+    tokio::join!(prepare(&site), watching);
 }
 
 #[tokio::test(start_paused = true)]

@@ -30,7 +30,8 @@ fn a_declaration_is_published_as_earlier_releases_did() {
             serde_json::from_value(case["spec"].clone()).expect("a document");
         // Ignore the fields that only an apply sets. Also ignore the agent's image, which differs by release.
         (published.image.digest, published.secrets_revision) = (None, None);
-        published.image.config = None;
+        (published.image.config, published.image.process_model) = Default::default();
+        published.is_isolated = false;
         spec.protection = spec.protection.with_resolved_of(&published.protection);
         assert_eq!(
             spec.with_agent_of(&published),

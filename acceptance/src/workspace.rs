@@ -21,7 +21,7 @@ use crate::tofu::{Build, Programs};
 pub use run::Run;
 
 /// The timeout of a command. It is longer than any rollout with its health deadline.
-const COMMAND_TIMEOUT: Duration = Duration::from_secs(240);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(480);
 
 /// The provider's log file. Its end is shown when a command times out.
 const LOG: &str = "provider.log";

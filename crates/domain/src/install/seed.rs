@@ -30,7 +30,8 @@ pub use release::{NEWEST_FIELDS, OLDEST_SUPPORTED};
 /// The server key for the lifetime of join tokens.
 pub const TOKEN_EXPIRY_KEY: &str = "cluster.join_token_expiry";
 
-/// Ten minutes, for a cluster that we create. Whoever has a token can join, and Incus's default is three hours.
+/// Join tokens of a cluster that we create last ten minutes. A token lets any machine join, so Incus's default of three
+/// hours is too long.
 pub const TOKEN_EXPIRY: &str = "10M";
 
 impl Declared {

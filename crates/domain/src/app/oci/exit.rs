@@ -102,8 +102,8 @@ pub(crate) fn logging() -> String {
     )
 }
 
-/// Whether `lxc.log` has no trace of a start, so that [`LINKED_LOG`] is the log to read. Incus creates the file anew after
-/// it has deleted it.
+/// Whether Incus has replaced an old `lxc.log` with a new file, which records no start.
+/// The caller then reads [`LINKED_LOG`].
 pub fn has_expired(log: &str) -> bool {
     !log.contains(RUNS_HOOK)
 }

@@ -45,7 +45,7 @@ pub fn run(count: Option<&str>) -> Result<u8> {
 }
 
 /// Returns the file for the results of this commit, its uncommitted changes, and the chosen programs.
-fn journal() -> Result<PathBuf> {
+pub(crate) fn journal() -> Result<PathBuf> {
     let git = |words: &[&str]| process::run(tool("git", words).current_dir(tofu::repository()));
     let mut hasher = DefaultHasher::new();
     git(&["diff", "--binary", "HEAD"])?.hash(&mut hasher);
@@ -59,6 +59,14 @@ fn journal() -> Result<PathBuf> {
     fs::create_dir_all(&folder)?;
     let commit = git(&["rev-parse", "--short", "HEAD"])?;
     Ok(folder.join(format!("{}-{:016x}", commit.trim(), hasher.finish())))
+}
+
+/// Returns a scenario's lines for the journal. They include its error, which an interrupted run doesn't print.
+pub(crate) fn entry(name: &str, result: &Result<()>) -> String {
+    match result {
+        Ok(()) => format!("passed {name}\n"),
+        Err(error) => format!("failed {name}\n{error:#}").replace('\n', "\n    ") + "\n",
+    }
 }
 
 /// Returns the scenarios that have not passed. Those that have failed come last, so that they don't fill each part.
@@ -84,7 +92,14 @@ mod tests {
             name,
             ..scenarios::all()[0]
         });
-        let left = remaining(&all, "failed a\nfailed c\npassed bb\npassed c\n");
+        let failure = Err(anyhow::anyhow!("the output was:\npassed b"));
+        let journal = [
+            entry("a", &failure),
+            entry("c", &failure),
+            entry("bb", &Ok(())),
+            entry("c", &Ok(())),
+        ];
+        let left = remaining(&all, &journal.concat());
         assert_eq!(Vec::from_iter(left.iter().map(|one| one.name)), ["b", "a"]);
     }
 }

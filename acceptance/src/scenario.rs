@@ -14,6 +14,7 @@ use libtest_mimic::{Arguments, Failed, Trial};
 
 use crate::lab::{self, Incus, Lab, Mirror, Registry, S3, Tunnel};
 use crate::proxy::Proxy;
+use crate::resume;
 use crate::scenarios::{provider, provider_for};
 use crate::timings::timed;
 use crate::tofu::{self, Build, Programs};
@@ -213,7 +214,7 @@ pub struct Options {
     pub strict: bool,
     /// The prerequisites, as [`Need::tag`] names them, whose absence may skip a scenario even in strict mode.
     pub allowed_skips: BTreeSet<String>,
-    /// The file that gets a line `passed NAME` or `failed NAME` as soon as a scenario ends.
+    /// The file that gets the result of each scenario as soon as it ends.
     pub journal: Option<PathBuf>,
     /// The arguments for libtest-mimic, such as filters, `--list` and `--test-threads`.
     pub rest: Vec<String>,
@@ -360,9 +361,8 @@ fn trial(scenario: Scenario, context: Option<Arc<Context>>, journal: Option<Path
         Some(context) => {
             let held = timed(scenario.name, || (scenario.run)(context));
             if let Some(journal) = journal {
-                let result = if held.is_ok() { "passed" } else { "failed" };
                 let mut file = File::options().create(true).append(true).open(journal)?;
-                file.write_all(format!("{result} {}\n", scenario.name).as_bytes())?;
+                file.write_all(resume::entry(scenario.name, &held).as_bytes())?;
             }
             held.map_err(|error| Failed::from(format!("{error:#}")))
         }

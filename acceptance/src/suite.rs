@@ -12,6 +12,7 @@ use anyhow::{Context, Result, anyhow};
 use crate::interrupt;
 use crate::lab;
 use crate::process::combined_output;
+use crate::resume;
 use crate::scenario::{self, Need, Options, Tally, Tier};
 use crate::scenarios;
 use crate::timings::timed;
@@ -52,6 +53,8 @@ pub fn run() -> Result<u8> {
     timed("cargo build", tofu::build_all)?;
     let mut options = Options::parse(&["--strict", "--quiet"])?.in_parallel()?;
     options.allowed_skips = allowed_skips(tofu::on_path("micromamba").is_some());
+    // `make all-scenarios` then skips these scenarios. A source archive has no commit, so it gets no journal.
+    options.journal = resume::journal().ok();
     let tally = thread::scope(|scope| {
         let checking = scope.spawn(|| check(&cargo_deny));
         let mut tally = scenario::run(&scenarios::up_to(Tier::Test), &options)?;

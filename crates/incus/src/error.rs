@@ -101,6 +101,11 @@ impl Error {
         matches!(self, Self::Refused { message, .. } | Self::OperationFailed { message, .. } if message.contains("Instance is busy"))
     }
 
+    /// Whether Incus has refused a command because the instance is frozen.
+    pub fn is_instance_frozen(&self) -> bool {
+        matches!(self, Self::Refused { message, .. } if message.contains("Instance is frozen"))
+    }
+
     /// Whether the request failed because the host lacks the instance's folder under Incus's `devices/`. Incus creates
     /// that folder when the instance starts.
     pub fn lacks_device_folder(&self) -> bool {

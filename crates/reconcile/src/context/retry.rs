@@ -11,6 +11,9 @@ use crate::error::Error;
 /// How long to retry. An election of the database leader or a server restart takes only some seconds.
 const RETRY_TIME: Duration = Duration::from_secs(30);
 
+/// How long a snapshot may keep a workload frozen.
+const THAW_TIMEOUT: Duration = Duration::from_secs(60);
+
 /// Tracks how long requests have been failing without a success.
 #[derive(Debug, Default)]
 pub(crate) struct RetryBudget {
@@ -58,6 +61,24 @@ where
             Ok(answer) => return Ok(answer),
             Err(error) => retries.backoff(error).await?,
         }
+    }
+}
+
+/// Calls `exec` until the workload is no longer frozen, for up to [`THAW_TIMEOUT`]. A refused command has not run, so it
+/// needn't be idempotent.
+pub(crate) async fn retry_frozen<T, E, F>(mut exec: impl FnMut() -> F) -> Result<T, Error>
+where
+    E: Into<Error>,
+    F: Future<Output = Result<T, E>>,
+{
+    let began = Instant::now();
+    loop {
+        match exec().await.map_err(Into::into) {
+            Err(Error::Incus(error))
+                if error.is_instance_frozen() && began.elapsed() < THAW_TIMEOUT => {}
+            result => return result,
+        }
+        sleep(PROBE_INTERVAL).await;
     }
 }
 

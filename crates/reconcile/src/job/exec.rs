@@ -13,41 +13,31 @@ use tokio::time::{Instant, sleep};
 
 use crate::cluster::Cluster;
 use crate::context::fence::Fence;
-use crate::context::retry::retry_transient;
+use crate::context::retry::{retry_frozen, retry_transient};
 use crate::error::{Error, ignore_not_found};
 
 /// How long a command may take to stop before it is killed.
 const STOP_GRACE: Duration = Duration::from_secs(10);
-
-/// How long a snapshot may keep the workload frozen.
-const THAW_TIMEOUT: Duration = Duration::from_secs(60);
 
 const PAUSE: Duration = Duration::from_millis(500);
 
 /// Enough for the run's id and the exit code.
 const STDERR_SIZE: usize = 4096;
 
-/// Returns `words` as a command of `user`, or else of the user of the workload's process. Waits while the workload is frozen.
+/// Returns `words` as a command of `user`, or else of the user of the workload's process.
 async fn command(
     cluster: &Cluster,
     run: &Run,
     user: Option<Owner>,
     words: Vec<String>,
 ) -> Result<Command, Error> {
-    let began = Instant::now();
-    let instance = loop {
-        let get = async || {
-            Ok(cluster
-                .client
-                .send(instance::get(&cluster.project, &run.instance))
-                .await?)
-        };
-        let instance = retry_transient(get).await?;
-        if instance.status != "Frozen" || began.elapsed() > THAW_TIMEOUT {
-            break instance;
-        }
-        sleep(PAUSE).await;
+    let get = async || {
+        Ok(cluster
+            .client
+            .send(instance::get(&cluster.project, &run.instance))
+            .await?)
     };
+    let instance = retry_transient(get).await?;
     let container = Container::of(&instance.expanded_config.unwrap_or_default(), "");
     let user = user.or(container.as_ref().map(|one| one.user));
     let (user, group) = user.unwrap_or(Owner::ROOT).ids();
@@ -68,7 +58,7 @@ pub(super) async fn check_shell(cluster: &Cluster, exec: &Exec, run: &Run) -> Re
         [SHELL, "-c", ":"].map(str::to_owned).into(),
     )
     .await?;
-    match exec_recorded(&cluster.client, &cluster.project, &run.instance, &probe)
+    match retry_frozen(|| exec_recorded(&cluster.client, &cluster.project, &run.instance, &probe))
         .await?
         .return_code
     {
@@ -91,12 +81,11 @@ pub(super) async fn start(
         return Ok(Some(Outcome::Abandoned));
     };
     wrapped.environment.insert(MARK.to_owned(), run.id.clone());
-    match fence
-        .send(instance::exec(&cluster.project, &run.instance, &wrapped))
+    match retry_frozen(|| fence.send(instance::exec(&cluster.project, &run.instance, &wrapped)))
         .await
     {
         Err(error) if error.is_overtaken() => Err(error),
-        // The workload has just stopped, or a snapshot has frozen it.
+        // The workload has just stopped, or stays frozen.
         Err(error) if !error.is_transient() => Ok(Some(Outcome::Abandoned)),
         _ => Ok(None),
     }
@@ -144,9 +133,8 @@ pub(super) async fn stop(fence: &Fence<'_>, run: &Run) -> Result<(), Error> {
     let signal = async |name| {
         fence.check_now().await?;
         let kill = command(cluster, run, Some(Owner::ROOT), exec::signal(run, name)).await?;
-        Ok::<_, Error>(
-            exec_recorded(&cluster.client, &cluster.project, &run.instance, &kill).await?,
-        )
+        retry_frozen(|| exec_recorded(&cluster.client, &cluster.project, &run.instance, &kill))
+            .await
     };
     signal("TERM").await?;
     let began = Instant::now();

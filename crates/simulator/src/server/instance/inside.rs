@@ -82,8 +82,10 @@ pub(in super::super) fn exec(incus: &Arc<Incus>, of: &Key, call: &Call) -> Handl
     let (location, is_elsewhere) = {
         let mut state = incus.state();
         let instance = state.instance(of)?;
-        if instance.power != Power::Running {
-            return Err(ApiError::new(400, "Instance is not running"));
+        match instance.power {
+            Power::Running => {}
+            Power::Frozen => return Err(ApiError::new(400, "Instance is frozen")),
+            Power::Stopped => return Err(ApiError::new(400, "Instance is not running")),
         }
         let location = instance.location.clone();
         let is_elsewhere = state.is_elsewhere(&location);

@@ -11,6 +11,7 @@ use incus::file::{self, Content, File};
 use incus::instance;
 
 use super::Template;
+use crate::context::retry::retry_frozen;
 use crate::error::Error;
 use crate::health::{ProbeTarget, exec};
 
@@ -110,7 +111,7 @@ impl Workload<'_> {
                 timeout: COMMAND_TIMEOUT,
             };
             let (cluster, secrets) = (self.template.fence.cluster(), &self.template.render.secrets);
-            match exec::command(cluster, &target, command, secrets).await? {
+            match retry_frozen(|| exec::command(cluster, &target, command, secrets)).await? {
                 Probe::Healthy => {}
                 Probe::Unhealthy(reason) | Probe::Unfit(reason) => return Ok(Some(reason)),
             }

@@ -17,6 +17,9 @@ use crate::value::moment::Moment;
 /// How long a container waits for the network lease of its stack. Without the lease, a failover needs a person.
 pub const LEASE_WAIT: Duration = Duration::from_secs(45);
 
+/// How long a container waits for the lease once it has its guard.
+const GUARDED_LEASE_WAIT: Duration = Duration::from_secs(180);
+
 /// Why a run can't begin now.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Obstacle {
@@ -121,6 +124,9 @@ fn check_operations(
     let mut targets = vec![Target::App(&spec.name), Target::AllMembers];
     targets.extend(unit.as_ref().map(Target::Unit));
     match operation::blocker(view.fleet, kind, &targets, view.now) {
+        Some(other) if kind == Kind::Job && other.needs_person() => {
+            Err(Obstacle::Unavailable(other.refusal()))
+        }
         Some(other) => Err(Obstacle::Busy(format!("it waits for {other}"))),
         None => Ok(()),
     }
@@ -184,6 +190,30 @@ pub fn awaits_lease(fleet: &Fleet, run: &Run) -> bool {
     let holder = fleet.holders.get(unit);
     let is_covered = holder.is_some_and(|(_, record)| record.workloads.contains_key(&run.instance));
     fleet.needs_network_lease(unit) && can_guard && !is_covered
+}
+
+/// Whether a container keeps waiting for its lease after [`LEASE_WAIT`]. With a guard it would start cut off, and Incus
+/// asks DHCP only once. Fails if it has `waited` too long.
+pub fn keeps_waiting(
+    view: &FleetView<'_>,
+    job: &str,
+    run: &Run,
+    waited: Duration,
+) -> Result<bool, String> {
+    let is_guarded = view
+        .jobs
+        .get(job)
+        .is_some_and(|seen| seen.guarded.contains_key(&run.instance));
+    let is_reachable = run
+        .workload(view, job)
+        .is_some_and(|one| one.status.is_reachable());
+    match is_guarded && is_reachable {
+        true if waited >= GUARDED_LEASE_WAIT => Err(format!(
+            "{} would have no network, because the agent of its member has not given it the stack's network lease",
+            run.instance
+        )),
+        waits => Ok(waits),
+    }
 }
 
 /// Whether a snapshot has frozen the unit of `run`. A start would spoil that snapshot.

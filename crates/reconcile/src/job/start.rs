@@ -209,8 +209,9 @@ impl Starter {
         let began = Instant::now();
         loop {
             let fleet = retry_transient(|| store::read_fleet(&cluster)).await?;
-            let awaits_lease =
-                start::awaits_lease(&fleet, &self.run) && began.elapsed() < LEASE_WAIT;
+            let awaits_lease = start::awaits_lease(&fleet, &self.run)
+                && (began.elapsed() < LEASE_WAIT
+                    || Box::pin(self.keeps_waiting(began.elapsed())).await?);
             if awaits_lease && self.run.stage != Stage::Guarding {
                 self.advance(Stage::Guarding).await?;
             }
@@ -225,6 +226,14 @@ impl Starter {
             }
             sleep(PAUSE).await;
         }
+    }
+
+    async fn keeps_waiting(&self, waited: Duration) -> Result<bool, Error> {
+        let (cluster, name) = (&self.context.cluster, &self.spec.name);
+        self.context.deadline.check(name, "waiting to start")?;
+        let snapshot = retry_transient(|| snapshot::read_basic(cluster)).await?;
+        start::keeps_waiting(&snapshot.view(&cluster.project), name, &self.run, waited)
+            .map_err(Error::refused)
     }
 
     /// Returns an outcome if the program has certainly not run.

@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use domain::job::{JobSpec, Outcome};
+use domain::job::{Action, Exec, JobSpec, Outcome};
 use reconcile::context::deadline::Deadline;
 use reconcile::job::JobError;
 use simulator::server::Fate;
@@ -207,5 +207,57 @@ fn a_job_and_an_app_cannot_share_a_name() {
         site.deploy("report", "v1").await;
         site.deploy("agent", "v1").await;
         site.expect_quiet(120).await;
+    });
+}
+
+#[test]
+fn a_command_waits_for_a_freeze_that_begins_at_the_same_moment() {
+    play(async {
+        let site = Site::bare(3).await;
+        site.deploy("db", "v1").await;
+        let dump = JobSpec {
+            action: Action::Exec(Exec {
+                app: "db".to_owned(),
+                command: vec!["pg_dump".to_owned()],
+                user: None,
+            }),
+            ..job("dump", 0, 0)
+        };
+        let is_exec = |line: &str| line.starts_with("POST /1.0/instances/db-g0/exec");
+        let mut is_frozen = false;
+        site.disturb(move |_, line| {
+            is_frozen ^= is_exec(line);
+            if is_frozen && is_exec(line) {
+                Fate::Refused("Instance is frozen")
+            } else {
+                Fate::Answered
+            }
+        });
+        site.requests();
+        // The simulator can't list the output of commands, so this tests only the start.
+        let ended = timeout(seconds(8), site.apply_job(&dump)).await;
+        let sent = site
+            .requests()
+            .into_iter()
+            .filter(|(_, line)| is_exec(line));
+        // The probe of the shell and the command are each sent twice.
+        assert_eq!(sent.count(), 4, "{ended:?}");
+    });
+}
+
+#[test]
+fn a_run_during_a_shutdown_is_refused_with_the_remedy() {
+    play(async {
+        let site = Site::bare(3).await;
+        site.deploy("agent", "v1").await;
+        site.apply_job(&job("migrate", 1, 0)).await.expect("a job");
+        Box::pin(reconcile::shutdown::prepare(&site.person()))
+            .await
+            .expect("a shutdown");
+        let refusal = run(&site.person(), "migrate").await.expect_err("a refusal");
+        assert!(
+            refusal.to_string().contains("shutdown --cancel"),
+            "{refusal}"
+        );
     });
 }

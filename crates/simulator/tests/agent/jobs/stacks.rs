@@ -4,8 +4,8 @@ use domain::moves::{Request, Unit};
 use domain::power::Action;
 use domain::protection::{Failover, PointKind, Protection, Standby};
 use reconcile::moves;
-use simulator::server::Driver;
-use tokio::time::sleep;
+use simulator::server::{Driver, Fate};
+use tokio::time::{Instant, sleep};
 
 use super::store;
 use crate::fixtures::jobs::{scheduled, stack_job};
@@ -24,6 +24,20 @@ async fn with_stack(protection: Protection) -> Site {
         .await
         .expect("a stack");
     site.apply(&store()).await.expect("an app");
+    site
+}
+
+async fn with_armed_stack() -> Site {
+    let standby = Standby {
+        failover: Failover::Auto,
+        ..Standby::new(60)
+    };
+    let protection = Protection {
+        standby: Some(standby),
+        ..Protection::default()
+    };
+    let site = with_stack(protection).await;
+    sleep(seconds(90)).await;
     site
 }
 
@@ -122,16 +136,7 @@ fn a_move_refuses_during_a_run_and_later_runs_follow_the_stack() {
 #[test]
 fn a_job_is_cut_off_with_its_stack_and_delays_no_failover() {
     play(async {
-        let standby = Standby {
-            failover: Failover::Auto,
-            ..Standby::new(60)
-        };
-        let protection = Protection {
-            standby: Some(standby),
-            ..Protection::default()
-        };
-        let site = with_stack(protection).await;
-        sleep(seconds(90)).await;
+        let site = with_armed_stack().await;
         site.apply_job(&scheduled(stack_job("dump", 900, 0), "* * * * *"))
             .await
             .expect("a schedule");
@@ -153,5 +158,35 @@ fn a_job_is_cut_off_with_its_stack_and_delays_no_failover() {
         sleep(seconds(90)).await;
         assert_eq!(site.describe("dump"), ["dump-g2 v1"]);
         assert_eq!(site.describe("store"), ["store-g1 v1"]);
+    });
+}
+
+#[test]
+fn a_job_does_not_start_cut_off_while_its_agent_is_slow() {
+    play(async {
+        let (site, mut slow) = (with_armed_stack().await, None);
+        // The agent adds the hook, and then finishes no read for 70 seconds.
+        site.disturb(move |who, line| {
+            let is_read = line.starts_with("GET");
+            if who.starts_with("agent") && !is_read && line.contains("/instances/dump-g1") {
+                slow.get_or_insert((who.to_owned(), Instant::now() + seconds(70)));
+            }
+            match &slow {
+                Some((agent, end)) if agent == who && is_read && Instant::now() < *end => {
+                    Fate::Late(seconds(6))
+                }
+                _ => Fate::Answered,
+            }
+        });
+        let (job, began) = (stack_job("dump", 20, 0), Instant::now());
+        let applying = async { site.apply_job(&job).await.expect("a run") };
+        let watching = async {
+            while site.job_starts().is_empty() {
+                sleep(seconds(1)).await;
+            }
+            assert!(!site.lan().is_cut_off(&site.member_of("dump"), "dump-g1"));
+            assert!(began.elapsed() > seconds(70), "the agent was not slow");
+        };
+        tokio::join!(applying, watching);
     });
 }

@@ -62,6 +62,10 @@ pub(super) async fn run(args: Ps) -> Result<String> {
         .map(|name| stack::apps_of(&look.fleet, name))
         .transpose()?;
     let (view, only) = (look.view(&cluster.project), only.as_deref());
+    if let Some(shutdown) = domain::shutdown::current(&view) {
+        let finding = shutdown.finding();
+        super::logs::note(&format!("{}. {}", finding.summary, finding.help));
+    }
     let jobs = jobs::rows(&view, args.stack.as_deref());
     let job_table = jobs::table(&jobs, Timestamp::from_millisecond(view.now.0)?);
     if args.jobs {

@@ -208,7 +208,9 @@ impl Operation {
             State::Unreadable => {
                 "Use the release that has written it; `homelabctl status` has the details"
             }
-            State::Shutdown => "Boot the members, or run `homelabctl shutdown --cancel`",
+            State::Shutdown => {
+                "It ends with the next boot of a member, or with `homelabctl shutdown --cancel`"
+            }
             State::Stopped => "Use `homelabctl start` instead",
             State::Job => {
                 "Try again when `homelabctl ps` no longer shows it as running, or end it with `homelabctl stop JOB`"

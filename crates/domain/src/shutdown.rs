@@ -74,7 +74,7 @@ impl ShutdownRecord {
         unmarked.map(mark).collect()
     }
 
-    pub(crate) fn finding(&self) -> Finding {
+    pub fn finding(&self) -> Finding {
         Finding::new(
             format!("{} has prepared the shutdown of the site", self.by),
             "The apps start at the next boot. To start them now, run `homelabctl shutdown --cancel`.",
@@ -84,7 +84,7 @@ impl ShutdownRecord {
 }
 
 /// Returns the shutdown that keeps the apps off now. In a fleet without an agent, the record outlasts the boot.
-pub(crate) fn current<'a>(view: &FleetView<'a>) -> Option<&'a ShutdownRecord> {
+pub fn current<'a>(view: &FleetView<'a>) -> Option<&'a ShutdownRecord> {
     let record = view.fleet.shutdown.as_ref()?;
     let mut workloads = view.apps.values().flat_map(|seen| &seen.workloads);
     let is_current = record.suspends_operations()

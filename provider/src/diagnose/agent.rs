@@ -31,6 +31,14 @@ pub(crate) fn no_active_agent(finding: &Finding) -> Diagnostic {
     ))
 }
 
+/// Warns that `homelabctl shutdown` has stopped the apps.
+pub(crate) fn prepared_shutdown(finding: &Finding) -> Diagnostic {
+    Diagnostic::warning(&finding.summary).detail(format!(
+        "An apply can't change an app now. {}",
+        finding.help
+    ))
+}
+
 /// Warns that a hold stops the agent from repairing one app or all apps.
 pub(crate) fn on_hold(hold: &Hold) -> Diagnostic {
     let (summary, target) = match &hold.app {

@@ -27,6 +27,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
 
     site.ctl("shutdown --yes --no-power-off")?;
     site.reports("shutdown --cancel")?;
+    site.workspace.plan()?.says("has prepared the shutdown")?;
     site.ctl("shutdown --cancel")?;
     site.wait_until_settled()?;
     ensure!(

@@ -146,12 +146,12 @@ pub fn events(name: &str, run: &Run, at: Moment) -> Vec<Event> {
     };
     let ended = event(EventKind::Job, outcome.to_string());
     match run.trigger {
-        Trigger::Apply => vec![ended.because("it is declared")],
+        Trigger::Apply => vec![ended.because("`tofu apply`")],
         Trigger::Manual => vec![ended.because("`homelabctl run`")],
         Trigger::Schedule(time) => {
             let late = (run.began_at.since(time) > MISSED_AFTER).then(|| {
                 let text = format!(
-                    "has missed its time, and has run once, {} late",
+                    "has missed its time, and was tried once, {} late",
                     in_seconds(run.began_at, time)
                 );
                 event(EventKind::Missed, text)

@@ -56,7 +56,10 @@ impl Plan {
             },
             jobs: runs.map(|(job, _)| job.to_owned()).collect(),
             stops: Vec::new(),
-            notices: Vec::new(),
+            notices: Vec::from_iter(
+                super::current(view)
+                    .map(|earlier| format!("{} has prepared a shutdown already.", earlier.by)),
+            ),
         };
         for apps in apps_by_unit(view) {
             let stops = Vec::from_iter(apps.iter().rev().flat_map(|app| plan.add_app(view, app)));

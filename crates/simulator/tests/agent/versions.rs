@@ -170,3 +170,12 @@ async fn an_agent_with_a_custom_image_reports_its_version_in_its_config() {
         .await
         .expect("its setting is published already");
 }
+
+#[tokio::test(start_paused = true)]
+async fn old_agents_prevent_a_shutdown() {
+    let site = with_old_agents().await;
+    let prepared = Box::pin(reconcile::shutdown::prepare(&site.person())).await;
+    let refusal = prepared.expect_err("a refusal").describe();
+    assert!(refusal.contains("before version 0.4.0"), "{refusal}");
+    assert_eq!(site.describe("web"), ["web-g0 v1"]);
+}

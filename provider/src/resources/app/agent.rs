@@ -47,6 +47,14 @@ pub(super) fn warn(
     app: &str,
     diagnostics: &mut Diagnostics,
 ) -> bool {
+    if let Some(shutdown) = &look.fleet.shutdown
+        && shutdown.suspends_operations()
+    {
+        if session.first_time("shutdown") {
+            diagnostics.push(diagnose::prepared_shutdown(&shutdown.finding()));
+        }
+        return false;
+    }
     let Some(acting) = look.acting(&cluster.project) else {
         return false;
     };

@@ -258,7 +258,7 @@ impl App<'_> {
             Progress::WithApply(run) if !is_older => {
                 let run = fleet.runs.get(run);
                 Finding {
-                    reason: run.map(|run| format!("an apply of {} has begun it", run.by)),
+                    reason: run.map(|run| format!("an apply or a command of {} has begun it", run.by)),
                     since: run.map(|run| run.since),
                     is_change: fleet
                         .hold(name, self.view.now)
@@ -266,7 +266,7 @@ impl App<'_> {
                     ..Finding::new(
                         unfinished,
                         if self.is_repaired_by_agent {
-                            "If the apply was interrupted, the agent continues within two minutes."
+                            "If that was interrupted, the agent continues within two minutes."
                         } else {
                             "Run `tofu apply`, unless it is still running."
                         },

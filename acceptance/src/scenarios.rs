@@ -266,17 +266,18 @@ pub(crate) fn exec_in(observer: &Observer, workload: &str, command: &str) -> Res
 /// The timeout for a new instance to print its first line, or to answer over HTTP.
 const LONGEST_START: Duration = Duration::from_secs(10);
 
-/// Waits until the kept log of an instance has `line`.
+/// Waits until an instance prints `line`, to its kept log or else to its console.
 fn wait_for_line(observer: &Observer, name: &str, line: &str) -> Result<()> {
     let instance = observer.instance(name)?;
-    let file = instance["config"]["user.homelab-ops.log"]
-        .as_str()
-        .context("the instance keeps no log")?;
-    let path = format!("/1.0/instances/{name}/logs/{file}");
+    let path = match instance["config"]["user.homelab-ops.log"].as_str() {
+        Some(file) => format!("/1.0/instances/{name}/logs/{file}"),
+        None => format!("/1.0/instances/{name}/console"),
+    };
     let mut printed = String::new();
     let waited = wait_until(&format!("{name} prints {line:?}"), LONGEST_START, || {
         let (_, log) = observer.exchange("GET", &path, &[], &[])?;
-        printed = String::from_utf8_lossy(&log).into_owned();
+        // A read empties the console.
+        printed.push_str(&String::from_utf8_lossy(&log));
         Ok(printed.lines().any(|printed| printed.trim() == line))
     });
     waited.with_context(|| format!("{name} printed {printed:?}"))

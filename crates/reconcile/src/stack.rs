@@ -138,7 +138,7 @@ pub fn apply<'a>(
                 retry_transient(|| Box::pin(isolation::create_bridge(cluster, &spec.name))).await?;
             }
             lifecycle::before_publish(
-                cluster,
+                context,
                 &unit,
                 &spec.protection,
                 &wanted.backup_secrets,

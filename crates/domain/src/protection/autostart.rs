@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 
+use super::standby::StandbyState;
 use crate::app::observation::Observation;
 use crate::app::preflight::is_true;
 use crate::app::spec::AppSpec;
@@ -40,7 +41,7 @@ pub(crate) fn keys(spec: &AppSpec) -> BTreeMap<String, String> {
 
 /// Returns why `unit` must not start elsewhere while its member `home` is offline.
 pub fn check_off(fleet: &Fleet, unit: &Unit, home: &str) -> Result<(), String> {
-    // A copy begins only once the autostart is off, and its state is deleted before Incus gets the autostart back.
+    // A copy begins only once the autostart is off, and `stale_standbys` covers an autostart that has come back.
     let is_taken_over = fleet.agent().is_some()
         && fleet
             .data_of(unit)
@@ -52,6 +53,23 @@ pub fn check_off(fleet: &Fleet, unit: &Unit, home: &str) -> Result<(), String> {
     Err(format!(
         "member {home} would start {unit} again when it returns"
     ))
+}
+
+/// Returns the standby states that an apply of `applied` must delete before it publishes.
+///
+/// An unfinished removal of the agent or of a standby leaves the state, although Incus may have the autostart back. If
+/// the apply declares either again, [`check_off`] would trust that state.
+pub fn stale_standbys<'a>(fleet: &'a Fleet, applied: &Unit) -> Vec<(&'a Unit, &'a StandbyState)> {
+    let has_agent = fleet.agent().is_some();
+    let is_stale = |unit: &Unit| {
+        fleet
+            .protection(unit)
+            .is_some_and(|declared| !has_agent || unit == applied && declared.standby.is_none())
+    };
+    let stale = fleet.data.iter().filter(|(unit, _)| is_stale(unit));
+    stale
+        .filter_map(|(unit, (_, record))| Some((unit, record.standby.as_ref()?)))
+        .collect()
 }
 
 /// Sets [`AppRecord::forbids_autostart`].

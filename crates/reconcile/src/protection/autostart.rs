@@ -1,7 +1,9 @@
 //! Hands the autostart of workloads with a standby to the agent, and back to Incus.
 
-use domain::protection::autostart::Change;
+use domain::moves::Unit;
+use domain::protection::autostart::{Change, stale_standbys};
 use domain::protection::duty;
+use domain::store::Fleet;
 use incus::instance;
 
 use crate::context::Context;
@@ -29,6 +31,21 @@ pub(crate) async fn set(context: &Context, changes: &[Change]) -> Result<(), Err
             .and(result);
     }
     result
+}
+
+/// Deletes the states that [`stale_standbys`] names, unless a new agent has begun a copy since the read of `fleet`.
+pub(super) async fn forget_stale_standbys(
+    context: &Context,
+    applied: &Unit,
+    fleet: &Fleet,
+) -> Result<(), Error> {
+    for (unit, stale) in stale_standbys(fleet, applied) {
+        super::record::update(context, unit, |record| {
+            record.standby.take_if(|state| state == stale)
+        })
+        .await?;
+    }
+    Ok(())
 }
 
 /// Gives the autostart back to Incus, after the agent was destroyed.

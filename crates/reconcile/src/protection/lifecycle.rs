@@ -17,7 +17,7 @@ use domain::volume_copy::Role;
 
 use super::backup::cache;
 use super::snapshot::{self, log_leftover};
-use super::{disposal, record, scratch};
+use super::{autostart, disposal, record, scratch};
 use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::context::fence::Fence;
@@ -83,14 +83,15 @@ fn new_secrets_version(fleet: &Fleet, unit: &Unit, protection: &Protection) -> O
         .filter(|version| Some(*version) != stored)
 }
 
-/// Stores the secrets of the backup, before the revision that needs them. `fleet` is the state before.
+/// Deletes stale standby states, and stores the secrets of the backup. `fleet` is the state before the new revision.
 pub(crate) async fn before_publish(
-    cluster: &Cluster,
+    context: &Context,
     unit: &Unit,
     protection: &Protection,
     secrets: &SecretMap,
     fleet: &Fleet,
 ) -> Result<(), Error> {
+    Box::pin(autostart::forget_stale_standbys(context, unit, fleet)).await?;
     let Some(version) = new_secrets_version(fleet, unit, protection) else {
         return Ok(());
     };
@@ -101,7 +102,7 @@ pub(crate) async fn before_publish(
             ..Secrets::default()
         },
     };
-    retry_transient(|| note::write_backup_secrets(cluster, unit, &secrets)).await
+    retry_transient(|| note::write_backup_secrets(&context.cluster, unit, &secrets)).await
 }
 
 /// Deletes the secrets of a removed backup, and the local snapshots of a removed standby. The next apply repeats a failure.

@@ -1,5 +1,6 @@
 //! Tests of snapshots, standby copies, failovers and restores.
 
+mod autostart;
 mod backups;
 mod blockers;
 mod changes;

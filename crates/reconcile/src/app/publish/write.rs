@@ -91,7 +91,7 @@ pub(super) async fn write(
     };
     let unit = Unit::App(spec.name.clone());
     lifecycle::before_publish(
-        cluster,
+        context,
         &unit,
         &spec.protection,
         &wanted.backup_secrets,

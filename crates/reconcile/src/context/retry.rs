@@ -6,6 +6,7 @@ use core::time::Duration;
 use domain::app::rollout::PROBE_INTERVAL;
 use tokio::time::{Instant, sleep};
 
+use crate::context::fence::Fence;
 use crate::error::Error;
 
 /// How long to retry. An election of the database leader or a server restart takes only some seconds.
@@ -64,9 +65,12 @@ where
     }
 }
 
-/// Calls `exec` until the workload is no longer frozen, for up to [`THAW_TIMEOUT`]. A refused command has not run, so it
-/// needn't be idempotent.
-pub(crate) async fn retry_frozen<T, E, F>(mut exec: impl FnMut() -> F) -> Result<T, Error>
+/// Calls `exec` until the workload is no longer frozen, for up to [`THAW_TIMEOUT`] and within the caller's deadline.
+/// Checks the fence before each retry. A refused command has not run, so it needn't be idempotent.
+pub(crate) async fn retry_frozen<T, E, F>(
+    fence: &Fence<'_>,
+    mut exec: impl FnMut() -> F,
+) -> Result<T, Error>
 where
     E: Into<Error>,
     F: Future<Output = Result<T, E>>,
@@ -75,10 +79,13 @@ where
     loop {
         match exec().await.map_err(Into::into) {
             Err(Error::Incus(error))
-                if error.is_instance_frozen() && began.elapsed() < THAW_TIMEOUT => {}
+                if error.is_instance_frozen()
+                    && began.elapsed() < THAW_TIMEOUT
+                    && !fence.context.deadline.is_expired() => {}
             result => return result,
         }
         sleep(PROBE_INTERVAL).await;
+        fence.check_now().await?;
     }
 }
 

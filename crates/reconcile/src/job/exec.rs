@@ -50,7 +50,8 @@ async fn command(
     })
 }
 
-pub(super) async fn check_shell(cluster: &Cluster, exec: &Exec, run: &Run) -> Result<(), Error> {
+pub(super) async fn check_shell(fence: &Fence<'_>, exec: &Exec, run: &Run) -> Result<(), Error> {
+    let cluster = fence.cluster();
     let probe = command(
         cluster,
         run,
@@ -58,9 +59,11 @@ pub(super) async fn check_shell(cluster: &Cluster, exec: &Exec, run: &Run) -> Re
         [SHELL, "-c", ":"].map(str::to_owned).into(),
     )
     .await?;
-    match retry_frozen(|| exec_recorded(&cluster.client, &cluster.project, &run.instance, &probe))
-        .await?
-        .return_code
+    match retry_frozen(fence, || {
+        exec_recorded(&cluster.client, &cluster.project, &run.instance, &probe)
+    })
+    .await?
+    .return_code
     {
         0 => Ok(()),
         _ => Err(Error::refused(format!(
@@ -81,8 +84,10 @@ pub(super) async fn start(
         return Ok(Some(Outcome::Abandoned));
     };
     wrapped.environment.insert(MARK.to_owned(), run.id.clone());
-    match retry_frozen(|| fence.send(instance::exec(&cluster.project, &run.instance, &wrapped)))
-        .await
+    match retry_frozen(fence, || {
+        fence.send(instance::exec(&cluster.project, &run.instance, &wrapped))
+    })
+    .await
     {
         Err(error) if error.is_overtaken() => Err(error),
         // The workload has just stopped, or stays frozen.
@@ -133,8 +138,10 @@ pub(super) async fn stop(fence: &Fence<'_>, run: &Run) -> Result<(), Error> {
     let signal = async |name| {
         fence.check_now().await?;
         let kill = command(cluster, run, Some(Owner::ROOT), exec::signal(run, name)).await?;
-        retry_frozen(|| exec_recorded(&cluster.client, &cluster.project, &run.instance, &kill))
-            .await
+        retry_frozen(fence, || {
+            exec_recorded(&cluster.client, &cluster.project, &run.instance, &kill)
+        })
+        .await
     };
     signal("TERM").await?;
     let began = Instant::now();

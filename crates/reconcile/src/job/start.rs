@@ -204,7 +204,7 @@ impl Starter {
             Action::Container(spec) => {
                 container::create(&self.fence(), &self.job, spec, &self.run).await?
             }
-            Action::Exec(command) => exec::check_shell(&cluster, command, &self.run).await?,
+            Action::Exec(command) => exec::check_shell(&self.fence(), command, &self.run).await?,
         }
         let began = Instant::now();
         loop {

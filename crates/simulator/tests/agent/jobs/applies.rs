@@ -210,19 +210,43 @@ fn a_job_and_an_app_cannot_share_a_name() {
     });
 }
 
+fn dump_in_db() -> JobSpec {
+    JobSpec {
+        action: Action::Exec(Exec {
+            app: "db".to_owned(),
+            command: vec!["pg_dump".to_owned()],
+            user: None,
+        }),
+        ..job("dump", 0, 0)
+    }
+}
+
+#[test]
+fn ctrl_c_ends_the_wait_for_a_freeze() {
+    play(async {
+        let site = Site::bare(3).await;
+        site.deploy("db", "v1").await;
+        site.disturb_all(
+            "POST /1.0/instances/db-g0/exec",
+            Fate::Refused("Instance is frozen"),
+        );
+        let (person, dump) = (site.person(), dump_in_db());
+        let applying = timeout(seconds(40), crate::fixtures::jobs::apply(&person, &dump));
+        let (ended, ()) = tokio::join!(applying, async {
+            sleep(seconds(3)).await;
+            person.deadline.stop.cancel();
+        });
+        // The simulator can't list the output of commands, so the error differs from the real one.
+        assert!(matches!(ended, Ok(Err(_))), "{ended:?}");
+    });
+}
+
 #[test]
 fn a_command_waits_for_a_freeze_that_begins_at_the_same_moment() {
     play(async {
         let site = Site::bare(3).await;
         site.deploy("db", "v1").await;
-        let dump = JobSpec {
-            action: Action::Exec(Exec {
-                app: "db".to_owned(),
-                command: vec!["pg_dump".to_owned()],
-                user: None,
-            }),
-            ..job("dump", 0, 0)
-        };
+        let dump = dump_in_db();
         let is_exec = |line: &str| line.starts_with("POST /1.0/instances/db-g0/exec");
         let mut is_frozen = false;
         site.disturb(move |_, line| {

@@ -110,8 +110,12 @@ impl Workload<'_> {
                 words,
                 timeout: COMMAND_TIMEOUT,
             };
-            let (cluster, secrets) = (self.template.fence.cluster(), &self.template.render.secrets);
-            match retry_frozen(|| exec::command(cluster, &target, command, secrets)).await? {
+            let (fence, secrets) = (&self.template.fence, &self.template.render.secrets);
+            match retry_frozen(fence, || {
+                exec::command(fence.cluster(), &target, command, secrets)
+            })
+            .await?
+            {
                 Probe::Healthy => {}
                 Probe::Unhealthy(reason) | Probe::Unfit(reason) => return Ok(Some(reason)),
             }

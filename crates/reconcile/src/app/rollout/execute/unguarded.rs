@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep};
 use super::power;
 use crate::cluster::Cluster;
 use crate::context::fence::Fence;
-use crate::context::retry::retry_transient;
+use crate::context::retry::{retry_frozen, retry_transient};
 use crate::error::Error;
 use crate::observe::snapshot;
 
@@ -25,7 +25,7 @@ pub(super) enum Termination {
     /// The processes have ended, or none was running.
     Ended,
     TimedOut,
-    /// The image has no shell, or the workload is frozen.
+    /// The image has no shell, or the workload stays frozen.
     Impossible,
 }
 
@@ -55,13 +55,12 @@ pub(super) async fn terminate(
         ..Command::default()
     };
     fence.check_now().await?;
-    match exec_recorded(client, project, name, &command)
-        .await
-        .map_err(Error::from)
-    {
+    match retry_frozen(fence, || exec_recorded(client, project, name, &command)).await {
         // The code may be that of a kill, because the command ends with the container.
         Ok(outcome) if !NO_PROGRAM.contains(&outcome.return_code) => {}
-        Err(error) if error.is_transient() || error.is_unanswered() => return Err(error),
+        Err(error) if error.is_transient() || error.is_unanswered() || error.is_overtaken() => {
+            return Err(error);
+        }
         _ => return Ok(Termination::Impossible),
     }
     let deadline = Instant::now() + period;

@@ -224,7 +224,7 @@ impl DataRecord {
     pub fn check_schedule(&self, now: Moment) -> Result<(), String> {
         match self.long_freeze {
             Some((at, seconds)) if now.since(at) < LONG_FREEZE_PAUSE => Err(format!(
-                "the last snapshot has paused the workloads for {seconds} s, so the agent skips scheduled snapshots for a day. A ZFS or btrfs pool needs no such pause"
+                "the last snapshot has paused the workloads for {seconds} s, so the agent skips scheduled snapshots for a day. A single volume on a ZFS or btrfs pool needs no such pause"
             )),
             _ => Ok(()),
         }

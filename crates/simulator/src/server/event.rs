@@ -9,7 +9,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::broadcast::{self, Receiver, Sender};
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::Message;
-use tokio_tungstenite::tungstenite::protocol::Role;
+use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
 
 use super::call::Call;
 use super::operation::now;
@@ -130,7 +130,9 @@ impl Subscription {
         stream: impl AsyncRead + AsyncWrite + Unpin,
         is_cut_off: impl Fn() -> bool,
     ) {
-        let socket = WebSocketStream::from_raw_socket(stream, Role::Server, None).await;
+        // Clients send only control frames, and tungstenite zeroes the whole buffer for each read.
+        let config = WebSocketConfig::default().read_buffer_size(256);
+        let socket = WebSocketStream::from_raw_socket(stream, Role::Server, Some(config)).await;
         let (mut to, mut from) = socket.split();
         // The first ping is sent immediately, as in Incus.
         let mut keepalive = tokio::time::interval(KEEPALIVE);

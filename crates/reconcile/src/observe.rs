@@ -9,6 +9,7 @@ pub mod stored;
 
 pub(crate) use members::{apis, members};
 
+use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
@@ -25,6 +26,7 @@ use futures_util::future::BoxFuture;
 use incus::instance;
 use incus::operation::{self, Operation, Progress};
 use incus::storage::{self, volume};
+use tokio::time::Instant;
 
 use instances::{Attached, instances};
 
@@ -34,6 +36,8 @@ use crate::error::Error;
 /// The instances of the project and the members of the cluster.
 #[derive(Debug, Clone, Default)]
 pub struct Listing {
+    /// How long Incus has needed for this listing.
+    pub latency: Duration,
     /// The members that accept only instances targeted at one of their cluster groups.
     pub group_only: BTreeSet<String>,
     /// The members that Incus lists as Blocked, because another member runs a newer Incus.
@@ -66,12 +70,14 @@ pub struct Listing {
 pub fn list(cluster: &Cluster) -> BoxFuture<'_, Result<Arc<Listing>, Error>> {
     Box::pin(async move {
         let fetch = async {
+            let began = Instant::now();
             let ((mut seen, nics, attached), mut machines) =
                 tokio::try_join!(instances(cluster), members::machines(cluster))?;
             if !machines.members.is_empty() && moves::may_be_moving(&seen) {
                 moves::mark(&mut seen, &mut machines.members, &moving(cluster).await?);
             }
             Ok(Listing {
+                latency: began.elapsed(),
                 reports: seen.iter().filter_map(HealthReport::read).collect(),
                 attached,
                 instances: seen,

@@ -134,6 +134,8 @@ impl Mover<'_> {
             if workloads.iter().any(|one| one.status == Status::Running) {
                 pause = PROBE_INTERVAL / 4;
             }
+            // Leave a busy Incus time for the rollout.
+            pause = pause.max(listing.latency * 2);
             starts.extend(workloads.into_iter().map(|one| one.started_at));
         }
     }

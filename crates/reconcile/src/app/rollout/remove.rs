@@ -21,6 +21,7 @@ use crate::cluster::Cluster;
 use crate::context::retry::retry_transient;
 use crate::error::{Error, RolloutError};
 use crate::network_lease::shutdown;
+use crate::observe::Listing;
 use crate::protection;
 use crate::{image, observe, service, store};
 
@@ -122,7 +123,10 @@ impl Rollout<'_> {
 
 impl Removal {
     /// Reads the app's workloads, volumes and pending creates.
-    pub(super) async fn observe(&mut self, rollout: &Rollout<'_>) -> Result<Observation, Error> {
+    pub(super) async fn observe(
+        &mut self,
+        rollout: &Rollout<'_>,
+    ) -> Result<(Arc<Listing>, Observation), Error> {
         let (cluster, app, work) = (rollout.cluster(), &rollout.spec.name, &rollout.work);
         // Read Incus's operations before its instances, so that a create that ends in between is not missed.
         let busy = busy_instances(cluster, app, work).await?;
@@ -155,7 +159,7 @@ impl Removal {
             (observation.volumes, self.copies) = removal::split_off_copies(seen, pool_of);
         }
         self.late.observe(&observation);
-        Ok(observation)
+        Ok((listing, observation))
     }
 
     pub(super) async fn decide(

@@ -9,7 +9,7 @@ use domain::recovery::Outlook;
 use reconcile::app::power;
 use reconcile::observe::snapshot;
 use serde_json::json;
-use simulator::server::Driver;
+use simulator::server::{Driver, Fate};
 use tokio::time::sleep;
 
 use super::{db, protected, standby, with_copy};
@@ -276,4 +276,15 @@ async fn the_forward_of_an_app_that_was_destroyed_after_a_failover_goes_when_the
         (site.control.forwards(), site.describe("db")),
         (json!([]), Vec::new())
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_app_fails_over_although_the_pools_answer_slowly() {
+    let site = with_copy(Driver::Zfs).await;
+    site.control.power_off("m1");
+    site.disturb_all("GET /1.0/storage-pools", Fate::Late(seconds(6)));
+    site.fence("m1").await;
+    sleep(seconds(600)).await;
+    assert_eq!(site.records(), [1]);
+    assert!(site.fleet().await.moves.is_empty());
 }

@@ -26,9 +26,8 @@ const MAX_RELISTS: u32 = 3;
 impl Passes<'_, '_> {
     /// Reads the app. After a temporary error or a possibly outdated result, pauses and returns `None`.
     pub(super) async fn observe(&mut self) -> Result<Option<Observation>, Error> {
-        let started_at = Instant::now();
         self.now = clock::now();
-        if self.suspend.was_suspended(self.now, started_at) {
+        if self.suspend.was_suspended(self.now, Instant::now()) {
             self.rollout.work.restart_trials();
             self.memory.silent_members = SilentMembers::default();
             self.memory.health.has_gap = true;
@@ -40,15 +39,16 @@ impl Passes<'_, '_> {
             }
             Goal::Removed(removal) => removal.observe(self.rollout).await,
         };
-        let observation = match read {
-            Ok(observation) => observation,
+        let (listing, observation) = match read {
+            Ok(read) => read,
             Err(error) if self.deadline().is_expired() => return Err(error),
             Err(error) => return self.retries.backoff(error).await.map(|()| None),
         };
         self.retries.reset();
         if let Some(agent) = self.rollout.context.agent() {
             let own_member = agent.own.member.as_deref();
-            if validate_read(started_at.elapsed(), &observation.members, own_member).is_err() {
+            // Only the listing counts, as in the agent's own pass. A pool may always need longer to list its volumes.
+            if validate_read(listing.latency, &observation.members, own_member).is_err() {
                 let (app, pause) = (&self.rollout.spec.name, sleep(PROBE_INTERVAL));
                 self.rollout
                     .deadline()
@@ -67,7 +67,7 @@ impl Passes<'_, '_> {
         Ok(Some(observation))
     }
 
-    async fn read(&mut self, target: &Target) -> Result<Observation, Error> {
+    async fn read(&mut self, target: &Target) -> Result<(Arc<Listing>, Observation), Error> {
         let (cluster, spec) = (self.rollout.cluster(), self.rollout.spec);
         // Read Incus's operations before its instances, so that a create that ends in between is not missed.
         let pending = if self.recorded().all(|one| self.created.contains(&one.name)) {
@@ -103,7 +103,7 @@ impl Passes<'_, '_> {
             self.tracker
                 .observe(self.rollout.context, &inputs, &target.facts, &listing);
         observation.service_state = Box::pin(service_state).await?;
-        Ok(observation)
+        Ok((listing, observation))
     }
 
     /// Whether the app's data is on a member that a failover has left.

@@ -69,16 +69,17 @@ pub(crate) fn entry(name: &str, result: &Result<()>) -> String {
     }
 }
 
-/// Returns the scenarios that have not passed. Those that have failed come last, so that they don't fill each part.
+/// Returns the scenarios that have not passed their last run. Those that have failed come last, so that they don't fill each part.
 fn remaining(all: &[Scenario], journal: &str) -> Vec<Scenario> {
-    let has = |result, one: &Scenario| {
-        journal
-            .lines()
-            .any(|line| line.split_once(' ') == Some((result, one.name)))
+    let last_result = |one: &Scenario| {
+        let mut entries = journal.lines().filter_map(|line| line.split_once(' '));
+        entries
+            .rfind(|(_, name)| *name == one.name)
+            .map(|(result, _)| result)
     };
     let mut left = all.to_vec();
-    left.retain(|one| !has("passed", one));
-    left.sort_by_key(|one| has("failed", one));
+    left.retain(|one| last_result(one) != Some("passed"));
+    left.sort_by_key(|one| last_result(one).is_some());
     left
 }
 
@@ -101,5 +102,12 @@ mod tests {
         ];
         let left = remaining(&all, &journal.concat());
         assert_eq!(Vec::from_iter(left.iter().map(|one| one.name)), ["b", "a"]);
+    }
+
+    #[test]
+    fn a_scenario_that_fails_after_a_pass_runs_again() {
+        let one = scenarios::all()[0];
+        let journal = entry(one.name, &Ok(())) + &entry(one.name, &Err(anyhow::anyhow!("no")));
+        assert_eq!(remaining(&[one], &journal).len(), 1);
     }
 }

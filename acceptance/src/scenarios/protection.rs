@@ -68,6 +68,16 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         run: zfs::run,
     },
     Scenario {
+        name: "a_stack_fails_over_with_its_data_on_encrypted_zfs",
+        proves: "After a power cut and its confirmation, both apps of a stack run on the standby. Each has the files \
+                 of a full and an incremental copy, and can write.",
+        group: "zfs",
+        needs: &[Need::Images],
+        seconds: 1200,
+        tier: Tier::Soak,
+        run: zfs::failover::run,
+    },
+    Scenario {
         name: "a_failover_keeps_the_later_inserts_and_never_fails_back",
         proves: "After a failover, neither an apply, nor the old member's return, nor its evacuation and restore \
                  starts PostgreSQL there. The rescue volume has the inserts that the copy lacked.",

@@ -4,8 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use serde::Deserialize;
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
 
 use super::Incus;
 use super::answer::{Answer, ApiError, HandlerResult};
@@ -55,11 +54,26 @@ fn users(state: &State, (project, name): &Key) -> Vec<Key> {
     users.map(|(user, _)| user.clone()).collect()
 }
 
-fn shown((project, name): &Key, profile: &Profile, users: &[String]) -> Value {
-    json!({
-        "config": profile.config, "description": profile.description, "devices": profile.devices, "name": name,
-        "used_by": users, "project": project,
-    })
+/// Returns a profile as JSON. Agents list all profiles in each pass, so the content is serialised only once.
+fn shown((project, name): &Key, profile: &Profile, users: &[String]) -> Vec<u8> {
+    #[derive(Serialize)]
+    struct Identity<'a> {
+        name: &'a str,
+        project: &'a str,
+        used_by: &'a [String],
+    }
+    let identity = to_json(&Identity {
+        name,
+        project,
+        used_by: users,
+    });
+    let content = profile.rendered.get_or_init(|| to_json(profile));
+    // Join the two objects by leaving out their inner braces.
+    [&content[..content.len() - 1], b",", &identity[1..]].concat()
+}
+
+fn to_json(object: &impl Serialize) -> Vec<u8> {
+    serde_json::to_vec(object).expect("maps with string keys serialise")
 }
 
 pub(super) fn list(incus: &Incus, call: &Call) -> HandlerResult {
@@ -79,7 +93,8 @@ pub(super) fn list(incus: &Incus, call: &Call) -> HandlerResult {
         let users = users.get(of.1.as_str());
         shown(of, profile, users.map_or(&[], Vec::as_slice))
     });
-    Ok(Answer::sync(&shown.collect::<Vec<_>>()))
+    let shown = Vec::from_iter(shown);
+    Ok(Answer::list(shown.iter().map(Vec::as_slice)))
 }
 
 pub(super) fn get(incus: &Incus, call: &Call, name: &str) -> HandlerResult {
@@ -91,11 +106,8 @@ pub(super) fn get(incus: &Incus, call: &Call, name: &str) -> HandlerResult {
     let users = users
         .iter()
         .map(|(project, name)| object_url("instances", name, project));
-    Ok(Answer::sync(&shown(
-        &of,
-        profile,
-        &users.collect::<Vec<_>>(),
-    )))
+    let shown = shown(&of, profile, &users.collect::<Vec<_>>());
+    Ok(Answer::rendered(&[&shown]))
 }
 
 pub(super) async fn create(incus: &Incus, call: &Call) -> HandlerResult {
@@ -127,6 +139,7 @@ pub(super) async fn create(incus: &Incus, call: &Call) -> HandlerResult {
                 description: body.description.unwrap_or_default(),
                 config: body.config,
                 devices: body.devices,
+                ..Profile::default()
             },
         );
     }
@@ -156,6 +169,7 @@ pub(super) async fn put(incus: &Incus, call: &Call, name: &str) -> HandlerResult
         description: body.description.unwrap_or_default(),
         config: body.config,
         devices: body.devices,
+        ..Profile::default()
     };
     write(incus, &of, profile).await
 }
@@ -181,6 +195,7 @@ async fn write(incus: &Incus, of: &Key, profile: Profile) -> HandlerResult {
             return Err(ApiError::new(404, "Profile not found"));
         };
         *there = profile;
+        there.rendered.take();
         // Refresh the expanded configuration of the instances that use the profile.
         for user in users(&state, of) {
             state.change(&user, |_| {});

@@ -79,11 +79,14 @@ pub(super) struct Project {
     pub(super) config: Config,
 }
 
-#[derive(Clone, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Default, Serialize)]
 pub(super) struct Profile {
     pub(super) description: String,
     pub(super) config: Config,
     pub(super) devices: Devices,
+    /// The other fields as a JSON object, once a request has read them.
+    #[serde(skip)]
+    pub(super) rendered: std::sync::OnceLock<Vec<u8>>,
 }
 
 impl State {

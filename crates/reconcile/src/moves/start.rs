@@ -1,5 +1,6 @@
 //! The phases of a move that unlock the entries, and roll the apps out on the member that has the live data.
 
+use core::time::Duration;
 use std::collections::BTreeSet;
 
 use domain::app::observation::Status;
@@ -15,6 +16,9 @@ use crate::context::retry::retry_transient;
 use crate::error::Error;
 use crate::moves::RolloutError;
 use crate::{observe, store};
+
+/// The longest pause between two looks at a starting app. One slow list must not delay the next app for long.
+const MAX_PAUSE: Duration = PROBE_INTERVAL.saturating_mul(5);
 
 impl Mover<'_> {
     /// Starts the apps. Pauses the move if they have lost their volumes, before or meanwhile.
@@ -135,7 +139,7 @@ impl Mover<'_> {
                 pause = PROBE_INTERVAL / 4;
             }
             // Leave a busy Incus time for the rollout.
-            pause = pause.max(listing.latency * 2);
+            pause = (listing.latency * 2).clamp(pause, MAX_PAUSE);
             starts.extend(workloads.into_iter().map(|one| one.started_at));
         }
     }

@@ -160,7 +160,8 @@ impl User {
         Ok(())
     }
 
-    /// Confirms a member that doesn't answer. The user thereby accepts the newest copy of `db`.
+    /// Confirms a member that doesn't answer. The user thereby accepts the copy of `db` whose age the command prints:
+    /// the newest one on another member.
     pub(super) async fn fence_confirm(&self) -> Outcome {
         let world = &self.world;
         loop {
@@ -168,7 +169,8 @@ impl User {
                 return Err(Printed("all members answer".to_owned()));
             };
             let probe = async |_| {
-                if let Some(copy) = world.newest_copy() {
+                let is_usable = |one: &Point| one.kind == PointKind::Copy && one.member != member;
+                if let Some(copy) = world.points().into_iter().flatten().rfind(is_usable) {
                     self.announce(App::Db, &copy, &outage.end);
                 }
                 for workload in world.writers() {

@@ -11,6 +11,7 @@ mod evacuation;
 mod lock;
 mod loss;
 mod old_data;
+mod orphan;
 mod pin;
 mod plan;
 mod record;

@@ -31,17 +31,16 @@ impl MoveRecord {
         })
     }
 
-    /// Returns why the move must not go on: a live volume is gone, and its old volume still has the data.
+    /// Returns why the move must not go on: a live volume is gone, and its old volume or its copy still has the data.
     pub fn check_not_stranded(&self, site: &Site) -> Result<(), String> {
         let home = self
             .committed_copy()
             .map_or_else(|| self.home().to_owned(), |copy| copy.to);
+        let has_only_copy = self.phase == Phase::Starting && self.orphaned_copy(site).is_some();
         let is_stranded = |source: &&Source| {
+            let keeps_data = |one| self.keeps_data_of(&source.name, one);
             site.volume(&source.pool, &source.name, &home).is_none()
-                && site
-                    .volumes
-                    .iter()
-                    .any(|one| self.keeps_data_of(&source.name, one))
+                && (has_only_copy || site.volumes.iter().any(keeps_data))
         };
         // A destroy may have deleted the live volumes.
         match self
@@ -67,7 +66,7 @@ impl MoveRecord {
         }
     }
 
-    /// Returns why a committed move has nothing left to switch or to return to, as after the removal of its only member.
+    /// Returns why a committed move has nothing left to switch, to return to or to restore, as after the removal of its only member.
     pub fn check_not_lost(&self, site: &Site) -> Result<(), String> {
         let copy = &self.copy;
         let has_data = |one: &StoredVolume| {
@@ -76,8 +75,9 @@ impl MoveRecord {
                     .into_iter()
                     .any(|role| one.name.starts_with(&VolumeCopy::prefix(role, &copy.id)))
         };
+        let is_lost = !site.volumes.iter().any(has_data) && self.orphaned_copy(site).is_none();
         match copy.volumes.first() {
-            Some(source) if !site.volumes.iter().any(has_data) => Err(missing(source, &copy.to)),
+            Some(source) if is_lost => Err(missing(source, &copy.to)),
             _ => Ok(()),
         }
     }

@@ -36,7 +36,13 @@ impl Catalog {
             site.fleet.data.iter().flat_map(|(owner, (_, record))| {
                 record.points.iter().map(move |point| (owner, point))
             });
+        // A move that waits has not recorded its copy yet. The restore does that.
+        let moving = site.fleet.moves.get(unit);
+        let orphan = moving
+            .and_then(|(_, moving)| moving.orphaned_copy(site))
+            .filter(|orphan| recorded.clone().all(|(_, one)| one.id != orphan.id));
         let selected = recorded
+            .chain(orphan.iter().map(|point| (unit, point)))
             .filter_map(|(owner, point)| catalog.select(owner, point))
             .filter(|point| point.exists(&site.volumes));
         catalog.local = selected

@@ -3,7 +3,7 @@
 //! Names and counters show which volume continues the data of a copy. Times don't count, because a clock may be wrong.
 
 use super::{DataRecord, Point, PointKind};
-use crate::moves::{MoveRecord, Site};
+use crate::moves::Site;
 use crate::volume_copy::{RESTORED_FROM, Source, counter};
 
 /// Notes on the `new` volume that it gets the data which `point` has of the volume `old`.
@@ -100,32 +100,5 @@ impl DataRecord {
         if self.points.iter().all(|other| other.id != point.id) {
             self.points.push(point.clone());
         }
-    }
-}
-
-impl MoveRecord {
-    /// Returns the last good round of a move that has lost its original before the commit, as a rescue point.
-    pub fn orphaned_copy(&self, site: &Site) -> Option<Point> {
-        let Self { unit, copy, .. } = self;
-        // A destroy deletes the original on purpose.
-        site.fleet.protection(unit)?;
-        let is_committed = self.retired.contains(&copy.id) || self.deletable.contains(&copy.id);
-        let has_original = |old: &Source| {
-            let mut here = site.volumes.iter().filter(|one| one.member == copy.from);
-            site.is_reachable(&copy.from) && here.any(|one| one.name == old.name)
-        };
-        let point = Point {
-            member: copy.to.clone(),
-            set: Some(copy.id.clone()),
-            snapshot: Some(copy.snapshot(copy.rounds)),
-            volumes: copy.volumes.clone(),
-            images: site.fleet.images_of(unit),
-            ..Point::new(copy.id.clone(), PointKind::Rescue, self.since)
-        };
-        let is_orphan = self.restore.is_none()
-            && copy.rounds > 0
-            && !is_committed
-            && !copy.volumes.iter().all(has_original);
-        (is_orphan && point.exists(&site.volumes)).then_some(point)
     }
 }

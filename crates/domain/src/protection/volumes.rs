@@ -141,7 +141,7 @@ impl Site {
                 })
             })
         };
-        let home = self.stack(unit).and_then(|stack| stack.member.as_deref());
+        let home = self.member_of_stack(unit);
         let is_kept = |volume: &StoredVolume| {
             let mut of_apps = self.apps.iter().flat_map(|(_, seen)| &seen.volumes);
             home.is_none_or(|home| volume.is_on(home))
@@ -155,6 +155,15 @@ impl Site {
         let mut volumes: Vec<StoredVolume> = self.volumes.iter().filter(belongs).cloned().collect();
         volumes.sort_by(|one, other| one.name.cmp(&other.name));
         volumes
+    }
+
+    /// Returns the member whose volumes belong to a stack. A move changes the stack's entry only after it has switched all
+    /// volumes. So if the old member was removed meanwhile, the move knows where the data is.
+    fn member_of_stack(&self, unit: &Unit) -> Option<&str> {
+        let member = self.stack(unit)?.member.as_deref()?;
+        let is_removed = self.members.iter().all(|one| one.name != member);
+        let moving = self.fleet.moves.get(unit).filter(|_| is_removed);
+        Some(moving.map_or(member, |(_, moving)| moving.home()))
     }
 
     /// Returns why a snapshot would be incomplete: a declared volume doesn't exist, or is outdated.

@@ -6,6 +6,7 @@ mod blockers;
 mod effects;
 pub(crate) mod interrupted;
 mod machines;
+mod orphaned;
 
 use crate::fixtures::stacks::{app, apply_stack, names_in};
 use crate::site::{Site, seconds, spec};

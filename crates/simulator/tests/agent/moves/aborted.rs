@@ -17,7 +17,7 @@ use crate::fixtures::stacks::{app, apply_stack};
 use crate::site::{Site, play, seconds, spec};
 
 /// Starts agents, and `db` on m1 with the record 1.
-async fn site(is_pinned: bool) -> Site {
+pub(super) async fn site(is_pinned: bool) -> Site {
     let site = Site::with(&[]).await;
     let declared = if is_pinned {
         pinned("db", "m1")
@@ -31,7 +31,7 @@ async fn site(is_pinned: bool) -> Site {
 }
 
 /// Moves `db` to m2, and kills the process when `phase` begins.
-async fn move_until(site: &Site, phase: Phase) {
+pub(super) async fn move_until(site: &Site, phase: Phase) {
     move_unit_until(site, db(), phase).await;
 }
 
@@ -68,7 +68,7 @@ async fn abort_unit(site: &Site, unit: &Unit) -> Result<(), Error> {
 }
 
 /// Returns the member and the records of `db`, if it runs.
-fn running(site: &Site) -> Option<(String, Vec<u64>)> {
+pub(super) fn running(site: &Site) -> Option<(String, Vec<u64>)> {
     let workload = site.instances_of("db").into_iter().find(|one| one.runs)?;
     let records = site.control.read(&workload.name).into_iter().flatten();
     Some((workload.member, records.collect()))

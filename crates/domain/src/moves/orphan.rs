@@ -1,0 +1,39 @@
+//! Finds the copy of a move that is the last holder of its data.
+
+use super::old_data::rescue_set;
+use super::{MoveRecord, Site};
+use crate::protection::{Point, PointKind};
+use crate::volume_copy::{Source, StoredVolume};
+
+impl MoveRecord {
+    /// Returns the last good round of a move as a rescue point, if the move has lost its original. After the commit, it
+    /// must also have lost a new volume.
+    pub fn orphaned_copy(&self, site: &Site) -> Option<Point> {
+        let Self { unit, copy, .. } = self;
+        // A destroy deletes the original on purpose.
+        site.fleet.protection(unit)?;
+        if self.restore.is_some() || copy.rounds == 0 {
+            return None;
+        }
+        let is_committed = self.retired.contains(&copy.id) || self.deletable.contains(&copy.id);
+        let has_original = |old: &Source| {
+            let is_retired =
+                |one: &StoredVolume| rescue_set(copy, &old.name, one) == Some(&copy.id);
+            let mut here = site.volumes.iter().filter(|one| one.member == copy.from);
+            here.any(|one| one.name == old.name || is_retired(one))
+                || is_committed && self.old_volume(old, site).is_some()
+        };
+        let has_old_volumes =
+            site.is_reachable(&copy.from) && copy.volumes.iter().all(has_original);
+        let has_new_volumes = is_committed && self.check_clones(site).is_ok();
+        let point = Point {
+            member: copy.to.clone(),
+            set: Some(copy.id.clone()),
+            snapshot: Some(copy.snapshot(copy.rounds)),
+            volumes: copy.volumes.clone(),
+            images: site.fleet.images_of(unit),
+            ..Point::new(copy.id.clone(), PointKind::Rescue, self.since)
+        };
+        (!has_old_volumes && !has_new_volumes && point.exists(&site.volumes)).then_some(point)
+    }
+}

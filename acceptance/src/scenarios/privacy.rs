@@ -129,6 +129,16 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         run: trust::rotation,
     },
     Scenario {
+        name: "a_revocation_reaches_a_member_that_was_offline",
+        proves: "A client certificate is replaced while a member has no cable. The apply names that member. After its return, the \
+                 next apply makes it refuse the old certificate and accept the new one.",
+        group: "privacy",
+        needs: &[Need::Incus7],
+        seconds: 60,
+        tier: Tier::Scenarios,
+        run: trust::offline_member,
+    },
+    Scenario {
         name: "a_killed_rotation_locks_nobody_out",
         proves: "The provider is killed before and after each request of a rotation. The old or the new key then works on every \
                  member, and the next apply finishes.",

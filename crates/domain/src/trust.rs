@@ -5,6 +5,7 @@
 
 pub mod check;
 pub mod declared;
+pub mod outdated;
 pub mod step;
 #[cfg(test)]
 mod tests;
@@ -122,6 +123,9 @@ pub struct ObservedTrust {
     pub fallback: BTreeMap<String, BTreeSet<String>>,
     /// The members that are not online.
     pub offline: BTreeSet<String>,
+    /// The members that may have missed a change of the trust store.
+    #[serde(default)]
+    pub outdated: BTreeSet<String>,
     /// The fingerprint of the certificate with which the provider connects.
     pub in_use: Option<String>,
     pub at: Moment,

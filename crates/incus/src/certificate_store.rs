@@ -64,6 +64,12 @@ pub fn create(name: &str, kind: Kind, pem: &str) -> Result<Request<()>, NoCertif
     })))
 }
 
+/// Saves a trusted certificate unchanged. Each member that is online then loads the trust store again.
+pub fn touch(fingerprint: &Fingerprint) -> Request<()> {
+    let target = path(&["certificates", &fingerprint.to_string()]);
+    Request::patch(target, "reloading the trust store", envelope::nothing).json(json!({}))
+}
+
 /// Removes a certificate from the trust store.
 pub fn delete(fingerprint: &Fingerprint) -> Request<()> {
     let fingerprint = fingerprint.to_string();

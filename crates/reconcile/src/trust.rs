@@ -3,16 +3,17 @@
 mod fallback;
 mod proof;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use domain::app::observation::MemberStatus;
 use domain::doctor::{Certificate, CertificateKind};
 use domain::member::observation::TrustKind;
 use domain::trust::step::{self, Location, Step};
-use domain::trust::{Certificates, ObservedTrust, StoreEntry, TrustRecord, check};
+use domain::trust::{Certificates, ObservedTrust, StoreEntry, TrustRecord, check, outdated};
 use domain::value::issue::Issue;
 use incus::certificate_store::{self, Kind};
 use incus::{Fingerprint, Identity, profile};
+use serde::de::DeserializeOwned;
 
 use crate::cluster::Cluster;
 use crate::context::clock;
@@ -35,8 +36,9 @@ pub struct Wanted {
 pub async fn read(cluster: &Cluster) -> Result<(Option<TrustRecord>, ObservedTrust), Error> {
     cluster.server().await?;
     let list = || async { Ok(cluster.client.send(certificate_store::list()).await?) };
-    let (record, entries, listing) = tokio::try_join!(
-        retry_transient(|| read_record(cluster)),
+    let (record, outdated, entries, listing) = tokio::try_join!(
+        retry_transient(|| read_note(cluster, TrustRecord::PROFILE, TrustRecord::KEY)),
+        retry_transient(|| read_note(cluster, outdated::PROFILE, outdated::KEY)),
         retry_transient(list),
         retry_transient(|| observe::list(cluster))
     )?;
@@ -55,6 +57,7 @@ pub async fn read(cluster: &Cluster) -> Result<(Option<TrustRecord>, ObservedTru
         fallback: fallback::read_all(cluster, &listing).await,
         at: clock::now(),
         offline: offline.map(|member| member.name.clone()).collect(),
+        outdated: outdated.unwrap_or_default(),
         in_use: cluster
             .client
             .identity()
@@ -63,16 +66,20 @@ pub async fn read(cluster: &Cluster) -> Result<(Option<TrustRecord>, ObservedTru
     Ok((record, seen))
 }
 
-async fn read_record(cluster: &Cluster) -> Result<Option<TrustRecord>, Error> {
-    let request = profile::get(&cluster.fleet_project, TrustRecord::PROFILE);
+async fn read_note<T: DeserializeOwned>(
+    cluster: &Cluster,
+    name: &str,
+    key: &str,
+) -> Result<Option<T>, Error> {
+    let request = profile::get(&cluster.fleet_project, name);
     let config: BTreeMap<String, String> = match cluster.client.send(request).await {
         Err(error) if error.is_not_found() => return Ok(None),
         profile => profile?.config,
     };
-    let text = config.get(TrustRecord::KEY).map_or("", String::as_str);
+    let text = config.get(key).map_or("", String::as_str);
     serde_json::from_str(text).map(Some).map_err(|error| {
         Error::refused(format!(
-            "the profile `trust` of the fleet project can't be read: {error}. Upgrade the provider to the version that wrote it"
+            "the profile `{name}` of the fleet project can't be read: {error}. Upgrade the provider to the version that wrote it"
         ))
     })
 }
@@ -94,13 +101,21 @@ pub async fn apply(cluster: &Cluster, wanted: &Wanted) -> Result<Vec<Issue>, Err
     retry_transient(|| store::project::create(cluster)).await?;
     write_record(cluster, &record).await?;
     let decision = step::decide(&record, &seen, wanted.break_glass.is_some());
+    let left_out = outdated::after(&decision.steps, &seen);
+    write_outdated(cluster, &(&seen.outdated | &left_out)).await?;
     execute_all(cluster, &decision.steps, wanted.break_glass.as_ref()).await?;
+    write_outdated(cluster, &left_out).await?;
     write_record(
         cluster,
         &record.clone().finished(&decision.kept_fingerprints()),
     )
     .await?;
-    Ok([decision.warnings(&seen), check::unmanaged(&record, &seen)].concat())
+    let warnings = [
+        decision.warnings(&seen),
+        outdated::warnings(&record, &decision.steps, &seen),
+        check::unmanaged(&record, &seen),
+    ];
+    Ok(warnings.concat())
 }
 
 /// Revokes the managed certificates, except the break-glass ones and the one in use. Returns the warnings.
@@ -117,8 +132,18 @@ pub async fn destroy(cluster: &Cluster, owner: &str) -> Result<Vec<Issue>, Error
     };
     let decision = step::decide(&record, &seen, false);
     execute_all(cluster, &decision.steps, None).await?;
+    write_outdated(cluster, &BTreeSet::new()).await?;
     retry_transient(|| note::delete(cluster, TrustRecord::PROFILE)).await?;
-    Ok(decision.warnings(&seen))
+    let left_out = outdated::warnings(&record, &decision.steps, &seen);
+    Ok([decision.warnings(&seen), left_out].concat())
+}
+
+async fn write_outdated(cluster: &Cluster, members: &BTreeSet<String>) -> Result<(), Error> {
+    if members.is_empty() {
+        retry_transient(|| note::delete(cluster, outdated::PROFILE)).await
+    } else {
+        retry_transient(|| note::write(cluster, outdated::PROFILE, outdated::KEY, members)).await
+    }
 }
 
 async fn write_record(cluster: &Cluster, record: &TrustRecord) -> Result<(), Error> {
@@ -160,6 +185,13 @@ async fn execute(
                 Err(error) if error.is_conflict() => Ok(()),
                 answer => Ok(answer?),
             }
+        }
+        Step::Reload(fingerprint) => {
+            let parsed = Fingerprint::parse(fingerprint).map_err(|error| invalid(&error))?;
+            Ok(cluster
+                .client
+                .send(certificate_store::touch(&parsed))
+                .await?)
         }
         Step::Revoke((fingerprint, _), Location::Store) => revoke(cluster, fingerprint).await,
         Step::Trust((fingerprint, one), Location::Fallback(member)) => {

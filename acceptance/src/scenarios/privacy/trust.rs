@@ -171,6 +171,33 @@ pub(super) fn rotation(context: &Context) -> Result<()> {
     site.expect(&["metrics1"], NOWHERE)
 }
 
+pub(super) fn offline_member(context: &Context) -> Result<()> {
+    let site = Site::up(context, "trust-offline")?;
+    let declare = |key: &str| {
+        site.new_key(key, 2100)?;
+        let laptop = format!("client_certificates = {{ laptop = file(\"{key}.crt\") }}");
+        site.declare(&site.connection("key0"), "key0", &laptop)
+    };
+    declare("old")?.apply()?.succeeded()?;
+    site.expect(&["old"], EVERYWHERE)?;
+
+    let (m3, observer) = (site.lab.member("m3")?, site.lab.observer());
+    site.lab.cut(m3)?;
+    m3.wait_listed(&observer, "Offline")?;
+    let warning = "Member m3 may keep trusting the earlier certificates";
+    declare("new")?.apply()?.succeeded()?.says(warning)?;
+    site.workspace.expect_empty_plan()?.says(warning)?;
+
+    site.lab.reconnect(m3)?;
+    m3.wait_listed(&observer, "Online")?;
+    site.workspace
+        .apply_changes()?
+        .says("send the trusted certificates to the members that were offline")?;
+    site.workspace.expect_empty_plan()?.says_not(warning)?;
+    site.expect(&["old"], NOWHERE)?;
+    site.expect(&["new"], EVERYWHERE)
+}
+
 pub(super) fn killed(context: &Context) -> Result<()> {
     let site = Site::up(context, "trust-kills")?;
     let proxy = context.proxy("trust-kills", &site.lab)?;

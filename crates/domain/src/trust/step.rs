@@ -3,7 +3,7 @@
 use core::fmt;
 use std::collections::BTreeSet;
 
-use super::{Managed, ObservedTrust, Purpose, TrustRecord};
+use super::{Managed, ObservedTrust, Purpose, TrustRecord, outdated};
 use crate::value::issue::Issue;
 
 /// Where a certificate is trusted.
@@ -21,6 +21,8 @@ pub type Entry<'a> = (&'a str, &'a Managed);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Step<'a> {
     Trust(Entry<'a>, Location<'a>),
+    /// Save the certificate with this fingerprint unchanged, so that each member loads the trust store again.
+    Reload(&'a str),
     /// Send a request with the key of the declared break-glass certificate to every member. No later step runs unless
     /// all accept it.
     Prove,
@@ -89,6 +91,7 @@ pub fn decide<'a>(record: &'a TrustRecord, seen: &'a ObservedTrust, has_key: boo
         let add = |(member, _): (&'a String, _)| Step::Trust(entry, Location::Fallback(member));
         decision.steps.extend(lacking.map(add));
     }
+    decision.steps.extend(outdated::reload(record, seen));
     let (mut revocations, mut after_proof) = (Vec::new(), Vec::new());
     for (fingerprint, one) in &record.retired {
         let entry = (fingerprint.as_str(), one);
@@ -139,6 +142,12 @@ impl fmt::Display for Step<'_> {
         let (verb, (fingerprint, one), location) = match self {
             Step::Trust(entry, location) => ("trust", entry, location),
             Step::Revoke(entry, location) => ("revoke", entry, location),
+            Step::Reload(_) => {
+                return write!(
+                    formatter,
+                    "send the trusted certificates to the members that were offline"
+                );
+            }
             Step::Prove => return write!(formatter, "try the new break-glass key on every member"),
         };
         write!(formatter, "{verb} the {} ({fingerprint:.12})", one.purpose)?;

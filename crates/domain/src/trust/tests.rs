@@ -128,6 +128,30 @@ fn a_machine_with_an_old_seed_loses_the_old_certificates_later() {
 }
 
 #[test]
+fn a_member_that_misses_a_change_is_outdated_until_a_reload_reaches_it() {
+    let record = TrustRecord::default().declaring(&certificates(&[("new", Purpose::BreakGlass)]));
+    let names = |list: &[&str]| BTreeSet::from_iter(list.iter().map(ToString::to_string));
+    let none: &[&str] = &[];
+    for (trusted, offline, before, reloads, after) in [
+        ("other", &["m2"][..], none, false, &["m2"][..]),
+        ("new", &["m2"], none, false, none),
+        ("new", &["m2"], &["m2"], false, &["m2"]),
+        ("new", &["m3"], &["m2", "m3"], true, &["m3"]),
+        ("new", none, &["m2"], true, none),
+    ] {
+        let seen = ObservedTrust {
+            fallback: BTreeMap::new(),
+            offline: names(offline),
+            outdated: names(before),
+            ..cluster(&[trusted], "new")
+        };
+        let steps = decide(&record, &seen, false).steps;
+        assert_eq!(steps.contains(&Step::Reload("new")), reloads, "{seen:?}");
+        assert_eq!(outdated::after(&steps, &seen), names(after), "{seen:?}");
+    }
+}
+
+#[test]
 fn a_restricted_entry_is_no_break_glass_certificate() {
     let mut seen = cluster(&["new"], "new");
     assert_eq!(refusals(&rotation(), &seen), []);

@@ -1,6 +1,6 @@
 //! Plans a `homelab_trust` as a pure function of configuration, prior state and private state.
 
-use domain::trust::{check, step};
+use domain::trust::{check, outdated, step};
 use tfplugin::{Plan, Value};
 
 use super::model::{KEY, Private, declared};
@@ -29,6 +29,8 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
         &seen,
     )));
     diagnostics.extend(diagnose::warnings(&decision.warnings(&seen)));
+    let left_out = outdated::warnings(&record, &decision.steps, &seen);
+    diagnostics.extend(diagnose::warnings(&left_out));
     let steps = decision.steps.iter().map(|step| step.to_string().into());
     plan.set("steps", Value::List(steps.collect()));
 }

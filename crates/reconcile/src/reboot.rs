@@ -4,7 +4,7 @@ mod round;
 
 use domain::operation::{self, Operation};
 use domain::reboot::{OsUpdate, Phase, RebootRecord, blocker, due_members, obstacles};
-use domain::store::entry::Kind;
+use domain::store::entry::{Kind, RevisionName};
 use incus::os;
 use round::Round;
 
@@ -55,8 +55,8 @@ pub async fn run(
     let snapshot = snapshot::read(cluster).await?;
     check(cluster, &snapshot)?;
     let rebooting = async {
-        begin(context, &snapshot, members).await?;
-        Box::pin(Round::new(context, on_progress).run()).await
+        let first = begin(context, &snapshot, members).await?;
+        Box::pin(Round::new(context, on_progress).run(Some(first))).await
     };
     run::with_heartbeat(cluster, rebooting).await
 }
@@ -73,18 +73,23 @@ pub(crate) async fn begin_where_needed(context: &Context) -> Result<(), Error> {
     if members.is_empty() || snapshot.fleet.reboot.is_some() {
         return Ok(());
     }
-    begin(context, &snapshot, members).await
+    begin(context, &snapshot, members).await.map(drop)
 }
 
 /// Continues the round as the agent.
 pub(crate) async fn take_over(context: &Context) -> Result<(), RebootError> {
-    match Round::new(context, &crate::moves::log).run().await {
+    match Round::new(context, &crate::moves::log).run(None).await {
         Err(RebootError::Cancelled) => Ok(()),
         result => result,
     }
 }
 
-async fn begin(context: &Context, snapshot: &Snapshot, members: Vec<String>) -> Result<(), Error> {
+/// Stores the first record of a round, and returns it with its name.
+async fn begin(
+    context: &Context,
+    snapshot: &Snapshot,
+    members: Vec<String>,
+) -> Result<(RevisionName, RebootRecord), Error> {
     let is_scheduled = context.agent().is_some();
     let record = RebootRecord {
         members,
@@ -99,13 +104,9 @@ async fn begin(context: &Context, snapshot: &Snapshot, members: Vec<String>) -> 
         cancelled_at: None,
         unknown: Default::default(),
     };
-    task::write(
-        context,
-        &mut task::latest(&snapshot.fleet, Kind::Reboot, RebootRecord::NAME),
-        RebootRecord::KEY,
-        &record,
-    )
-    .await
+    let mut name = task::latest(&snapshot.fleet, Kind::Reboot, RebootRecord::NAME);
+    task::write(context, &mut name, RebootRecord::KEY, &record).await?;
+    Ok((name, record))
 }
 
 /// Returns `None` if the member doesn't run IncusOS.

@@ -44,7 +44,11 @@ impl<'a> Round<'a> {
         }
     }
 
-    pub(super) async fn run(mut self) -> Result<(), RebootError> {
+    /// `first` is the record with which this process has begun the round. Ctrl-C must end it even before the first turn.
+    pub(super) async fn run(
+        mut self,
+        first: Option<(RevisionName, RebootRecord)>,
+    ) -> Result<(), RebootError> {
         let mut read_at = Instant::now();
         while !self.context.deadline.is_expired() {
             match Box::pin(self.turn()).await {
@@ -65,7 +69,7 @@ impl<'a> Round<'a> {
                 Err(error) => return Err(error.into()),
             }
         }
-        if let (None, Some((mut name, record))) = (self.context.agent(), self.stored) {
+        if let (None, Some((mut name, record))) = (self.context.agent(), self.stored.or(first)) {
             match record
                 .cancelled(clock::now())
                 .filter(|_| self.seen.is_requested)

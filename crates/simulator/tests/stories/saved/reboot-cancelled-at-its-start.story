@@ -1,0 +1,18 @@
+# Ctrl-C right after the first record of a rolling reboot ends it. A later agent reboots no member.
+{"driver":"Dir","has_auto_failover":false,"has_two_volumes":true,"is_pinned":true}
+[{"Seconds":0},{"ScheduleDump":2}]
+[{"Seconds":0},"RemoveAgent"]
+[{"Seconds":3},{"Reboot":[{"Target":"Store"},1]}]
+[{"Change":["reboot.",0]},"CtrlC"]
+[{"Change":["reboot.",0]},{"OperatorClock":{"ahead":3600}}]
+[{"Change":["reboot.",0]},{"PowerCut":[{"Target":"Store"},3]}]
+[{"Seconds":10},{"Apply":["Store","Broken"]}]
+[{"Change":["app.",0]},{"Remove":[{"Source":"Store"},25]}]
+[{"Seconds":3},{"Migrate":2}]
+[{"Change":["\"stop\"",10]},{"PullCable":[{"Source":"Store"},130]}]
+[{"Seconds":5},{"Migrate":2}]
+[{"Seconds":27},{"Abort":"Store"}]
+[{"Seconds":70},{"Restore":["Db","copy"]}]
+[{"Seconds":70},{"Remove":["Acting",60]}]
+[{"Seconds":42},{"Abort":"Db"}]
+[{"Seconds":65},{"Restore":["Db","backup"]}]

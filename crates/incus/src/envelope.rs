@@ -47,6 +47,14 @@ struct Envelope<'a> {
 }
 
 impl Reply {
+    /// Returns the ETag, or else an empty text, which Incus takes for no condition.
+    pub(crate) fn etag(&self) -> String {
+        let tag = self.headers.get(http::header::ETAG);
+        tag.and_then(|tag| tag.to_str().ok())
+            .unwrap_or_default()
+            .to_owned()
+    }
+
     /// Parses the JSON envelope, and fails if it reports an error. HTTP status 200 does not prove success: for
     /// `/1.0/operations/ID/wait`, Incus sends the status before the operation has finished.
     fn envelope(&self) -> Result<Envelope<'_>, ResponseError> {

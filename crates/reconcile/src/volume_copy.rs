@@ -236,18 +236,24 @@ pub(crate) async fn delete(fence: &Fence<'_>, volume: &StoredVolume) -> Result<(
     execute::delete_volume(fence, at.pool, at.name, at.member).await
 }
 
+/// Gives a volume another role. A request that arrives late must not change the next volume with this name, so the new keys
+/// depend on the ETag. Incus itself refuses to rename a volume that is in use.
 pub(crate) async fn rename(
     fence: &Fence<'_>,
     Rename { volume, keys, name }: &Rename,
 ) -> Result<(), Error> {
-    let at = location(volume);
-    configure(fence, at, keys).await?;
+    let (
+        at,
+        Cluster {
+            client, project, ..
+        },
+    ) = (location(volume), fence.cluster());
+    let seen = client
+        .send(at.aim(volume::get_with_etag(project, at.pool, at.name)))
+        .await?;
+    let patch = volume::patch_config(project, at.pool, at.name, keys, &seen.volume.description);
+    fence.send(at.aim(seen.unless_changed(patch))).await?;
     fence
-        .send(at.aim(copy::rename(
-            &fence.cluster().project,
-            at.pool,
-            at.name,
-            name,
-        )))
+        .send(at.aim(copy::rename(project, at.pool, at.name, name)))
         .await
 }

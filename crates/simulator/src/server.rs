@@ -9,6 +9,7 @@ mod call;
 pub mod clock;
 mod cluster;
 mod control;
+mod etag;
 mod event;
 mod fate;
 mod forward;

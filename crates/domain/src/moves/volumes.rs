@@ -6,7 +6,7 @@ use super::old_data::missing;
 use super::{MoveRecord, Site, check};
 use crate::app::observation::{MemberStatus, Status, Workload};
 use crate::operation::{self, Kind, Target};
-use crate::volume_copy::{RESTORE_ID, Role, Source, StoredVolume, counter};
+use crate::volume_copy::{ACTIVATED_BY, RESTORE_ID, Role, Source, StoredVolume, counter};
 
 /// A change of a volume's role: first its keys, and then its name.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -117,6 +117,7 @@ impl MoveRecord {
         };
         let activate = |(index, source): (usize, &Source)| {
             let mut keys = source.activation();
+            keys.insert(ACTIVATED_BY.to_owned(), self.copy.id.clone());
             if self.restore.is_some() {
                 keys.insert(RESTORE_ID.to_owned(), self.copy.id.clone());
             }

@@ -3,7 +3,6 @@
 
 use std::collections::BTreeMap;
 
-use http::header::ETAG;
 use serde_json::json;
 
 use super::Instance;
@@ -67,8 +66,7 @@ fn read(reply: &Reply) -> Result<InstanceWithEtag, ResponseError> {
             "the member that hosts the instance does not answer",
         )));
     }
-    let tag = reply.headers.get(ETAG).and_then(|tag| tag.to_str().ok());
-    let tag = tag.unwrap_or_default().to_owned();
+    let tag = reply.etag();
     Ok(InstanceWithEtag { instance, tag })
 }
 
@@ -88,7 +86,9 @@ mod tests {
             "ephemeral":true,"config":{"volatile.uuid":"u"},"profiles":["default"],
             "devices":{"eth0":{"type":"nic"},"lan":{"type":"nic","nictype":"macvlan"}}}}"#;
         let mut reply = reply(200, answer);
-        reply.headers.insert(ETAG, HeaderValue::from_static("abc"));
+        reply
+            .headers
+            .insert(http::header::ETAG, HeaderValue::from_static("abc"));
         let whole = (request.read)(&reply).expect("an instance");
         let request = remove_devices("p", &whole, &["lan"]);
         assert_eq!(request.to_string(), "PUT /1.0/instances/w?project=p");

@@ -71,6 +71,33 @@ pub fn get(project: &str, pool: &str, name: &str) -> Request<Volume> {
     Request::get(path, doing, envelope::metadata).project(project)
 }
 
+/// A custom volume with its ETag, which covers its name and its config.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct VolumeWithEtag {
+    pub volume: Volume,
+    tag: String,
+}
+
+impl VolumeWithEtag {
+    /// Makes Incus refuse a [`patch_config`] with 412 if the volume of that name has another config by then.
+    pub fn unless_changed<T>(&self, request: Request<T>) -> Request<T> {
+        request.header("if-match", &self.tag)
+    }
+}
+
+/// Reads a custom volume with its ETag, for a later change.
+pub fn get_with_etag(project: &str, pool: &str, name: &str) -> Request<VolumeWithEtag> {
+    let doing = format!("reading the custom volume {name} of pool {pool}");
+    let path = path(&["storage-pools", pool, "volumes", "custom", name]);
+    let read = |reply: &envelope::Reply| {
+        Ok(VolumeWithEtag {
+            volume: envelope::metadata(reply)?,
+            tag: reply.etag(),
+        })
+    };
+    Request::get(path, doing, read).project(project)
+}
+
 /// Reads a custom volume with the space that it uses. Incus 6.0.4 leaves [`Volume::state`] out.
 pub fn get_with_state(project: &str, pool: &str, name: &str) -> Request<Volume> {
     get(project, pool, name).recursive()

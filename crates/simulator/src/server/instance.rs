@@ -11,7 +11,6 @@ pub(super) mod program;
 mod status;
 
 use std::collections::BTreeMap;
-use std::hash::{DefaultHasher, Hash, Hasher};
 
 use bytes::Bytes;
 use http::header::ETAG;
@@ -149,17 +148,12 @@ impl Instance {
     }
 
     fn etag(&self) -> String {
-        let mut hasher = DefaultHasher::new();
-        (&self.expanded, &self.profiles).hash(&mut hasher);
-        format!("\"{:x}\"", hasher.finish())
+        super::etag::of(&(&self.expanded, &self.profiles))
     }
 
     /// Fails if the request has an ETag from before the instance's last change.
     fn check_etag(&self, call: &Call) -> Result<(), ApiError> {
-        match call.header("if-match") {
-            tag if tag.is_empty() || tag == self.etag() => Ok(()),
-            _ => Err(ApiError::new(412, "ETag doesn't match")),
-        }
+        super::etag::check(call, &self.etag())
     }
 
     /// Locks the instance for an operation. Fails if another operation holds the lock.

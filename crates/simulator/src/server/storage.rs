@@ -10,6 +10,7 @@ pub(super) mod truth;
 
 use std::sync::Arc;
 
+use http::header::ETAG;
 use serde::Deserialize;
 use serde_json::json;
 
@@ -18,7 +19,7 @@ use super::call::Call;
 use super::instance::Power;
 use super::pool::no_pool;
 use super::state::{Config, Key, State, merge};
-use super::{Incus, member};
+use super::{Incus, etag, member};
 
 use record::Place;
 pub(super) use record::Volume;
@@ -100,7 +101,12 @@ pub(super) fn volume(incus: &Incus, call: &Call, pool: &str, name: &str) -> Hand
     let state = incus.state();
     match matching_volumes(&state, call, pool, name)?.as_slice() {
         [] => Err(ApiError::new(404, "Storage pool volume not found")),
-        [index] => Ok(Answer::sync(&state.volumes[*index].shown(&state))),
+        [index] => {
+            let volume = &state.volumes[*index];
+            let mut answer = Answer::sync(&volume.shown(&state));
+            answer.headers.push((ETAG, etag::of(&volume.config)));
+            Ok(answer)
+        }
         _ => Err(more_than_one(name)),
     }
 }
@@ -133,6 +139,7 @@ pub(super) async fn patch_volume(
     match matching_volumes(&state, call, pool, name)?.as_slice() {
         [] => Err(ApiError::new(404, "Storage pool volume not found")),
         [index] => {
+            etag::check(call, &etag::of(&state.volumes[*index].config))?;
             merge(
                 &mut state.volumes[*index].config,
                 patch.config.unwrap_or_default(),

@@ -65,13 +65,22 @@ pub fn target(
             })
     };
     let last = record.standby.as_ref().map(|state| &state.copy);
+    let is_online = |one: &&Member| one.status == MemberStatus::Online;
+    let others = site.members.iter().filter(|one| one.name != home);
+    let others = others.filter(is_online).filter(is_suitable);
+    // Nothing can fail over to an evacuated member, and its user is about to switch it off.
+    let is_kept =
+        |one: &&Member| one.status != MemberStatus::Evacuated || others.clone().next().is_none();
     let chosen = match &standby.member {
         Some(name) if *name != home => {
             Some(member(name).ok_or_else(|| format!("the cluster has no member {name}"))?)
         }
         // The data has moved to the standby, so the two members swap roles.
         Some(_) => last.and_then(|copy| member(&copy.to).or_else(|| member(&copy.from))),
-        None => last.and_then(|copy| member(&copy.to)).filter(is_suitable),
+        None => last
+            .and_then(|copy| member(&copy.to))
+            .filter(is_suitable)
+            .filter(is_kept),
     };
     let load = |name: &String| {
         site.fleet
@@ -81,11 +90,6 @@ pub fn target(
             .filter(|state| state.copy.to == *name)
             .count()
     };
-    let others = site
-        .members
-        .iter()
-        .filter(|one| one.name != home && one.status == MemberStatus::Online)
-        .filter(is_suitable);
     match chosen.or_else(|| others.min_by_key(|one| (!one.schedulable, load(&one.name), &one.name)))
     {
         None => Err("no second member is online that could run it".to_owned()),

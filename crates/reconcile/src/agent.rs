@@ -186,7 +186,11 @@ async fn execute(
             format!("stack {stack}"),
         ),
     };
-    result.map_err(|error| format!("{doing}: {}", error.describe()))
+    result.map_err(|error| match error {
+        // Its own text speaks of an apply.
+        Error::Stopped { .. } => format!("{doing}: the agent has cancelled it"),
+        _ => format!("{doing}: {}", error.describe()),
+    })
 }
 
 async fn note(context: &Context, record: &AppRecord, work: RolloutRecord) -> Result<(), Error> {

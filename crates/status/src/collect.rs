@@ -11,7 +11,7 @@ use domain::app::observation::{self, MemberStatus};
 use domain::moves::Unit;
 use domain::protection::Activity;
 use domain::protection::readiness::Readiness;
-use domain::protection::report::{last_backup, last_copy, overdue_since};
+use domain::protection::report::{last_backup, last_copy, overdue_since, surviving_copy};
 use domain::recovery;
 use domain::value::moment::Moment;
 use jiff::Timestamp;
@@ -225,11 +225,15 @@ fn data_copy(view: &FleetView<'_>, unit: &Unit, activity: Activity) -> Option<Da
         Activity::Copy => (fleet.standby(unit)?.every(), last_copy(fleet, unit)),
         _ => (fleet.backup(unit)?.every(), last_backup(fleet, unit)),
     };
+    let shown = match activity {
+        Activity::Copy => surviving_copy(fleet, unit),
+        _ => last,
+    };
     Some(DataCopy {
         object: unit.to_string(),
         every_seconds: every.as_secs(),
-        last: last.map(|point| time(point.at)),
-        member: last
+        last: shown.map(|point| time(point.at)),
+        member: shown
             .map(|point| point.member.clone())
             .filter(|member| !member.is_empty()),
         is_overdue: overdue_since(view, unit, last, every).is_some(),

@@ -1,4 +1,4 @@
-# Imports all members of an existing cluster. The plan shows only the imports.
+# Imports all members of an existing cluster. The plan also shows what a member still lacks.
 data "homelab_cluster" "this" {}
 
 import {

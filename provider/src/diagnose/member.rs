@@ -185,8 +185,6 @@ pub(crate) fn still_missing(name: &str, missing: &[String]) -> Diagnostic {
     let advice = [
     ("pool", " Incus creates a storage pool on all members at once or not at all, and never changes a pool's driver. \
               Correct the pool with `incus storage`, or declare the existing pool in `storage`."),
-    ("storage.logs_volume", " Incus sets the volume for logs only while no instance runs on the member. Apply once with \
-                             `state = \"evacuated\"`."),
     ("need IncusOS", " Remove `os` from this member."),
 ].into_iter().filter_map(advice).collect::<String>();
     Diagnostic::error(format!("Member {name} is not as declared")).detail(format!(

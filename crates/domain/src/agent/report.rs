@@ -240,7 +240,7 @@ fn report_cluster(view: &FleetView<'_>, report: &mut Report) {
             )),
             MemberStatus::Evacuated => report.notes.push(Finding::new(
                 format!("Member {name} is evacuated"),
-                format!("When the member's maintenance is over, run `incus cluster restore {name}`."),
+                format!("When the member's maintenance is over, run `incus cluster restore {name}`. If you have declared its `state`, apply `state = \"online\"` instead."),
             )),
             MemberStatus::Offline if view.fleet.rebooting() == Some(name) => report.problems.push(Finding::new(format!("Member {name} is rebooting"), "Wait until it is back.")),
 MemberStatus::Offline | MemberStatus::Other => report.problems.push(Finding::new(

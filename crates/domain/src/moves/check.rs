@@ -73,8 +73,12 @@ type Found = Vec<(String, String)>;
 fn members(plan: &Plan, site: &Site, target: &Member, found: &mut Found) {
     let to = &target.name;
     if target.status != MemberStatus::Online {
+        let state = match target.status {
+            MemberStatus::Evacuated => "evacuated",
+            _ => "not online",
+        };
         found.push((
-            format!("Member {to} is not online"),
+            format!("Member {to} is {state}"),
             "Bring the member back or restore it, or choose another member.".to_owned(),
         ));
     }

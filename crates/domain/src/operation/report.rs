@@ -10,7 +10,10 @@ use crate::protection::{Activity, duty, failover};
 /// Returns a sentence without a full stop for the running copy and the running backup of `unit`.
 pub fn transfers(view: &FleetView<'_>, unit: &Unit) -> Vec<String> {
     // The record of an interrupted transfer stays until the agent can repeat it.
-    if view.fleet.agent().is_none() || duty::check_in_place(view, unit).is_err() {
+    if view.fleet.agent().is_none()
+        || view.fleet.shutdown.is_some()
+        || duty::check_in_place(view, unit).is_err()
+    {
         return Vec::new();
     }
     let all = running::on(view.fleet, Target::Unit(unit), view.now).into_iter();

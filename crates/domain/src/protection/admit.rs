@@ -211,7 +211,9 @@ pub fn price(unit: &Unit) -> Issue {
         "Its member cuts off its network after 15 s without the member's agent, or without most of the other agents, as when \
          the switch reboots. The network returns with them. If most members fail at once, it stays cut off until they \
          return or you run `homelabctl release-leases MEMBER`.\n\n\
-         A failover loses the writes since the last copy, at most `max_loss`. This change restarts no app.",
+         A failover loses the writes since the last copy, at most `max_loss`.\n\n\
+         This change restarts no app. But for the first automatic failover of a fleet, each agent restarts once after the \
+         apply. New clients then can't reach a `service.address` for some seconds.",
     )
 }
 

@@ -10,6 +10,7 @@ use super::{
 };
 use crate::agent::FleetView;
 use crate::agent::report::{Finding, Object, Report, in_seconds};
+use crate::app::spec::place::Place;
 use crate::moves::Unit;
 use crate::operation::report::{transfers, waits};
 use crate::store::Fleet;
@@ -28,6 +29,27 @@ pub fn last_copy<'a>(fleet: &'a Fleet, unit: &Unit) -> Option<&'a Point> {
         .filter(|point| record.is_after_switch(point))
 }
 
+/// Returns the newest copy that survives the unit's member. After a move to the standby, the last copy doesn't.
+pub fn surviving_copy<'a>(fleet: &'a Fleet, unit: &Unit) -> Option<&'a Point> {
+    match recorded_home(fleet, unit) {
+        Some(home) => failover::newest_copy(fleet, unit, home),
+        None => last_copy(fleet, unit),
+    }
+}
+
+/// Like [`failover::home`], but from the records alone.
+fn recorded_home<'a>(fleet: &'a Fleet, unit: &Unit) -> Option<&'a str> {
+    match unit {
+        Unit::Stack(name) => fleet.stack(name)?.spec.as_ref()?.member.as_deref(),
+        Unit::App(name) => {
+            let slot = fleet.apps.get(name)?.work.slots.get(&Place::FIRST)?;
+            let mut workloads = slot.workloads.iter();
+            let serving = workloads.find(|one| Some(one.generation) == slot.serving)?;
+            serving.member.as_deref()
+        }
+    }
+}
+
 pub fn last_backup<'a>(fleet: &'a Fleet, unit: &Unit) -> Option<&'a Point> {
     fleet
         .data_of(unit)?
@@ -44,7 +66,7 @@ pub fn ages<'a>(
 ) -> Vec<String> {
     let mut lines = Vec::new();
     for unit in units {
-        lines.extend(fleet.standby(unit).map(|_| match last_copy(fleet, unit) {
+        lines.extend(fleet.standby(unit).map(|_| match surviving_copy(fleet, unit) {
             Some(Point { member, at, .. }) => format!("The copy of {unit} on {member} is {} old. A failover now would lose the changes since.", in_seconds(now, *at)),
             None => format!("The {unit} has no good copy yet, so it can't fail over."),
         }));

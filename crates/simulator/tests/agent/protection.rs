@@ -7,6 +7,7 @@ mod changes;
 mod failover;
 mod last_holders;
 mod losses;
+mod maintenance;
 mod overlaps;
 mod problems;
 mod readiness;

@@ -4,6 +4,8 @@ use super::state::unknown_members;
 use super::{Finding, Report};
 use crate::address;
 use crate::agent::FleetView;
+use crate::app::observation::Status;
+use crate::network_lease::outlook::is_evacuated;
 use crate::protection::readiness;
 
 pub(super) fn report(
@@ -45,6 +47,14 @@ pub(super) fn report(
 format!("It is unknown whether member {member} answers for {subject}"),
 format!("Incus on {member} doesn't answer, but the app may still run there. Try the address before you switch the machine off."),
 ));
+    } else if let Some(member) = evacuated_member(view, app) {
+        let name = view.fleet.unit_of(app).argument();
+        report.problems.push(Finding::new(
+            format!("No member answers for {subject}"),
+            format!(
+                "The evacuation of {member} has stopped the app. End the evacuation, or run `homelabctl move {name} MEMBER --allow-stop`."
+            ),
+        ));
     } else {
         report.problems.push(Finding {
             reason: view.reports.iter().find_map(|one| one.lan_error.clone()),
@@ -54,4 +64,13 @@ format!("Incus on {member} doesn't answer, but the app may still run there. Try 
             )
         });
     }
+}
+
+/// Returns an evacuated member that has a workload of the app, if no workload runs.
+fn evacuated_member<'a>(view: &'a FleetView<'_>, app: &str) -> Option<&'a str> {
+    let workloads = &view.apps.get(app)?.workloads;
+    let mut members = workloads.iter().filter_map(|one| one.member.as_deref());
+    members
+        .find(|member| is_evacuated(view, member))
+        .filter(|_| workloads.iter().all(|one| one.status != Status::Running))
 }

@@ -80,7 +80,7 @@ async fn a_member_that_is_evacuated_during_the_copy_gets_nothing() {
         .await
         .expect_err("no target")
         .describe();
-    assert!(error.contains("Member m2 is not online"), "{error}");
+    assert!(error.contains("Member m2 is evacuated"), "{error}");
 }
 
 #[tokio::test(start_paused = true)]

@@ -31,8 +31,20 @@ pub fn new_point(
     unit: &Unit,
     kind: PointKind,
     volumes: &[StoredVolume],
-    at: Moment,
+    mut at: Moment,
 ) -> Point {
+    // A clock that was set back can repeat the time of an earlier point or set.
+    let points = site
+        .fleet
+        .data_of(unit)
+        .map_or(&[][..], |data| &data.points);
+    let is_taken = |id: String| {
+        let has_id = |point: &Point| point.id == id || point.set.as_ref() == Some(&id);
+        points.iter().any(has_id)
+    };
+    while is_taken(at.0.to_string()) {
+        at.0 += 1;
+    }
     Point {
         member: site.home(unit),
         snapshot: Some(format!("{}{}", prefix(kind), at.0)),

@@ -1,5 +1,6 @@
 //! Selects the points that a unit can be restored from, and the one that a command uses without an id.
 
+use super::report::last_backup;
 use super::repository::Ownership;
 use super::{Point, PointKind, StoredBackup, failed_upgrade, unused};
 use crate::agent::report::in_seconds;
@@ -163,10 +164,16 @@ impl Catalog {
 
     /// Returns the newest backup of this fleet, or else of the fleet that it replaces.
     pub fn newest_backup(&self) -> Result<Option<&Point>, String> {
+        let last = last_backup(&self.site.fleet, &self.unit).filter(|_| self.from.is_none());
+        // A wrong clock has dated such a backup. It must not hide the later ones.
+        let is_postdated = |point: &Point| {
+            point.at > self.site.now && last.is_some_and(|last| last.id != point.id)
+        };
         let rank = |one: &&StoredBackup| {
             (
                 self.ownership.owns(one),
                 one.host == self.unit.key(),
+                !is_postdated(&one.point),
                 one.point.at,
             )
         };

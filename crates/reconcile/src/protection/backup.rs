@@ -2,6 +2,7 @@
 
 pub(super) mod cache;
 pub(super) mod job;
+pub(crate) mod leftovers;
 mod repository;
 
 use core::time::Duration;

@@ -13,6 +13,7 @@ use domain::app::unpack;
 use domain::moves::Unit;
 use domain::store::entry::Kind;
 use domain::store::rollout_record::RolloutRecord;
+use futures_util::FutureExt as _;
 
 use super::late::LateCreates;
 use super::pass::{Goal, Passes};
@@ -22,7 +23,7 @@ use crate::context::retry::retry_transient;
 use crate::error::{Error, RolloutError};
 use crate::network_lease::shutdown;
 use crate::observe::Listing;
-use crate::protection;
+use crate::protection::{self, backup::leftovers};
 use crate::{image, observe, service, store};
 
 /// The results of a removal that are reported to the user.
@@ -86,6 +87,7 @@ impl Rollout<'_> {
         if self.spec.r#type == AppType::Agent {
             retry_transient(|| store::lead::clear(self.cluster())).await?;
             retry_transient(|| Box::pin(protection::autostart::restore(self.context))).await?;
+            retry_transient(|| leftovers::end_abandoned(self.context).boxed()).await?;
             retry_transient(|| Box::pin(shutdown::clean_up(self.cluster(), &self.spec.name)))
                 .await?;
         }

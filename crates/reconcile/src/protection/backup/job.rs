@@ -1,31 +1,26 @@
 //! The agent's backup job: backs up a clone of a snapshot, deletes old backups, and checks the repository.
 
-use core::time::Duration;
-
 use domain::moves::Unit;
 use domain::operation::{self, Kind, Target};
 use domain::protection::repository::Ownership;
 use domain::protection::stored::{ResticSummary, short_id};
 use domain::protection::upload::Upload;
 use domain::protection::{Activity, Backup, Point, PointKind, StoredBackup, restic};
-use domain::volume_copy::{DATA_OF, Role, VolumeCopy};
+use domain::volume_copy::{Role, VolumeCopy};
 use futures_util::FutureExt as _;
 use tokio::time::Instant;
 
+use super::leftovers::{BACKUP_OF, clean_up};
 use super::{cache, repository};
-use crate::app::rollout::execute;
 use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
 use crate::context::{Context, clock};
 use crate::error::{Error, RolloutError, StoreError};
 use crate::protection::record;
-use crate::protection::restic::{Container, Device, Restic, disk, interrupt};
+use crate::protection::restic::{Container, Device, Restic, disk};
 use crate::protection::snapshot::{self, Subject, log_leftover};
 use crate::store::note;
-use crate::{moves, observe, store, volume_copy};
-
-/// The config key on the containers of the agent's backups.
-const BACKUP_OF: &str = "user.homelab-ops.backup-of";
+use crate::{store, volume_copy};
 
 struct Job<'a> {
     context: &'a Context,
@@ -59,7 +54,7 @@ pub(crate) async fn run(context: &Context, unit: &Unit) -> Result<(), Error> {
     );
     job.fence.check_role().await?;
     retry_transient(|| note::write(&context.cluster, &profile, Upload::KEY, &upload)).await?;
-    log_leftover(unit, job.clean_up().await);
+    log_leftover(unit, clean_up(context, unit).await);
     let result = record::attempt(
         context,
         unit,
@@ -67,7 +62,7 @@ pub(crate) async fn run(context: &Context, unit: &Unit) -> Result<(), Error> {
         job.make(state.request != state.answered).boxed(),
     )
     .await;
-    log_leftover(unit, job.clean_up().await);
+    log_leftover(unit, clean_up(context, unit).await);
     if matches!(result, Err(Error::Stopped { .. })) {
         return result;
     }
@@ -273,35 +268,5 @@ impl Job<'_> {
             )
         });
         result.map(|()| disks.collect())
-    }
-
-    /// Deletes the containers and the clones of the unit's backups.
-    async fn clean_up(&self) -> Result<(), Error> {
-        let (cluster, owner) = (&self.context.cluster, self.unit.key());
-        let site = moves::site(cluster, self.unit).await?;
-        for instance in &observe::list(cluster).await?.instances {
-            if instance
-                .config
-                .as_ref()
-                .and_then(|config| config.get(BACKUP_OF))
-                == Some(&owner)
-            {
-                interrupt(&self.fence, &instance.name).await;
-                execute::delete(&self.fence, &instance.name, Duration::ZERO).await?;
-            }
-        }
-        // A destroy can't delete the cache of a running backup.
-        if site.fleet.backup(self.unit).is_none() {
-            cache::delete(&self.fence, self.unit, &site.volumes).await;
-        }
-        for volume in &site.volumes {
-            if Role::Backup.set_of(volume).is_some()
-                && volume.config.get(DATA_OF) == Some(&owner)
-                && site.is_reachable(&volume.member)
-            {
-                volume_copy::delete(&self.fence, volume).await?;
-            }
-        }
-        Ok(())
     }
 }

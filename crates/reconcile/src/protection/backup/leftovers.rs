@@ -1,0 +1,64 @@
+//! Deletes what a backup leaves in the cluster, also after it was interrupted.
+
+use core::time::Duration;
+
+use domain::moves::Unit;
+use domain::protection::upload::Upload;
+use domain::volume_copy::{DATA_OF, Role};
+
+use super::cache;
+use crate::app::rollout::execute;
+use crate::context::Context;
+use crate::context::fence::Fence;
+use crate::error::Error;
+use crate::protection::restic::interrupt;
+use crate::protection::snapshot::log_leftover;
+use crate::store::note;
+use crate::{moves, observe, store, volume_copy};
+
+/// The config key on the containers of the agent's backups.
+pub(super) const BACKUP_OF: &str = "user.homelab-ops.backup-of";
+
+/// Ends the backups that the destroyed agents had begun.
+pub(crate) async fn end_abandoned(context: &Context) -> Result<(), Error> {
+    let fleet = store::read_fleet(&context.cluster).await?;
+    for unit in fleet.uploads.keys() {
+        let end = async {
+            clean_up(context, unit).await?;
+            note::delete(&context.cluster, &Upload::profile_name(unit)).await
+        };
+        log_leftover(unit, end.await);
+    }
+    Ok(())
+}
+
+/// Deletes the containers and the clones of the unit's backups.
+pub(super) async fn clean_up(context: &Context, unit: &Unit) -> Result<(), Error> {
+    let (cluster, owner) = (&context.cluster, unit.key());
+    let fence = &Fence::new(context);
+    let site = moves::site(cluster, unit).await?;
+    for instance in &observe::list(cluster).await?.instances {
+        if instance
+            .config
+            .as_ref()
+            .and_then(|config| config.get(BACKUP_OF))
+            == Some(&owner)
+        {
+            interrupt(fence, &instance.name).await;
+            execute::delete(fence, &instance.name, Duration::ZERO).await?;
+        }
+    }
+    // A destroy can't delete the cache of a running backup.
+    if site.fleet.backup(unit).is_none() {
+        cache::delete(fence, unit, &site.volumes).await;
+    }
+    for volume in &site.volumes {
+        if Role::Backup.set_of(volume).is_some()
+            && volume.config.get(DATA_OF) == Some(&owner)
+            && site.is_reachable(&volume.member)
+        {
+            volume_copy::delete(fence, volume).await?;
+        }
+    }
+    Ok(())
+}

@@ -321,6 +321,9 @@ pub struct Observation {
     /// The stopped workloads that were running when their member went down, and that Incus should have started again.
     #[serde(skip)]
     pub missed_autostart: BTreeSet<String>,
+    /// The workloads with `boot.autostart=true`. Incus starts them at a boot, even if they were stopped before.
+    #[serde(skip)]
+    pub always_autostart: BTreeSet<String>,
     /// When each stopped workload was last started, by the clock of its member.
     #[serde(skip)]
     pub last_starts: BTreeMap<String, Moment>,

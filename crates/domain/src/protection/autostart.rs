@@ -7,11 +7,12 @@
 use std::collections::BTreeMap;
 
 use super::standby::StandbyState;
-use crate::app::observation::Observation;
+use crate::app::observation::{LAST_POWER, Observation};
 use crate::app::preflight::is_true;
 use crate::app::spec::AppSpec;
 use crate::moves::Unit;
 use crate::store::{AppRecord, Fleet};
+use crate::volume_config::Config;
 
 const AUTOSTART: &str = "boot.autostart";
 /// The config key that marks a workload whose autostart the agent has taken over.
@@ -37,6 +38,29 @@ pub(crate) fn keys(spec: &AppSpec) -> BTreeMap<String, String> {
         .filter(|_| !is_off);
     keys.map(|(key, value)| (key.to_owned(), value.to_owned()))
         .collect()
+}
+
+/// Returns the keys that keep a stopped workload off at a boot, and the values that a rollback gives back.
+/// `own` is the workload's config, and `expanded` includes its profiles.
+pub fn disable(own: &Config, expanded: &Config) -> (Config, Config) {
+    let (mut keys, mut saved) = (Config::new(), Config::new());
+    if own.get(LAST_POWER).is_some_and(|power| power == "RUNNING") {
+        keys.insert(LAST_POWER.to_owned(), "STOPPED".to_owned());
+    }
+    if expanded.get(AUTOSTART).is_some_and(|value| is_true(value)) {
+        keys.insert(AUTOSTART.to_owned(), "false".to_owned());
+        let before = own.get(AUTOSTART).cloned().unwrap_or_default();
+        saved.insert(AUTOSTART.to_owned(), before);
+    }
+    (keys, saved)
+}
+
+/// Returns the keys that undo [`disable`]. There are none if the agent has taken the autostart over meanwhile.
+pub fn restore(own: &Config, saved: Config) -> Config {
+    if own.contains_key(KEY) {
+        return Config::new();
+    }
+    saved
 }
 
 /// Returns why `unit` must not start elsewhere while its member `home` is offline.
@@ -101,10 +125,12 @@ pub fn changes(record: &AppRecord, seen: &Observation) -> Vec<Change> {
         ) {
             (true, false) => keys(spec),
             (false, true) => {
+                // With `true`, Incus would start a replaced workload beside its successor.
                 let declared = spec
                     .workload
                     .config
                     .get(AUTOSTART)
+                    .filter(|value| !(one.released && is_true(value)))
                     .cloned()
                     .unwrap_or_default();
                 [

@@ -10,6 +10,7 @@ mod machines;
 mod site;
 
 mod applies;
+mod autostart;
 mod hardware;
 mod health;
 mod images;

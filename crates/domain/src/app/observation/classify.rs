@@ -116,6 +116,9 @@ pub(super) fn of_app(
                 {
                     observation.missed_autostart.insert(workload.name.clone());
                 }
+                if value("boot.autostart").is_some_and(|text| is_true(text)) {
+                    observation.always_autostart.insert(workload.name.clone());
+                }
                 if let Some(origin) = instance
                     .config
                     .as_ref()

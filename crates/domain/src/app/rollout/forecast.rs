@@ -199,6 +199,7 @@ impl Simulation<'_> {
             | Step::Forward { .. }
             | Step::Delete { .. } => Some(step.to_string()),
             Step::SetSpecHash { .. }
+            | Step::DisableAutostart { .. }
             | Step::StampHealthy { .. }
             | Step::ClearHealthy { .. }
             | Step::ReadExitCode { .. }
@@ -281,7 +282,8 @@ impl Simulation<'_> {
             Step::ClearHealthy { name, .. } => {
                 self.change(name, |workload| workload.healthy_since = None)
             }
-            Step::PinAddress { .. }
+            Step::DisableAutostart { .. }
+            | Step::PinAddress { .. }
             | Step::SetCheckProxy { .. }
             | Step::Forward { .. }
             | Step::ReadExitCode { .. }

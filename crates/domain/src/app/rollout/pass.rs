@@ -328,7 +328,8 @@ impl<'a> Pass<'a> {
     }
 
     fn start(&self, workload: &Workload, served: bool) -> Decision {
-        let mut steps = self.detach_steps(&workload.place, Some(&workload.name));
+        let mut steps = self.autostart_steps(&workload.place, Some(&workload.name));
+        steps.extend(self.detach_steps(&workload.place, Some(&workload.name)));
         if served {
             steps.push(Step::ClearHealthy {
                 name: workload.name.clone(),

@@ -105,6 +105,12 @@ pub enum Step {
         generation: u64,
         name: String,
     },
+    /// Keep Incus from starting a stopped workload at a boot, beside the generation that replaces it.
+    DisableAutostart {
+        place: Place,
+        generation: u64,
+        name: String,
+    },
     /// Start a stopped workload.
     Start {
         place: Place,
@@ -115,7 +121,7 @@ pub enum Step {
         with_files: bool,
         /// The volumes whose owner must still be set, in case the workload's create was interrupted.
         volumes: Vec<AttachedVolume>,
-        /// Whether to first undo [`Step::ReleaseAddresses`] and [`Step::DetachVolumes`] on this workload.
+        /// Whether to first undo [`Step::ReleaseAddresses`], [`Step::DetachVolumes`] and [`Step::DisableAutostart`].
         with_released: bool,
     },
     /// Move an instance to another member.
@@ -195,6 +201,7 @@ impl Step {
             | Step::Stop { .. }
             | Step::ReleaseAddresses { .. }
             | Step::DetachVolumes { .. }
+            | Step::DisableAutostart { .. }
             | Step::Start { .. }
             | Step::Migrate { .. }
             | Step::PinAddress { .. }
@@ -339,6 +346,12 @@ impl fmt::Display for Step {
             } => write!(
                 formatter,
                 "{place}: detach the volumes of generation {generation}"
+            ),
+            Step::DisableAutostart {
+                place, generation, ..
+            } => write!(
+                formatter,
+                "{place}: disable the autostart of generation {generation}"
             ),
             Step::SetSpecHash { name, .. } => {
                 write!(formatter, "{name}: keep as up to date")

@@ -143,6 +143,7 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
             released::release(fence, name, split_addresses).await?;
         }
         Step::DetachVolumes { name, .. } => detach_volumes(fence, name).await?,
+        Step::DisableAutostart { name, .. } => released::disable_autostart(fence, name).await?,
         Step::Start {
             place,
             generation,

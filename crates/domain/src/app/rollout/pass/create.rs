@@ -49,6 +49,7 @@ impl Pass<'_> {
             nic: None,
         };
         let mut steps = self.release_steps(place);
+        steps.extend(self.autostart_steps(place, None));
         steps.extend(self.detach_steps(place, None));
         steps.push(step);
         let mut decision = self.with_steps(steps);
@@ -83,6 +84,29 @@ impl Pass<'_> {
             name: one.name.clone(),
         })
         .collect()
+    }
+
+    /// Returns the steps that keep an exclusive app's stopped workloads, except `keeps`, off after a power cut.
+    pub(super) fn autostart_steps(&self, place: &Place, keeps: Option<&str>) -> Vec<Step> {
+        let seen = self.observation;
+        let would_start = |one: &&Workload| {
+            self.is_exclusive()
+                && one.place == *place
+                && Some(one.name.as_str()) != keeps
+                && slot::is_down(one)
+                && (seen.missed_autostart.contains(&one.name)
+                    || seen.always_autostart.contains(&one.name))
+        };
+        let step = |one: &Workload| Step::DisableAutostart {
+            place: place.clone(),
+            generation: one.generation,
+            name: one.name.clone(),
+        };
+        seen.workloads
+            .iter()
+            .filter(would_start)
+            .map(step)
+            .collect()
     }
 
     /// Returns the steps that detach an exclusive app's volumes from all stopped workloads of the place, except

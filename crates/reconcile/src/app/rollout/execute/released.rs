@@ -1,9 +1,10 @@
-//! Moves fixed addresses and volumes from a workload to its successor, and back on rollback. The device settings that
-//! are removed from the old workload are saved in its config, so any later process can restore them.
+//! Moves fixed addresses, volumes and the autostart from a workload to its successor, and back on rollback. The settings
+//! that are removed from the old workload are saved in its config, so any later process can restore them.
 
 use std::collections::BTreeMap;
 
 use domain::app::spec::key;
+use domain::protection::autostart;
 use incus::Request;
 use incus::instance::{self, Instance};
 
@@ -18,6 +19,18 @@ type Devices = BTreeMap<String, Device>;
 /// Incus may still change the volatile keys of a workload that has just stopped.
 const ATTEMPTS: usize = 5;
 
+/// The name under which config keys are saved beside the devices. No device has it, so earlier releases skip it.
+const CONFIG: &str = "";
+
+/// A change of a stopped workload.
+#[derive(Default)]
+struct Change {
+    devices: Devices,
+    config: Device,
+    /// All values that a rollback gives back.
+    saved: Devices,
+}
+
 /// Removes device settings from a stopped workload, and adds them to those already saved in its config. `split` divides
 /// the settings of a device into those to keep and those to remove.
 pub(super) async fn release(
@@ -25,9 +38,58 @@ pub(super) async fn release(
     name: &str,
     split: fn(&Device) -> (Device, Device),
 ) -> Result<(), Error> {
+    update(fence, name, |instance, change| {
+        for (device, settings) in instance.devices.clone().unwrap_or_default() {
+            let (kept, removed) = split(&settings);
+            if !removed.is_empty() {
+                change
+                    .saved
+                    .entry(device.clone())
+                    .or_default()
+                    .extend(removed);
+                change.devices.insert(device, kept);
+            }
+        }
+    })
+    .await
+}
+
+/// Keeps Incus from starting a stopped workload at a boot.
+pub(super) async fn disable_autostart(fence: &Fence<'_>, name: &str) -> Result<(), Error> {
+    update(fence, name, |instance, change| {
+        let (keys, saved) = autostart::disable(
+            &instance.config.clone().unwrap_or_default(),
+            &instance.expanded_config.clone().unwrap_or_default(),
+        );
+        change.config = keys;
+        if !saved.is_empty() {
+            change.saved.insert(CONFIG.to_owned(), saved);
+        }
+    })
+    .await
+}
+
+/// Reads a workload, and sends the change that `edit` makes, unless that is empty.
+async fn update(
+    fence: &Fence<'_>,
+    name: &str,
+    edit: impl Fn(&Instance, &mut Change),
+) -> Result<(), Error> {
     let mut attempts = 1;
     loop {
-        match release_once(fence, name, split).await {
+        let request = instance::get_with_etag(&fence.cluster().project, name);
+        let tagged = fence.cluster().client.send(request).await?;
+        let mut change = Change {
+            saved: saved(&tagged.instance),
+            ..Change::default()
+        };
+        edit(&tagged.instance, &mut change);
+        if change.devices.is_empty() && change.config.is_empty() {
+            return Ok(());
+        }
+        // The request may arrive late, when a rollback has started the workload again.
+        let request = tagged.unless_changed(change.request(fence, &tagged.instance));
+        match fence.send(request).await {
             Err(Error::Incus(error)) if error.status() == Some(412) && attempts < ATTEMPTS => {
                 attempts += 1
             }
@@ -36,52 +98,28 @@ pub(super) async fn release(
     }
 }
 
-async fn release_once(
-    fence: &Fence<'_>,
-    name: &str,
-    split: fn(&Device) -> (Device, Device),
-) -> Result<(), Error> {
-    let request = instance::get_with_etag(&fence.cluster().project, name);
-    let tagged = fence.cluster().client.send(request).await?;
-    let instance = &tagged.instance;
-    let mut released = saved(instance);
-    let mut devices = Devices::new();
-    for (device, settings) in instance.devices.clone().unwrap_or_default() {
-        let (kept, removed) = split(&settings);
-        if !removed.is_empty() {
-            released.entry(device.clone()).or_default().extend(removed);
-            devices.insert(device, kept);
-        }
-    }
-    if devices.is_empty() {
-        return Ok(());
-    }
-    // The request may arrive late, when a rollback has started the workload again.
-    let request = tagged.unless_changed(change(fence, instance, &devices, &released));
-    fence.send(request).await
-}
-
-/// Restores the device settings that [`release`] has removed.
+/// Undoes [`release`] and [`disable_autostart`].
 pub(super) async fn restore(fence: &Fence<'_>, name: &str) -> Result<(), Error> {
-    let instance = read(fence, name).await?;
-    let mut devices = Devices::new();
-    for (device, removed) in saved(&instance) {
+    let request = instance::get(&fence.cluster().project, name);
+    let instance = fence.cluster().client.send(request).await?;
+    let mut saved = saved(&instance);
+    let mut change = Change {
+        config: autostart::restore(
+            &instance.config.clone().unwrap_or_default(),
+            saved.remove(CONFIG).unwrap_or_default(),
+        ),
+        ..Change::default()
+    };
+    for (device, removed) in saved {
         // A device that a user has removed meanwhile stays removed.
         let current = instance.devices.as_ref().and_then(|all| all.get(&device));
         if let Some(settings) = current {
             let mut settings = settings.clone();
             settings.extend(removed);
-            devices.insert(device, settings);
+            change.devices.insert(device, settings);
         }
     }
-    fence
-        .send(change(fence, &instance, &devices, &Devices::new()))
-        .await
-}
-
-async fn read(fence: &Fence<'_>, name: &str) -> Result<Instance, Error> {
-    let request = instance::get(&fence.cluster().project, name);
-    Ok(fence.cluster().client.send(request).await?)
+    fence.send(change.request(fence, &instance)).await
 }
 
 /// Returns the saved device settings of an instance. Ignores a value that doesn't parse.
@@ -93,18 +131,20 @@ fn saved(instance: &Instance) -> Devices {
         .unwrap_or_default()
 }
 
-fn change(
-    fence: &Fence<'_>,
-    instance: &Instance,
-    devices: &Devices,
-    released: &Devices,
-) -> Request<()> {
-    // An empty value removes the key.
-    let saved = if released.is_empty() {
-        String::new()
-    } else {
-        serde_json::to_string(released).unwrap_or_default()
-    };
-    let config = BTreeMap::from([(key::RELEASED.to_owned(), saved)]);
-    instance::patch_devices(&fence.cluster().project, instance, devices, &config)
+impl Change {
+    fn request(mut self, fence: &Fence<'_>, instance: &Instance) -> Request<()> {
+        // An empty value removes the key.
+        let saved = if self.saved.is_empty() {
+            String::new()
+        } else {
+            serde_json::to_string(&self.saved).unwrap_or_default()
+        };
+        self.config.insert(key::RELEASED.to_owned(), saved);
+        instance::patch_devices(
+            &fence.cluster().project,
+            instance,
+            &self.devices,
+            &self.config,
+        )
+    }
 }

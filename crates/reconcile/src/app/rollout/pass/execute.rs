@@ -187,6 +187,7 @@ fn lanes(steps: &[Step], observation: &Observation) -> Vec<Vec<Step>> {
         | Step::Stop { place, .. }
         | Step::ReleaseAddresses { place, .. }
         | Step::DetachVolumes { place, .. }
+        | Step::DisableAutostart { place, .. }
         | Step::Start { place, .. }
         | Step::Migrate { place, .. }
         | Step::Delete { place, .. } => Some(place.clone()),

@@ -14,7 +14,7 @@ fn declare(image: &str, has_volume: bool) -> AppSpec {
 }
 
 async fn cut_power(site: &Site) {
-    let member = site.member_of("db");
+    let member = site.instances_of("db").remove(0).member;
     site.control.power_off(&member);
     sleep(seconds(5)).await;
     site.control.bring_back(&member);

@@ -110,7 +110,11 @@ async fn switch(incus: Arc<Incus>, of: Key, act: PowerChange) -> Result<Value, A
     let starts = matches!(act.work, "start" | "restart");
     let fault = incus.state().instance(&of)?.fault();
     let fault = fault.or_else(|| address_conflict(&incus.state(), &of));
-    if let Some(why) = fault.filter(|_| starts) {
+    // The program may have exited since the first check.
+    let has_exited = matches!(act.work, "freeze" | "unfreeze")
+        && incus.state().instance(&of)?.power == Power::Stopped;
+    let exited = has_exited.then(|| ApiError::new(400, "The instance is already stopped"));
+    if let Some(why) = fault.filter(|_| starts).or(exited) {
         incus.state().change(&of, |instance| instance.busy = None);
         return Err(why);
     }

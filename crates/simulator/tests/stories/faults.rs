@@ -139,7 +139,9 @@ impl World {
             .members()
             .into_iter()
             .filter(|name| self.control.answers(name));
+        // A delete that has waited for the election may be about to remove the other copy of the data.
         if answering.count() < 2
+            || self.pending_deletes.get() > 0
             || App::WITH_DATA
                 .iter()
                 .any(|app| self.has_only_disk(member, *app))

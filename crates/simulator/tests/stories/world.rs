@@ -49,6 +49,8 @@ pub(crate) struct World {
     pub(crate) outages: RefCell<BTreeMap<String, Outage>>,
     /// Whether any member's clock has been wrong, so that the ages of copies and backups may be wrong too.
     pub(crate) had_wrong_clock: Cell<bool>,
+    /// The user's requests to delete a volume that have no answer yet.
+    pub(crate) pending_deletes: Cell<usize>,
     /// Cancelled when the faults end.
     pub(crate) calm: CancellationToken,
     /// All processes, oldest first.
@@ -87,6 +89,7 @@ impl World {
             further_volume: Cell::new(None),
             outages: RefCell::default(),
             had_wrong_clock: Cell::new(false),
+            pending_deletes: Cell::new(0),
             calm: CancellationToken::new(),
             processes: RefCell::default(),
             began: Instant::now(),

@@ -44,12 +44,14 @@ impl World {
                 .judge
                 .delete_store(&deleted, &self.stores(&others));
         }
+        self.pending_deletes.update(|count| count + 1);
         self.control
             .ask(
                 &format!("DELETE {VOLUMES}/{name}?target={member}"),
                 &Value::Null,
             )
             .await;
+        self.pending_deletes.update(|count| count - 1);
     }
 
     pub(super) async fn delete_last(&self, prefix: &str) {

@@ -182,6 +182,11 @@ impl World {
         let is_committed = self.moving(app).is_some_and(|record| {
             matches!(record.phase, Phase::Committed | Phase::Starting)
                 && record.copy.from != record.copy.to
+                // The other member of the move may have lost its disk already.
+                && elsewhere().any(|volume| {
+                    [&record.copy.from, &record.copy.to].contains(&&volume.member)
+                        && (names.contains(&volume.name) || volume.name.contains(&record.copy.id))
+                })
         });
         let is_live_elsewhere = names
             .iter()

@@ -184,8 +184,8 @@ impl World {
                 && record.copy.from != record.copy.to
                 // The other member of the move may have lost its disk already.
                 && elsewhere().any(|volume| {
-                    [&record.copy.from, &record.copy.to].contains(&&volume.member)
-                        && (names.contains(&volume.name) || volume.name.contains(&record.copy.id))
+                    let origin = volume.config.get("user.homelab-ops.origin");
+                    names.contains(&volume.name) || origin.is_some_and(|name| names.contains(name))
                 })
         });
         let is_live_elsewhere = names

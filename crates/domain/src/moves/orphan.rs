@@ -1,17 +1,30 @@
 //! Finds the copy of a move that is the last holder of its data.
 
+use super::abort::ABORTED;
 use super::old_data::rescue_set;
 use super::{MoveRecord, Site};
 use crate::protection::{Point, PointKind};
 use crate::volume_copy::{Source, StoredVolume};
 
 impl MoveRecord {
-    /// Returns the last good round of a move as a rescue point, if the move has lost its original. After the commit, it
-    /// must also have lost a new volume.
+    /// Returns the copy of a move as a rescue point, if the move has lost the volumes that have the same data.
     pub fn orphaned_copy(&self, site: &Site) -> Option<Point> {
-        let Self { unit, copy, .. } = self;
         // A destroy deletes the original on purpose.
-        site.fleet.protection(unit)?;
+        site.fleet.protection(&self.unit)?;
+        let point = if self.error.as_deref() == Some(ABORTED) {
+            self.copy_of_aborted_move(site)?
+        } else {
+            self.last_good_round(site)?
+        };
+        Some(Point {
+            images: site.fleet.images_of(&self.unit),
+            ..point
+        })
+    }
+
+    /// Returns the last good round, if the move has lost its original. After the commit, it must also have lost a new volume.
+    fn last_good_round(&self, site: &Site) -> Option<Point> {
+        let copy = &self.copy;
         if self.restore.is_some() || copy.rounds == 0 {
             return None;
         }
@@ -31,9 +44,26 @@ impl MoveRecord {
             set: Some(copy.id.clone()),
             snapshot: Some(copy.snapshot(copy.rounds)),
             volumes: copy.volumes.clone(),
-            images: site.fleet.images_of(unit),
             ..Point::new(copy.id.clone(), PointKind::Rescue, self.since)
         };
         (!has_old_volumes && !has_new_volumes && point.exists(&site.volumes)).then_some(point)
+    }
+
+    /// Returns the copy that an aborted move has committed, if the way back has lost its member or a volume.
+    ///
+    /// The point needs no snapshot. The apps were stopped for the last round, and no refresh runs after the commit.
+    fn copy_of_aborted_move(&self, site: &Site) -> Option<Point> {
+        if site.is_reachable(&self.copy.to) && self.check_clones(site).is_ok() {
+            return None;
+        }
+        let point_of = |id: &String| Point {
+            id: id.clone(),
+            set: Some(id.clone()),
+            ..self.rescue_point(self.since)
+        };
+        let committed = self.retired.iter().chain(self.deletable.iter().rev());
+        committed
+            .map(point_of)
+            .find(|point| point.exists(&site.volumes))
     }
 }

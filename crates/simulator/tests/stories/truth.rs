@@ -130,9 +130,11 @@ impl World {
         });
         let records = match &point.snapshot {
             None => {
-                &holders
-                    .find(|volume| volume.is_complete && store(volume).is_some())?
-                    .records
+                let is_whole = |volume: &&StoredVolume| {
+                    store(volume).is_some()
+                        || volume.is_complete && volume.name.starts_with("homelab.copy.")
+                };
+                &holders.find(is_whole)?.records
             }
             Some(name) => {
                 let mut snapshots = holders.flat_map(|volume| &volume.snapshots);

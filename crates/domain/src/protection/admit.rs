@@ -212,8 +212,8 @@ pub fn price(unit: &Unit) -> Issue {
          the switch reboots. The network returns with them. If most members fail at once, it stays cut off until they \
          return or you run `homelabctl release-leases MEMBER`.\n\n\
          A failover loses the writes since the last copy, at most `max_loss`.\n\n\
-         This change restarts no app. But for the first automatic failover of a fleet, each agent restarts once after the \
-         apply. New clients then can't reach a `service.address` for some seconds.",
+         This change restarts no app. But if it is the fleet's first `failover = \"auto\"`, each agent restarts once after \
+         the apply. New clients then can't reach a `service.address` for some seconds.",
     )
 }
 

@@ -2,6 +2,7 @@
 
 mod addresses;
 mod away;
+mod boot;
 mod interrupted;
 
 use std::fs;
@@ -12,7 +13,7 @@ use serde_json::{Value, json};
 use super::{App, MIN_HEALTHY_TIME, exec_in, expect_serving};
 use crate::lab::{BROKEN, POOL, VERSION_1, VERSION_2};
 use crate::observer::Observer;
-use crate::scenario::{Context, Scenario, Tier};
+use crate::scenario::{Context, Need, Scenario, Tier};
 use crate::watch::watch;
 use crate::workspace::Workspace;
 
@@ -87,6 +88,16 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 60,
         tier: Tier::Scenarios,
         run: away::waits,
+    },
+    Scenario {
+        name: "a_boot_during_an_upgrade_starts_one_generation",
+        proves: "After a power cut during an upgrade, Incus starts only the new workload of an exclusive app. This holds \
+                 with `boot.autostart=true`, which a rollback gives back, and in a restricted project.",
+        group: "exclusive",
+        needs: &[Need::Incus7],
+        seconds: 45,
+        tier: Tier::Scenarios,
+        run: boot::starts_one_generation,
     },
 ];
 

@@ -3,6 +3,7 @@
 mod aborted;
 mod arrival;
 mod blockers;
+mod boots;
 mod effects;
 pub(crate) mod interrupted;
 mod machines;

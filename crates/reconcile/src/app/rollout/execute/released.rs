@@ -20,11 +20,11 @@ type Devices = BTreeMap<String, Device>;
 const ATTEMPTS: usize = 5;
 
 /// The name under which config keys are saved beside the devices. No device has it, so earlier releases skip it.
-const CONFIG: &str = "";
+const SAVED_CONFIG: &str = "";
 
 /// A change of a stopped workload.
 #[derive(Default)]
-struct Change {
+struct Patch {
     devices: Devices,
     config: Device,
     /// All values that a rollback gives back.
@@ -33,62 +33,58 @@ struct Change {
 
 /// Removes device settings from a stopped workload, and adds them to those already saved in its config. `split` divides
 /// the settings of a device into those to keep and those to remove.
+///
+/// The same request disables the autostart, so that no boot starts the workload without its volumes or addresses.
 pub(super) async fn release(
     fence: &Fence<'_>,
     name: &str,
     split: fn(&Device) -> (Device, Device),
 ) -> Result<(), Error> {
-    update(fence, name, |instance, change| {
+    update(fence, name, |instance, patch| {
         for (device, settings) in instance.devices.clone().unwrap_or_default() {
             let (kept, removed) = split(&settings);
             if !removed.is_empty() {
-                change
+                patch
                     .saved
                     .entry(device.clone())
                     .or_default()
                     .extend(removed);
-                change.devices.insert(device, kept);
+                patch.devices.insert(device, kept);
             }
         }
+        patch.disable_autostart(instance);
     })
     .await
 }
 
 /// Keeps Incus from starting a stopped workload at a boot.
 pub(super) async fn disable_autostart(fence: &Fence<'_>, name: &str) -> Result<(), Error> {
-    update(fence, name, |instance, change| {
-        let (keys, saved) = autostart::disable(
-            &instance.config.clone().unwrap_or_default(),
-            &instance.expanded_config.clone().unwrap_or_default(),
-        );
-        change.config = keys;
-        if !saved.is_empty() {
-            change.saved.insert(CONFIG.to_owned(), saved);
-        }
+    update(fence, name, |instance, patch| {
+        patch.disable_autostart(instance)
     })
     .await
 }
 
-/// Reads a workload, and sends the change that `edit` makes, unless that is empty.
+/// Reads a workload, and sends the patch that `edit` makes, unless that is empty.
 async fn update(
     fence: &Fence<'_>,
     name: &str,
-    edit: impl Fn(&Instance, &mut Change),
+    edit: impl Fn(&Instance, &mut Patch),
 ) -> Result<(), Error> {
     let mut attempts = 1;
     loop {
         let request = instance::get_with_etag(&fence.cluster().project, name);
         let tagged = fence.cluster().client.send(request).await?;
-        let mut change = Change {
+        let mut patch = Patch {
             saved: saved(&tagged.instance),
-            ..Change::default()
+            ..Patch::default()
         };
-        edit(&tagged.instance, &mut change);
-        if change.devices.is_empty() && change.config.is_empty() {
+        edit(&tagged.instance, &mut patch);
+        if patch.devices.is_empty() && patch.config.is_empty() {
             return Ok(());
         }
         // The request may arrive late, when a rollback has started the workload again.
-        let request = tagged.unless_changed(change.request(fence, &tagged.instance));
+        let request = tagged.unless_changed(patch.request(fence, &tagged.instance));
         match fence.send(request).await {
             Err(Error::Incus(error)) if error.status() == Some(412) && attempts < ATTEMPTS => {
                 attempts += 1
@@ -103,12 +99,12 @@ pub(super) async fn restore(fence: &Fence<'_>, name: &str) -> Result<(), Error> 
     let request = instance::get(&fence.cluster().project, name);
     let instance = fence.cluster().client.send(request).await?;
     let mut saved = saved(&instance);
-    let mut change = Change {
+    let mut patch = Patch {
         config: autostart::restore(
             &instance.config.clone().unwrap_or_default(),
-            saved.remove(CONFIG).unwrap_or_default(),
+            saved.remove(SAVED_CONFIG).unwrap_or_default(),
         ),
-        ..Change::default()
+        ..Patch::default()
     };
     for (device, removed) in saved {
         // A device that a user has removed meanwhile stays removed.
@@ -116,10 +112,10 @@ pub(super) async fn restore(fence: &Fence<'_>, name: &str) -> Result<(), Error> 
         if let Some(settings) = current {
             let mut settings = settings.clone();
             settings.extend(removed);
-            change.devices.insert(device, settings);
+            patch.devices.insert(device, settings);
         }
     }
-    fence.send(change.request(fence, &instance)).await
+    fence.send(patch.request(fence, &instance)).await
 }
 
 /// Returns the saved device settings of an instance. Ignores a value that doesn't parse.
@@ -131,7 +127,18 @@ fn saved(instance: &Instance) -> Devices {
         .unwrap_or_default()
 }
 
-impl Change {
+impl Patch {
+    fn disable_autostart(&mut self, instance: &Instance) {
+        let (keys, saved) = autostart::disable(
+            &instance.config.clone().unwrap_or_default(),
+            &instance.expanded_config.clone().unwrap_or_default(),
+        );
+        self.config = keys;
+        if !saved.is_empty() {
+            self.saved.insert(SAVED_CONFIG.to_owned(), saved);
+        }
+    }
+
     fn request(mut self, fence: &Fence<'_>, instance: &Instance) -> Request<()> {
         // An empty value removes the key.
         let saved = if self.saved.is_empty() {

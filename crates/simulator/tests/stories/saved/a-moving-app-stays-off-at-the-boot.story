@@ -1,0 +1,15 @@
+# A boot starts no workload whose volumes a move has detached.
+{"driver":"Dir","has_auto_failover":false,"has_two_volumes":false,"is_pinned":false}
+[{"Seconds":3},"Backup"]
+[{"Change":["homelab.backup.",10]},{"PowerCut":[{"Source":"Db"},15]}]
+[{"Change":["homelab-restic",3]},{"Pause":150}]
+[{"Seconds":0},{"Restore":["Db","backup"]}]
+[{"Phase":["starting",39]},"Resume"]
+[{"Phase":["cleaning-up",3]},{"Remove":["Acting",40]}]
+[{"Seconds":45},"Replace"]
+[{"Seconds":0},"RemoveAgent"]
+[{"Seconds":3},{"Move":["Db",{"Target":"Db"}]}]
+[{"Seconds":3},{"PowerCut":[{"Source":"Db"},26]}]
+[{"Seconds":21},"FenceConfirm"]
+[{"Seconds":5},{"Restore":["Db","copy"]}]
+[{"Phase":["starting",0]},{"OperatorClock":{"ahead":-100}}]

@@ -22,6 +22,8 @@ use crate::world::World;
 const RECOVERY_TIMEOUT: Duration = seconds(25 * 60);
 /// How long the user leaves a problem to the agent.
 const PATIENCE: Duration = seconds(20);
+/// The longest time between two looks at `status`. The user must have time left after the agent's longest wait.
+const MAX_PAUSE: Duration = seconds(60);
 const FAILOVER_TIMEOUT: Duration = seconds(10 * 60);
 
 pub(crate) async fn run(world: &Rc<World>) -> Result<(), Failure> {
@@ -196,7 +198,7 @@ async fn recover(world: &Rc<World>) -> Result<(), Failure> {
             attempts.follow(world, findings, is_well).await;
         }
         let last_progress = attempts.progress_at.unwrap_or(began);
-        sleep(seconds(10) + last_progress.elapsed() / 6).await;
+        sleep(MAX_PAUSE.min(seconds(10) + last_progress.elapsed() / 6)).await;
     }
 }
 

@@ -75,6 +75,11 @@ impl World {
             // A request to an offline member takes long, and `db` may lose its own volume meanwhile.
             if volume.name.starts_with("homelab.standby.") && !self.reachable(App::Db).is_empty() {
                 self.delete_volume(&volume.name, &volume.member).await;
+                // A round may have refreshed the copy while the request waited.
+                let mut points = self.points().unwrap_or_default();
+                points.retain(|point| point.set.iter().any(|set| volume.name.contains(set)));
+                let ids = points.into_iter().map(|point| point.id);
+                self.checks.borrow_mut().copies.destroy(ids);
             }
         }
     }

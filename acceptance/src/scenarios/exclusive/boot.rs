@@ -41,8 +41,10 @@ pub(super) fn starts_one_generation(context: &Context) -> Result<()> {
     let lab = Lab::up_with("boot", 1, Incus::V7)?;
     let observer = lab.observer();
     // A restricted project refuses changes of most volatile keys.
-    let restricted = json!({ "config": { "restricted": "true", "restricted.snapshots": "allow" } });
-    observer.request("PATCH", "/1.0/projects/default", Some(&restricted))?;
+    let mut project = observer.get("/1.0/projects/default")?;
+    project["config"]["restricted"] = json!("true");
+    project["config"]["restricted.snapshots"] = json!("allow");
+    observer.request("PUT", "/1.0/projects/default", Some(&project))?;
     let workspace = context.workspace_on(&lab, "exclusive-boot", "homelab")?;
     workspace.deploy(&declare(VERSION_1, "2s"))?;
 

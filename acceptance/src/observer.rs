@@ -16,6 +16,9 @@ use crate::process;
 /// The read timeout. It is long, because a dead member slows down some responses.
 const READ_TIMEOUT: Duration = Duration::from_secs(120);
 
+/// How long the agent may keep a workload frozen for a snapshot.
+const THAW_TIMEOUT: Duration = Duration::from_secs(120);
+
 pub const APP_KEY: &str = "user.homelab-ops.app";
 pub const GENERATION_KEY: &str = "user.homelab-ops.generation";
 
@@ -229,8 +232,18 @@ impl Observer {
         self.list(&format!("/1.0/instances?recursion=1&project={project}"))
     }
 
-    /// Lists the workloads of an app in the default project, sorted by name.
+    /// Like [`Self::workloads_now`], but waits while a copy or a backup has frozen one of the workloads.
     pub fn workloads(&self, app: &str) -> Result<Vec<Workload>> {
+        let mut workloads = Vec::new();
+        process::wait_until(&format!("{app} is not frozen"), THAW_TIMEOUT, || {
+            workloads = self.workloads_now(app)?;
+            Ok(!workloads.iter().any(Workload::is_frozen))
+        })?;
+        Ok(workloads)
+    }
+
+    /// Lists the workloads of an app in the default project, sorted by name.
+    pub fn workloads_now(&self, app: &str) -> Result<Vec<Workload>> {
         let mut workloads: Vec<Workload> = self
             .instances("default")?
             .iter()
@@ -335,6 +348,10 @@ impl Workload {
 
     pub fn is_running(&self) -> bool {
         self.status == "Running"
+    }
+
+    fn is_frozen(&self) -> bool {
+        ["Freezing", "Frozen"].contains(&self.status.as_str())
     }
 }
 

@@ -62,7 +62,7 @@ pub fn watch<T>(
 impl Sample {
     fn take(observer: &Observer, app: &str, since: Instant) -> Result<Sample> {
         let from = since.elapsed();
-        let workloads = observer.workloads(app)?;
+        let workloads = observer.workloads_now(app)?;
         // A busy Incus sometimes lists a running instance with another status, so also check its init process.
         let runs = |one: &&Workload| one.is_running() || observer.has_process(&one.name);
         let place = |one: &Workload| format!("{}{}", one.machine, one.ordinal);

@@ -1,6 +1,6 @@
 //! Finds the workloads that a stop, a start or a restart has not reached.
 
-use super::Action;
+use super::{Action, is_up};
 use crate::app::observation::{Observation, Status, Workload};
 use crate::store::Fleet;
 
@@ -13,35 +13,58 @@ pub struct Skipped {
 }
 
 impl Skipped {
-    pub fn after(action: Action, fleet: &Fleet, app: &str, seen: &Observation) -> Self {
+    /// Compares the app `before` the command with what is `seen` after it. A member may have returned in between.
+    pub fn after(
+        action: Action,
+        fleet: &Fleet,
+        app: &str,
+        before: &Observation,
+        seen: &Observation,
+    ) -> Self {
         let workloads = seen.workloads.iter();
         if action != Action::Stop {
-            let evacuated = workloads.filter(|one| one.status == Status::Evacuated);
-            let unreachable = seen
-                .workloads
-                .iter()
-                .filter(|one| !one.status.is_reachable());
+            let was_away = |one: &Workload| {
+                let mut earlier = before.workloads.iter();
+                earlier.any(|then| then.name == one.name && !then.status.is_reachable())
+            };
+            let is_left_out = |one: &&Workload| {
+                !one.status.is_reachable()
+                    || was_away(one) && (action == Action::Restart || !is_up(one))
+            };
             let warn = |one: &Workload| {
                 format!(
-                    "Workload {} is out of reach, so the {} has left it out.",
+                    "Workload {} was out of reach, so the {} has left it out.",
                     one.name_and_member(),
                     action.verb()
                 )
             };
+            let evacuated = workloads
+                .clone()
+                .filter(|one| one.status == Status::Evacuated);
             return Self {
                 evacuated: evacuated.map(Workload::name_and_member).collect(),
-                warnings: unreachable.map(warn).collect(),
+                warnings: workloads.filter(is_left_out).map(warn).collect(),
             };
         }
-        let unreachable = workloads.filter(|one| !one.status.is_reachable()).map(|one| {
-            format!(
-                "Workload {} is out of reach. When its member is back, it runs until the agent or the next apply stops it.",
-                one.name_and_member()
-            )
-        });
+        let warn = |one: &Workload| {
+            let name = one.name_and_member();
+            if !one.status.is_reachable() {
+                return Some(format!(
+                    "Workload {name} is out of reach. When its member is back, it runs until the agent or the next apply stops it."
+                ));
+            }
+            is_up(one).then(|| {
+                format!(
+                    "Workload {name} still runs. Its member may have just returned. Run `homelabctl stop {app}` again."
+                )
+            })
+        };
         Self {
             evacuated: Vec::new(),
-            warnings: unreachable.chain(replaced(fleet, app, seen)).collect(),
+            warnings: workloads
+                .filter_map(warn)
+                .chain(replaced(fleet, app, seen))
+                .collect(),
         }
     }
 }

@@ -76,7 +76,8 @@ pub async fn run(context: &Context, app: &str, action: Action) -> Result<Skipped
     };
 
     let after = result.and(retry_transient(|| sync_autostart(context, app)).await)?;
-    Ok(Skipped::after(action, &after.fleet, app, &after.app(app)))
+    let (first, last) = (snapshot.app(app), after.app(app));
+    Ok(Skipped::after(action, &after.fleet, app, &first, &last))
 }
 
 async fn roll_out(context: &Context, app: &str, revision: u64) -> Result<(), Error> {

@@ -3,9 +3,10 @@
 use domain::app::spec::Replicas;
 use domain::power::Action::{self, Restart, Start, Stop};
 use reconcile::app::power;
+use simulator::server::Fate;
 use tokio::time::sleep;
 
-use crate::site::{Site, seconds, spec};
+use crate::site::{Site, play, seconds, spec};
 
 async fn run(site: &Site, action: Action, app: &str) -> Result<(), String> {
     Box::pin(power::run(&site.person(), app, action))
@@ -88,4 +89,38 @@ async fn a_running_rollout_is_a_change_and_refuses_a_stop() {
             .await
             .is_err_and(|error| error.contains("not finished"))
     );
+}
+
+#[test]
+fn a_command_names_a_workload_whose_member_returns_too_late() {
+    for action in [Stop, Start, Restart] {
+        play(async {
+            let (site, mut web) = (Site::bare(3).await, spec("web", "v1"));
+            web.replicas = Replicas::PerNode;
+            site.apply(&web).await.expect("an app");
+            if action == Start {
+                run(&site, Stop, "web").await.expect("a stop");
+            }
+            site.control.cut_off("m3");
+            sleep(seconds(30)).await;
+            // This request ends the rollout.
+            site.disturb_all("PATCH /1.0/profiles/app.web", Fate::Late(seconds(5)));
+            let come_back = async {
+                let is_end = |(_, line): &(_, String)| line.starts_with("PATCH /1.0/profiles/app.");
+                site.requests();
+                while !site.requests().iter().any(is_end) {
+                    sleep(seconds(1)).await;
+                }
+                site.control.bring_back("m3");
+            };
+            let person = site.person();
+            let ((), skipped) =
+                tokio::join!(come_back, Box::pin(power::run(&person, "web", action)));
+            let warnings = skipped.expect("a result").warnings;
+            assert!(
+                matches!(&warnings[..], [warning] if warning.contains("m3")),
+                "{action:?}: {warnings:?}"
+            );
+        });
+    }
 }

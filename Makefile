@@ -34,7 +34,7 @@ fuzz: ## Fuzz the decoders of the plugin protocol [FUZZ_INPUTS=10000000] [FUZZ_S
 # Each seed generates one story, which runs with a power cut at every request. The test prints the first story that breaks an
 # invariant. The first run compiles some crates again, with optimisation.
 SEEDS ?= 0..10000
-SIM_OPTIMISED = domain incus reconcile simulator serde_json
+SIM_OPTIMISED = $(patsubst crates/domain/%/Cargo.toml,domain-%,$(wildcard crates/domain/*/Cargo.toml)) incus reconcile simulator serde_json
 sim: ## Run random rollouts, member changes, moves and failovers on the simulated Incus [SEEDS=0..10000]
 	@EXECUTOR_SEEDS=$(SEEDS) EXECUTOR_CUTS=1 MEMBERS_THOROUGH=1 AGENT_THOROUGH=1 nice cargo test \
 		$(SIM_OPTIMISED:%=--config profile.dev.package.%.opt-level=3) \
@@ -48,8 +48,8 @@ STORY_SEEDS ?= $(NEW_SEEDS)
 stories: ## Play new stories that mix all operations and faults, with the real agents [STORIES=2000] [STORY_SEEDS=0..2000]
 	@echo "To repeat this run: make stories STORY_SEEDS=$(STORY_SEEDS)"
 	@STORY_SEEDS=$(STORY_SEEDS) nice cargo test --profile sim --package simulator --test stories --quiet -- --nocapture
-	@STORY_SEEDS=$(STORY_SEEDS) nice cargo test --profile sim --package domain --test device_stories --quiet
-	@STORY_SEEDS=$(STORY_SEEDS) nice cargo test --profile sim --package domain --test lease_stories --quiet -- --nocapture
+	@STORY_SEEDS=$(STORY_SEEDS) nice cargo test --profile sim --package domain-devices --test device_stories --quiet
+	@STORY_SEEDS=$(STORY_SEEDS) nice cargo test --profile sim --package domain-protection --test lease_stories --quiet -- --nocapture
 
 # `make check` fails while one of these pages is stale. The provider's tests come last, because they check the links of all pages.
 docs: ## Regenerate the reference pages in docs/ from the schemas, the examples and the help of homelabctl

@@ -1,5 +1,5 @@
 //! Virtual IP addresses of apps. Every agent, acting or not, adds a NIC to its own container and answers ARP for the
-//! addresses that its member serves. `domain::address` elects the member for each address.
+//! addresses that its member serves. `domain_workloads::address` elects the member for each address.
 
 mod command;
 mod frame;
@@ -12,11 +12,13 @@ use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use domain::address::{ANNOUNCED, candidacies};
-use domain::agent::{FleetView, Pass, RETRY_INTERVAL};
-use domain::app::observation::{Status, Workload};
-use domain::app::spec::agent::LAN_NIC;
-use domain::health::HealthReport;
+use domain_automation::agent::{Pass, RETRY_INTERVAL};
+use domain_fleet::health::HealthReport;
+use domain_fleet::observation::marks::ANNOUNCED;
+use domain_fleet::observation::{Status, Workload};
+use domain_fleet::view::FleetView;
+use domain_spec::app::agent::LAN_NIC;
+use domain_workloads::address::candidacies;
 use reconcile::agent::set_keys;
 use reconcile::cluster::Cluster;
 use reconcile::service::has_open_connections;

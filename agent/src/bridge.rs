@@ -7,10 +7,10 @@ use std::fs;
 use std::sync::Arc;
 use std::time::Duration;
 
-use domain::agent::RESYNC_INTERVAL;
-use domain::app::observation::MemberStatus;
-use domain::app::spec::agent::BRIDGE_NIC;
-use domain::service::bridge::{AgentAddress, agent_config, missing_dns};
+use domain_fleet::observation::MemberStatus;
+use domain_fleet::view::RESYNC_INTERVAL;
+use domain_spec::app::agent::BRIDGE_NIC;
+use domain_workloads::service::bridge::{AgentAddress, agent_config, missing_dns};
 use reconcile::agent::{Nic, devices};
 use reconcile::service::bridge;
 use tokio::sync::watch;

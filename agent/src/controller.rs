@@ -1,4 +1,4 @@
-//! The agent's control loop. A pass reads a snapshot of the fleet, lets `domain::agent` decide, and starts a job for
+//! The agent's control loop. A pass reads a snapshot of the fleet, lets `domain_automation::agent` decide, and starts a job for
 //! each app that needs one. Incus events trigger the next pass.
 //!
 //! A pass never waits for a rollout, so one slow app delays neither the other apps nor the heartbeat.
@@ -8,10 +8,10 @@ mod wait;
 use std::sync::Arc;
 use std::time::Duration;
 
-use domain::agent::delays::Pause;
-use domain::agent::role::Role;
-use domain::agent::{Agent, READ_TIMEOUT, UnreliableRead};
-use domain::service::Network;
+use domain_automation::agent::delays::Pause;
+use domain_automation::agent::role::Role;
+use domain_automation::agent::{Agent, READ_TIMEOUT, UnreliableRead};
+use domain_fleet::observation::network::Network;
 use reconcile::agent;
 use reconcile::cluster::Cluster;
 use reconcile::observe::snapshot::{self, Snapshot};

@@ -4,10 +4,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use domain::network_lease::LeaseMember;
-use domain::recovery::FenceRecord;
-use domain::store::entry::{Kind, RevisionName};
-use domain::store::hold;
+use domain_fleet::store::entry::{Kind, RevisionName};
+use domain_fleet::store::fence::FenceRecord;
+use domain_fleet::store::hold;
+use domain_fleet::store::network_lease::LeaseMember;
 use incus::event::{Event, EventFilter, EventPayload};
 use incus::operation::Progress;
 use reconcile::cluster::Settings;

@@ -1,5 +1,5 @@
 //! Probes the firewall rules of the agent's member, and loads them again after a flush. Every agent does this, acting or
-//! not. `domain::agent::firewall` makes the decisions.
+//! not. `domain_automation::agent::firewall` makes the decisions.
 
 mod probe;
 
@@ -7,11 +7,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use domain::agent::firewall::probe::{Subnets, isolated_workloads};
-use domain::agent::firewall::{Firewall, Repair, Repairs, Rules};
-use domain::agent::{FleetView, Pass};
-use domain::app::observation::{Status, Workload};
-use domain::health::HealthReport;
+use domain_automation::agent::Pass;
+use domain_automation::agent::firewall::probe::{Subnets, isolated_workloads};
+use domain_automation::agent::firewall::{Repair, Repairs};
+use domain_fleet::health::HealthReport;
+use domain_fleet::health::firewall::{Firewall, Rules};
+use domain_fleet::observation::{Status, Workload};
+use domain_fleet::view::FleetView;
 use reconcile::agent::Nic;
 use reconcile::agent::firewall::{self, reload};
 use reconcile::cluster::Cluster;

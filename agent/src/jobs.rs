@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use domain::agent::order::{Order, Task};
-use domain::agent::outcomes::Outcomes;
-use domain::agent::schedule::{Action, JobKey, Version};
-use domain::app::observation::Workload;
-use domain::app::rollout::policy::{Limits, Scope};
+use domain_automation::agent::order::{Order, Task};
+use domain_automation::agent::outcomes::Outcomes;
+use domain_automation::agent::schedule::{Action, JobKey, Version};
+use domain_fleet::observation::Workload;
+use domain_workloads::rollout::policy::{Limits, Scope};
 use reconcile::agent::{self, Acting, Nic, Tunnels};
 use reconcile::cluster::Cluster;
 use reconcile::network_lease::Polls;

@@ -21,7 +21,7 @@ mod usage;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use domain::health::HealthReport;
+use domain_fleet::health::HealthReport;
 use incus::{Client, Endpoint};
 use reconcile::cluster::{Cluster, Settings};
 use tokio::sync::{mpsc, watch};

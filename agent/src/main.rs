@@ -6,10 +6,10 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Arc;
 
-use domain::address::HAND_OVER;
-use domain::app::spec::agent::{INSTANCE_VARIABLE, OWN_SOCKETS, VERSION};
-use domain::member::raft::REMOVE_RAFT_NODE;
-use domain::notify::NOTIFY_TEST;
+use domain_automation::notify::NOTIFY_TEST;
+use domain_machines::member::raft::REMOVE_RAFT_NODE;
+use domain_spec::app::agent::{INSTANCE_VARIABLE, OWN_SOCKETS, VERSION};
+use domain_workloads::address::HAND_OVER;
 use homelab_agent::{Config, LinuxHost, STATUS_PAGE};
 use reconcile::cluster::Settings;
 use reconcile::member::raft;

@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 use std::{fs, io};
 
-use domain::service::bridge::AgentAddress;
+use domain_workloads::service::bridge::AgentAddress;
 use pnet_datalink::NetworkInterface;
 use rustix::io::Errno;
 use rustix::net::{AddressFamily, RecvFlags, SendFlags, SocketType};

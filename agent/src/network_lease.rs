@@ -1,5 +1,5 @@
 //! Keeps the network leases of this member's workloads, and votes on those of the others. Every agent does this, acting or
-//! not. `domain::network_lease` makes the decisions.
+//! not. `domain_protection::network_lease` makes the decisions.
 //!
 //! The beats never wait for Incus. The requests to Incus run beside them, in `setup` and `steps`.
 
@@ -15,11 +15,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use domain::agent::role::Role;
-use domain::agent::{FleetView, Pass};
-use domain::app::observation::{Member, Workload};
-use domain::app::spec::agent::GATE_NIC;
-use domain::network_lease::{BEAT_INTERVAL, Hearing, LeaseMember, Step};
+use domain_automation::agent::Pass;
+use domain_automation::agent::role::Role;
+use domain_fleet::observation::{Member, Workload};
+use domain_fleet::store::network_lease::LeaseMember;
+use domain_fleet::view::FleetView;
+use domain_protection::network_lease::{BEAT_INTERVAL, Hearing, Step};
+use domain_spec::app::agent::GATE_NIC;
 use reconcile::cluster::Cluster;
 use reconcile::network_lease::PollRequest;
 use tokio::sync::{Notify, mpsc, watch};

@@ -4,9 +4,11 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use domain::agent::report::Report;
-use domain::agent::{FleetView, RESYNC_INTERVAL};
-use domain::notify::{Backoff, Message, News, NotifyRecord, Receiver, Tracker};
+use domain_automation::notify::{Backoff, Message, News, Tracker};
+use domain_fleet::report::Report;
+use domain_fleet::store::notify::NotifyRecord;
+use domain_fleet::view::{FleetView, RESYNC_INTERVAL};
+use domain_spec::agent::receiver::Receiver;
 use reconcile::agent::Nic;
 use reconcile::cluster::Cluster;
 use reconcile::context::clock;

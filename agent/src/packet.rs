@@ -4,7 +4,7 @@ use std::io::{self, ErrorKind};
 use std::os::fd::IntoRawFd as _;
 use std::time::Duration;
 
-use domain::address::lan::Mac;
+use domain_workloads::address::lan::Mac;
 use pnet_datalink::{Channel, Config, DataLinkReceiver, DataLinkSender};
 use rustix::net::{AddressFamily, SocketFlags, SocketType, socket_with};
 

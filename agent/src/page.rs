@@ -7,10 +7,11 @@ pub use process::{STATUS_PAGE, serve_page};
 use core::time::Duration;
 use std::io;
 
-use domain::agent::{FleetView, Pass, RETRY_INTERVAL};
-use domain::app::observation::Workload;
-use domain::app::spec::agent::STATUS_DEVICE;
-use domain::health::HealthReport;
+use domain_automation::agent::{Pass, RETRY_INTERVAL};
+use domain_fleet::health::HealthReport;
+use domain_fleet::observation::Workload;
+use domain_fleet::view::FleetView;
+use domain_spec::app::agent::STATUS_DEVICE;
 use reconcile::agent::devices;
 use reconcile::cluster::Cluster;
 use status::AgentStatus;
@@ -129,7 +130,7 @@ async fn sync_port(
             updates.mark_changed();
         } else if failures > 0 {
             // A failed change sends events, which start the next pass.
-            sleep(domain::agent::RESYNC_INTERVAL).await;
+            sleep(domain_fleet::view::RESYNC_INTERVAL).await;
         }
     }
 }

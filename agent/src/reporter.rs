@@ -3,15 +3,16 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use domain::agent::outcomes::Outcomes;
-use domain::agent::role::Role;
-use domain::agent::{FleetView, Pass, report};
-use domain::app::spec::agent::VERSION;
-use domain::doctor::Certificate;
-use domain::health::HealthReport;
-use domain::protection::inventory::Inventory;
-use domain::usage::forecast;
-use domain::value::output::without_output;
+use domain_automation::agent::outcomes::Outcomes;
+use domain_automation::agent::role::Role;
+use domain_automation::agent::{Pass, report};
+use domain_automation::doctor::Certificate;
+use domain_automation::usage::forecast;
+use domain_fleet::health::HealthReport;
+use domain_fleet::view::FleetView;
+use domain_protection::inventory::Inventory;
+use domain_spec::app::agent::VERSION;
+use domain_spec::value::output::without_output;
 use reconcile::agent::Nic;
 use reconcile::cluster::Cluster;
 use reconcile::observe::stored;

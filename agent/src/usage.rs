@@ -2,8 +2,8 @@
 
 use core::time::Duration;
 
-use domain::agent::report::Finding;
-use domain::usage::Usage;
+use domain_automation::usage::Usage;
+use domain_fleet::report::Finding;
 use reconcile::cluster::Cluster;
 use reconcile::observe::stored;
 use reconcile::usage::Meter;

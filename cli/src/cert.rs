@@ -69,7 +69,7 @@ fn name(text: &str) -> Result<String, String> {
 }
 
 fn validity(text: &str) -> Result<Duration, String> {
-    match domain::value::duration::parse(text) {
+    match domain_spec::value::duration::parse(text) {
         Ok(validity) if validity >= Duration::from_secs(3600) => Ok(validity),
         Ok(_) => Err("expected at least 1h".to_owned()),
         Err(error) => Err(format!(

@@ -41,10 +41,10 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use domain::power::Action;
-use domain::store::hold::Hold;
-use domain::store::{Fleet, Progress};
-use domain::value::duration;
+use domain_fleet::store::hold::Hold;
+use domain_fleet::store::{Fleet, Progress};
+use domain_spec::value::duration;
+use domain_workloads::power::Action;
 use reconcile::agent;
 use reconcile::cluster::Cluster;
 use reconcile::context::Context;

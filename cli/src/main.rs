@@ -21,7 +21,7 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
 use clap_complete::Shell;
-use domain::value::url::redact_logins;
+use domain_spec::value::url::redact_logins;
 
 use output::Palette;
 

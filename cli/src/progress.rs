@@ -3,7 +3,7 @@
 use std::io::{self, Write};
 use std::time::{Duration, Instant};
 
-pub(crate) use domain::usage::size;
+pub(crate) use domain_automation::usage::size;
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 
 /// The minimum time between two updates.

@@ -1,7 +1,7 @@
 //! Starts the two halves of the agent: the link to the server, and the worker that changes Podman.
 
-use domain::device::config::{AGENT_FOLDER, Config};
-use domain::device::desired::Desired;
+use domain_devices::config::{AGENT_FOLDER, Config};
+use domain_devices::desired::Desired;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 

@@ -3,8 +3,8 @@
 use std::io;
 use std::net::Ipv4Addr;
 
-use domain::app::spec::{CHECK_TIMEOUT, Check};
-use domain::device::spec::Container;
+use domain_devices::spec::Container;
+use domain_spec::app::{CHECK_TIMEOUT, Check};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;

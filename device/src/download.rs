@@ -1,9 +1,9 @@
 //! The agent's part of an upgrade: it downloads the program, asks the updater, and reports the result.
 
-use domain::device::retry::Retry;
-use domain::device::status::{Condition, Report};
-use domain::device::upgrade::{MAX_PROGRAM_BYTES, PROGRAM, Upgrade};
-use domain::value::moment::Moment;
+use domain_devices::retry::Retry;
+use domain_devices::status::{Condition, Report};
+use domain_devices::upgrade::{MAX_PROGRAM_BYTES, PROGRAM, Upgrade};
+use domain_spec::value::moment::Moment;
 use serde_json::json;
 
 use crate::files;

@@ -1,11 +1,11 @@
-//! Keeps two machines with one name from acting together. `domain::device::election` has the rules.
+//! Keeps two machines with one name from acting together. `domain_devices::election` has the rules.
 
 use std::cell::Cell;
 use std::pin::pin;
 
-use domain::device::config::Config;
-use domain::device::election::{Bid, RIVAL_INTERVALS, TAKEOVER_INTERVALS};
-use domain::device::exec::Pong;
+use domain_devices::config::Config;
+use domain_devices::election::{Bid, RIVAL_INTERVALS, TAKEOVER_INTERVALS};
+use domain_devices::exec::Pong;
 use futures_util::{Stream, StreamExt as _};
 use nats::{DeviceLink, Incoming};
 use tokio::sync::{Notify, watch};

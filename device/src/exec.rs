@@ -5,8 +5,8 @@ use std::os::unix::process::ExitStatusExt as _;
 use std::pin::pin;
 use std::process::Stdio;
 
-use domain::device::config::{AGENT_FOLDER, Config};
-use domain::device::exec::{End, Output, Reply, Request};
+use domain_devices::config::{AGENT_FOLDER, Config};
+use domain_devices::exec::{End, Output, Reply, Request};
 use futures_util::{Stream, StreamExt as _};
 use nats::Incoming;
 use rustix::process::{Pid, Signal, kill_process_group};

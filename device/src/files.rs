@@ -5,8 +5,8 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-use domain::device::config::{AGENT_FOLDER, Config, REQUEST_FILE, UPDATER_FOLDER};
-use domain::device::upgrade::UpgradeRecord;
+use domain_devices::config::{AGENT_FOLDER, Config, REQUEST_FILE, UPDATER_FOLDER};
+use domain_devices::upgrade::UpgradeRecord;
 
 /// The agent creates this file once it has reached NATS and Podman. systemd removes it when the service stops.
 pub(crate) const READY: &str = "/run/homelab-device/ready";

@@ -2,10 +2,10 @@
 
 use core::time::Duration;
 
-use domain::device::config::Config;
-use domain::device::desired::{Cause, Desired};
-use domain::device::status::Status;
-use domain::value::moment::Moment;
+use domain_devices::config::Config;
+use domain_devices::desired::{Cause, Desired};
+use domain_devices::status::Status;
+use domain_spec::value::moment::Moment;
 use futures_util::{FutureExt as _, Stream, StreamExt as _};
 use nats::DeviceLink;
 use tokio::sync::watch;

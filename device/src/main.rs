@@ -19,8 +19,8 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
-use domain::device::config::CONFIG_FILE;
-use domain::device::upgrade::probe_line;
+use domain_devices::config::CONFIG_FILE;
+use domain_devices::upgrade::probe_line;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::prelude::*;
 

@@ -1,9 +1,9 @@
-//! Restarts the containers if the network has come after them. `domain::device::network` decides when.
+//! Restarts the containers if the network has come after them. `domain_devices::network` decides when.
 
 use std::fs;
 
-use domain::device::network::Network;
-use domain::device::pass::{Observed, State};
+use domain_devices::network::Network;
+use domain_devices::pass::{Observed, State};
 
 use crate::files;
 use crate::podman::Podman;

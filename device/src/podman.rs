@@ -12,9 +12,9 @@ use core::time::Duration;
 use std::path::PathBuf;
 
 use bytes::Bytes;
-use domain::device::config::Config;
-use domain::device::image::{ImageInfo, ImageName};
-use domain::device::pass::{Observed, STOP_GRACE};
+use domain_devices::config::Config;
+use domain_devices::image::{ImageInfo, ImageName};
+use domain_devices::pass::{Observed, STOP_GRACE};
 use hyper::Method;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::de::DeserializeOwned;

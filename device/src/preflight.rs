@@ -5,11 +5,11 @@ use std::env::consts::ARCH;
 use std::net::{Ipv4Addr, TcpListener, UdpSocket};
 use std::{fs, io};
 
-use domain::device::image::{ImageInfo, ImageName};
-use domain::device::pass::{self, Observed, State, Step};
-use domain::device::spec::{AppSpec, Claim};
-use domain::device::volumes::{self, Volume};
-use domain::service::Transport;
+use domain_devices::image::{ImageInfo, ImageName};
+use domain_devices::pass::{self, Observed, State, Step};
+use domain_devices::spec::{AppSpec, Claim};
+use domain_devices::volumes::{self, Volume};
+use domain_spec::service::Transport;
 
 use crate::podman::Podman;
 

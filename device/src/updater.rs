@@ -8,11 +8,11 @@ use std::io::{self, Read as _};
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 
-use domain::device::config::{
+use domain_devices::config::{
     AGENT_FOLDER, CURRENT_LINK, INSTALLED_PROGRAM, SERVICE, UPDATER_FOLDER,
 };
-use domain::device::image::AgentImage;
-use domain::device::upgrade::{
+use domain_devices::image::AgentImage;
+use domain_devices::upgrade::{
     self, MAX_PROGRAM_BYTES, PROGRAM, READY_DEADLINE, Stage, Upgrade, UpgradeRecord,
 };
 use rustix::fs::OFlags;

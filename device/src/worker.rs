@@ -5,13 +5,13 @@ mod tend;
 use core::time::Duration;
 use std::env::consts::ARCH;
 
-use domain::device::config::Config;
-use domain::device::desired::Desired;
-use domain::device::pass::{self, Observed, Step};
-use domain::device::progress::{Progress, TRIAL_INTERVAL};
-use domain::device::status::{Phase, Status};
-use domain::device::{unused, volumes};
-use domain::value::moment::Moment;
+use domain_devices::config::Config;
+use domain_devices::desired::Desired;
+use domain_devices::pass::{self, Observed, Step};
+use domain_devices::progress::{Progress, TRIAL_INTERVAL};
+use domain_devices::status::{Phase, Status};
+use domain_devices::{unused, volumes};
+use domain_spec::value::moment::Moment;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 

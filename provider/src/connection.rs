@@ -6,7 +6,7 @@ pub(crate) mod registries;
 
 use std::ffi::OsString;
 
-use domain::value::given::Given;
+use domain_spec::value::given::Given;
 use incus::{Client, ClientPaths, Endpoint, Fingerprint, Identity, Limits, Remote, Trust};
 use reconcile::cluster::{Cluster, Settings};
 use reconcile::image;

@@ -13,11 +13,11 @@ pub(crate) mod stack;
 
 use std::error::Error as _;
 
-use domain::app::adoption;
-use domain::app::rollout::grace::Kill;
-use domain::app::spec::AppSpec;
-use domain::image::Protocol;
-use domain::value::issue::{Issue, Step};
+use domain_fleet::store::rollout_record::kill::Kill;
+use domain_spec::app::AppSpec;
+use domain_spec::image::Protocol;
+use domain_spec::value::issue::{Issue, Step};
+use domain_workloads::adoption;
 use reconcile::error::{Error, ImageError, RolloutError, StoreError};
 use tfplugin::{Diagnostic, Diagnostics, Path};
 
@@ -216,7 +216,7 @@ fn with_causes(mut text: String, mut cause: Option<&(dyn std::error::Error + 'st
 /// Returns advice on how to fix `error`, if there is any.
 fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
     Some(match error {
-        Error::Rollout(RolloutError::RolloutFailed { failure, .. }) if domain::app::share::failure::is_cause_of(&failure.record.error) => format!(
+        Error::Rollout(RolloutError::RolloutFailed { failure, .. }) if domain_spec::app::share::failure::is_cause_of(&failure.record.error) => format!(
             "`homelabctl status {name}` shows what runs now. Apply again when the member can mount the share. A corrected \
              password needs a higher `secrets_wo_version`."
         ),

@@ -8,8 +8,8 @@ mod settings;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use domain::app::preflight;
-use domain::app::spec::{AppSpec, agent};
+use domain_spec::app::{AppSpec, agent};
+use domain_workloads::preflight;
 use reconcile::cluster::Cluster;
 use reconcile::error::{Error, ImageError};
 use reconcile::observe::inventory::Inventory;

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use domain::value::given::Given;
-use domain::value::line;
+use domain_spec::value::given::Given;
+use domain_spec::value::line;
 use serde_json::Value as Json;
 use tfplugin::{Diagnostic, Value};
 

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use domain::app::spec::{AppSpec, Kind};
+use domain_spec::app::{AppSpec, Kind};
 use reconcile::cluster::Cluster;
 use reconcile::error::{Error, ImageError};
 use reconcile::image;
@@ -86,8 +86,8 @@ fn key(spec: &AppSpec) -> String {
 
 #[cfg(test)]
 mod tests {
-    use domain::app::spec::declared::{Declared, DeclaredImage};
-    use domain::value::given::Given;
+    use domain_spec::app::declared::{Declared, DeclaredImage};
+    use domain_spec::value::given::Given;
     use incus::{Client, Endpoint};
     use reconcile::cluster::Settings;
 

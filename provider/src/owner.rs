@@ -1,7 +1,7 @@
 //! Generates owner IDs. The state and the fleet project both store the ID, which shows which configuration owns a
 //! resource.
 
-use domain::value::hex::hex;
+use domain_spec::value::hex::hex;
 use tfplugin::Diagnostic;
 
 /// Returns a new owner ID. It is random, so that two identical configurations get different IDs.

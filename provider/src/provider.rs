@@ -207,7 +207,7 @@ mod tests {
             "0", "30s", "1h30m", "1.5h", "100ms", "3us", "3\u{b5}s", "1d", "-1s", "", "s", "1",
             "1 s", " 1s", ".5s", "1.s", "+1s", "1h-1m", "9999999h", "soon", "1.2.3s",
         ] {
-            let ours = domain::value::duration::parse(text).ok();
+            let ours = domain_spec::value::duration::parse(text).ok();
             assert_eq!(tfplugin::parse_duration(text).ok(), ours, "{text:?}");
         }
     }

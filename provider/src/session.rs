@@ -130,8 +130,9 @@ impl Session {
         &self,
         server: &incus::server::Server,
     ) -> Vec<Diagnostic> {
-        let enabled =
-            domain::member::conflicting_settings(|key| server.config.get(key).map(String::as_str));
+        let enabled = domain_machines::member::conflicting_settings(|key| {
+            server.config.get(key).map(String::as_str)
+        });
         let new = enabled
             .into_iter()
             .filter(|(setting, _)| self.first_time(setting.key));

@@ -1,4 +1,4 @@
-//! Measures the crate `domain` by running its Cargo examples. The acceptance crate must not import product code.
+//! Measures the deciding crates by running their Cargo examples. The acceptance crate must not import product code.
 
 use anyhow::Result;
 
@@ -7,7 +7,10 @@ use crate::tofu::repository;
 
 /// Measures the rollout decisions for 10,000 workloads.
 pub(super) fn decide() -> Result<()> {
-    println!("decisions\n{}", example("rollouts")?.trim_end());
+    println!(
+        "decisions\n{}",
+        example("domain-automation", "rollouts")?.trim_end()
+    );
     Ok(())
 }
 
@@ -15,13 +18,13 @@ pub(super) fn decide() -> Result<()> {
 pub(super) fn seeds() -> Result<()> {
     println!(
         "seeds                {} (aim: at least 1000 in a second)",
-        example("seeds_per_second")?.trim()
+        example("domain-machines", "seeds_per_second")?.trim()
     );
     Ok(())
 }
 
-fn example(name: &str) -> Result<String> {
+fn example(package: &str, name: &str) -> Result<String> {
     let mut cargo = tool("cargo", &["run", "--quiet", "--release"]);
-    cargo.args(["--package", "domain", "--example", name]);
+    cargo.args(["--package", package, "--example", name]);
     run(cargo.current_dir(repository()))
 }

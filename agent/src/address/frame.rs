@@ -2,7 +2,7 @@
 
 use std::net::Ipv4Addr;
 
-use domain::address::lan::{AgentMacs, Mac, Message};
+use domain_workloads::address::lan::{AgentMacs, Mac, Message};
 
 const BROADCAST: Mac = [0xff; 6];
 

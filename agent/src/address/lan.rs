@@ -7,10 +7,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use domain::address::election::{Election, TICK};
-use domain::address::lan::AgentMacs;
-use domain::address::silence::SilenceDetector;
-use domain::app::spec::agent::LAN_NIC;
+use domain_spec::app::agent::LAN_NIC;
+use domain_workloads::address::election::{Election, TICK};
+use domain_workloads::address::lan::AgentMacs;
+use domain_workloads::address::silence::SilenceDetector;
 use pnet_datalink::{DataLinkSender, MacAddr};
 use tokio::sync::Notify;
 use tokio::time::sleep;

@@ -2,8 +2,8 @@
 
 use std::net::Ipv4Addr;
 
-use domain::app::observation::Workload;
-use domain::app::spec::agent::LAN_NIC;
+use domain_fleet::observation::Workload;
+use domain_spec::app::agent::LAN_NIC;
 use pnet_datalink::MacAddr;
 use reconcile::agent::devices;
 use reconcile::cluster::Cluster;

@@ -5,7 +5,7 @@
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 
-use domain::address::lan::{Mac, Segment};
+use domain_workloads::address::lan::{Mac, Segment};
 use etherparse::{
     IpHeaders, Ipv4Extensions, NetSlice, PacketBuilder, SlicedPacket, TransportSlice,
 };

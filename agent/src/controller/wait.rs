@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use domain::agent::delays::Pause;
+use domain_automation::agent::delays::Pause;
 use reconcile::context::clock;
 use tokio::time::{Instant, sleep_until};
 

@@ -4,8 +4,8 @@ use std::io;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use domain::agent::firewall::Rules;
-use domain::agent::firewall::probe::Probe;
+use domain_automation::agent::firewall::probe::Probe;
+use domain_fleet::health::firewall::Rules;
 use rustix::net::{AddressFamily, SocketFlags, SocketType, ipproto, socket_with};
 use tokio::net::UdpSocket;
 use tokio::time::timeout;

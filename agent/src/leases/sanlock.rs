@@ -5,7 +5,7 @@
 use std::io;
 use std::path::Path;
 
-use domain::recovery::lease::{Lease, Lockspace, State};
+use domain_fleet::store::sanlock::{Lease, Lockspace, State};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::UnixStream;
 

@@ -5,11 +5,12 @@ use std::io::ErrorKind;
 use std::sync::Arc;
 use std::time::Duration;
 
-use domain::agent::FleetView;
-use domain::network_lease::fence::Poll;
-use domain::network_lease::message::{Message, Output, Ticket};
-use domain::network_lease::{
-    BootId, Hearing, LeaseId, LeaseMember, LocalState, Memory, Node, Peers, Step, Table, situations,
+use domain_fleet::store::network_lease::{BootId, LeaseId, LeaseMember};
+use domain_fleet::view::FleetView;
+use domain_protection::network_lease::fence::Poll;
+use domain_protection::network_lease::message::{Message, Output, Ticket};
+use domain_protection::network_lease::{
+    Hearing, LocalState, Memory, Node, Peers, Step, Table, situations,
 };
 use reconcile::network_lease::PollRequest;
 use tokio::sync::{mpsc, oneshot};

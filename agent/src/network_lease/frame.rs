@@ -2,10 +2,10 @@
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 
-use domain::address::lan::Mac;
-use domain::network_lease::message::{Answer, CardState, Command, Message, Ticket};
-use domain::network_lease::release;
-use domain::value::mac;
+use domain_protection::network_lease::message::{Answer, CardState, Command, Message, Ticket};
+use domain_protection::network_lease::release;
+use domain_spec::value::mac;
+use domain_workloads::address::lan::Mac;
 use etherparse::{LinkSlice, NetSlice, PacketBuilder, SlicedPacket, TransportSlice};
 
 use super::{Datagram, Input};
@@ -124,7 +124,7 @@ pub(super) fn read(frame: &[u8], _own: Mac) -> Option<Input> {
 
 #[cfg(test)]
 mod tests {
-    use domain::network_lease::BootId;
+    use domain_fleet::store::network_lease::BootId;
 
     use super::*;
 

@@ -3,8 +3,8 @@
 use std::io;
 use std::net::{Ipv4Addr, SocketAddrV4};
 
-use domain::address::lan::Mac;
-use domain::network_lease::message::{Answer, Message, Output};
+use domain_protection::network_lease::message::{Answer, Message, Output};
+use domain_workloads::address::lan::Mac;
 use tokio::sync::mpsc;
 
 #[derive(Debug, Clone, PartialEq, Eq)]

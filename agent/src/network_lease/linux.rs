@@ -8,10 +8,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use domain::address::lan::Mac;
-use domain::app::spec::agent::{ECHO_NIC, GATE_NIC, LAN_NIC};
-use domain::network_lease::guard::ERROR_FILE;
-use domain::network_lease::message::Output;
+use domain_protection::network_lease::guard::ERROR_FILE;
+use domain_protection::network_lease::message::Output;
+use domain_spec::app::agent::{ECHO_NIC, GATE_NIC, LAN_NIC};
+use domain_workloads::address::lan::Mac;
 use pnet_datalink::DataLinkSender;
 use reconcile::network_lease::equipment::MOUNT;
 use tokio::sync::mpsc;

@@ -3,9 +3,9 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use domain::moves::Unit;
-use domain::network_lease::release::{Reply, Request};
-use domain::store::history::{Author, Event, EventKind};
+use domain_fleet::store::history::{Author, Event, EventKind};
+use domain_fleet::unit::Unit;
+use domain_protection::network_lease::release::{Reply, Request};
 use incus::certificate_store::TrustedCertificate;
 use reconcile::context::clock;
 

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use domain::agent::RESYNC_INTERVAL;
-use domain::network_lease::{BEAT_INTERVAL, LEASE_TIME, Node, Table};
+use domain_fleet::view::RESYNC_INTERVAL;
+use domain_protection::network_lease::{BEAT_INTERVAL, LEASE_TIME, Node, Table};
 use reconcile::error::Error;
 use reconcile::network_lease::{equipment, publish};
 use tokio::time::{Instant, sleep, timeout};

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use domain::agent::RESYNC_INTERVAL;
-use domain::network_lease::Step;
+use domain_fleet::view::RESYNC_INTERVAL;
+use domain_protection::network_lease::Step;
 use incus::certificate_store;
 use reconcile::error::Error;
 use reconcile::network_lease::{execute, publish};

@@ -1,8 +1,8 @@
 //! The arguments that name one app, or all apps of a stack.
 
 use clap::Args;
-use domain::moves::Unit;
-use domain::store::Fleet;
+use domain_fleet::store::Fleet;
+use domain_fleet::unit::Unit;
 use reconcile::cluster::Cluster;
 
 use super::{Result, check_known, stack};

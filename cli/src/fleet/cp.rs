@@ -8,7 +8,7 @@ mod replace;
 mod transfer;
 
 use clap::Args;
-use domain::moves::check_upload;
+use domain_protection::moves::check_upload;
 use reconcile::observe::snapshot;
 
 use super::connection::Connection;

@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use clap::Args;
-use domain::agent::report::in_seconds;
-use domain::moves::Unit;
-use domain::protection::Point;
-use domain::protection::catalog::Catalog;
-use domain::value::moment::Moment;
+use domain_fleet::data::point::Point;
+use domain_fleet::report::in_seconds;
+use domain_fleet::unit::Unit;
+use domain_protection::catalog::Catalog;
+use domain_spec::value::moment::Moment;
 use reconcile::cluster::Cluster;
 use reconcile::context::{Context, clock};
 use reconcile::error::Error;

@@ -8,10 +8,10 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Subcommand;
-use domain::agent::report::Report;
-use domain::device::exec::{End, MAX_OUTPUT_BYTES, MAX_TIMEOUT, Reply};
-use domain::device::report;
-use domain::value::{duration, name};
+use domain_devices::exec::{End, MAX_OUTPUT_BYTES, MAX_TIMEOUT, Reply};
+use domain_devices::report;
+use domain_fleet::report::Report;
+use domain_spec::value::{duration, name};
 use nats::Error;
 use reconcile::context::clock;
 

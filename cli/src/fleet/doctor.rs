@@ -5,7 +5,7 @@ use std::process::{ExitCode, Stdio};
 use std::time::Duration;
 
 use clap::Args;
-use domain::agent::report::Finding;
+use domain_fleet::report::Finding;
 use reconcile::context::clock;
 use serde_json::{Value, json};
 use tokio::process::Command;

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use clap::Args;
-use domain::app::root_disk;
-use domain::recovery::{Fate, Outlook};
-use domain::usage::{Usage, forecast};
+use domain_automation::usage::{Usage, forecast};
+use domain_fleet::root_disk;
+use domain_protection::recovery::{Fate, Outlook};
 use reconcile::context::Context;
 use reconcile::context::deadline::Deadline;
 use reconcile::observe::snapshot::{self, Snapshot};
@@ -51,8 +51,8 @@ pub(super) async fn what_if(args: WhatIf) -> Result<String> {
     let next_step = view
         .outages
         .contains_key(member)
-        .then(|| domain::recovery::next_step(&view, member));
-    let ages = domain::protection::report::forecasts(&view, &view.fleet.protected_units());
+        .then(|| domain_protection::recovery::next_step(&view, member));
+    let ages = domain_protection::report::forecasts(&view, &view.fleet.protected_units());
     let usage = Meter::new(&cluster, &view, None)
         .all(&[], &Usage::default())
         .await;

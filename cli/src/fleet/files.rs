@@ -11,8 +11,8 @@ use std::process::ExitCode;
 
 use bytes::Bytes;
 use clap::Args;
-use domain::protection::files::{Mount, locate, mounts};
-use domain::protection::{Point, PointKind};
+use domain_fleet::data::point::{Point, PointKind};
+use domain_protection::files::{Mount, locate, mounts};
 use reconcile::context::clock;
 use reconcile::protection::{catalog, files};
 use serde_json::json;

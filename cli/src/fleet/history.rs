@@ -1,8 +1,8 @@
 //! `homelabctl history`: lists the latest changes of the fleet.
 
 use clap::Args;
-use domain::store::history::Event;
-use domain::value::moment::Moment;
+use domain_fleet::store::history::Event;
+use domain_spec::value::moment::Moment;
 use reconcile::context::clock;
 use reconcile::store;
 use serde_json::json;
@@ -47,7 +47,7 @@ pub(super) async fn run(args: History) -> Result<String> {
     }
     let mut units = fleet.protected_units();
     units.retain(|unit| args.app.iter().all(|app| unit.apps(&fleet).contains(app)));
-    let ages = domain::protection::report::ages(&fleet, &units, clock::now());
+    let ages = domain_protection::report::ages(&fleet, &units, clock::now());
     Ok(text::wrap(events.into_iter().flat_map(lines).chain(ages)))
 }
 

@@ -10,10 +10,10 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
-use domain::moves::Unit;
-use domain::store::Progress;
-use domain::value::duration;
-use domain::value::moment::Moment;
+use domain_fleet::store::Progress;
+use domain_fleet::unit::Unit;
+use domain_spec::value::duration;
+use domain_spec::value::moment::Moment;
 use jiff::tz::TimeZone;
 use reconcile::cluster::Cluster;
 use reconcile::context::clock;

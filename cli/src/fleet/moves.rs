@@ -3,8 +3,11 @@
 use std::io::{self, Write as _};
 
 use clap::Args;
-use domain::moves::{Method, MoveRecord, Plan, Request, Unit};
-use domain::value::issue::Issue;
+use domain_fleet::moves::MoveRecord;
+use domain_fleet::moves::method::Method;
+use domain_fleet::unit::Unit;
+use domain_protection::moves::{Plan, Request};
+use domain_spec::value::issue::Issue;
 use reconcile::cluster::Cluster;
 use reconcile::error::Error;
 use reconcile::moves;

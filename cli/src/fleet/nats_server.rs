@@ -1,7 +1,7 @@
 //! Connects to the NATS server that the environment names.
 
-use domain::device::config::{ADMIN, Login, Server};
-use domain::device::report::DeviceView;
+use domain_devices::config::{ADMIN, Login, Server};
+use domain_devices::report::DeviceView;
 use nats::Operator;
 
 use super::Result;

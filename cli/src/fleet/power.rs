@@ -1,10 +1,9 @@
 //! `homelabctl stop`, `start` and `restart`.
 
 use clap::Args;
-use domain::interruption;
-use domain::moves::Unit;
-use domain::power::Action;
-use domain::store::Progress;
+use domain_fleet::store::Progress;
+use domain_fleet::unit::Unit;
+use domain_workloads::power::Action;
 use reconcile::app::power;
 use reconcile::error::{Error, RolloutError};
 use reconcile::moves::TIMEOUT;
@@ -60,7 +59,9 @@ pub(super) async fn run(args: Power, action: Action) -> Result<String> {
     {
         text::print([format!("App {other} of the same stack stays stopped.")])?;
     }
-    for line in interruption::of_power(&look.view(&cluster.project), &apps, action) {
+    for line in
+        domain_workloads::power::interruption::of_power(&look.view(&cluster.project), &apps, action)
+    {
         text::print([line])?;
     }
     let (mut lines, mut evacuated) = (Vec::new(), Vec::new());

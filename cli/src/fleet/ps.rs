@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use clap::Args;
-use domain::agent::report;
-use domain::usage::{AppUsage, Usage, cpu_percent, size};
+use domain_automation::agent::report;
+use domain_automation::usage::{AppUsage, Usage, cpu_percent, size};
 use jiff::Timestamp;
 use reconcile::observe::snapshot;
 use reconcile::usage::Meter;
@@ -62,7 +62,7 @@ pub(super) async fn run(args: Ps) -> Result<String> {
         .map(|name| stack::apps_of(&look.fleet, name))
         .transpose()?;
     let (view, only) = (look.view(&cluster.project), only.as_deref());
-    if let Some(shutdown) = domain::shutdown::current(&view) {
+    if let Some(shutdown) = domain_fleet::store::shutdown::current(&view) {
         let finding = shutdown.finding();
         super::logs::note(&format!("{}. {}", finding.summary, finding.help));
     }

@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use clap::Args;
-use domain::interruption::{MemberWork, only_on};
+use domain_automation::maintenance::{MemberWork, only_on};
 use reconcile::observe::snapshot;
 use reconcile::reboot;
 use serde_json::json;
@@ -52,7 +52,7 @@ pub(super) async fn run(args: Reboot) -> Result<String> {
         |member: &str| MemberWork::Reboot.describe(&view, &snapshot.stored_volumes, member);
     if args.json {
         let object = |member: &String| {
-            let units = domain::reboot::leaving(&view, member);
+            let units = domain_automation::reboot::leaving(&view, member);
             let moved = Vec::from_iter(units.iter().flat_map(|unit| unit.apps(view.fleet)));
             let mut apps = only_on(&view, member);
             apps.retain(|app| !moved.contains(app));

@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, SocketAddr, ToSocketAddrs as _, UdpSocket};
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use domain::network_lease::release::{PORT, Proof, Reply, Request};
+use domain_protection::network_lease::release::{PORT, Proof, Reply, Request};
 use incus::{Client, Endpoint, Identity};
 
 use super::connection::Connection;

@@ -3,10 +3,9 @@
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use domain::app::observation::replica;
-use domain::app::observation::{Status, Workload};
-use domain::protection::snapshot::FREEZE_TIMEOUT;
-use domain::store::AppRecord;
+use domain_fleet::observation::{Status, Workload, replica};
+use domain_fleet::store::AppRecord;
+use domain_protection::snapshot::FREEZE_TIMEOUT;
 use incus::instance::{self, Instance};
 use reconcile::cluster::Cluster;
 use reconcile::observe::snapshot::Snapshot;

@@ -1,8 +1,9 @@
 //! `homelabctl restore`: brings earlier data back, or with `--test` proves that it would.
 
 use clap::Args;
-use domain::moves::{RestoreOptions, Unit};
-use domain::protection::{Point, PointKind};
+use domain_fleet::data::point::{Point, PointKind};
+use domain_fleet::unit::Unit;
+use domain_protection::moves::RestoreOptions;
 use reconcile::context::Context;
 use reconcile::error::Error;
 use reconcile::protection::{catalog, restore, restore_test};

@@ -4,8 +4,8 @@ use core::time::Duration;
 use std::process::ExitCode;
 
 use clap::Args;
-use domain::job::Outcome;
-use domain::store::Fleet;
+use domain_fleet::job::record::Outcome;
+use domain_fleet::store::Fleet;
 use reconcile::cluster::Cluster;
 use reconcile::{job, store};
 

@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use clap::Args;
-use domain::shutdown::Plan;
+use domain_automation::shutdown::Plan;
 use reconcile::cluster::Cluster;
 use reconcile::context::Context;
 use reconcile::context::deadline::Deadline;

@@ -1,9 +1,10 @@
 //! `--stack NAME`: applies a command to all apps of a stack. It is a flag because an app may have the same name.
 
-use domain::agent::report::{self, Finding, Report};
-use domain::stack::{apps, step};
-use domain::store::Fleet;
-use domain::store::hold::Hold;
+use domain_automation::agent::report;
+use domain_fleet::report::{Finding, Report};
+use domain_fleet::store::Fleet;
+use domain_fleet::store::hold::Hold;
+use domain_workloads::stack::{apps, step};
 use reconcile::cluster::Cluster;
 use reconcile::context::clock;
 use reconcile::observe::snapshot::Snapshot;

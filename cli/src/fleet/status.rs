@@ -9,12 +9,13 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
-use domain::agent::report::{self, Report};
-use domain::device::report::DeviceView;
-use domain::moves::Unit;
-use domain::usage::{Usage, forecast};
-use domain::value::duration;
-use domain::value::moment::Moment;
+use domain_automation::agent::report;
+use domain_automation::usage::{Usage, forecast};
+use domain_devices::report::DeviceView;
+use domain_fleet::report::Report;
+use domain_fleet::unit::Unit;
+use domain_spec::value::duration;
+use domain_spec::value::moment::Moment;
 use reconcile::cluster::Cluster;
 use reconcile::observe::snapshot::{self, Snapshot};
 use reconcile::usage::Meter;
@@ -142,7 +143,7 @@ impl Scope {
                 )
             }
         };
-        domain::protection::report::add(
+        domain_protection::report::add(
             &mut report,
             &view,
             &look.inventory(&cluster.project),
@@ -162,7 +163,7 @@ impl Scope {
                 .extend(certificates.iter().filter_map(|one| one.check(look.at)));
         }
         let devices = self.devices().await;
-        domain::device::report::add(&mut report, &devices);
+        domain_devices::report::add(&mut report, &devices);
         let summary = report.summary(subject.as_deref());
         Ok(Reading {
             status: FleetStatus {

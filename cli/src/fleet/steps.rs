@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use domain::moves::Phase;
+use domain_fleet::moves::Phase;
 use indicatif::ProgressBar;
 use reconcile::moves::Activity;
 

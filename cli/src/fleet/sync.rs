@@ -14,9 +14,10 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
-use domain::sync::{Approval, Source, SyncRecord};
-use domain::value::name;
-use domain::value::url::redact_logins;
+use domain_automation::sync::{Approval, Source};
+use domain_fleet::store::sync::SyncRecord;
+use domain_spec::value::name;
+use domain_spec::value::url::redact_logins;
 use reconcile::cluster::Cluster;
 use reconcile::store::{self, hold};
 use tokio::time::sleep;

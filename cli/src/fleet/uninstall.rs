@@ -4,8 +4,8 @@ use std::mem;
 use std::time::Duration;
 
 use clap::Args;
-use domain::uninstall::Leftovers;
-use domain::volume_copy::StoredVolume;
+use domain_automation::uninstall::Leftovers;
+use domain_fleet::volume_copy::StoredVolume;
 use reconcile::uninstall;
 
 use super::connection::Connection;

@@ -5,7 +5,7 @@ use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
-use domain::install::seed::file_names;
+use domain_machines::install::seed::file_names;
 use media::{CipherError, Files, Identities, IdentitiesError, UnpackError};
 
 /// The value of `--seed` that means standard input.

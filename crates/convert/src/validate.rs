@@ -3,12 +3,12 @@
 
 use std::collections::BTreeMap;
 
-use domain::app::spec::declared::{
+use domain_spec::app::declared::{
     Declared, DeclaredCheck, DeclaredExec, DeclaredFile, DeclaredHealth, DeclaredImage,
     DeclaredMount, DeclaredService, DeclaredShare, DeclaredTmpfs, DeclaredVolume, DeclaredWorkload,
 };
-use domain::value::given::Given;
-use domain::value::issue::Step;
+use domain_spec::value::given::Given;
+use domain_spec::value::issue::Step;
 
 use crate::hcl::{Expr, Object};
 use crate::report::{Location, Report};

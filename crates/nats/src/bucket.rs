@@ -5,8 +5,8 @@
 
 use async_nats::{HeaderMap, Message, Request, StatusCode};
 use bytes::Bytes;
-use domain::device::document::{Content, Revision, Stored};
-use domain::value::moment::Moment;
+use domain_devices::document::{Content, Revision, Stored};
+use domain_spec::value::moment::Moment;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value as Json, json};

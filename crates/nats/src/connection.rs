@@ -7,8 +7,8 @@ use async_nats::{
     Client, ConnectErrorKind, ConnectOptions, Event, Message, Request, RequestErrorKind,
     ServerError, Subscriber,
 };
-use domain::device::config::{self, Login, Server};
-use domain::device::exec::Pong;
+use domain_devices::config::{self, Login, Server};
+use domain_devices::exec::Pong;
 use serde::de::DeserializeOwned;
 use tokio::sync::broadcast;
 

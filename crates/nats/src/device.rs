@@ -1,10 +1,10 @@
 //! What a device does on the server: it reads its document, writes its status, and answers requests.
 
 use async_nats::{Client, Event, Message};
-use domain::device::config::{Login, Server};
-use domain::device::document::{Document, Stored};
-use domain::device::election::Bid;
-use domain::device::status::Status;
+use domain_devices::config::{Login, Server};
+use domain_devices::document::{Document, Stored};
+use domain_devices::election::Bid;
+use domain_devices::status::Status;
 use futures_util::stream::{self, BoxStream};
 use futures_util::{Stream, StreamExt as _};
 use serde::Serialize;

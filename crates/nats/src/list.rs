@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use async_nats::StatusCode;
-use domain::device::document::{Revision, Stored};
-use domain::value::moment::Moment;
+use domain_devices::document::{Revision, Stored};
+use domain_spec::value::moment::Moment;
 use futures_util::StreamExt as _;
 use serde::de::DeserializeOwned;
 use serde_json::json;

@@ -3,11 +3,11 @@
 use core::time::Duration;
 use std::collections::BTreeSet;
 
-use domain::device::config::{Login, Server};
-use domain::device::exec::{self, Reply};
-use domain::device::fleet::{Fleet, Record};
-use domain::device::report::Snapshot;
-use domain::device::wait::Subject;
+use domain_devices::config::{Login, Server};
+use domain_devices::exec::{self, Reply};
+use domain_devices::fleet::{Fleet, Record};
+use domain_devices::report::Snapshot;
+use domain_devices::wait::Subject;
 use futures_util::future::{try_join_all, try_join3};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use serde::Serialize;

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use domain::device::config::{self, Server};
-use domain::value::certificate;
+use domain_devices::config::{self, Server};
+use domain_spec::value::certificate;
 use rustls::pki_types::UnixTime;
 use rustls::time_provider::TimeProvider;
 use rustls::{ClientConfig, RootCertStore};

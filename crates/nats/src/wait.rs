@@ -4,11 +4,11 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
 
-use domain::device::document::{Content, Stored};
-use domain::device::fleet::Fleet;
-use domain::device::report::Snapshot;
-use domain::device::status::Status;
-use domain::device::wait::{Subject, Verdict};
+use domain_devices::document::{Content, Stored};
+use domain_devices::fleet::Fleet;
+use domain_devices::report::Snapshot;
+use domain_devices::status::Status;
+use domain_devices::wait::{Subject, Verdict};
 use futures_util::StreamExt as _;
 use tokio::time::{Instant, MissedTickBehavior, interval_at};
 

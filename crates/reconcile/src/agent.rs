@@ -1,4 +1,4 @@
-//! Executes the jobs that `domain::agent` has chosen, and writes the agent's own state to the cluster.
+//! Executes the jobs that `domain_automation::agent` has chosen, and writes the agent's own state to the cluster.
 
 pub mod devices;
 pub mod firewall;
@@ -9,15 +9,15 @@ mod tunnels;
 use core::time::Duration;
 use std::sync::Arc;
 
-use domain::agent::order::Task;
-use domain::agent::outcomes::Outcomes;
-use domain::agent::schedule::Action;
-use domain::app::observation::Workload;
-use domain::app::rollout::policy::{Limits, Scope};
-use domain::app::spec::agent::{VERSION, VERSION_KEY};
-use domain::app::spec::key;
-use domain::store::Progress;
-use domain::store::rollout_record::RolloutRecord;
+use domain_automation::agent::order::Task;
+use domain_automation::agent::outcomes::Outcomes;
+use domain_automation::agent::schedule::Action;
+use domain_fleet::observation::Workload;
+use domain_fleet::store::Progress;
+use domain_fleet::store::rollout_record::RolloutRecord;
+use domain_spec::app::agent::{VERSION, VERSION_KEY};
+use domain_spec::app::key;
+use domain_workloads::rollout::policy::{Limits, Scope};
 use incus::instance;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;

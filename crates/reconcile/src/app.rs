@@ -24,15 +24,14 @@ pub(crate) mod volume;
 
 use std::collections::BTreeMap;
 
-use domain::agent::settings::AgentSettings;
-use domain::app::observation::Observation;
-use domain::app::rollout::policy::Scope;
-use domain::app::spec::AppSpec;
-use domain::app::spec::secret::SecretMap;
-use domain::app::spec::secret::Secrets;
-use domain::protection::lost::OnLoss;
-use domain::store::Progress;
-use domain::store::entry::{Applied, Entry, Kind, RevisionName};
+use domain_fleet::observation::Observation;
+use domain_fleet::store::Progress;
+use domain_fleet::store::entry::{Applied, Entry, Kind, RevisionName};
+use domain_protection::lost::OnLoss;
+use domain_spec::agent::AgentSettings;
+use domain_spec::app::AppSpec;
+use domain_spec::app::secret::{SecretMap, Secrets};
+use domain_workloads::rollout::policy::Scope;
 use futures_util::future::BoxFuture;
 use serde_json::Value as Json;
 

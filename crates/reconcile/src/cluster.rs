@@ -7,11 +7,11 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
-use domain::app::preflight::{Facts, SHARED_DRIVERS};
-use domain::app::spec::pool;
-use domain::app::spec::{Volume, VolumeClass};
-use domain::image::login::Logins;
-use domain::store::entry::{ResumeInfo, RevisionName};
+use domain_fleet::facts::Facts;
+use domain_fleet::store::entry::{ResumeInfo, RevisionName};
+use domain_spec::app::{Volume, VolumeClass, pool};
+use domain_spec::image::login::Logins;
+use domain_workloads::preflight::SHARED_DRIVERS;
 use incus::image::Image;
 use incus::operation::Operation;
 use incus::server::{self, Server};

@@ -10,7 +10,7 @@ use crate::agent::Acting;
 use crate::cluster::Cluster;
 use crate::health::dialer::Dialer;
 use deadline::Deadline;
-use domain::store::history::Author;
+use domain_fleet::store::history::Author;
 
 #[derive(Clone)]
 pub struct Context {

@@ -1,16 +1,18 @@
-//! Reads what `domain::doctor` checks. It changes nothing.
+//! Reads what `domain_automation::doctor` checks. It changes nothing.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
 
-use domain::agent::report::{self, Report};
-use domain::app::observation::Status;
-use domain::app::preflight::Facts;
-use domain::doctor::{
-    self, ClockReading, IncusOs, Machine, ManagedBridge, Observation, SilentEndpoint, Usage,
+use domain_automation::agent::report;
+use domain_automation::doctor::{
+    self, ClockReading, IncusOs, Machine, ManagedBridge, Observation, SilentEndpoint,
 };
-use domain::member::conflicting_settings;
-use domain::value::moment::Moment;
+use domain_automation::usage::Fill;
+use domain_fleet::facts::Facts;
+use domain_fleet::observation::Status;
+use domain_fleet::report::Report;
+use domain_machines::member::conflicting_settings;
+use domain_spec::value::moment::Moment;
 use futures_util::future::join_all;
 use futures_util::{StreamExt as _, stream};
 use incus::storage::copy::pool_space;
@@ -95,7 +97,7 @@ async fn machine(
     for (pool, _) in facts.pools.iter().filter(|(_, pool)| pool.is_ready) {
         let space = client.send(snapshot.aim(pool_space(pool), name)).await?;
         let [used, total] = [space.used, space.total].map(|bytes| bytes.max(0).unsigned_abs());
-        machine.pools.insert(pool.clone(), Usage { used, total });
+        machine.pools.insert(pool.clone(), Fill { used, total });
     }
     if let Some((_, update)) = reboot::read_os(cluster, snapshot, name).await? {
         let security = client

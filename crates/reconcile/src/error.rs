@@ -9,7 +9,7 @@ mod store;
 
 use core::time::Duration;
 
-use domain::value::issue::Issue;
+use domain_spec::value::issue::Issue;
 
 pub use image::ImageError;
 pub use member::StepError;
@@ -47,7 +47,7 @@ pub enum Error {
     #[error("the apply was stopped while app {app} was {phase}")]
     Held { app: String, phase: &'static str },
     /// The timeout has expired.
-    #[error("app {app} was still {phase} after {}", domain::value::duration::format(*limit))]
+    #[error("app {app} was still {phase} after {}", domain_spec::value::duration::format(*limit))]
     TimedOut {
         app: String,
         phase: &'static str,

@@ -11,12 +11,12 @@ mod network;
 use std::net::SocketAddr;
 use std::sync::OnceLock;
 
-use domain::app::observation::{Nics, Observation, Probe, Workload};
-use domain::app::oci::{Container, ExecOptions};
-use domain::app::spec::secret::Secrets;
-use domain::app::spec::{AppSpec, CHECK_TIMEOUT, Check};
-use domain::service::ServiceState;
-use domain::value::moment::Moment;
+use domain_fleet::observation::network::ServiceState;
+use domain_fleet::observation::{Nics, Observation, Probe, Workload};
+use domain_spec::app::oci::{Container, ExecOptions};
+use domain_spec::app::secret::Secrets;
+use domain_spec::app::{AppSpec, CHECK_TIMEOUT, Check};
+use domain_spec::value::moment::Moment;
 use incus::instance::{self, InstanceState};
 
 use crate::cluster::Cluster;
@@ -189,7 +189,7 @@ fn alive(state: &InstanceState) -> Probe {
 
 /// Formats output as a truncated `: <text>` suffix for a message. Empty output gives no suffix.
 fn quoted(text: &str) -> String {
-    let quote: String = domain::value::output::printable(text)
+    let quote: String = domain_spec::value::output::printable(text)
         .chars()
         .take(LONGEST_QUOTE)
         .collect();

@@ -14,9 +14,10 @@ mod sweep;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use domain::app::spec::{AppSpec, Kind};
-use domain::image::{Image, ImageConfig, ImageReference, ImageServer, Protocol};
-use domain::image::{OciName, Version};
+use domain_spec::app::{AppSpec, Kind};
+use domain_spec::image::{
+    Image, ImageConfig, ImageReference, ImageServer, OciName, Protocol, Version,
+};
 use incus::image;
 use incus::image_server::{self, ImageQuery, Name};
 

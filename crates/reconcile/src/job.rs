@@ -1,4 +1,4 @@
-//! The entry points for jobs. `domain::job` makes the decisions.
+//! The entry points for jobs. `domain_automation::job` makes the decisions.
 //!
 //! ```text
 //! apply    wait for a running run, take a snapshot, publish a revision, run the job if it has changed
@@ -17,10 +17,11 @@ mod follow;
 mod output;
 mod start;
 
-use domain::job::start::Obstacle;
-use domain::job::{Outcome, Run, RunRecord, Trigger, step};
-use domain::store::entry::Kind;
-use domain::value::issue::Issue;
+use domain_automation::job::start::Obstacle;
+use domain_fleet::job::record::{Outcome, Run, RunRecord, Trigger};
+use domain_fleet::job::step;
+use domain_fleet::store::entry::Kind;
+use domain_spec::value::issue::Issue;
 
 use crate::app::rollout::execute;
 use crate::context::fence::Fence;

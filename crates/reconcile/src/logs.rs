@@ -6,12 +6,13 @@ mod reader;
 
 use std::collections::BTreeMap;
 
-use domain::app::observation::{Observation, Workload};
-use domain::app::spec::place::Place;
-use domain::app::spec::secret::redact;
-use domain::logs::crash::{self, Crash};
-use domain::logs::{self, parse};
-use domain::value::moment::Moment;
+use domain_fleet::observation::{Observation, Workload};
+use domain_fleet::store::rollout_record::crash::Crash;
+use domain_spec::app::place::Place;
+use domain_spec::app::secret::redact;
+use domain_spec::logs;
+use domain_spec::value::moment::Moment;
+use domain_workloads::logs::{crash, parse};
 use incus::instance;
 use incus::log::{self, Part, Range};
 

@@ -1,6 +1,6 @@
 //! Creates, updates and removes cluster members.
 //!
-//! Each pass observes Incus, lets `domain::member` choose a step, and executes it. A call may be interrupted at any
+//! Each pass observes Incus, lets `domain_machines::member` choose a step, and executes it. A call may be interrupted at any
 //! request, and the next call continues from the state in Incus.
 
 mod attempts;
@@ -20,15 +20,14 @@ mod wait;
 
 use core::time::Duration;
 
-use domain::member::decision::Refusal;
-use domain::member::document::MemberEntry;
-use domain::member::observation::{Cluster as ObservedCluster, Observation};
-use domain::member::pending::JoinRecord;
-use domain::member::spec::{MemberSpec, OnDestroy, Role};
-use domain::member::{drift, removal};
-use domain::store::entry::ResumeInfo;
-use domain::store::history::EventKind;
-use domain::store::history::of_member;
+use domain_fleet::member::{MemberSpec, OnDestroy, Role};
+use domain_fleet::store::entry::ResumeInfo;
+use domain_fleet::store::history::{EventKind, of_member};
+use domain_fleet::store::join::JoinRecord;
+use domain_fleet::store::member::MemberEntry;
+use domain_machines::member::decision::Refusal;
+use domain_machines::member::observation::{Cluster as ObservedCluster, Observation};
+use domain_machines::member::{drift, removal};
 use futures_util::future::BoxFuture;
 use serde_json::Value as Json;
 

@@ -1,4 +1,4 @@
-//! Moves an app or a stack to another member. `domain::moves` makes the decisions.
+//! Moves an app or a stack to another member. `domain_protection::moves` makes the decisions.
 //!
 //! Each call may be interrupted at any request. The next call, or the agent, finishes the move or rolls it back.
 
@@ -14,7 +14,11 @@ mod switch;
 
 use core::time::Duration;
 
-use domain::moves::{Method, MoveRecord, Phase, Request, Site, Unit};
+use domain_fleet::moves::method::Method;
+use domain_fleet::moves::{MoveRecord, Phase};
+use domain_fleet::site::Site;
+use domain_fleet::unit::Unit;
+use domain_protection::moves::Request;
 use futures_util::FutureExt as _;
 use mover::Mover;
 

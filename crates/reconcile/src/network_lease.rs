@@ -1,4 +1,4 @@
-//! Sends the requests of network leases to Incus. `domain::network_lease` makes the decisions, and the agent talks to the
+//! Sends the requests of network leases to Incus. `domain_protection::network_lease` makes the decisions, and the agent talks to the
 //! kernel and the LAN.
 
 pub mod equipment;
@@ -6,8 +6,9 @@ pub(crate) mod fence;
 pub(crate) mod removal;
 pub(crate) mod shutdown;
 
-use domain::network_lease::guard::{self, Patch};
-use domain::network_lease::{LeaseMember, Step};
+use domain_fleet::store::network_lease::LeaseMember;
+use domain_protection::network_lease::Step;
+use domain_protection::network_lease::guard::{self, Patch};
 use incus::instance::{self, Instance};
 
 use crate::cluster::Cluster;

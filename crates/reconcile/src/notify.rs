@@ -1,9 +1,11 @@
-//! Delivers notifications and the heartbeat, and stores what was sent. `domain::notify` makes the decisions.
+//! Delivers notifications and the heartbeat, and stores what was sent. `domain_automation::notify` makes the decisions.
 
 use core::time::Duration;
 
-use domain::app::spec::secret::Secret;
-use domain::notify::{Message, NOTIFY_TEST, NotifyRecord, Payload, Receiver};
+use domain_automation::notify::{Message, NOTIFY_TEST, Payload};
+use domain_fleet::store::notify::NotifyRecord;
+use domain_spec::agent::receiver::Receiver;
+use domain_spec::app::secret::Secret;
 use incus::exec::exec_recorded;
 use incus::instance::Command;
 use incus::webhook;

@@ -13,15 +13,15 @@ use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
-use domain::app::observation::moves;
-use domain::app::observation::{
+use domain_fleet::facts::ForeignVolume;
+use domain_fleet::health::{Conditions, HealthReport};
+use domain_fleet::observation::{
     self, Dispute, Index, ListedInstance, Member, Nics, Observation, ObservedVolume, Workload,
+    moves,
 };
-use domain::app::preflight::ForeignVolume;
-use domain::app::spec::{is_volume_name, key};
-use domain::health::{Conditions, HealthReport};
-use domain::install::machine::disk;
-use domain::store::rollout_record::RolloutRecord;
+use domain_fleet::store::rollout_record::RolloutRecord;
+use domain_spec::app::{is_volume_name, key};
+use domain_spec::value::size;
 use futures_util::future::BoxFuture;
 use incus::instance;
 use incus::operation::{self, Operation, Progress};
@@ -281,7 +281,7 @@ pub(crate) fn app_volume(pool: &str, volume: volume::Volume) -> Option<(String, 
     }
     let seen = ObservedVolume {
         place,
-        size: key("size").and_then(|text| disk::parse_size(text)),
+        size: key("size").and_then(|text| size::parse_size(text)),
         owner: crate::app::volume::last_owner_and_mode(&volume.config).0,
         is_new: key(key::NEW).is_some_and(|text| !text.is_empty()),
         volume: of,
@@ -294,6 +294,8 @@ pub(crate) fn app_volume(pool: &str, volume: volume::Volume) -> Option<(String, 
 
 #[cfg(test)]
 mod tests {
+    use domain_spec::app::key;
+
     use super::*;
 
     /// Projects with `features.storage.volumes=false` all keep their volumes in the project `default`, so they see each

@@ -1,10 +1,10 @@
-//! Lets an apply or a destroy follow the rules of `domain::operation`.
+//! Lets an apply or a destroy follow the rules of `domain_fleet::operation`.
 
 use core::time::Duration;
 use std::sync::Arc;
 
-use domain::moves::Unit;
-use domain::operation::{self, Admission, Kind, Target};
+use domain_fleet::operation::{self, Admission, Kind, Target};
+use domain_fleet::unit::Unit;
 use tokio::time::sleep;
 
 use crate::context::retry::retry_transient;

@@ -1,4 +1,4 @@
-//! Takes snapshots, and makes standby copies and backups. `domain::protection` makes the decisions, and `moves`
+//! Takes snapshots, and makes standby copies and backups. `domain_protection` makes the decisions, and `moves`
 //! executes restores and failovers.
 //!
 //! Each call may be interrupted at any request. The `DataRecord` tells the next call what is complete.
@@ -22,9 +22,9 @@ mod snapshot;
 pub(crate) mod standby;
 pub(crate) mod upgrade;
 
-use domain::moves::Unit;
-use domain::protection::Activity;
-use domain::protection::duty::Duty;
+use domain_fleet::data::Activity;
+use domain_fleet::unit::Unit;
+use domain_protection::duty::Duty;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 

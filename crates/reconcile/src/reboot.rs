@@ -1,10 +1,11 @@
-//! Runs a rolling reboot. `domain::reboot` makes the decisions.
+//! Runs a rolling reboot. `domain_automation::reboot` makes the decisions.
 
 mod round;
 
-use domain::operation::{self, Operation};
-use domain::reboot::{OsUpdate, Phase, RebootRecord, blocker, due_members, obstacles};
-use domain::store::entry::{Kind, RevisionName};
+use domain_automation::reboot::{OsUpdate, blocker, due_members, obstacles};
+use domain_fleet::operation::{self, Operation};
+use domain_fleet::store::entry::{Kind, RevisionName};
+use domain_fleet::store::reboot::{Phase, RebootRecord};
 use incus::os;
 use round::Round;
 

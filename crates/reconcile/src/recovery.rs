@@ -3,11 +3,10 @@
 use core::time::Duration;
 use std::io::ErrorKind;
 
-use domain::recovery::FenceRecord;
-use domain::recovery::lease::LeaseRecord;
-use domain::recovery::lease::Suspect;
-use domain::store::history::EventKind;
-use domain::store::history::{Author, Event, of_member};
+use domain_fleet::store::fence::FenceRecord;
+use domain_fleet::store::history::{Author, Event, EventKind, of_member};
+use domain_fleet::store::sanlock::LeaseRecord;
+use domain_protection::recovery::lease::Suspect;
 use incus::error::TransportError;
 use incus::service::{self, Via};
 
@@ -75,7 +74,7 @@ pub async fn check(
         .get(member)
         .map_or("", |url| url.trim_start_matches("https://"));
     // Another member may hold the address of an app and refuse connections, so only an accepted one counts there.
-    let endpoints = domain::recovery::endpoints(&snapshot.fleet, member)
+    let endpoints = domain_protection::recovery::endpoints(&snapshot.fleet, member)
         .into_iter()
         .map(|endpoint| (endpoint.to_string(), false));
     let probe = &probe;
@@ -113,7 +112,7 @@ pub async fn confirm(
 /// Fences a member whose leases are dead. Any agent may do this, because the record only states a fact.
 pub async fn fence_by_lease(cluster: &Cluster, suspect: &Suspect) -> Result<(), Error> {
     let author = Author {
-        name: domain::recovery::SANLOCK.to_owned(),
+        name: domain_fleet::store::fence::SANLOCK.to_owned(),
         at: clock::now(),
     };
     store_fence(

@@ -1,4 +1,4 @@
-//! Manages services: the network forwards through which users reach an app. `domain::service` makes the decisions.
+//! Manages services: the network forwards through which users reach an app. `domain_workloads::service` makes the decisions.
 
 pub mod bridge;
 mod check;
@@ -17,9 +17,10 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
-use domain::app::spec::AppSpec;
-use domain::service::{ForwardKey, Network, Port, ServiceState, Transport};
-use domain::store::rollout_record::RolloutRecord;
+use domain_fleet::observation::network::{ForwardKey, Network, ServiceState};
+use domain_fleet::store::rollout_record::RolloutRecord;
+use domain_spec::app::AppSpec;
+use domain_spec::service::{Port, Transport};
 use futures_util::future::join_all;
 use incus::Request;
 use tokio::time::Instant;

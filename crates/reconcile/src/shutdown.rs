@@ -1,11 +1,13 @@
-//! Prepares, cancels and ends the shutdown of the site. `domain::shutdown` makes the decisions.
+//! Prepares, cancels and ends the shutdown of the site. `domain_automation::shutdown` makes the decisions.
 
 use core::time::Duration;
 
-use domain::app::rollout::step::StepOutput;
-use domain::protection::autostart::Change;
-use domain::shutdown::{Plan, ShutdownRecord, Stop};
-use domain::store::history::EventKind;
+use domain_automation::shutdown;
+use domain_automation::shutdown::{Plan, Stop};
+use domain_fleet::store::history::EventKind;
+use domain_fleet::store::shutdown::ShutdownRecord;
+use domain_protection::autostart::Change;
+use domain_workloads::rollout::step::StepOutput;
 use futures_util::future::join_all;
 use incus::os;
 use tokio::time::timeout;
@@ -112,7 +114,7 @@ async fn stop_in_order(context: &Context, stops: &[Stop]) -> Vec<String> {
 
 async fn mark(context: &Context, record: &ShutdownRecord) -> Result<(), Error> {
     let snapshot = retry_transient(|| read_basic(&context.cluster)).await?;
-    let marks = record.marks(&snapshot.view(&context.cluster.project));
+    let marks = shutdown::marks(record, &snapshot.view(&context.cluster.project));
     retry_transient(|| autostart::set(context, &marks)).await
 }
 
@@ -124,7 +126,7 @@ pub async fn cancel(context: &Context) -> Result<bool, Error> {
     };
     let (view, fence) = (snapshot.view(&context.cluster.project), Fence::new(context));
     // With its mark, the agent retries a workload that fails to start here.
-    let mut result = autostart::set(context, &record.marks(&view)).await;
+    let mut result = autostart::set(context, &shutdown::marks(record, &view)).await;
     for workload in record.stopped(&view) {
         result = result.and(retry_transient(|| start(&fence, &workload.name)).await);
     }

@@ -1,4 +1,4 @@
-//! Applies and destroys a stack: its entry in the fleet project and its shared volumes. `domain::stack` makes the
+//! Applies and destroys a stack: its entry in the fleet project and its shared volumes. `domain_workloads::stack` makes the
 //! decisions.
 //!
 //! ```text
@@ -20,18 +20,20 @@ pub(crate) mod observe;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use domain::app::spec::VolumeClass;
-use domain::app::spec::secret::SecretMap;
-use domain::moves::Unit;
-use domain::operation;
-use domain::stack::observed::ObservedVolume;
-use domain::stack::step::{self, Step};
-use domain::stack::{self, StackSpec, admit};
-use domain::store::Fleet;
-use domain::store::entry::{Applied, Entry, Executor, Kind, RevisionName};
-use domain::store::rollout_record::RolloutRecord;
-use domain::value::issue::Issue;
-use domain::volume_config;
+use domain_fleet::store::Fleet;
+use domain_fleet::store::entry::{Applied, Entry, Executor, Kind, RevisionName};
+use domain_fleet::store::rollout_record::RolloutRecord;
+use domain_fleet::unit::Unit;
+use domain_fleet::{operation, volume_config};
+use domain_protection::moves::pin::stack_with_member_of_data;
+use domain_spec::app::VolumeClass;
+use domain_spec::app::secret::SecretMap;
+use domain_spec::stack::{self, StackSpec};
+use domain_spec::value::issue::Issue;
+use domain_workloads::stack::admit;
+use domain_workloads::stack::isolation::check_stack;
+use domain_workloads::stack::observed::ObservedVolume;
+use domain_workloads::stack::step::{self, Step};
 use futures_util::future::{BoxFuture, try_join};
 use incus::storage::volume as request;
 use serde_json::Value as Json;
@@ -198,7 +200,7 @@ async fn prepare(
         .stack(name)
         .and_then(|entry| entry.spec.as_ref());
     let declared = &published.map_or_else(
-        || declared.clone().with_member_of_data(&snapshot.fleet),
+        || stack_with_member_of_data(declared.clone(), &snapshot.fleet),
         |published| declared.clone().with_member_of(published),
     );
     let observed = snapshot.stack(name);
@@ -206,7 +208,7 @@ async fn prepare(
     facts.forbid_members(&mut members);
     let (mut spec, mut issues) = admit::with_pools(declared, published, &facts);
     issues.extend(facts.missing_project());
-    issues.extend(stack::isolation::check_stack(&spec, &facts));
+    issues.extend(check_stack(&spec, &facts));
     issues.extend(snapshot.shared_volumes.taken(&spec));
     match admit::choose_member(declared, &observed, &snapshot.fleet, &members) {
         Ok(member) => spec.member = member,
@@ -216,7 +218,7 @@ async fn prepare(
         }
     }
     issues.extend(admit::check_change(&spec, published, &observed));
-    issues.extend(domain::protection::admit::check_stack(
+    issues.extend(domain_protection::admit::check_stack(
         &spec,
         &snapshot.fleet,
         &facts,

@@ -19,10 +19,11 @@ mod tombstone;
 
 use std::sync::Arc;
 
-use domain::app::spec::secret::Secrets;
-use domain::store::entry::{self, Applied, Document, Entry, Kind, RevisionName};
-use domain::store::rollout_record::RolloutRecord;
-use domain::value::moment::Moment;
+use domain_fleet::store::entry::{self, Applied, Document, Entry, Kind, RevisionName};
+use domain_fleet::store::rollout_record::RolloutRecord;
+pub use domain_fleet::store::{AppRecord, Fleet};
+use domain_spec::app::secret::Secrets;
+use domain_spec::value::moment::Moment;
 use futures_util::future::BoxFuture;
 use incus::profile::{self, ProfilePut};
 
@@ -32,7 +33,6 @@ use crate::context::retry::retry_transient;
 use crate::error::{Error, StoreError};
 
 use document::Keys;
-pub use domain::store::{AppRecord, Fleet};
 pub use tombstone::{clear, sweep};
 
 /// The profile key that holds a unique id for each write. The id tells an apply whether it wrote a revision itself, or

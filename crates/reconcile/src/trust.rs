@@ -1,16 +1,16 @@
-//! Applies and destroys a `homelab_trust`. `domain::trust` makes the decisions.
+//! Applies and destroys a `homelab_trust`. `domain_machines::trust` makes the decisions.
 
 mod fallback;
 mod proof;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use domain::app::observation::MemberStatus;
-use domain::doctor::{Certificate, CertificateKind};
-use domain::member::observation::TrustKind;
-use domain::trust::step::{self, Location, Step};
-use domain::trust::{Certificates, ObservedTrust, StoreEntry, TrustRecord, check, outdated};
-use domain::value::issue::Issue;
+use domain_automation::doctor::{Certificate, CertificateKind};
+use domain_fleet::observation::MemberStatus;
+use domain_fleet::store::trust::{Certificates, TrustKind, TrustRecord};
+use domain_machines::trust::step::{self, Location, Step};
+use domain_machines::trust::{ObservedTrust, StoreEntry, check, outdated};
+use domain_spec::value::issue::Issue;
 use incus::certificate_store::{self, Kind};
 use incus::{Fingerprint, Identity, profile};
 use serde::de::DeserializeOwned;

@@ -1,12 +1,12 @@
-//! Finds and deletes what a `tofu destroy` leaves in Incus. `domain::uninstall` decides what is ours.
+//! Finds and deletes what a `tofu destroy` leaves in Incus. `domain_automation::uninstall` decides what is ours.
 
 use core::time::Duration;
 
-use domain::app::observation::BASE_IMAGE;
-use domain::app::spec::agent::shipped_version;
-use domain::helper::is_helper;
-use domain::store::project::DESCRIPTION;
-use domain::uninstall::{self, Leftovers};
+use domain_automation::uninstall::{self, Leftovers};
+use domain_fleet::helper::is_helper;
+use domain_fleet::observation::BASE_IMAGE;
+use domain_fleet::store::project::DESCRIPTION;
+use domain_spec::app::agent::shipped_version;
 use incus::instance::{self, Instance};
 use incus::{image, profile, project};
 

@@ -1,13 +1,12 @@
-//! Executes the lookups and the steps of automatic updates. `domain::update` makes the decisions.
+//! Executes the lookups and the steps of automatic updates. `domain_automation::update` makes the decisions.
 
-use domain::app::spec::AppSpec;
-use domain::protection::failed_upgrade;
-use domain::store::history::EventKind;
-use domain::store::{AppRecord, Fleet};
-use domain::update::{
-    Lookup, LookupFailure, LookupRecord, Pending, Step, UpdateRecord, check_volumes,
-    describe_finished, short_digest,
-};
+use domain_automation::update::{Step, check_volumes, describe_finished, short_digest};
+use domain_fleet::store::history::EventKind;
+use domain_fleet::store::lookup::{Lookup, LookupFailure, LookupRecord};
+use domain_fleet::store::update::{Pending, UpdateRecord};
+use domain_fleet::store::{AppRecord, Fleet};
+use domain_protection::failed_upgrade;
+use domain_spec::app::AppSpec;
 use incus::image_server;
 
 use crate::app::preflight;

@@ -1,8 +1,9 @@
 //! Takes, copies, clones and deletes the snapshots of custom volumes, and changes the roles of volumes.
 
-use domain::moves::{Rename, Round};
-use domain::volume_config::{SIZE, size_of_copy};
-use domain::volume_copy::{Role, StoredVolume, VolumeCopy};
+use domain_fleet::moves::round::Round;
+use domain_fleet::moves::volumes::Rename;
+use domain_fleet::volume_config::{SIZE, size_of_copy};
+use domain_fleet::volume_copy::{Role, StoredVolume, VolumeCopy};
 use futures_util::future::try_join_all;
 use incus::Request;
 use incus::storage::copy::{self, CopySource};

@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use domain::moves::{NewVolume, PoolSpace, Site};
-use domain::volume_copy::{StoredVolume, is_copy_on_write};
+use domain_fleet::facts::PoolSpace;
+use domain_fleet::moves::restore::volumes::NewVolume;
+use domain_fleet::site::Site;
+use domain_fleet::volume_copy::{StoredVolume, is_copy_on_write};
 use incus::storage::copy;
 
 use crate::app::volume::used_bytes;

@@ -5,15 +5,16 @@ mod sync;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use domain::agent::FleetView;
-use domain::agent::report::{self, Object, Report};
-use domain::app::observation::{self, MemberStatus};
-use domain::moves::Unit;
-use domain::protection::Activity;
-use domain::protection::readiness::Readiness;
-use domain::protection::report::{last_backup, last_copy, overdue_since, surviving_copy};
-use domain::recovery;
-use domain::value::moment::Moment;
+use domain_fleet::data::Activity;
+use domain_fleet::observation::{self, MemberStatus};
+use domain_fleet::report::Report;
+use domain_fleet::report::object::Object;
+use domain_fleet::unit::Unit;
+use domain_fleet::view::FleetView;
+use domain_protection::readiness::Readiness;
+use domain_protection::recovery;
+use domain_protection::report::{last_backup, last_copy, overdue_since, surviving_copy};
+use domain_spec::value::moment::Moment;
 use jiff::Timestamp;
 
 use crate::model::{
@@ -64,14 +65,14 @@ impl FleetStatus {
             .filter(|_| fleet.rebooting().is_some())
             .map(|(_, record)| Change {
                 object: Object::Fleet.to_string(),
-                activity: record.note(view).summary,
+                activity: domain_automation::reboot::note(record, view).summary,
                 by: record.by.clone(),
                 since: Some(time(record.since)),
                 progress: None,
             });
         let units = Vec::from_iter(fleet.protected_units().into_iter().filter(has_wanted));
         let transfers = units.iter().flat_map(|unit| {
-            domain::operation::report::transfers(view, unit)
+            domain_protection::report::activity::transfers(view, unit)
                 .into_iter()
                 .map(|activity| Change {
                     object: unit.to_string(),
@@ -166,8 +167,8 @@ pub(crate) fn time(moment: Moment) -> Timestamp {
     Timestamp::from_millisecond(moment.0).unwrap_or_default()
 }
 
-impl From<&report::Finding> for Finding {
-    fn from(finding: &report::Finding) -> Self {
+impl From<&domain_fleet::report::Finding> for Finding {
+    fn from(finding: &domain_fleet::report::Finding) -> Self {
         Self {
             object: finding.object.to_string(),
             summary: finding.summary.clone(),
@@ -180,8 +181,8 @@ impl From<&report::Finding> for Finding {
     }
 }
 
-impl From<&domain::store::history::Event> for Event {
-    fn from(event: &domain::store::history::Event) -> Self {
+impl From<&domain_fleet::store::history::Event> for Event {
+    fn from(event: &domain_fleet::store::history::Event) -> Self {
         Self {
             time: time(event.at),
             kind: event.kind,

@@ -1,6 +1,6 @@
 //! A device in `homelabctl status --json`. Scripts read it, so fields are only added.
 
-use domain::device::report::DeviceView;
+use domain_devices::report::DeviceView;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 

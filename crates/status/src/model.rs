@@ -1,6 +1,6 @@
 //! The documents that `/status.json` and `homelabctl status --json` print. Scripts read them, so fields are only added.
 
-pub use domain::agent::report::AppState;
+pub use domain_automation::agent::report::AppState;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -19,14 +19,14 @@ pub struct AgentStatus {
     pub passes: u64,
     pub failed_passes: u64,
     #[serde(default)]
-    pub outcomes: domain::agent::outcomes::Outcomes,
+    pub outcomes: domain_automation::agent::outcomes::Outcomes,
     /// Why the last pass has failed. If set, `fleet` is outdated.
     pub read_error: Option<String>,
     /// The result of the last complete pass.
     pub fleet: Option<FleetStatus>,
     /// Sampled once a minute.
     #[serde(default)]
-    pub usage: domain::usage::Usage,
+    pub usage: domain_automation::usage::Usage,
     /// The declared host names of the page.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hosts: Option<Vec<String>>,
@@ -244,7 +244,7 @@ pub enum SyncState {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Event {
     pub time: Timestamp,
-    pub kind: domain::store::history::EventKind,
+    pub kind: domain_fleet::store::history::EventKind,
     pub subject: String,
     pub text: String,
     pub reason: Option<String>,
@@ -262,7 +262,7 @@ impl FleetStatus {
             .map(|finding| &mut finding.reason);
         let of_events = self.history.iter_mut().map(|event| &mut event.reason);
         for reason in of_findings.chain(of_events).flatten() {
-            reason.truncate(domain::value::output::without_output(reason).len());
+            reason.truncate(domain_spec::value::output::without_output(reason).len());
         }
         self
     }

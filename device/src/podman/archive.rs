@@ -5,9 +5,9 @@ use std::io;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE;
-use domain::app::spec::Owner;
-use domain::device::spec::Container;
-use domain::device::volumes::Volume;
+use domain_devices::spec::Container;
+use domain_devices::volumes::Volume;
+use domain_spec::app::Owner;
 use hyper::Method;
 use serde_json::Value as Json;
 use tar::{Builder, EntryType, Header};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use domain::device::checkpoint::Checkpoint;
+use domain_devices::checkpoint::Checkpoint;
 use hyper::Method;
 use serde_json::json;
 

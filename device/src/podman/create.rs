@@ -2,10 +2,10 @@
 
 use std::io::{self, Read as _};
 
-use domain::device::image::ImageName;
-use domain::device::pass::STOP_GRACE;
-use domain::device::spec::Container;
-use domain::device::volumes::Volume;
+use domain_devices::image::ImageName;
+use domain_devices::pass::STOP_GRACE;
+use domain_devices::spec::Container;
+use domain_devices::volumes::Volume;
 use hyper::Method;
 use serde_json::{Value as Json, json};
 

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use domain::device::pass::{Observed, State};
-use domain::device::spec::Claim;
-use domain::service::Transport;
+use domain_devices::pass::{Observed, State};
+use domain_devices::spec::Claim;
+use domain_spec::service::Transport;
 use serde::Deserialize;
 
 use super::http::Call;

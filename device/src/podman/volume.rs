@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use domain::device::pass::Observed;
-use domain::device::volumes::{Volume, is_inherited};
+use domain_devices::pass::Observed;
+use domain_devices::volumes::{Volume, is_inherited};
 use serde::Deserialize;
 use serde_json::{Value as Json, json};
 

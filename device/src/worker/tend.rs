@@ -1,7 +1,7 @@
 //! The part of a pass that needs no document.
 
-use domain::app::spec::Health;
-use domain::device::pass::State;
+use domain_devices::pass::State;
+use domain_spec::app::Health;
 
 use super::Worker;
 use crate::check;

@@ -1,7 +1,7 @@
 //! The `nats` attribute of the provider block: its schema, validation and settings.
 
-use domain::device::config::{self, ADMIN, Login, Server};
-use domain::value::given::Given;
+use domain_devices::config::{self, ADMIN, Login, Server};
+use domain_spec::value::given::Given;
 use tfplugin::{Attribute, Diagnostic, Diagnostics, Path, Value};
 
 use super::{EnvLookup, from_environment};

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use domain::app::spec::secret::Secret;
-use domain::image::login::{self, Login, Logins};
+use domain_spec::app::secret::Secret;
+use domain_spec::image::login::{self, Login, Logins};
 use tfplugin::{Attribute, Diagnostic, Diagnostics, Path, Value};
 
 /// The maximum length of a user name or password, in bytes. Service account keys have a few kilobytes.

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use domain::agent::report;
+use domain_automation::agent::report;
 use reconcile::observe::snapshot::Snapshot;
 use tfplugin::{Attribute, Call, DataSource, Diagnostics, Schema, Type, Value};
 

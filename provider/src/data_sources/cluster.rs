@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use domain::member::observation::{Roles, Status};
-use domain::member::{self, Voter};
+use domain_fleet::member::quorum::{self, Voter};
+use domain_machines::member::observation::{Roles, Status};
 use futures_util::future::join_all;
 use incus::cluster::{self, Member};
 use incus::server::{self, Server};
@@ -185,7 +185,7 @@ fn tolerance(seen: &ClusterInfo) -> usize {
         online: !is_offline(member),
     };
     let voters: Vec<Voter> = seen.members.iter().map(voter).collect();
-    member::fault_tolerance(&voters)
+    quorum::fault_tolerance(&voters)
 }
 
 impl ClusterSource {

@@ -3,8 +3,8 @@
 use crate::diagnose;
 use crate::session::Session;
 use async_trait::async_trait;
-use domain::agent::FleetView;
-use domain::recovery::{self, Fate, Outlook};
+use domain_fleet::view::FleetView;
+use domain_protection::recovery::{self, Fate, Outlook};
 use std::sync::Arc;
 use tfplugin::{Attribute, Call, DataSource, Diagnostics, Schema, Value};
 

@@ -1,8 +1,8 @@
 //! Warnings about the fleet's agent.
 
-use domain::agent::report::Finding;
-use domain::app::spec::{AppSpec, agent};
-use domain::store::hold::Hold;
+use domain_fleet::report::Finding;
+use domain_fleet::store::hold::Hold;
+use domain_spec::app::{AppSpec, agent};
 use tfplugin::Diagnostic;
 
 /// Warns that the fleet runs an agent that is newer than this provider.

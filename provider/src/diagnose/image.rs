@@ -1,6 +1,6 @@
 //! Advice for errors from image servers and registries.
 
-use domain::image::{Image, ImageServer, Protocol};
+use domain_spec::image::{Image, ImageServer, Protocol};
 use incus::remote::well_known;
 use incus::{ClientPaths, image_server};
 use tfplugin::{Diagnostic, Value};

@@ -1,6 +1,6 @@
 //! Warnings about the workloads and volumes that a destroy or a replacement keeps.
 
-use domain::app::observation::ObservedVolume;
+use domain_fleet::observation::ObservedVolume;
 use tfplugin::Diagnostic;
 
 /// Explains the replacement that OpenTofu plans after the first apply of an app failed.

@@ -1,9 +1,8 @@
 //! Diagnostics about cluster members. The domain's messages describe the problem with the machine, and this module adds
 //! what to do in OpenTofu.
 
-use domain::member::removal;
-use domain::value::duration;
-use domain::value::name as names;
+use domain_machines::member::removal;
+use domain_spec::value::{duration, name};
 use reconcile::error::{Error, StepError, StoreError};
 use reconcile::member::MemberError;
 use tfplugin::Diagnostic;
@@ -93,8 +92,8 @@ pub(crate) fn misnamed_member(name: &str) -> Diagnostic {
     Diagnostic::error(format!("Member {name} cannot be imported under this name")).detail(format!(
         "The names of members become part of hostnames, so they may only have lower-case letters, digits and hyphens, \
          and at most {} characters. {} The member's instances keep running during the rename. Then import the member by its new name.",
-        names::NAME_LENGTH,
-        names::rename_member_hint(name)
+        name::NAME_LENGTH,
+        name::rename_member_hint(name)
     ))
 }
 

@@ -1,8 +1,8 @@
 //! Diagnostics for apps that the provider refuses to change, and for missing or foreign entries in the fleet project.
 
-use domain::app::observation::{Observation, ObservedVolume, Workload};
-use domain::app::render::PROTECTION;
-use domain::store::entry::Refusal;
+use domain_fleet::observation::{Observation, ObservedVolume, Workload};
+use domain_fleet::store::entry::Refusal;
+use domain_spec::app::keys::PROTECTION;
 use tfplugin::Diagnostic;
 
 use super::capitalised;
@@ -154,7 +154,7 @@ pub(crate) fn volumes_left(name: &str, left: &[ObservedVolume]) -> Diagnostic {
 
 #[cfg(test)]
 mod tests {
-    use domain::store::entry::{Kind, RevisionName};
+    use domain_fleet::store::entry::{Kind, RevisionName};
     use reconcile::error::{Error, StoreError};
 
     use super::*;

@@ -1,11 +1,11 @@
 //! Warnings about services and the health of apps.
 
-use domain::agent::report::Finding;
-use domain::app::spec::AppSpec;
+use domain_automation::doctor::SilentEndpoint;
+use domain_fleet::report::Finding;
+use domain_spec::app::AppSpec;
+use domain_spec::value::duration;
+use domain_workloads::service::check::Outage;
 
-use domain::doctor::SilentEndpoint;
-use domain::service::check::Outage;
-use domain::value::duration;
 use reconcile::service::netfilter::NoNetfilter;
 use tfplugin::Diagnostic;
 

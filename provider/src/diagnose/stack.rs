@@ -1,6 +1,6 @@
 //! Diagnostics about stacks.
 
-use domain::stack::observed::ObservedVolume;
+use domain_workloads::stack::observed::ObservedVolume;
 use reconcile::error::{Error, StoreError};
 use reconcile::stack::StackError;
 use tfplugin::{Diagnostic, Diagnostics};

@@ -54,7 +54,7 @@ fn guides_have_front_matter() {
 #[test]
 fn schemas_of_the_fleet_store_are_published() {
     let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/schemas");
-    for (kind, schema) in domain::store::schema::published() {
+    for (kind, schema) in domain_fleet::store::schema::published() {
         let path = format!("{folder}/{kind}.json");
         if std::env::var_os("UPDATE_DOCS").is_some() {
             std::fs::write(&path, &schema).expect("writing a schema");

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use domain::value::{issue, name};
+use domain_spec::value::{issue, name};
 use incus::cluster::token;
 use tfplugin::{
     Attribute, Call, Diagnostic, Diagnostics, EphemeralResource, Opened, Schema, Type, Value,

@@ -136,7 +136,7 @@ fn validate_common_name(value: &Value) -> Result<(), Diagnostic> {
 fn validate_validity(value: &Value) -> Result<(), Diagnostic> {
     validate_duration(value)?;
     let text = value.as_str().unwrap_or_default();
-    match domain::value::duration::parse(text) {
+    match domain_spec::value::duration::parse(text) {
         Ok(validity) if validity >= SHORTEST_VALIDITY => Ok(()),
         Ok(_) => Err(
             Diagnostic::error("The validity of a certificate is too short").detail(format!(
@@ -154,7 +154,7 @@ fn validate_validity(value: &Value) -> Result<(), Diagnostic> {
 
 fn client_certificate(config: &Value) -> CertificateSpec {
     let validity = config.attr("validity").as_str();
-    let validity = validity.and_then(|text| domain::value::duration::parse(text).ok());
+    let validity = validity.and_then(|text| domain_spec::value::duration::parse(text).ok());
     let common_name = config.attr("common_name").as_str();
     CertificateSpec {
         common_name: common_name.unwrap_or(DEFAULT_COMMON_NAME).to_owned(),

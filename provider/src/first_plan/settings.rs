@@ -2,9 +2,9 @@
 //!
 //! The full check happens in the apply, which writes them to a temporary profile so that Incus validates them.
 
-use domain::app::preflight::Facts;
-use domain::app::spec::Template;
-use domain::install::machine::disk::parse_size;
+use domain_fleet::facts::Facts;
+use domain_spec::app::Template;
+use domain_spec::value::size::parse_size;
 use tfplugin::{Diagnostic, Path};
 
 use crate::spelling::closest;

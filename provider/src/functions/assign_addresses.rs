@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
-use domain::install::network::{self, Config, CurrentAddresses};
-use domain::value::given::Given;
-use domain::value::issue::{Issue, Step};
+use domain_machines::install::network::{self, Config, CurrentAddresses};
+use domain_spec::value::given::Given;
+use domain_spec::value::issue::{Issue, Step};
 use tfplugin::{Function, FunctionError, Parameter, Signature, Type, Value};
 
 use crate::given::{given, text, texts};

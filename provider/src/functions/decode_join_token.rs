@@ -1,7 +1,7 @@
 //! The `decode_join_token` function: shows the contents of a join token, for debugging a failed join. The result may
 //! end up in an output or the state, so neither the result nor an error may contain the secret.
 
-use domain::value::token::JoinToken;
+use domain_spec::value::token::JoinToken;
 use tfplugin::{Function, FunctionError, Parameter, Signature, Type, Value};
 
 pub(crate) struct DecodeJoinToken;

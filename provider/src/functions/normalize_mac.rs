@@ -1,6 +1,6 @@
 //! The `normalize_mac` function: formats a MAC address in lower case with colons.
 
-use domain::value::mac::{self, Mac};
+use domain_spec::value::mac::{self, Mac};
 use tfplugin::{Function, FunctionError, Parameter, Signature, Type, Value};
 
 pub(crate) struct NormalizeMac;

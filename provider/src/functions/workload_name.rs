@@ -1,6 +1,6 @@
 //! The `workload_name` function: returns the Incus instance name for one generation of an app.
 
-use domain::app::spec::workload::{self, Error};
+use domain_spec::app::workload::{self, Error};
 use tfplugin::{Function, FunctionError, Parameter, Signature, Type, Value};
 
 pub(crate) struct WorkloadName;

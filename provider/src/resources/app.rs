@@ -125,7 +125,8 @@ impl Resource for App {
         let of_secrets = secret_check::of_app(&self.session, config, prior);
         let of_standby = async {
             let mut found =
-                standby::warnings(&self.session, domain::moves::Unit::App, config, prior).await;
+                standby::warnings(&self.session, domain_fleet::unit::Unit::App, config, prior)
+                    .await;
             if let Some(spec) = &spec {
                 let planned = self.planned.in_stack_of(spec);
                 found.extend(standby::check_app(&self.session, spec, &planned).await);
@@ -135,7 +136,7 @@ impl Resource for App {
         let of_move = async {
             let name = prior.attr("name").as_str().map(str::to_owned);
             let members = [prior, config].map(|object| object.attr("placement").attr("member"));
-            let unit = name.map(domain::moves::Unit::App);
+            let unit = name.map(domain_fleet::unit::Unit::App);
             Diagnostics::from_iter(
                 super::interruptions::of_move(&self.session, unit, members).await,
             )

@@ -14,9 +14,9 @@ mod state;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use domain::member::claim;
-use domain::member::observation::Status;
-use domain::value::name as names;
+use domain_machines::member::claim;
+use domain_machines::member::observation::Status;
+use domain_spec::value::name;
 use reconcile::cluster::Cluster;
 use reconcile::member::{Changes, ClusterSnapshot, MembersSnapshot};
 use tfplugin::{
@@ -264,7 +264,7 @@ impl ClusterMember {
                 )),
             );
         };
-        if names::check_name(name).is_err() {
+        if name::check_name(name).is_err() {
             return Err(diagnose::misnamed_member(name));
         }
         let entry = entries.get(name).filter(|entry| entry.deleted.is_none());

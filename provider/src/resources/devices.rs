@@ -12,9 +12,9 @@ mod server;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use domain::device::fleet::{Fleet, Records};
-use domain::device::report::Snapshot;
-use domain::device::wait::Subject;
+use domain_devices::fleet::{Fleet, Records};
+use domain_devices::report::Snapshot;
+use domain_devices::wait::Subject;
 use nats::Kind;
 use serde::Serialize;
 use tfplugin::{
@@ -211,7 +211,7 @@ fn warning(diagnostic: Diagnostic) -> Diagnostic {
     }
 }
 
-fn finding(finding: domain::agent::report::Finding) -> Diagnostic {
+fn finding(finding: domain_fleet::report::Finding) -> Diagnostic {
     let reason = finding
         .reason
         .map(|reason| format!("{reason}\n\n"))

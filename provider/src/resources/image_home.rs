@@ -2,8 +2,9 @@
 
 use core::time::Duration;
 
-use domain::app::oci::home;
-use domain::app::spec::AppSpec;
+use domain_fleet::observation::index;
+use domain_spec::app::AppSpec;
+use domain_spec::app::oci::home;
 use reconcile::cluster::Cluster;
 use reconcile::image;
 use tfplugin::{Diagnostics, Value};
@@ -25,7 +26,7 @@ pub(super) async fn of_app(session: &Session, config: &Value) -> Diagnostics {
             .filter(|spec| leaves_home_open(spec, config))?;
         let (cluster, look) = look(session).await?;
         let published = look.fleet.apps.get(&spec.name)?.spec()?;
-        let workloads = home::workloads(&spec.name, &look.listing.instances);
+        let workloads = index::configs_of_app(&spec.name, &look.listing.instances);
         if home::earlier_choice(Some(published), &workloads, false)? {
             return None;
         }

@@ -2,9 +2,11 @@
 //! only in the state.
 
 use async_trait::async_trait;
-use domain::install::machine::{self, Advice, Declared, DeclaredNetwork, DeclaredSecurity};
-use domain::value::mac::Mac;
-use domain::value::name;
+use domain_machines::install::machine::{
+    self, Advice, Declared, DeclaredNetwork, DeclaredSecurity,
+};
+use domain_spec::value::mac::Mac;
+use domain_spec::value::name;
 use tfplugin::{
     Applied, Attribute, Call, CreateRequest, DeleteRequest, Diagnostic, Diagnostics, ImportRequest,
     Imported, Plan, ReadRequest, ReadState, Resource, Schema, Type, UpdateRequest, Value,
@@ -117,7 +119,7 @@ impl Resource for Instance {
     /// Imports only the name, because this resource has no object in Incus. The next plan adds the other attributes.
     async fn import(&self, request: ImportRequest, _call: &Call) -> Imported {
         let issue = name::issue(
-            domain::value::issue::attribute("name"),
+            domain_spec::value::issue::attribute("name"),
             "machine",
             &request.id,
         );

@@ -1,7 +1,8 @@
 //! Warns of the apps, addresses and jobs that a move, or work on a member, interrupts. Plans use the read of the refresh.
 
-use domain::interruption::{MemberWork, left_by_evacuation};
-use domain::moves::{Unit, describe_declared};
+use domain_automation::maintenance::{MemberWork, left_by_evacuation};
+use domain_fleet::unit::Unit;
+use domain_protection::moves::describe_declared;
 use reconcile::cluster::Cluster;
 use reconcile::observe::snapshot;
 use tfplugin::{Diagnostic, Value};

@@ -8,10 +8,10 @@ mod schema;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use domain::app::spec::declared::SpecError;
-use domain::app::spec::secret;
-use domain::job::Schedule;
-use domain::job::admit::{self, Applier};
+use domain_automation::job::admit::{self, Applier};
+use domain_fleet::unapplied_secrets;
+use domain_spec::app::declared::SpecError;
+use domain_spec::job::Schedule;
 use reconcile::cluster::Cluster;
 use reconcile::observe::snapshot::Snapshot;
 use tfplugin::{
@@ -76,7 +76,7 @@ impl Job {
             let (_, look) = super::protection::look(&self.session).await?;
             let stored = admit::predecessor(look.fleet.jobs.get(name_of(prior))?)?;
             let declared = model::declared(&model::with_defaults(config, prior)).container;
-            Some(secret::unapplied(
+            Some(unapplied_secrets::unapplied(
                 &declared,
                 &app::model::secrets(config),
                 stored,

@@ -4,14 +4,15 @@ use core::time::Duration;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use domain::app::spec::secret::{Secret, SecretMap};
-use domain::app::spec::{AppSpec, Volume};
-use domain::moves::Unit;
-use domain::protection::declared::{
+use domain_fleet::unit::Unit;
+use domain_protection::{admit, advice};
+use domain_spec::app::secret::{Secret, SecretMap};
+use domain_spec::app::{AppSpec, Volume};
+use domain_spec::protection::Protection;
+use domain_spec::protection::declared::{
     DeclaredBackup, DeclaredProtection, DeclaredStandby, KEEP_RULES,
 };
-use domain::protection::{Protection, admit, advice};
-use domain::value::given::Given;
+use domain_spec::value::given::Given;
 use reconcile::app::preflight;
 use reconcile::cluster::Cluster;
 use reconcile::observe::snapshot::Snapshot;

@@ -1,8 +1,9 @@
 //! Warns in a plan about secrets that differ from the stored ones. It compares the values in memory, so no hash of a
 //! secret reaches the state.
 
-use domain::app::spec::secret::{self, PreviousRevision};
-use domain::moves::Unit;
+use domain_fleet::unapplied_secrets;
+use domain_fleet::unit::Unit;
+use domain_spec::app::secret::PreviousRevision;
 use tfplugin::{Diagnostics, Value};
 
 use super::app::model;
@@ -29,7 +30,7 @@ pub(super) async fn of_app(session: &Session, config: &Value, prior: &Value) -> 
             spec,
             secrets: record.secrets_of(spec),
         };
-        Some(secret::unapplied(
+        Some(unapplied_secrets::unapplied(
             &declared,
             &model::secrets(config),
             stored,
@@ -58,7 +59,7 @@ pub(super) async fn of_backup(
         let unit = unit(config.attr("name").as_str()?.to_owned());
         let version = *whole(config.attr("backup_secrets_wo_version")).known()?;
         let (_, look) = look(session).await?;
-        secret::unapplied_for_backup(&look.fleet, &unit, &given, version)
+        unapplied_secrets::unapplied_for_backup(&look.fleet, &unit, &given, version)
     };
     diagnose::warnings(find.await.as_slice())
 }

@@ -11,7 +11,7 @@ pub(super) mod schema;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use domain::value::given::Given;
+use domain_spec::value::given::Given;
 use tfplugin::{
     Applied, Call, CreateRequest, DeleteRequest, Diagnostic, Diagnostics, ImportRequest, Imported,
     Path, Plan, ReadRequest, ReadState, Resource, Schema, UpdateRequest, Value,

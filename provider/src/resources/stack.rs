@@ -9,10 +9,10 @@ mod schema;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use domain::app::spec::declared::SpecError;
-use domain::moves::Unit;
-use domain::protection::lost;
-use domain::stack::admit;
+use domain_fleet::unit::Unit;
+use domain_protection::lost;
+use domain_spec::app::declared::SpecError;
+use domain_workloads::stack::admit;
 use reconcile::cluster::Cluster;
 use reconcile::observe::snapshot::Snapshot;
 use tfplugin::{

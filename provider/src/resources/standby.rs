@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use domain::app::preflight::Facts;
-use domain::app::spec::AppSpec;
-use domain::moves::Unit;
-use domain::protection::{Protection, admit};
-use domain::stack::StackSpec;
-use domain::stack::admit::with_published_defaults;
+use domain_fleet::facts::Facts;
+use domain_fleet::unit::Unit;
+use domain_protection::admit;
+use domain_spec::app::AppSpec;
+use domain_spec::protection::Protection;
+use domain_spec::stack::StackSpec;
+use domain_workloads::stack::admit::with_published_defaults;
 use reconcile::app::preflight;
 use reconcile::observe::snapshot::Snapshot;
 use tfplugin::{Diagnostics, Value};

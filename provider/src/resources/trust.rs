@@ -7,8 +7,8 @@ mod schema;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use domain::app::spec::declared::SpecError;
-use domain::trust::TrustRecord;
+use domain_fleet::store::trust::TrustRecord;
+use domain_spec::app::declared::SpecError;
 use reconcile::cluster::Cluster;
 use reconcile::error::Error;
 use reconcile::trust::{self, Wanted};

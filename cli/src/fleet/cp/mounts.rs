@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use domain::app::observation::{Status, Workload};
-use domain::operation::{self, Kind, Target};
-use domain::volume_copy::StoredVolume;
+use domain_fleet::observation::{Status, Workload};
+use domain_fleet::operation::{self, Kind, Target};
+use domain_fleet::volume_copy::StoredVolume;
 use reconcile::cluster::Cluster;
 use reconcile::observe::snapshot::Snapshot;
 use reconcile::protection::files;

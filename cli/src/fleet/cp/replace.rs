@@ -1,10 +1,9 @@
 //! `homelabctl cp --replace`: fills a new volume, and switches to it as a restore does.
 
-use domain::app::root_disk;
-use domain::interruption;
-use domain::moves::Unit;
-use domain::protection::PointKind;
-use domain::volume_copy::StoredVolume;
+use domain_fleet::data::point::PointKind;
+use domain_fleet::unit::Unit;
+use domain_fleet::volume_copy::StoredVolume;
+use domain_fleet::{interruption, root_disk};
 use reconcile::cluster::Cluster;
 use reconcile::moves::TIMEOUT;
 use reconcile::observe::snapshot::Snapshot;

@@ -7,8 +7,8 @@ use std::{env, fs};
 
 use clap::Args;
 use console::Term;
-use domain::device::config::{self, CONFIG_FILE, Config, INSTALLED_PROGRAM, Server};
-use domain::value::name;
+use domain_devices::config::{self, CONFIG_FILE, Config, INSTALLED_PROGRAM, Server};
+use domain_spec::value::name;
 use nats::DeviceLink;
 
 use super::system::{self, Account};

@@ -6,7 +6,7 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use domain::device::config::{
+use domain_devices::config::{
     AGENT_FOLDER, CONFIG_FILE, CURRENT_LINK, Config, INSTALLED_PROGRAM, SERVICE, UPDATER_FOLDER,
 };
 use rustix::fs::Mode;

@@ -1,8 +1,10 @@
 //! Reads the files of a backup with restic.
 
 use bytes::Bytes;
-use domain::protection::{Point, restic};
-use domain::volume_copy::Source;
+use domain_fleet::data::backup::stored;
+use domain_fleet::data::point::Point;
+use domain_fleet::volume_copy::Source;
+use domain_protection::backup::restic;
 use reconcile::protection::files::Restic;
 use serde::Deserialize;
 use tokio::sync::mpsc::{Sender, channel};
@@ -30,7 +32,7 @@ impl<'a> Backup<'a> {
         Self {
             restic,
             snapshot: point.snapshot.as_deref().unwrap_or_default(),
-            root: restic::path(&volume.name),
+            root: stored::backup_path(&volume.name),
         }
     }
 

@@ -1,6 +1,6 @@
 //! Reads the lines of a workload without a kept log. Incus clears a console at each read, and knows no times.
 
-use domain::logs::parse::{self, Entry};
+use domain_workloads::logs::parse::{self, Entry};
 use incus::console::Reader;
 use reconcile::cluster::Cluster;
 use reconcile::context::clock;
@@ -45,6 +45,8 @@ impl Console {
 
 #[cfg(test)]
 mod tests {
+    use domain_workloads::logs::parse;
+
     use super::*;
 
     #[test]

@@ -2,8 +2,9 @@
 
 use std::io::{self, Write as _};
 
-use domain::job::{JobRecord, Output};
-use domain::store::Fleet;
+use domain_fleet::job::JobRecord;
+use domain_fleet::job::record::Output;
+use domain_fleet::store::Fleet;
 use reconcile::cluster::Cluster;
 use reconcile::{job, store};
 

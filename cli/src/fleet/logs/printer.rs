@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufWriter, Write as _};
 
-use domain::app::spec::place::Place;
-use domain::logs::parse::{Content, Entry};
-use domain::value::moment::Moment;
+use domain_spec::app::place::Place;
+use domain_spec::value::moment::Moment;
+use domain_workloads::logs::parse::{Content, Entry};
 use jiff::Timestamp;
 
 use crate::output::plain;

@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use domain::app::observation::Status;
-use domain::app::observation::replica::is_being_checked;
-use domain::app::spec::place::Place;
+use domain_fleet::observation::Status;
+use domain_fleet::observation::replica::is_being_checked;
+use domain_spec::app::place::Place;
+use domain_workloads::logs::parse::Entry;
+use domain_workloads::logs::parse::entries_of_failure;
 
-use domain::logs::parse::Entry;
 use reconcile::cluster::Cluster;
 use reconcile::logs::{self, Reader, Segment};
 use reconcile::observe::snapshot::Snapshot;
@@ -148,7 +149,8 @@ impl<'a> Sources<'a> {
             workload: workload.clone(),
             is_prefixed: self.selections.len() > 1 || !selection.workloads(look).is_empty(),
         };
-        (is_selected && !has_log && !output.text.is_empty()).then(|| (origin, output.entries()))
+        (is_selected && !has_log && !output.text.is_empty())
+            .then(|| (origin, entries_of_failure(output)))
     }
 
     /// Returns the new entries of each source.

@@ -1,9 +1,11 @@
 //! The lines of `homelabctl ps` for jobs.
 
-use domain::agent::FleetView;
-use domain::job::{Action, JobRecord, JobSpec, Outcome};
-use domain::moves::Unit;
-use domain::value::moment::Moment;
+use domain_fleet::job::JobRecord;
+use domain_fleet::job::record::Outcome;
+use domain_fleet::unit::Unit;
+use domain_fleet::view::FleetView;
+use domain_spec::job::{Action, JobSpec};
+use domain_spec::value::moment::Moment;
 use jiff::Timestamp;
 use serde::Serialize;
 
@@ -59,7 +61,7 @@ impl<'a> Row<'a> {
         let outcome = run.and_then(|run| run.outcome());
         Self {
             name: &spec.name,
-            stack: match spec.unit(view.fleet) {
+            stack: match view.fleet.unit_of_job(spec) {
                 Some(Unit::Stack(name)) => Some(name),
                 _ => None,
             },

@@ -1,7 +1,7 @@
 //! The details of `homelabctl status APP`.
 
-use domain::agent::report::in_seconds;
-use domain::usage::Usage;
+use domain_automation::usage::Usage;
+use domain_fleet::report::in_seconds;
 use reconcile::cluster::Cluster;
 use reconcile::logs;
 use reconcile::observe::snapshot::Snapshot;

@@ -1,7 +1,7 @@
 //! Formats the report of `homelabctl status`: a summary sentence, then each finding.
 
-use domain::agent::report::{Finding, Report, in_seconds};
-use domain::value::moment::Moment;
+use domain_fleet::report::{Finding, Report, in_seconds};
+use domain_spec::value::moment::Moment;
 
 use crate::output::{Palette, plain};
 

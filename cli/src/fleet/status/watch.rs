@@ -4,9 +4,9 @@ use std::io::{self, Write as _};
 use std::time::Duration;
 
 use console::Term;
-use domain::agent::report::in_seconds;
-use domain::value::duration;
-use domain::value::moment::Moment;
+use domain_fleet::report::in_seconds;
+use domain_spec::value::duration;
+use domain_spec::value::moment::Moment;
 use reconcile::cluster::Cluster;
 use reconcile::context::clock;
 use reconcile::observe::snapshot;

@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use domain::sync::Source;
+use domain_automation::sync::Source;
 use tokio::process::Command;
 
 use super::process::{self, Outcome};

@@ -6,11 +6,11 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
-use domain::agent::report::Finding;
-use domain::store::Fleet;
-use domain::store::history::{Author, EventKind};
-use domain::sync::{PendingState, SyncRecord, short_commit};
-use domain::value::moment::Moment;
+use domain_fleet::report::Finding;
+use domain_fleet::store::Fleet;
+use domain_fleet::store::history::{Author, EventKind};
+use domain_fleet::store::sync::{PendingState, SyncRecord, short_commit};
+use domain_spec::value::moment::Moment;
 use reconcile::cluster::Cluster;
 use reconcile::context::clock;
 use reconcile::store::{self, history};

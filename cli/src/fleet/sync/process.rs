@@ -4,7 +4,7 @@ use std::ffi::OsStr;
 use std::process::{Output, Stdio};
 use std::time::Duration;
 
-use domain::value::duration;
+use domain_spec::value::duration;
 use tokio::process::Command;
 use tokio::time::timeout;
 

@@ -1,6 +1,7 @@
 //! One round of a sync: fetch, plan, review and apply.
 
-use domain::sync::{Approval, PendingState};
+use domain_automation::sync::Approval;
+use domain_fleet::store::sync::PendingState;
 use reconcile::context::clock;
 
 use super::git::Repository;

@@ -7,7 +7,8 @@ use std::process::Output;
 use std::time::Duration;
 use std::{env, io};
 
-use domain::sync::{PendingState, Plan, Source};
+use domain_automation::sync::{Plan, Source};
+use domain_fleet::store::sync::PendingState;
 use serde_json::Value;
 use tempfile::TempDir;
 

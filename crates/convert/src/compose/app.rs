@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use domain::value::name::{self, NAME_LENGTH};
+use domain_spec::value::name::{self, NAME_LENGTH};
 
 use super::Result;
 use super::context::Context;

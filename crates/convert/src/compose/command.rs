@@ -2,7 +2,7 @@
 
 pub(super) mod shell;
 
-use domain::app::spec::argument_error;
+use domain_spec::app::argument_error;
 
 use super::Result;
 use super::app::App;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use domain::value::duration;
+use domain_spec::value::duration;
 
 use super::dotenv::{self, Format, Pair};
 use super::interpolate::Scope;

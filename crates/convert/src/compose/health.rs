@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use domain::app::spec::HEALTHY_DEADLINE;
-use domain::value::duration;
+use domain_spec::app::HEALTHY_DEADLINE;
+use domain_spec::value::duration;
 
 use super::Result;
 use super::app::App;

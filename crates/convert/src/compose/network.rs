@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use domain::app::spec::declared::is_host_name;
+use domain_spec::app::declared::is_host_name;
 
 use super::Result;
 use super::app::App;

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::net::IpAddr;
 
-use domain::service::MAX_PORTS;
+use domain_spec::service::MAX_PORTS;
 
 use super::Result;
 use super::app::App;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use domain::value::duration;
+use domain_spec::value::duration;
 
 use super::Result;
 use super::app::App;

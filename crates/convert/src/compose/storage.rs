@@ -8,8 +8,8 @@ mod shares;
 
 use std::collections::HashMap;
 
-use domain::app::spec::volume_name;
-use domain::stack;
+use domain_spec::app::volume_name;
+use domain_spec::stack;
 
 use super::Result;
 use super::app::{App, host_label};

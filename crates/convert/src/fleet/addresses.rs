@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, HashMap};
 use std::net::Ipv4Addr;
 
-use domain::install::network::{self as provider, Config};
-use domain::value::given::Given;
-use domain::value::issue::Step;
-use domain::value::name;
+use domain_machines::install::network::{self, Config};
+use domain_spec::value::given::Given;
+use domain_spec::value::issue::Step;
+use domain_spec::value::name;
 
 use super::assignment::{self, Assignment};
 use super::document::report_issue;
@@ -129,7 +129,7 @@ fn check(
         ),
     };
     let line_of = |key| network.document.get(key).map(|node| &node.location);
-    for issue in provider::check(&config) {
+    for issue in network::check(&config) {
         let location = match issue.path.as_slice() {
             [_, Step::Key(name)] => pins
                 .get(name)

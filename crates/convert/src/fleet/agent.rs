@@ -3,7 +3,7 @@
 //! The old agent is another program, so its instances are not imported. The new app has another name, which leaves the
 //! old instances alone until the user deletes them.
 
-use domain::app::spec::{AppType, Replicas};
+use domain_spec::app::{AppType, Replicas};
 
 use super::Output;
 use super::app::{App, require_per_node};

@@ -1,6 +1,6 @@
 //! Reads `kind: App`, and writes a `homelab_app` with an import for each app except the agent.
 
-use domain::app::spec::{AppType, Replicas};
+use domain_spec::app::{AppType, Replicas};
 
 use super::document::{Mapping, Text, check_unique};
 use super::{Output, of_type, params};

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use domain::value::given::Given;
-use domain::value::issue::Issue;
+use domain_spec::value::given::Given;
+use domain_spec::value::issue::Issue;
 
 use crate::report::{Location, Report};
 use crate::yaml::{Fields, Node};

@@ -2,9 +2,9 @@
 
 use std::net::Ipv4Addr;
 
-use domain::install::machine::Declared;
-use domain::value::issue::Step;
-use domain::value::mac::Mac;
+use domain_machines::install::machine::Declared;
+use domain_spec::value::issue::Step;
+use domain_spec::value::mac::Mac;
 
 use super::document::{Mapping, Text, check_unique, given, report_issue};
 use super::network;

@@ -1,7 +1,7 @@
 //! Adds and removes the devices that an agent gives its own container.
 
-use domain::app::observation::Workload;
-use domain::app::spec::agent::is_runtime_device;
+use domain_fleet::observation::Workload;
+use domain_spec::app::agent::is_runtime_device;
 
 use crate::cluster::Cluster;
 use crate::context::fence::Fence;

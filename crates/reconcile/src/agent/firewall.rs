@@ -1,8 +1,8 @@
-//! Reads what the probes of a member's firewall need. `domain::agent::firewall` makes the decisions.
+//! Reads what the probes of a member's firewall need. `domain_automation::agent::firewall` makes the decisions.
 
 pub mod reload;
 
-use domain::agent::firewall::probe::{Interface, Subnets};
+use domain_automation::agent::firewall::probe::{Interface, Subnets};
 use incus::network::{self, Network};
 
 use crate::cluster::Cluster;

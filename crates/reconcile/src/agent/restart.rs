@@ -1,7 +1,7 @@
 //! Restarts an unhealthy workload.
 
-use domain::app::rollout::grace::Grace;
-use domain::store::rollout_record::RolloutRecord;
+use domain_fleet::store::rollout_record::RolloutRecord;
+use domain_workloads::rollout::grace::Grace;
 use incus::instance::{self, Action};
 
 use crate::app::rollout::execute::unguarded;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use domain::app::observation::Workload;
-use domain::app::spec::agent::TUNNEL_PREFIX as PREFIX;
+use domain_fleet::observation::Workload;
+use domain_spec::app::agent::TUNNEL_PREFIX as PREFIX;
 use tokio::sync::{Mutex, Notify};
 
 use super::devices;

@@ -1,9 +1,9 @@
 //! Adopts existing instances before the rollout begins, by writing the app's config keys to them. The instances stay in
 //! `spec.adopts` until the app is fully created, so the next apply can continue an interrupted adoption.
 
-use domain::app::adoption::{self, Adoption, KeyUpdate};
-use domain::app::spec::{AppSpec, key};
-use domain::store::rollout_record::RolloutRecord;
+use domain_fleet::store::rollout_record::RolloutRecord;
+use domain_spec::app::{AppSpec, key};
+use domain_workloads::adoption::{self, Adoption, KeyUpdate};
 use incus::instance;
 
 use crate::app::rollout::Rollout;

@@ -1,4 +1,4 @@
-//! Keeps an apply from publishing a setting that an agent is too old to read (see `domain::agent::compatibility`).
+//! Keeps an apply from publishing a setting that an agent is too old to read (see `domain_workloads::compatibility`).
 //!
 //! The same apply may upgrade the agents, but OpenTofu doesn't tell a provider which other resources it will change.
 //! So the provider waits for an upgrade before it publishes the app. The provider gives up if no upgrade begins,
@@ -6,11 +6,11 @@
 
 use core::time::Duration;
 
-use domain::agent::compatibility::{self, OutdatedAgents, Settings};
-use domain::app::spec::AppSpec;
-use domain::job::JobSpec;
-use domain::moves::Unit;
-use domain::store::AppRecord;
+use domain_fleet::store::AppRecord;
+use domain_fleet::unit::Unit;
+use domain_spec::app::AppSpec;
+use domain_spec::job::JobSpec;
+use domain_workloads::compatibility::{self, OutdatedAgents, Settings};
 use tokio::time::{Instant, sleep};
 
 use crate::cluster::Cluster;

@@ -1,6 +1,6 @@
 //! Rolls out the per-node apps to a member that has just joined.
 
-use domain::app::spec::Replicas;
+use domain_spec::app::Replicas;
 use futures_util::future::join_all;
 use tokio::sync::Mutex;
 

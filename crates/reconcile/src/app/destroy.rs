@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use domain::app::spec::Volume;
-use domain::operation;
-use domain::store::entry::{Entry, Kind, ResumeInfo};
+use domain_fleet::operation;
+use domain_fleet::store::entry::{Entry, Kind, ResumeInfo};
+use domain_spec::app::Volume;
 
 use super::follow;
 use super::publish::resume_info;

@@ -2,8 +2,8 @@
 
 use core::time::Duration;
 
-use domain::store::Progress;
-use domain::store::run::HEARTBEAT_TIMEOUT;
+use domain_fleet::store::Progress;
+use domain_fleet::store::run::HEARTBEAT_TIMEOUT;
 use tokio::time::{Instant, sleep};
 
 use crate::context::Context;

@@ -1,14 +1,14 @@
-//! Asks the members whether they have the devices in `workload.devices_everywhere`. `domain::app::hardware` compares.
+//! Asks the members whether they have the devices in `workload.devices_everywhere`. `domain_workloads::hardware` compares.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
-use domain::app::hardware::{self, Bus, Listed, Requirement};
-use domain::app::observation::Observation;
-use domain::app::preflight::Facts;
-use domain::app::preflight::mounts::Probe;
-use domain::app::spec::AppSpec;
+use domain_fleet::facts::Facts;
+use domain_fleet::observation::Observation;
+use domain_spec::app::AppSpec;
+use domain_workloads::hardware::{self, Bus, Listed, Requirement};
+use domain_workloads::preflight::mounts::Probe;
 use futures_util::future::join_all;
 use incus::resources::hardware::{self as request, Device};
 use tokio::time::{Instant, timeout};

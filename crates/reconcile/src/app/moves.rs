@@ -1,9 +1,11 @@
 //! Moves an app whose `placement.member` has changed, as a part of its apply.
 
-use domain::app::observation::Observation;
-use domain::app::rollout::relocation::{Relocation, Relocations};
-use domain::app::spec::AppSpec;
-use domain::moves::{Method, Request, Unit};
+use domain_fleet::moves::method::Method;
+use domain_fleet::observation::Observation;
+use domain_fleet::store::entry::relocation::{Relocation, Relocations};
+use domain_fleet::unit::Unit;
+use domain_protection::moves::Request;
+use domain_spec::app::AppSpec;
 
 use super::ApplyRequest;
 use crate::cluster::Cluster;
@@ -46,7 +48,7 @@ pub(super) async fn of_data(
         return Ok(None);
     };
     let volumes = retry_transient(|| crate::observe::volumes(cluster, &spec.name)).await?;
-    let is_needed = domain::app::preflight::check_data_stays(
+    let is_needed = domain_workloads::preflight::check_data_stays(
         &spec,
         &Observation {
             volumes,
@@ -66,7 +68,7 @@ pub(super) async fn relocations(
     cluster: &Cluster,
     spec: &AppSpec,
     fleet: &Fleet,
-) -> Result<(Relocations, Vec<domain::value::issue::Issue>), Error> {
+) -> Result<(Relocations, Vec<domain_spec::value::issue::Issue>), Error> {
     let before = fleet.apps.get(&spec.name).and_then(AppRecord::last_good);
     let has_changed =
         before.is_some_and(|before| before.member() != spec.member() && before.stack.is_none());

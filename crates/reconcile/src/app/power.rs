@@ -1,11 +1,11 @@
-//! Stops, starts and restarts apps. `domain::power` makes the decisions.
+//! Stops, starts and restarts apps. `domain_workloads::power` makes the decisions.
 
-use domain::app::spec::AppSpec;
-use domain::moves::Unit;
-use domain::power::{Action, Skipped};
-use domain::protection::autostart;
-use domain::store::entry::Entry;
-use domain::store::history::EventKind;
+use domain_fleet::store::entry::Entry;
+use domain_fleet::store::history::EventKind;
+use domain_fleet::unit::Unit;
+use domain_protection::autostart;
+use domain_spec::app::AppSpec;
+use domain_workloads::power::{Action, Skipped};
 
 use super::publish::Purpose;
 use super::{ApplyRequest, agents, apply_for, follow, resume, rollout};

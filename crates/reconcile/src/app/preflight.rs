@@ -1,4 +1,4 @@
-//! Reads the cluster facts that `domain::app::preflight` checks before a revision is published. The number of requests
+//! Reads the cluster facts that `domain_workloads::preflight` checks before a revision is published. The number of requests
 //! doesn't grow with the number of instances.
 
 mod dry_run;
@@ -7,13 +7,13 @@ pub(crate) mod mounts;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use domain::app::adoption;
-use domain::app::preflight::{self, ClusterInstance, Facts, Pool, ServerInfo};
-use domain::app::rollout;
-use domain::app::spec::AppSpec;
-use domain::service::Bridge;
-use domain::store::rollout_record::RolloutRecord;
-use domain::value::issue::Issue;
+use domain_fleet::facts::{ClusterInstance, Facts, Pool, ServerInfo};
+use domain_fleet::observation::network::Bridge;
+use domain_fleet::store::rollout_record::RolloutRecord;
+use domain_spec::app::AppSpec;
+use domain_spec::app::device::Devices;
+use domain_spec::value::issue::Issue;
+use domain_workloads::{adoption, preflight, rollout};
 use incus::{cluster, instance, network, profile, project, storage};
 
 use crate::cluster::Cluster;
@@ -103,8 +103,7 @@ async fn read_facts(cluster: &Cluster) -> Result<Facts, Error> {
     )?;
     let default_profile = profiles.iter().find(|one| one.name == "default");
     let devices = default_profile.map(|profile| &profile.devices);
-    if let Some(pool) = domain::app::spec::pool::default(pools.keys().map(String::as_str), devices)
-    {
+    if let Some(pool) = domain_spec::app::pool::default(pools.keys().map(String::as_str), devices) {
         cluster.set_default_pool(pool);
     }
     let of_profile = |one: &profile::Profile| (one.name.clone(), one.config.clone());
@@ -195,7 +194,7 @@ async fn pools(cluster: &Cluster) -> Result<Map<Pool>, Error> {
                 is_ready,
                 has_refquota: pool
                     .config
-                    .contains_key(domain::volume_config::POOL_REFQUOTA),
+                    .contains_key(domain_fleet::volume_config::POOL_REFQUOTA),
             },
         )
     };
@@ -242,7 +241,7 @@ fn limits_of(instance: &instance::Instance) -> Keys {
 }
 
 /// Returns the devices of an instance. Fills in the MAC addresses that Incus has generated.
-fn devices(instance: &instance::Instance) -> preflight::Devices {
+fn devices(instance: &instance::Instance) -> Devices {
     let mut devices = instance.expanded_devices.clone().unwrap_or_default();
     for (name, device) in &mut devices {
         let config = instance.config.as_ref();

@@ -8,19 +8,21 @@ mod write;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use domain::app::adoption;
-use domain::app::observation::Member;
-use domain::app::oci::{ProcessModel, home};
-use domain::app::preflight::{Facts, image_volumes};
-use domain::app::rollout::PROBE_INTERVAL;
-use domain::app::rollout::relocation::Relocations;
-use domain::app::spec::secret::{self, PreviousRevision, ResolvedSecrets, Secrets};
-use domain::app::spec::{AppSpec, AppType, Check, agent, file};
-use domain::image::ImageConfig;
-use domain::moves::Unit;
-use domain::protection::lost::OnLoss;
-use domain::protection::upgrade;
-use domain::store::entry::{self, ResumeInfo};
+use domain_fleet::facts::Facts;
+use domain_fleet::observation::{Member, index};
+use domain_fleet::store::entry::relocation::Relocations;
+use domain_fleet::store::entry::{self, ResumeInfo};
+use domain_fleet::unit::Unit;
+use domain_protection::lost::OnLoss;
+use domain_protection::moves::pin::app_with_member_of_data;
+use domain_protection::upgrade;
+use domain_spec::app::oci::{ProcessModel, home};
+use domain_spec::app::secret::{self, PreviousRevision, ResolvedSecrets, Secrets};
+use domain_spec::app::{AppSpec, AppType, Check, agent, file};
+use domain_spec::image::ImageConfig;
+use domain_workloads::preflight::image_volumes;
+use domain_workloads::rollout::PROBE_INTERVAL;
+use domain_workloads::{adoption, process_model};
 use futures_util::future::BoxFuture;
 use futures_util::future::try_join;
 use tokio::time::sleep;
@@ -194,7 +196,7 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
         admission::change(cluster, &before, listing, &spec, owner)?
     };
     for unit in upgrade::units(&spec, fleet) {
-        operation::check(fleet, domain::operation::Kind::Apply, &unit)?;
+        operation::check(fleet, domain_fleet::operation::Kind::Apply, &unit)?;
     }
     // For a create, ignore stored revisions: another configuration's unfinished create may have left them behind.
     let predecessor = predecessor(&before).filter(|_| !wanted.is_new);
@@ -207,7 +209,7 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
         spec = spec.with_member_of(published);
     }
     if wanted.is_new || before.is_destroyed() {
-        spec = spec.with_member_of_data(fleet);
+        spec = app_with_member_of_data(spec, fleet);
     }
     if let Some(published) = live_spec(fleet, &spec.name) {
         spec = spec.with_bridge_of(published);
@@ -215,10 +217,12 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
     let is_isolated = fleet.is_isolated(spec.stack.as_deref());
     spec = spec.with_isolation(is_isolated);
     let mut issues = secret::check_new_names(&spec, &wanted.secrets, predecessor);
-    issues.extend(domain::job::admit::check_app_name(&spec.name, fleet));
+    issues.extend(domain_automation::job::admit::check_app_name(
+        &spec.name, fleet,
+    ));
     issues.extend(agent::check_only_agent(&spec, published(fleet)));
-    issues.extend(domain::update::check_snapshot(&spec, fleet));
-    issues.extend(domain::protection::admit::check_app_in_fleet(
+    issues.extend(domain_automation::update::check_snapshot(&spec, fleet));
+    issues.extend(domain_protection::admit::check_app_in_fleet(
         &spec, fleet, &facts,
     ));
     issues.extend(crate::member::joiner::check(
@@ -247,14 +251,17 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
     }
     let mut spec = retry_transient(|| image::pin(cluster, spec.clone())).await?;
     image::check_login(cluster, &spec, &before).await?;
-    spec.image.process_model = ProcessModel::for_apply(&spec, &before);
-    let workloads = home::workloads(&spec.name, &listing.instances);
+    spec.image.process_model = process_model::for_apply(&spec, &before);
+    let workloads = index::configs_of_app(&spec.name, &listing.instances);
     let choice = home::earlier_choice(live_spec(fleet, &spec.name), &workloads, wanted.is_new);
     spec.image.config = image_config(cluster, &spec, &before, choice).await?;
     spec.image.passes_home = home::choose(&spec.image, choice);
     let mut issues =
         retry_transient(|| preflight::check(cluster, &spec, &before.work, &facts, listing)).await?;
-    for check in [file::check_secrets, domain::app::share::password::check] {
+    for check in [
+        file::check_secrets,
+        domain_spec::app::share::password::check,
+    ] {
         issues.extend(check(
             &spec,
             resolved.secrets().unwrap_or(&Secrets::default()),
@@ -399,7 +406,7 @@ fn published(fleet: &Fleet) -> impl Iterator<Item = &AppSpec> {
     present.filter_map(|entry| entry.spec.as_ref())
 }
 
-fn refuse(spec: &AppSpec, issues: Vec<domain::value::issue::Issue>) -> Result<(), Error> {
+fn refuse(spec: &AppSpec, issues: Vec<domain_spec::value::issue::Issue>) -> Result<(), Error> {
     if issues.is_empty() {
         return Ok(());
     }

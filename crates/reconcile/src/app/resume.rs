@@ -1,10 +1,10 @@
 //! Continues a revision that another process has published, using only the data in the fleet project.
 
-use domain::app::rollout::policy::Scope;
-use domain::app::spec::AppSpec;
-use domain::app::spec::secret::Secrets;
-use domain::protection::lost::OnLoss;
-use domain::store::Progress;
+use domain_fleet::store::Progress;
+use domain_protection::lost::OnLoss;
+use domain_spec::app::AppSpec;
+use domain_spec::app::secret::Secrets;
+use domain_workloads::rollout::policy::Scope;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use tracing::Instrument as _;

@@ -12,17 +12,18 @@ mod unpack;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use domain::app::observation::Observation;
-use domain::app::preflight::{Facts, devices_of_profiles};
-use domain::app::render::{self, AgentScope, RenderContext, forbids_volatile, root_disk};
-use domain::app::rollout::policy::Scope;
-use domain::app::rollout::{self, removal};
-use domain::app::spec::secret::Secrets;
-use domain::app::spec::{AppSpec, AppType};
-use domain::image::is_damaged;
-use domain::protection::lost::OnLoss;
-use domain::stack::StackSpec;
-use domain::store::rollout_record::RolloutRecord;
+use domain_fleet::facts::Facts;
+use domain_fleet::observation::Observation;
+use domain_fleet::store::rollout_record::RolloutRecord;
+use domain_protection::lost::OnLoss;
+use domain_spec::app::device::devices_of_profiles;
+use domain_spec::app::secret::Secrets;
+use domain_spec::app::{AppSpec, AppType};
+use domain_spec::stack::StackSpec;
+use domain_workloads::render::{self, AgentScope, RenderContext, forbids_volatile, root_disk};
+use domain_workloads::rollout::policy::Scope;
+use domain_workloads::rollout::{self, removal};
+use domain_workloads::unpack::is_damaged;
 use futures_util::future::BoxFuture;
 use futures_util::stream::{self, StreamExt as _};
 use incus::instance;
@@ -226,7 +227,7 @@ impl<'a> Rollout<'a> {
                 .is_some_and(|project| forbids_volatile(project, self.spec.workload.kind)),
             root_disk: root_disk(self.spec, &of_profiles, pool),
             forbids_autostart: self.found.forbids_autostart,
-            log_id: domain::logs::LogId::of(self.spec, self.found),
+            log_id: domain_workloads::logs::id_of(self.spec, self.found),
             has_agent: self
                 .found
                 .resume_info()

@@ -8,8 +8,8 @@ mod relay;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use domain::app::spec::{Mode, Owner, key};
-use domain::volume_config::{GID, MODE, UID, initial_keys};
+use domain_fleet::volume_config::{GID, MODE, UID, initial_keys};
+use domain_spec::app::{Mode, Owner, key};
 use incus::Request;
 use incus::instance::Instance;
 use incus::storage::volume;

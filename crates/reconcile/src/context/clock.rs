@@ -3,7 +3,7 @@
 
 use std::cell::Cell;
 
-use domain::value::moment::Moment;
+use domain_spec::value::moment::Moment;
 use std::sync::{Mutex, PoisonError};
 
 use jiff::Timestamp;

@@ -7,8 +7,8 @@
 
 use core::time::Duration;
 
-use domain::store::entry::RevisionName;
-use domain::value::moment::Moment;
+use domain_fleet::store::entry::RevisionName;
+use domain_spec::value::moment::Moment;
 use futures_util::future::BoxFuture;
 use incus::operation::Operation;
 use incus::{Client, Request};

@@ -2,8 +2,9 @@
 
 use core::time::Duration;
 
-use domain::app::rollout::{Decision, Next};
-use domain::app::spec::secret::{Secrets, redact};
+use domain_spec::app::secret::Secrets;
+use domain_spec::app::secret::redact;
+use domain_workloads::rollout::{Decision, Next};
 
 use crate::error::Error;
 
@@ -12,7 +13,7 @@ pub(crate) fn log_decision(decision: &Decision) {
     let steps: Vec<String> = decision.steps.iter().map(ToString::to_string).collect();
     let next = match &decision.next {
         Next::Again => "run another pass".to_owned(),
-        Next::Wait(time) => format!("wait {}", domain::value::duration::format(*time)),
+        Next::Wait(time) => format!("wait {}", domain_spec::value::duration::format(*time)),
         Next::Converged => "done".to_owned(),
         Next::Failed(_) => "the rollout has failed".to_owned(),
         Next::Conflict(conflict) => format!("the name {} is taken", conflict.name),

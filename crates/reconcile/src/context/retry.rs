@@ -3,7 +3,7 @@
 
 use core::time::Duration;
 
-use domain::app::rollout::PROBE_INTERVAL;
+use domain_workloads::rollout::PROBE_INTERVAL;
 use tokio::time::{Instant, sleep};
 
 use crate::context::fence::Fence;

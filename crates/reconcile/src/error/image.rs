@@ -2,7 +2,7 @@
 
 use core::fmt;
 
-use domain::image::Protocol;
+use domain_spec::image::Protocol;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ImageError {

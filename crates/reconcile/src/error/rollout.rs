@@ -1,14 +1,14 @@
 //! Why a rollout or removal can't reach its goal.
 
-use domain::app::adoption::Refusal as Refused;
-use domain::app::rollout::placement::NoMember;
-use domain::app::rollout::step_results::CreateFailed;
-use domain::app::rollout::{Conflict, Failure};
+use domain_workloads::adoption::Refusal as Refused;
+use domain_workloads::rollout::placement::NoMember;
+use domain_workloads::rollout::step_results::CreateFailed;
+use domain_workloads::rollout::{Conflict, Failure};
 
 #[derive(Debug, thiserror::Error)]
 pub enum RolloutError {
     #[error(transparent)]
-    UnknownUser(domain::app::oci::UnknownName),
+    UnknownUser(domain_spec::app::oci::UnknownName),
     /// A share has kept a workload from starting.
     #[error("{0}")]
     Share(String),

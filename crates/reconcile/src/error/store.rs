@@ -1,6 +1,6 @@
 //! Why a process can't read the fleet project or may not write to it.
 
-use domain::store::entry::Refusal;
+use domain_fleet::store::entry::Refusal;
 
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
@@ -31,7 +31,7 @@ pub enum StoreError {
     },
     /// Another operation must end first, and nothing was changed.
     #[error("{}", .0.refusal())]
-    Busy(domain::operation::Operation),
+    Busy(domain_fleet::operation::Operation),
     /// Another operation has begun during a copy or a backup, which the agent repeats.
     #[error("{0}")]
     Disturbed(String),

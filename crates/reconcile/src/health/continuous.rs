@@ -4,10 +4,10 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use domain::app::observation::Probe;
-use domain::app::spec::{CHECK_TIMEOUT, Check};
-use domain::health::tally::Outcome;
-use domain::health::target::{ForwardedPort, Method, Target, WorkloadCheck};
+use domain_automation::health::tally::Outcome;
+use domain_automation::health::target::{ForwardedPort, Method, Target, WorkloadCheck};
+use domain_fleet::observation::Probe;
+use domain_spec::app::{CHECK_TIMEOUT, Check};
 use incus::error::TransportError;
 use incus::service::{self, Via};
 use tokio::sync::Semaphore;

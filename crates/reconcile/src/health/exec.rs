@@ -4,9 +4,10 @@ mod supervised;
 
 use core::time::Duration;
 
-use domain::app::observation::Probe;
-use domain::app::spec::Owner;
-use domain::app::spec::secret::{Secrets, redact};
+use domain_fleet::observation::Probe;
+use domain_spec::app::Owner;
+use domain_spec::app::secret::Secrets;
+use domain_spec::app::secret::redact;
 use incus::exec::{ExecOutcome, exec_recorded};
 use incus::instance;
 
@@ -71,7 +72,7 @@ pub(crate) async fn command(
         Some(outcome) => answer(&outcome, asked, secrets),
         None => Probe::Unhealthy(format!(
             "the {noun} command did not end within {}, and could not be stopped",
-            domain::value::duration::format(timeout)
+            domain_spec::value::duration::format(timeout)
         )),
     })
 }
@@ -121,7 +122,7 @@ fn answer(outcome: &ExecOutcome, asked: Command<'_>, secrets: &Secrets) -> Probe
         0 => Probe::Healthy,
         TIMED_OUT | TERMINATED => Probe::Unhealthy(format!(
             "the {noun} command did not end within {}{quoted}",
-            domain::value::duration::format(timeout)
+            domain_spec::value::duration::format(timeout)
         )),
         NOT_FOUND if quoted.is_empty() => Probe::Unhealthy(format!(
             "the {noun} command ended with 127, which means that the workload has no such program"
@@ -132,7 +133,7 @@ fn answer(outcome: &ExecOutcome, asked: Command<'_>, secrets: &Secrets) -> Probe
 
 #[cfg(test)]
 mod tests {
-    use domain::app::spec::secret::Secret;
+    use domain_spec::app::secret::Secret;
 
     use super::*;
 
@@ -181,7 +182,7 @@ mod tests {
             };
             assert!(
                 reason.contains("private")
-                    && !domain::value::output::without_output(&reason).contains("private"),
+                    && !domain_spec::value::output::without_output(&reason).contains("private"),
                 "{reason}"
             );
         }

@@ -1,9 +1,9 @@
 //! The health check that reads the modification time of a heartbeat file. It uses the Incus file API, so it needs no
 //! route to the workload and no program inside it.
 
-use domain::app::observation::Probe;
-use domain::app::observation::heartbeat::check;
-use domain::value::moment::Moment;
+use domain_fleet::observation::Probe;
+use domain_fleet::observation::heartbeat::check;
+use domain_spec::value::moment::Moment;
 use incus::file::{self, Age};
 
 use super::{ProbeTarget, running};

@@ -3,9 +3,9 @@
 
 use std::net::SocketAddr;
 
-use domain::app::observation::Probe;
-use domain::app::spec::CHECK_TIMEOUT;
-use domain::app::spec::secret::Secrets;
+use domain_fleet::observation::Probe;
+use domain_spec::app::CHECK_TIMEOUT;
+use domain_spec::app::secret::Secrets;
 use incus::{UpgradedStream, port_forward, service};
 use tokio::time::timeout;
 

@@ -4,8 +4,9 @@ use core::time::Duration;
 use std::error::Error as _;
 use std::net::SocketAddr;
 
-use domain::app::observation::Probe;
-use domain::app::spec::secret::{Secrets, redact};
+use domain_fleet::observation::Probe;
+use domain_spec::app::secret::Secrets;
+use domain_spec::app::secret::redact;
 use incus::error::TransportError;
 use incus::service::{Answer, Via};
 

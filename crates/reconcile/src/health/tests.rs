@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::{Arc, Mutex};
 
-use domain::app::spec::secret::Secrets;
-use domain::value::moment::Moment;
+use domain_spec::app::secret::Secrets;
+use domain_spec::value::moment::Moment;
 use http_body_util::Full;
 use hyper::body::{Bytes, Incoming};
 use hyper::server::conn::http1;

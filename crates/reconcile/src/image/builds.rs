@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use domain::app::spec::AppSpec;
-use domain::image::OciName;
+use domain_spec::app::AppSpec;
+use domain_spec::image::OciName;
 use tokio::sync::Mutex;
 
 use super::login;

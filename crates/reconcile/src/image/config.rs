@@ -8,9 +8,8 @@ pub(super) mod disk;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use domain::app::spec::AppSpec;
-use domain::image::OciName;
-use domain::image::{Healthcheck, ImageConfig, Protocol};
+use domain_spec::app::AppSpec;
+use domain_spec::image::{Healthcheck, ImageConfig, OciName, Protocol};
 use incus::image_server::{self, oci};
 use tokio::sync::OnceCell;
 use tokio::time::{Duration, Instant};

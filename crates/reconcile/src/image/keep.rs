@@ -5,8 +5,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use domain::app::spec::Kind;
-use domain::image::{Image, ImageServer, Protocol};
+use domain_spec::app::Kind;
+use domain_spec::image::{Image, ImageServer, Protocol};
 use incus::Outcome;
 use incus::image::{self, Remote};
 

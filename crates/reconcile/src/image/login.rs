@@ -2,10 +2,9 @@
 
 use std::sync::Arc;
 
-use domain::app::spec::AppSpec;
-use domain::image::ImageServer;
-use domain::image::OciName;
-use domain::value::issue::{Issue, attribute};
+use domain_spec::app::AppSpec;
+use domain_spec::image::{ImageServer, OciName};
+use domain_spec::value::issue::{Issue, attribute};
 use incus::image_server::Credentials;
 use incus::image_server::oci::Repository;
 

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use domain::image::{Image, ImageServer};
+use domain_spec::image::{Image, ImageServer};
 use serde::{Deserialize, Serialize};
 
 /// The image property that holds the mark.
@@ -69,7 +69,7 @@ pub(super) fn belongs_to_user(image: &incus::image::Image) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use domain::image::{ImageReference, Protocol};
+    use domain_spec::image::{ImageReference, Protocol};
 
     use super::*;
 

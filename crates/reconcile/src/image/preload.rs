@@ -1,11 +1,11 @@
 //! Brings the images of a unit to another member before a move or a failover needs them there.
 
-use domain::app::observation::{BASE_IMAGE, Observation};
-use domain::app::unpack;
-use domain::helper::Helper;
-use domain::moves::Site;
-use domain::service::stable_hash;
-use domain::volume_copy::{DATA_OF, Role, VolumeCopy};
+use domain_fleet::helper::Helper;
+use domain_fleet::observation::{BASE_IMAGE, Observation};
+use domain_fleet::site::Site;
+use domain_fleet::volume_copy::{DATA_OF, Role, VolumeCopy};
+use domain_spec::service::stable_hash;
+use domain_workloads::unpack;
 use incus::instance::{self, InstancePost, Source};
 
 use crate::context::fence::Fence;

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use bytes::Bytes;
-use domain::app::spec::agent;
-use domain::image::Image;
+use domain_spec::app::agent;
+use domain_spec::image::Image;
 use incus::image::{self, kernel_name};
 
 use super::{all, architecture};

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use domain::app::observation::BASE_IMAGE;
-use domain::app::spec::key;
-use domain::image::Image;
-use domain::store::Progress;
+use domain_fleet::observation::BASE_IMAGE;
+use domain_fleet::store::Progress;
+use domain_spec::app::key;
+use domain_spec::image::Image;
 use incus::{image, instance};
 
 use super::all;

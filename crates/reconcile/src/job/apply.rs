@@ -2,16 +2,19 @@
 
 use core::time::Duration;
 
-use domain::app::oci::{ProcessModel, home};
-use domain::app::spec::secret::{self, Secrets};
-use domain::app::spec::{AppSpec, file};
-use domain::job::admit::{self, Applier};
-use domain::job::declared::about_job;
-use domain::job::start::Obstacle;
-use domain::job::{Action, JobRecord, JobSpec, Run, RunRecord, Trigger};
-use domain::store::entry::{Applied, Entry, Executor, Kind, ResumeInfo, RevisionName};
-use domain::store::rollout_record::RolloutRecord;
-use domain::value::moment::Moment;
+use domain_automation::job::admit::{self, Applier};
+use domain_automation::job::start::Obstacle;
+use domain_fleet::job::JobRecord;
+use domain_fleet::job::record::{Run, RunRecord, Trigger};
+use domain_fleet::store::entry::{Applied, Entry, Executor, Kind, ResumeInfo, RevisionName};
+use domain_fleet::store::rollout_record::RolloutRecord;
+use domain_spec::app::oci::home;
+use domain_spec::app::secret::{self, Secrets};
+use domain_spec::app::{AppSpec, file};
+use domain_spec::job::declared::about_job;
+use domain_spec::job::{Action, JobSpec};
+use domain_spec::value::moment::Moment;
+use domain_workloads::process_model;
 use incus::server;
 use serde_json::Value as Json;
 use tokio::time::sleep;
@@ -91,8 +94,8 @@ async fn publish_and_run(
             && last.hash == spec.hash()
     });
     let needs_run = admit::needs_run(&spec, &before, &fleet, wanted.is_new);
-    if let Some(unit) = spec
-        .unit(&fleet)
+    if let Some(unit) = fleet
+        .unit_of_job(&spec)
         .filter(|_| needs_run && inherited.is_none())
     {
         Box::pin(protection::upgrade::before_job(context, &unit)).await?;
@@ -180,7 +183,9 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<(JobSpec, S
             .cloned()
             .unwrap_or_default();
         issues.extend(file::check_secrets(container, &secrets));
-        issues.extend(domain::app::share::password::check(container, &secrets));
+        issues.extend(domain_spec::app::share::password::check(
+            container, &secrets,
+        ));
         let choice =
             predecessor.and_then(|one| home::earlier_choice(Some(one.spec), &[], wanted.is_new));
         **container = resolve_image(cluster, (**container).clone(), choice).await?;
@@ -207,7 +212,7 @@ async fn resolve_image(
 ) -> Result<AppSpec, Error> {
     let mut spec = retry_transient(|| image::pin(cluster, spec.clone())).await?;
     image::check_login(cluster, &spec, &AppRecord::default()).await?;
-    spec.image.process_model = ProcessModel::for_apply(&spec, &AppRecord::default());
+    spec.image.process_model = process_model::for_apply(&spec, &AppRecord::default());
     spec.image
         .config
         .take_if(|config| passes_home != Some(false) && config.lacks_home());
@@ -222,7 +227,7 @@ async fn check_container(
     cluster: &Cluster,
     spec: &AppSpec,
     snapshot: &Snapshot,
-) -> Result<Vec<domain::value::issue::Issue>, Error> {
+) -> Result<Vec<domain_spec::value::issue::Issue>, Error> {
     let (facts, work) = (
         retry_transient(|| preflight::facts(cluster)).await?,
         RolloutRecord::default(),
@@ -230,7 +235,7 @@ async fn check_container(
     let mut issues =
         retry_transient(|| preflight::check(cluster, spec, &work, &facts, &snapshot.listing))
             .await?;
-    issues.extend(domain::protection::admit::check_app_in_fleet(
+    issues.extend(domain_protection::admit::check_app_in_fleet(
         spec,
         &snapshot.fleet,
         &facts,

@@ -2,12 +2,13 @@
 
 use core::time::Duration;
 
-use domain::app::preflight::devices_of_profiles;
-use domain::app::render::{self, RenderContext, root_disk};
-use domain::app::spec::{AppSpec, Kind};
-use domain::job::{JobRecord, Outcome, Run};
-use domain::logs::LogId;
-use domain::stack::apps;
+use domain_fleet::job::JobRecord;
+use domain_fleet::job::record::{Outcome, Run};
+use domain_spec::app::device::devices_of_profiles;
+use domain_spec::app::{AppSpec, Kind};
+use domain_spec::logs::LogId;
+use domain_workloads::render::{self, RenderContext, root_disk};
+use domain_workloads::stack::apps;
 use incus::instance::{self, InstancePost, Source};
 use tokio::time::sleep;
 
@@ -44,7 +45,7 @@ pub(super) async fn create(
     let cluster = fence.cluster();
     let image = Box::pin(pull(fence, spec)).await?;
     let context = retry_transient(|| render_context(cluster, job, spec)).await?;
-    let rendered = domain::job::render(spec, run.number, &context);
+    let rendered = domain_automation::job::render(spec, run.number, &context);
     let post = InstancePost {
         description: rendered.description,
         config: rendered.config,
@@ -102,7 +103,7 @@ async fn render_context(
         log_id: job
             .entry
             .as_ref()
-            .map(|entry| LogId::of_job(&spec.name, &entry.owner)),
+            .map(|entry| LogId::new(&spec.name, &entry.owner)),
         ..RenderContext::default()
     })
 }

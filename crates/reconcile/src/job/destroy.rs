@@ -1,9 +1,9 @@
 //! Destroys a job. Publishes a tombstone first, so that no further run begins.
 
-use domain::app::spec::secret::Secrets;
-use domain::job::Output;
-use domain::job::admit::{self, Applier};
-use domain::store::entry::{Entry, Kind};
+use domain_automation::job::admit::{self, Applier};
+use domain_fleet::job::record::Output;
+use domain_fleet::store::entry::{Entry, Kind};
+use domain_spec::app::secret::Secrets;
 
 use super::JobError;
 use super::follow::{Until, follow};

@@ -1,11 +1,12 @@
-//! Starts, finds and stops the command of a job inside an app. `domain::job::exec` has the scripts.
+//! Starts, finds and stops the command of a job inside an app. `domain_fleet::job::exec` has the scripts.
 
 use core::time::Duration;
 
-use domain::app::oci::Container;
-use domain::app::spec::Owner;
-use domain::job::exec::{self, MARK, Progress, SHELL};
-use domain::job::{Exec, Outcome, Run};
+use domain_fleet::job::exec::{self, MARK, Progress, SHELL};
+use domain_fleet::job::record::{Outcome, Run};
+use domain_spec::app::Owner;
+use domain_spec::app::oci::Container;
+use domain_spec::job::Exec;
 use incus::exec::exec_recorded;
 use incus::exec::recorded::{self, Stream};
 use incus::instance::{self, Command};

@@ -2,13 +2,16 @@
 
 use core::time::Duration;
 
-use domain::agent::FleetView;
-use domain::app::observation::Status;
-use domain::app::rollout::grace::{Grace, grace_period};
-use domain::job::exec::Progress;
-use domain::job::step::{Follower, Step};
-use domain::job::{JobRecord, JobSpec, Outcome, Run, RunRecord, Stage, report};
-use domain::store::entry::Kind;
+use domain_automation::job::report;
+use domain_fleet::job::JobRecord;
+use domain_fleet::job::exec::Progress;
+use domain_fleet::job::record::{Outcome, Run, RunRecord, Stage};
+use domain_fleet::job::step::{Follower, Step};
+use domain_fleet::observation::Status;
+use domain_fleet::store::entry::Kind;
+use domain_fleet::view::FleetView;
+use domain_spec::job::JobSpec;
+use domain_workloads::rollout::grace::{Grace, grace_period};
 use tokio::time::Instant;
 
 use super::{JobError, exec, output};

@@ -1,8 +1,8 @@
 //! Reads the output of a run, and keeps its end in the fleet project. The container is deleted afterwards.
 
-use domain::app::spec::secret::redact;
-use domain::job::{Output, Run};
-use domain::store::Fleet;
+use domain_fleet::job::record::{Output, Run};
+use domain_fleet::store::Fleet;
+use domain_spec::app::secret::redact;
 use incus::instance;
 
 use super::exec;

@@ -2,10 +2,12 @@
 
 use core::time::Duration;
 
-use domain::job::start::{self, LEASE_WAIT, Obstacle, Request};
-use domain::job::{Action, JobRecord, JobSpec, Outcome, Run, RunRecord, Stage, Trigger};
-use domain::protection::snapshot::FREEZE_TIMEOUT;
-use domain::store::entry::{Kind, RevisionName};
+use domain_automation::job::start::{self, LEASE_WAIT, Obstacle, Request};
+use domain_fleet::job::JobRecord;
+use domain_fleet::job::record::{Outcome, Run, RunRecord, Stage, Trigger};
+use domain_fleet::store::entry::{Kind, RevisionName};
+use domain_protection::snapshot::FREEZE_TIMEOUT;
+use domain_spec::job::{Action, JobSpec};
 use tokio::time::{Instant, sleep};
 
 use super::follow::{Until, follow};
@@ -242,10 +244,7 @@ impl Starter {
         let fleet = store::known_fleet(&cluster).await?;
         self.store(self.run.starting(&fleet, clock::now())).await?;
         let snapshot = retry_transient(|| snapshot::read_basic(&cluster)).await?;
-        if !self
-            .run
-            .may_start(&snapshot.view(&cluster.project), &self.spec.name)
-        {
+        if !start::may_start(&self.run, &snapshot.view(&cluster.project), &self.spec.name) {
             return Ok(Some(Outcome::Abandoned));
         }
         match &self.spec.action {

@@ -1,10 +1,10 @@
 //! Reads the output of a failed workload, and keeps its end in the fleet project. That copy is only for display, so its
 //! writes ignore errors.
 
-use domain::app::oci::exit;
-use domain::app::spec::AppSpec;
-use domain::app::spec::secret::redact;
-use domain::logs::failed::FailedOutput;
+use domain_fleet::store::failed_output::FailedOutput;
+use domain_spec::app::AppSpec;
+use domain_spec::app::oci::exit;
+use domain_spec::app::secret::redact;
 use incus::instance;
 
 use super::{last_output, lxc};

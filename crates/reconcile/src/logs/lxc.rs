@@ -1,7 +1,7 @@
 //! Reads the log of LXC, which has the errors of a start and the exit code.
 
-use domain::app::oci::exit::{self, ExitCode};
-use domain::app::spec::Kind;
+use domain_spec::app::Kind;
+use domain_spec::app::oci::exit::{self, ExitCode};
 use incus::instance;
 
 use crate::cluster::Cluster;

@@ -1,8 +1,9 @@
 //! Reads a segment, and then only what was added to it, also across rotations.
 
-use domain::logs::parse::{self, Content, Entry};
-use domain::logs::{ROTATED, TIMES, times};
-use domain::value::moment::Moment;
+use domain_spec::logs::{ROTATED, TIMES};
+use domain_spec::value::moment::Moment;
+use domain_workloads::logs::parse::{self, Content, Entry};
+use domain_workloads::logs::times;
 use incus::log::{Part, Range};
 
 use super::{Segment, read};

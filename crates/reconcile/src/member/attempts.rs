@@ -6,12 +6,12 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use domain::member::decision::Decision;
-use domain::member::history::History;
-use domain::member::observation::{Candidate, Cluster as ObservedCluster, Observation};
-use domain::member::removal::{Waiting, both_vote};
-use domain::member::spec::MemberSpec;
-use domain::member::step::Step;
+use domain_fleet::member::MemberSpec;
+use domain_machines::member::decision::Decision;
+use domain_machines::member::history::History;
+use domain_machines::member::observation::{Candidate, Cluster as ObservedCluster, Observation};
+use domain_machines::member::removal::{Waiting, both_vote};
+use domain_machines::member::step::Step;
 use incus::cluster::join;
 use incus::cluster::member::parse_removal_blockers;
 use tokio::time::Instant;
@@ -186,8 +186,8 @@ fn counted(step: &Step) -> u32 {
 
 #[cfg(test)]
 mod tests {
-    use domain::member::declared::parse_address;
-    use domain::member::step::Join;
+    use domain_fleet::member::address::parse_address;
+    use domain_machines::member::step::Join;
 
     use super::*;
 

@@ -1,14 +1,14 @@
-//! Writes a member's revisions and tombstone to the fleet project, as `domain::member::claim` decides. The first
+//! Writes a member's revisions and tombstone to the fleet project, as `domain_machines::member::claim` decides. The first
 //! revision is published once the cluster lists the member, or when the apply leaves the join to the agent.
 
 use std::sync::Arc;
 
-use domain::member::claim::claim_pending;
-use domain::member::claim::{Claimant, EntryAction, RemovalAction, claim, removal_action};
-use domain::member::document::{MemberDocument, MemberEntry};
-use domain::member::spec::MemberSpec;
-use domain::store::entry::ResumeInfo;
-use domain::store::entry::{Applied, Document as _, Kind, RevisionName};
+use domain_fleet::member::MemberSpec;
+use domain_fleet::store::entry::{Applied, Document as _, Kind, ResumeInfo, RevisionName};
+use domain_fleet::store::member::{MemberDocument, MemberEntry};
+use domain_machines::member::claim::{
+    Claimant, EntryAction, RemovalAction, claim, claim_pending, removal_action,
+};
 use serde_json::Value as Json;
 
 use super::ClusterSnapshot;

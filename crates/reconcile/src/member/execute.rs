@@ -1,13 +1,13 @@
-//! Executes the steps that `domain::member` chooses. Steps may run twice, so "already exists" and "not found" count as
+//! Executes the steps that `domain_machines::member` chooses. Steps may run twice, so "already exists" and "not found" count as
 //! success.
 
 use std::collections::BTreeMap;
 
-use domain::app::rollout::grace::Grace;
-use domain::install::seed::{TOKEN_EXPIRY, TOKEN_EXPIRY_KEY};
-use domain::member::observation::Candidate;
-use domain::member::spec::{Address, MemberSpec};
-use domain::member::step::Step;
+use domain_fleet::member::{Address, MemberSpec};
+use domain_machines::install::seed::{TOKEN_EXPIRY, TOKEN_EXPIRY_KEY};
+use domain_machines::member::observation::Candidate;
+use domain_machines::member::step::Step;
+use domain_workloads::rollout::grace::Grace;
 use incus::certificate_store::{self, Kind};
 use incus::cluster::member::{self, MemberPut, Removal};
 use incus::cluster::{group, token};
@@ -97,7 +97,7 @@ pub(super) async fn execute(
         Step::UseRefquota { pool } => {
             let seen = cluster.client.send(incus::storage::pool(pool)).await?;
             let key = [(
-                domain::volume_config::POOL_REFQUOTA.to_owned(),
+                domain_fleet::volume_config::POOL_REFQUOTA.to_owned(),
                 "true".to_owned(),
             )];
             incus

@@ -3,8 +3,8 @@
 //! A bootstrap or join request goes to the new machine, and replaces that machine's certificate. The response can get
 //! lost in the process. That is not a failure: the next pass reads the result from Incus.
 
-use domain::member::spec::MemberSpec;
-use domain::member::step::Join;
+use domain_fleet::member::MemberSpec;
+use domain_machines::member::step::Join;
 use incus::cluster::join as request;
 use incus::cluster::token::{self, Token};
 use incus::{Client, Fingerprint, operation, server};
@@ -122,7 +122,7 @@ fn cluster_address(step: &Join, token: &Token) -> String {
         .unwrap_or_default()
 }
 
-fn setting(setting: &domain::member::step::MemberSetting) -> request::MemberKey {
+fn setting(setting: &domain_machines::member::step::MemberSetting) -> request::MemberKey {
     request::MemberKey {
         entity: setting.entity.clone(),
         name: setting.name.clone(),

@@ -1,7 +1,7 @@
 //! The client certificate with which the agent joins machines.
 
-use domain::agent::settings::AgentSettings;
-use domain::value::issue::{Issue, attribute};
+use domain_spec::agent::AgentSettings;
+use domain_spec::value::issue::{Issue, attribute};
 use incus::{Identity, IdentityError};
 
 use crate::cluster::Cluster;

@@ -7,14 +7,14 @@ mod machine;
 use std::collections::BTreeMap;
 
 use convert::{key_of, managed, member, pool_of, token_of, trusted_of, volume_of};
-use domain::app::spec::key;
-use domain::member::document::MemberEntry;
-use domain::member::observation::{
+use domain_fleet::member::MemberSpec;
+use domain_fleet::member::os::Section;
+use domain_fleet::store::join::JoinRecord;
+use domain_fleet::store::member::MemberEntry;
+use domain_machines::member::observation::{
     Candidate, Cluster as ObservedCluster, Member, Observation, Status,
 };
-use domain::member::os::Section;
-use domain::member::pending::JoinRecord;
-use domain::member::spec::MemberSpec;
+use domain_spec::app::key;
 use futures_util::future::{join_all, try_join_all};
 use incus::certificate_store;
 use incus::cluster::{self, group, join, token};

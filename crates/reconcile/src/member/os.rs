@@ -4,8 +4,8 @@ use core::time::Duration;
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use domain::member::observation::Member;
-use domain::member::os::{INCUS_APPLICATIONS, OsSettings, Section, needs_restart};
+use domain_fleet::member::os::{INCUS_APPLICATIONS, OsSettings, Section, needs_restart};
+use domain_machines::member::observation::Member;
 use incus::{os, server};
 use tokio::time::{sleep, timeout};
 

@@ -4,14 +4,13 @@
 use core::time::Duration;
 use std::sync::Arc;
 
-use domain::member::decide::decide;
-use domain::member::decide::is_listed_as_declared;
-use domain::member::decision::{Decision, Refusal, Waiting};
-use domain::member::observation::{Candidate, Cluster as ObservedCluster, Observation};
-use domain::member::order::{Change, Kind};
-use domain::member::removal::{self, Removal, removal};
-use domain::member::spec::{MemberSpec, OnDestroy, Role};
-use domain::member::step::Step;
+use domain_fleet::member::{MemberSpec, OnDestroy, Role};
+use domain_machines::member::decide::{decide, is_listed_as_declared};
+use domain_machines::member::decision::{Decision, Refusal, Waiting};
+use domain_machines::member::observation::{Candidate, Cluster as ObservedCluster, Observation};
+use domain_machines::member::order::{Change, Kind};
+use domain_machines::member::removal::{self, Removal, removal};
+use domain_machines::member::step::Step;
 
 use super::queue::ChangePermit;
 use super::{Attempts, Changes, ClusterSnapshot, Publication, Tombstone, execute, observe};
@@ -81,7 +80,7 @@ pub async fn pass(
         cluster, deadline, ..
     } = context;
     attempts.begin();
-    let evacuates = spec.state == Some(domain::member::spec::State::Evacuated);
+    let evacuates = spec.state == Some(domain_fleet::member::State::Evacuated);
     let observed = observe::all(cluster, spec, attempts, evacuates).await?;
     attempts.update_timers(spec, &observed.0);
     let decision = decide_and_publish(context, spec, publication, attempts, &observed).await?;

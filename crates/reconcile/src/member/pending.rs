@@ -2,11 +2,11 @@
 
 use core::time::Duration;
 
-use domain::agent::tasks::PendingJoin;
-use domain::member::decision::{Decision, Refusal, Waiting};
-use domain::member::pending::{JoinRecord, WAITING_FOR_HOST};
-use domain::member::spec::MemberSpec;
-use domain::store::history::{EventKind, of_member};
+use domain_automation::agent::tasks::PendingJoin;
+use domain_fleet::member::MemberSpec;
+use domain_fleet::store::history::{EventKind, of_member};
+use domain_fleet::store::join::{JoinRecord, WAITING_FOR_HOST};
+use domain_machines::member::decision::{Decision, Refusal, Waiting};
 use tokio::time::{Instant, sleep};
 
 use super::pass::{self, PassOutcome};

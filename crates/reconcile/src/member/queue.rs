@@ -1,10 +1,10 @@
-//! A priority queue that lets one member change run at a time in this process. `domain::member::order` sets the
+//! A priority queue that lets one member change run at a time in this process. `domain_machines::member::order` sets the
 //! priority.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use domain::member::order::{self, Change};
+use domain_machines::member::order::{self, Change};
 use tokio::sync::Notify;
 
 use crate::app::arrival::Arrivals;
@@ -152,7 +152,7 @@ mod tests {
 
     use core::time::Duration;
 
-    use domain::member::order::Kind;
+    use domain_machines::member::order::Kind;
     use tokio_util::sync::CancellationToken;
 
     use super::*;

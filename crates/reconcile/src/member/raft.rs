@@ -2,9 +2,9 @@
 
 use core::time::Duration;
 
-use domain::app::observation::Status;
-use domain::member::raft::{REMOVE_RAFT_NODE, is_stale};
-use domain::member::spec::Address;
+use domain_fleet::member::Address;
+use domain_fleet::observation::Status;
+use domain_machines::member::raft::{REMOVE_RAFT_NODE, is_stale};
 use incus::cluster::{member, members};
 use incus::exec::exec_recorded;
 use incus::instance::Command;

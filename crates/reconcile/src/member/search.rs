@@ -3,9 +3,9 @@
 use core::time::Duration;
 use std::net::Ipv4Addr;
 
-use domain::member::pending::search_range;
-use domain::member::spec::{Address, MemberSpec};
-use domain::value::name::first_label;
+use domain_fleet::member::{Address, MemberSpec};
+use domain_machines::member::pending::search_range;
+use domain_spec::value::name::first_label;
 use futures_util::{StreamExt as _, stream};
 use incus::server;
 use incus::service::{self, Via};

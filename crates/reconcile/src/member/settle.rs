@@ -1,10 +1,10 @@
 //! Repeats passes until a member matches its declaration or is removed.
 
-use domain::member::decide::decide;
-use domain::member::decision::{Decision, Waiting};
-use domain::member::removal;
-use domain::member::spec::{MemberSpec, OnDestroy};
-use domain::store::entry::ResumeInfo;
+use domain_fleet::member::{MemberSpec, OnDestroy};
+use domain_fleet::store::entry::ResumeInfo;
+use domain_machines::member::decide::decide;
+use domain_machines::member::decision::{Decision, Waiting};
+use domain_machines::member::removal;
 use serde_json::Value as Json;
 
 use super::pass::{self, PAUSE, PassOutcome, RemovalOutcome};

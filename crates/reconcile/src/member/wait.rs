@@ -3,7 +3,7 @@
 use core::fmt;
 use core::time::Duration;
 
-use domain::member::removal;
+use domain_machines::member::removal;
 
 use super::pass::PAUSE;
 use super::{Call, MemberError, WaitReason};

@@ -1,8 +1,11 @@
-//! Ends a move on the member where it began. `domain::moves::Abort` makes the decisions.
+//! Ends a move on the member where it began. `domain_fleet::moves::abort` makes the decisions.
 
-use domain::moves::{Abort, MoveRecord, Site, Unit};
-use domain::store::history::Author;
-use domain::volume_copy::Role;
+use domain_fleet::moves::MoveRecord;
+use domain_fleet::moves::abort::Abort;
+use domain_fleet::site::Site;
+use domain_fleet::store::history::Author;
+use domain_fleet::unit::Unit;
+use domain_fleet::volume_copy::Role;
 use futures_util::FutureExt as _;
 
 use super::mover::Mover;

@@ -2,11 +2,12 @@
 
 use core::time::Duration;
 
-use domain::moves::Site;
-use domain::protection::disposal::{Disposal, Occasion, decide};
-use domain::protection::{Point, autostart, snapshot};
-use domain::store::history::EventKind;
-use domain::volume_copy::{DATA_OF, Role, StoredVolume, is_own_snapshot};
+use domain_fleet::data::point::Point;
+use domain_fleet::site::Site;
+use domain_fleet::store::history::EventKind;
+use domain_fleet::volume_copy::{DATA_OF, Role, StoredVolume, is_own_snapshot};
+use domain_protection::autostart;
+use domain_protection::disposal::{Disposal, Occasion, decide};
 
 use super::mover::Mover;
 use crate::app::rollout::execute;
@@ -91,10 +92,9 @@ impl Mover<'_> {
             })
             .await?;
             "the snapshot before a failed upgrade"
-        } else if names
-            .iter()
-            .all(|name| is_own_snapshot(name) || snapshot::is_own(name))
-        {
+        } else if names.iter().all(|name| {
+            is_own_snapshot(name) || domain_fleet::data::snapshot::is_own_snapshot(name)
+        }) {
             return Ok(false);
         } else {
             "your snapshots"

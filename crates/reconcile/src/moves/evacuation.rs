@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use domain::moves::{Departure, Request, Unit, evacuation_requests};
+use domain_fleet::unit::Unit;
+use domain_protection::moves::{Departure, Request, evacuation_requests};
 use futures_util::FutureExt as _;
 
 use super::{dry_run, log, settle, site};

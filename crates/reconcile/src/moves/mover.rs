@@ -2,9 +2,10 @@
 
 use core::time::Duration;
 
-use domain::moves::{MoveRecord, Next, Outcome, Phase, Site};
-use domain::protection::standby::StandbyLoan;
-use domain::store::entry::{Kind, RevisionName};
+use domain_fleet::data::standby::loan::StandbyLoan;
+use domain_fleet::moves::{MoveRecord, Next, Outcome, Phase};
+use domain_fleet::site::Site;
+use domain_fleet::store::entry::{Kind, RevisionName};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use tokio::time::Instant;

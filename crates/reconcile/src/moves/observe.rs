@@ -2,10 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use domain::app::observation::MemberStatus;
-use domain::app::spec::{AppSpec, Placement};
-use domain::moves::{Method, Plan, Request, Site, Unit, check_space};
-use domain::protection::failover;
+use domain_fleet::moves::method::Method;
+use domain_fleet::observation::MemberStatus;
+use domain_fleet::site::Site;
+use domain_fleet::store::fence;
+use domain_fleet::unit::Unit;
+use domain_protection::moves::{Plan, Request, check_space};
+use domain_spec::app::{AppSpec, Placement};
 
 use crate::app::preflight;
 use crate::cluster::Cluster;
@@ -51,7 +54,7 @@ async fn read(cluster: &Cluster, unit: &Unit) -> Result<Site, Error> {
         stack_volumes.extend(stack.app_volumes.into_iter().map(|one| one.name));
     }
     Ok(Site {
-        fenced: failover::confirmations(&snapshot.fleet, &snapshot.listing.outages),
+        fenced: fence::confirmations(&snapshot.fleet, &snapshot.listing.outages),
         now: snapshot.at,
         apps,
         jobs,

@@ -1,8 +1,9 @@
 //! Moves workloads without local data, in the rollout of a new revision.
 
-use domain::app::rollout::relocation::Relocation;
-use domain::moves::{Method, Plan, Request};
-use domain::store::entry::Entry;
+use domain_fleet::moves::method::Method;
+use domain_fleet::store::entry::Entry;
+use domain_fleet::store::entry::relocation::Relocation;
+use domain_protection::moves::{Plan, Request};
 
 use super::site;
 use crate::context::Context;

@@ -1,7 +1,7 @@
 //! The phases in which a restore or a failover differs from a move.
 
-use domain::moves::Restore;
-use domain::volume_copy::{DATA_OF, Role};
+use domain_fleet::moves::restore::Restore;
+use domain_fleet::volume_copy::{DATA_OF, Role};
 
 use super::mover::Mover;
 use crate::error::Error;

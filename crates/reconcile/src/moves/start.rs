@@ -3,10 +3,13 @@
 use core::time::Duration;
 use std::collections::BTreeSet;
 
-use domain::app::observation::Status;
-use domain::app::rollout::PROBE_INTERVAL;
-use domain::moves::{MoveRecord, Site, Starter, Unit};
-use domain::store::rollout_record::RolloutRecord;
+use domain_fleet::moves::MoveRecord;
+use domain_fleet::moves::lock::Starter;
+use domain_fleet::observation::Status;
+use domain_fleet::site::Site;
+use domain_fleet::store::rollout_record::RolloutRecord;
+use domain_fleet::unit::Unit;
+use domain_workloads::rollout::PROBE_INTERVAL;
 use futures_util::future::join_all;
 use tokio::sync::watch;
 use tokio::time::sleep;

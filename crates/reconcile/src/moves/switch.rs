@@ -1,10 +1,12 @@
 //! The phases of a move that copy the data, stop the workloads, and give the new volumes their live names.
 
-use domain::app::observation::Workload;
-use domain::app::rollout::grace::grace_period;
-use domain::app::rollout::step::Step;
-use domain::moves::{Site, Unit};
-use domain::volume_copy::Role;
+use domain_fleet::observation::Workload;
+use domain_fleet::site::Site;
+use domain_fleet::unit::Unit;
+use domain_fleet::volume_copy::Role;
+use domain_workloads::rollout::events::record_stops;
+use domain_workloads::rollout::grace::grace_period;
+use domain_workloads::rollout::step::Step;
 use futures_util::future::join_all;
 
 use super::mover::Mover;
@@ -111,7 +113,7 @@ impl Mover<'_> {
             grace,
         };
         let mut work = record.current_work();
-        work.record_stops(&[step], seen, clock::now());
+        record_stops(&mut work, &[step], seen, clock::now());
         Rollout::new(&self.context, spec, &record)
             .record(work)
             .await?;

@@ -1,8 +1,8 @@
 //! Gives an agent's own container what leases need: the hook, the member's folder, and the cards to the kernel's table.
 
-use domain::app::observation::{Member, Workload};
-use domain::app::spec::agent::{ECHO_NIC, GATE_NIC, LEASE_DEVICE};
-use domain::network_lease::guard;
+use domain_fleet::observation::{Member, Workload};
+use domain_protection::network_lease::guard;
+use domain_spec::app::agent::{ECHO_NIC, GATE_NIC, LEASE_DEVICE};
 
 use crate::agent::devices;
 use crate::cluster::Cluster;

@@ -2,10 +2,12 @@
 
 use core::time::Duration;
 
-use domain::moves::{Site, Unit};
-use domain::network_lease::{HolderRecord, fence, outlook};
-use domain::protection::Point;
-use domain::store::Fleet;
+use domain_fleet::data::point::Point;
+use domain_fleet::site::Site;
+use domain_fleet::store::Fleet;
+use domain_fleet::store::network_lease::HolderRecord;
+use domain_fleet::unit::Unit;
+use domain_protection::network_lease::{fence, outlook};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::context::{Context, clock};

@@ -1,6 +1,6 @@
 //! Takes the workloads of a destroyed app out of its lease.
 
-use domain::moves::Unit;
+use domain_fleet::unit::Unit;
 
 use crate::cluster::Cluster;
 use crate::error::Error;

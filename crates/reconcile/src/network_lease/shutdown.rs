@@ -2,8 +2,8 @@
 
 use core::time::Duration;
 
-use domain::app::observation::Status;
-use domain::network_lease::{LEASE_TIME, guard};
+use domain_fleet::observation::Status;
+use domain_protection::network_lease::{LEASE_TIME, guard};
 use tokio::time::{Instant, sleep};
 
 use crate::cluster::Cluster;

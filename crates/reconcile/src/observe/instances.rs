@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use domain::app::observation::{ListedInstance, Nics, Power, is_relevant_key};
-use domain::app::oci::Container;
-use domain::app::render::{PROTECTION, SHUTDOWN_TIMEOUT};
-use domain::app::spec::key;
+use domain_fleet::observation::{ListedInstance, Nics, Power, is_relevant_key};
+use domain_spec::app::key;
+use domain_spec::app::keys::{PROTECTION, SHUTDOWN_TIMEOUT};
+use domain_spec::app::oci::Container;
 use incus::instance::{self, Instance};
 use serde::Deserialize;
 

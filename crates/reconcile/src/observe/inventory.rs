@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use domain::app::preflight::Facts;
-use domain::image::ImageReference;
+use domain_fleet::facts::Facts;
+use domain_spec::image::ImageReference;
 use incus::image::{self, Image};
 use incus::metadata;
 

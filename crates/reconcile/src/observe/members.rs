@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use domain::app::observation::Member;
-use domain::app::render::Api;
-use domain::member::observation::{Roles, Status};
+use domain_fleet::observation::Member;
+use domain_machines::member::observation::{Roles, Status};
+use domain_workloads::render::Api;
 use incus::cluster;
 
 use super::Listing;

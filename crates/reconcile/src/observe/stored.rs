@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use domain::volume_copy::{StoredVolume, counter};
+use domain_fleet::volume_copy::{StoredVolume, counter};
 use incus::storage::volume::Volume;
 
 /// Volumes, each with its pool.

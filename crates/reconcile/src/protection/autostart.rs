@@ -1,9 +1,9 @@
 //! Hands the autostart of workloads with a standby to the agent, and back to Incus.
 
-use domain::moves::Unit;
-use domain::protection::autostart::{Change, stale_standbys};
-use domain::protection::duty;
-use domain::store::Fleet;
+use domain_fleet::store::Fleet;
+use domain_fleet::unit::Unit;
+use domain_protection::autostart::{Change, stale_standbys};
+use domain_protection::duty;
 use incus::instance;
 
 use crate::context::Context;

@@ -7,8 +7,13 @@ mod repository;
 
 use core::time::Duration;
 
-use domain::moves::{Site, Unit};
-use domain::protection::{Activity, Point, StoredBackup, duty, restic};
+use domain_fleet::data::Activity;
+use domain_fleet::data::backup::stored::StoredBackup;
+use domain_fleet::data::point::Point;
+use domain_fleet::site::Site;
+use domain_fleet::unit::Unit;
+use domain_protection::backup::restic;
+use domain_protection::duty;
 use tokio::time::{Instant, sleep};
 
 use super::record;
@@ -76,7 +81,7 @@ pub async fn request(context: &Context, unit: &Unit, starts_again: bool) -> Resu
         }
         duty::check_in_place(&snapshot.view(&cluster.project), unit).map_err(Error::refused)?;
         if request.is_none() {
-            let ask = |record: &mut domain::protection::DataRecord| {
+            let ask = |record: &mut domain_fleet::data::DataRecord| {
                 let state = record.backup_mut(&backup.repository);
                 state.starts_again |= starts_again;
                 state.request = Some(state.request.map_or(clock::now(), |last| {

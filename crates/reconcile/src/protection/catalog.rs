@@ -1,9 +1,10 @@
 //! Reads the points that a unit can be restored from, and forgets the copies that are gone.
 
-use domain::moves::{Site, Unit};
-use domain::protection::catalog::Catalog;
-use domain::protection::{Point, PointKind};
-use domain::volume_copy::StoredVolume;
+use domain_fleet::data::point::{Point, PointKind};
+use domain_fleet::site::Site;
+use domain_fleet::unit::Unit;
+use domain_fleet::volume_copy::StoredVolume;
+use domain_protection::catalog::Catalog;
 
 use super::{backup, record};
 use crate::cluster::Cluster;

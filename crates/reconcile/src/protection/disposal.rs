@@ -1,8 +1,9 @@
-//! Deletes or keeps the copies of a unit's data, as `domain::protection::disposal` decides.
+//! Deletes or keeps the copies of a unit's data, as `domain_protection::disposal` decides.
 
-use domain::moves::{MoveRecord, Site};
-use domain::protection::disposal::Disposal;
-use domain::volume_copy::StoredVolume;
+use domain_fleet::moves::MoveRecord;
+use domain_fleet::site::Site;
+use domain_fleet::volume_copy::StoredVolume;
+use domain_protection::disposal::Disposal;
 
 use super::record;
 use crate::context::Context;

@@ -1,8 +1,14 @@
 //! Checks and fetches what a restore or a restore test needs: the images, and new volumes with the data of a point.
 
-use domain::app::spec::AppSpec;
-use domain::moves::{NewVolume, Restore, RestoreOptions, Site, Unit};
-use domain::protection::{Point, restic};
+use domain_fleet::data::backup::stored;
+use domain_fleet::data::point::Point;
+use domain_fleet::moves::restore::Restore;
+use domain_fleet::moves::restore::volumes::NewVolume;
+use domain_fleet::site::Site;
+use domain_fleet::unit::Unit;
+use domain_protection::backup::restic;
+use domain_protection::moves::RestoreOptions;
+use domain_spec::app::AppSpec;
 use futures_util::future::join_all;
 
 use super::catalog::lacks_snapshot;
@@ -123,7 +129,7 @@ pub(crate) async fn volumes(
             container.disks.push(disk(
                 &new.volume.pool,
                 &new.volume.name,
-                &restic::path(origin),
+                &stored::backup_path(origin),
                 false,
             ));
             names.push(origin.as_str());

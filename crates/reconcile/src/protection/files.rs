@@ -1,10 +1,12 @@
 //! Gives a person access to the files of a point, while the unit runs.
 
-use domain::app::spec::Extension;
-use domain::moves::{Site, Unit};
-use domain::protection::scratch::{Purpose, Scratch};
-use domain::protection::{Point, snapshot};
-use domain::volume_copy::{Role, Source, StoredVolume, VolumeCopy};
+use domain_fleet::data::point::Point;
+use domain_fleet::site::Site;
+use domain_fleet::store::scratch::{Purpose, Scratch};
+use domain_fleet::unit::Unit;
+use domain_fleet::volume_copy::{Role, Source, StoredVolume, VolumeCopy};
+use domain_protection::snapshot;
+use domain_spec::app::Extension;
 use incus::UpgradedStream;
 use incus::storage::volume;
 

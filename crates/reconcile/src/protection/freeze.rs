@@ -2,9 +2,9 @@
 
 use core::time::Duration;
 
-use domain::moves::Unit;
-use domain::protection::snapshot::{FREEZE_HEARTBEAT, FREEZE_TIMEOUT, check_frozen};
-use domain::protection::{Freeze, Workloads};
+use domain_fleet::data::{Freeze, Workloads};
+use domain_fleet::unit::Unit;
+use domain_protection::snapshot::{FREEZE_HEARTBEAT, FREEZE_TIMEOUT, check_frozen};
 use futures_util::future::{BoxFuture, join_all};
 use incus::instance::{self, Action};
 use tokio::time::{Instant, sleep, timeout};

@@ -1,11 +1,11 @@
 //! Replaces the data of a volume with files that a person sends.
 
-use domain::app::spec::Extension;
-use domain::moves::Unit;
-use domain::protection::import::Import;
-use domain::protection::scratch::Purpose;
-use domain::store::history::Author;
-use domain::volume_copy::{Role, StoredVolume, is_copy_on_write};
+use domain_fleet::store::history::Author;
+use domain_fleet::store::scratch::Purpose;
+use domain_fleet::unit::Unit;
+use domain_fleet::volume_copy::{Role, StoredVolume, is_copy_on_write};
+use domain_protection::import::Import;
+use domain_spec::app::Extension;
 use incus::UpgradedStream;
 
 use super::{files, restore, scratch};

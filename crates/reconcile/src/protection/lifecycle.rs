@@ -2,18 +2,20 @@
 
 use std::collections::BTreeSet;
 
-use domain::app::preflight::Facts;
-use domain::app::spec::secret::{SecretMap, Secrets};
-use domain::app::spec::{AppSpec, AppType, Replicas};
-use domain::moves::Unit;
-use domain::protection::backup::BackupSecrets;
-use domain::protection::disposal::{Disposal, Occasion, decide};
-use domain::protection::restore_test::TestRecord;
-use domain::protection::survivors::{self, Creator};
-use domain::protection::{PointKind, Protection, admit, advice, declared, lost};
-use domain::store::Fleet;
-use domain::value::issue::Issue;
-use domain::volume_copy::Role;
+use domain_fleet::data::backup::BackupSecrets;
+use domain_fleet::data::point::PointKind;
+use domain_fleet::data::survivors::{self, Creator};
+use domain_fleet::facts::Facts;
+use domain_fleet::store::Fleet;
+use domain_fleet::store::restore_test::TestRecord;
+use domain_fleet::unit::Unit;
+use domain_fleet::volume_copy::Role;
+use domain_protection::disposal::{Disposal, Occasion, decide};
+use domain_protection::{admit, advice, lost};
+use domain_spec::app::secret::{SecretMap, Secrets};
+use domain_spec::app::{AppSpec, AppType, Replicas};
+use domain_spec::protection::{Protection, declared};
+use domain_spec::value::issue::Issue;
 
 use super::backup::cache;
 use super::snapshot::{self, log_leftover};
@@ -221,7 +223,7 @@ pub(crate) async fn after_destroy(
     let mut has_data = deleted.is_empty();
     for volume in &observe::stored::read(cluster).await? {
         if Role::Standby.set_of(volume).is_some()
-            && volume.config.get(domain::volume_copy::DATA_OF) == Some(&unit.key())
+            && volume.config.get(domain_fleet::volume_copy::DATA_OF) == Some(&unit.key())
         {
             let decision = decide(&fleet, unit, volume, Occasion::Destroy(deleted));
             // A copy on an offline member stays, and `status` names it.

@@ -1,9 +1,10 @@
 //! Changes the `DataRecord` of a unit.
 
-use domain::moves::Unit;
-use domain::protection::{Activity, DataRecord, duty};
-use domain::store::entry::Kind;
-use domain::store::history::EventKind;
+use domain_fleet::data::{Activity, DataRecord};
+use domain_fleet::store::entry::Kind;
+use domain_fleet::store::history::EventKind;
+use domain_fleet::unit::Unit;
+use domain_protection::duty;
 use futures_util::future::BoxFuture;
 
 use crate::context::retry::retry_transient;

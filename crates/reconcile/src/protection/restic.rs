@@ -5,12 +5,15 @@ mod command;
 use core::time::Duration;
 use std::collections::BTreeMap;
 
-use domain::app::render::{EVACUATE, File, Files};
-use domain::app::spec::secret::Secrets;
-use domain::app::spec::{Kind, Owner};
-use domain::helper::Helper;
-use domain::moves::{Site, Unit};
-use domain::protection::{Backup, restic};
+use domain_fleet::helper::Helper;
+use domain_fleet::site::Site;
+use domain_fleet::unit::Unit;
+use domain_protection::backup::restic;
+use domain_spec::app::keys::EVACUATE;
+use domain_spec::app::secret::Secrets;
+use domain_spec::app::{Kind, Owner};
+use domain_spec::protection::Backup;
+use domain_workloads::render::{File, Files};
 use incus::instance::{self, InstancePost, Source};
 use tokio::time::timeout;
 

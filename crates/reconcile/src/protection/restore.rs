@@ -1,10 +1,14 @@
 //! Plans and starts restores and failovers.
 
-use domain::moves::{MoveRecord, RestoreOptions, RestoreRequest, Site, Unit};
-use domain::network_lease::fence::candidate;
-use domain::protection::{Point, failover};
-use domain::store::history::EventKind;
-use domain::volume_copy::Role;
+use domain_fleet::data::point::Point;
+use domain_fleet::moves::MoveRecord;
+use domain_fleet::site::Site;
+use domain_fleet::store::history::EventKind;
+use domain_fleet::unit::Unit;
+use domain_fleet::volume_copy::Role;
+use domain_protection::failover;
+use domain_protection::moves::{RestoreOptions, RestoreRequest};
+use domain_protection::network_lease::fence::candidate;
 
 use super::{catalog, disposal, fetch, record};
 use crate::app::agents;

@@ -2,12 +2,15 @@
 
 mod apps;
 
-use domain::moves::{RestoreOptions, RestoreRequest, Site, Unit};
-use domain::protection::Point;
-use domain::protection::report::last_backup;
-use domain::protection::restore_test::{Sandbox, TestPlan, TestRecord};
-use domain::protection::scratch::{Purpose, Scratch};
-use domain::volume_copy::Role;
+use domain_fleet::data::point::Point;
+use domain_fleet::site::Site;
+use domain_fleet::store::restore_test::TestRecord;
+use domain_fleet::store::scratch::{Purpose, Scratch};
+use domain_fleet::unit::Unit;
+use domain_fleet::volume_copy::Role;
+use domain_protection::moves::{RestoreOptions, RestoreRequest};
+use domain_protection::report::last_backup;
+use domain_protection::restore_test::{Sandbox, TestPlan};
 use futures_util::FutureExt as _;
 
 use super::{fetch, scratch};

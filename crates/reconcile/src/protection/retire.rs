@@ -2,11 +2,11 @@
 
 use core::time::Duration;
 
-use domain::app::observation::{Observation, Power};
-use domain::moves::Unit;
-use domain::service::routes;
-use domain::store::Progress;
-use domain::store::history::EventKind;
+use domain_fleet::observation::{Observation, Power};
+use domain_fleet::store::Progress;
+use domain_fleet::store::history::EventKind;
+use domain_fleet::unit::Unit;
+use domain_workloads::service::routes;
 
 use super::record;
 use crate::app::rollout::execute;

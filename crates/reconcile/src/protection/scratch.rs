@@ -2,9 +2,9 @@
 
 use core::time::Duration;
 
-use domain::moves::Unit;
-use domain::protection::scratch::{Purpose, Scratch};
-use domain::volume_copy::Role;
+use domain_fleet::store::scratch::{Purpose, Scratch};
+use domain_fleet::unit::Unit;
+use domain_fleet::volume_copy::Role;
 
 use super::snapshot::log_leftover;
 use crate::app::rollout::execute;

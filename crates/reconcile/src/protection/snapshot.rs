@@ -1,8 +1,12 @@
 //! Takes a snapshot of all volumes of a unit at one moment, and deletes the snapshots that are no longer needed.
 
-use domain::moves::{Site, Unit};
-use domain::protection::{DataRecord, Point, PointKind, snapshot, upgrade};
-use domain::volume_copy::{DATA_ID, StoredVolume};
+use domain_fleet::data::DataRecord;
+use domain_fleet::data::point::{Point, PointKind};
+use domain_fleet::site::Site;
+use domain_fleet::unit::Unit;
+use domain_fleet::volume_copy::{DATA_ID, StoredVolume};
+use domain_protection::snapshot::{check_space, needs_freeze, new_point};
+use domain_protection::upgrade;
 use futures_util::FutureExt as _;
 use futures_util::future::{join_all, try_join_all};
 use incus::storage::copy;
@@ -95,7 +99,7 @@ impl Subject {
     }
 
     pub(super) fn point(&self, unit: &Unit, kind: PointKind) -> Point {
-        snapshot::new_point(&self.site, unit, kind, &self.volumes, clock::unique())
+        new_point(&self.site, unit, kind, &self.volumes, clock::unique())
     }
 
     /// Fails unless the pools on `member` have room for a snapshot, and for `copies` full copies of the data.
@@ -115,7 +119,7 @@ impl Subject {
         .await;
         spaces
             .iter()
-            .try_for_each(|space| snapshot::check_space(space, member, copies))
+            .try_for_each(|space| check_space(space, member, copies))
             .map_err(Error::refused)
     }
 
@@ -145,12 +149,12 @@ impl Subject {
                 .try_for_each(|result| result.map(drop))
         }
         .boxed();
-        if snapshot::needs_freeze(&self.site, &self.volumes) {
+        if needs_freeze(&self.site, &self.volumes) {
             freeze::around(
                 context,
                 unit,
                 name,
-                &snapshot::writers(&self.site),
+                &domain_protection::snapshot::writers(&self.site),
                 take_all,
             )
             .await

@@ -2,11 +2,13 @@
 
 pub(crate) mod loan;
 
-use domain::moves::{Site, Unit};
-use domain::protection::disposal::{Occasion, decide};
-use domain::protection::standby::{self, SnapshotLists};
-use domain::protection::{Point, PointKind};
-use domain::volume_copy::{Role, StoredVolume, VolumeCopy};
+use domain_fleet::data::point::{Point, PointKind};
+use domain_fleet::data::standby::SnapshotLists;
+use domain_fleet::site::Site;
+use domain_fleet::unit::Unit;
+use domain_fleet::volume_copy::{Role, StoredVolume, VolumeCopy};
+use domain_protection::disposal::{Occasion, decide};
+use domain_protection::standby::{check_volumes, has_other_sets};
 use futures_util::future::{join_all, try_join_all};
 use tokio::time::Instant;
 
@@ -43,9 +45,9 @@ async fn run_round(context: &Context, unit: &Unit) -> Result<(), Error> {
     };
     let checked = record
         .check_schedule(clock::now())
-        .and_then(|()| standby::check_volumes(site, unit, volumes));
+        .and_then(|()| check_volumes(site, unit, volumes));
     let to = checked
-        .and_then(|()| standby::target(site, unit, declared, record))
+        .and_then(|()| domain_protection::standby::target(site, unit, declared, record))
         .map_err(Error::refused)?;
     let point = subject.point(unit, PointKind::Copy);
     let lists = match record.current_copy(&point.member, &to, volumes) {
@@ -163,7 +165,7 @@ async fn clean_up(
 ) -> Result<(), Error> {
     snapshot::prune(context, unit, &subject.volumes).await?;
     match_snapshots(context, unit, copy).await?;
-    if standby::has_other_sets(&subject.site, copy) {
+    if has_other_sets(&subject.site, copy) {
         drop_unused(context, unit, subject).await?;
     }
     Ok(())

@@ -1,10 +1,11 @@
 //! Takes the snapshot before an upgrade, and keeps the one before a failed upgrade.
 
-use domain::app::spec::AppSpec;
-use domain::moves::Unit;
-use domain::protection::failed_upgrade::FailedUpgrades;
-use domain::protection::{PointKind, upgrade};
-use domain::store::{AppRecord, Fleet};
+use domain_fleet::data::point::PointKind;
+use domain_fleet::store::failed_upgrades::FailedUpgrades;
+use domain_fleet::store::{AppRecord, Fleet};
+use domain_fleet::unit::Unit;
+use domain_protection::upgrade::{is_unattended, is_upgrade};
+use domain_spec::app::AppSpec;
 
 use super::record;
 use super::snapshot::{self, Subject, log_leftover};
@@ -23,11 +24,11 @@ pub(crate) async fn prepare(
     run: &str,
 ) -> Result<(), Error> {
     keep_failed(&context.cluster, &spec.name, fleet).await?;
-    let is_declared = upgrade::is_upgrade(spec, before, fleet);
-    if !is_declared && !upgrade::is_unattended(spec, before, fleet) {
+    let is_declared = is_upgrade(spec, before, fleet);
+    if !is_declared && !is_unattended(spec, before, fleet) {
         return Ok(());
     }
-    for unit in upgrade::units(spec, fleet) {
+    for unit in domain_protection::upgrade::units(spec, fleet) {
         match Box::pin(take_snapshot(context, &unit, run)).await {
             Err(error) if !is_declared => {
                 tracing::warn!(

@@ -2,10 +2,12 @@
 
 use core::time::Duration;
 
-use domain::moves::Request;
-use domain::reboot::{Claim, Next, Phase, RebootRecord, Sighting, obstacles};
-use domain::store::entry::{Kind, RevisionName};
-use domain::store::history::{Author, EventKind, of_member};
+use domain_automation::reboot;
+use domain_automation::reboot::{Next, Sighting, obstacles};
+use domain_fleet::store::entry::{Kind, RevisionName};
+use domain_fleet::store::history::{Author, EventKind, of_member};
+use domain_fleet::store::reboot::{Claim, Phase, RebootRecord};
+use domain_protection::moves::Request;
 use incus::os;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -60,7 +62,7 @@ impl<'a> Round<'a> {
                 // The member to which this process is connected may be the one that reboots.
                 Err(error)
                     if (error.is_overtaken() || error.is_transient() || self.seen.is_requested)
-                        && read_at.elapsed() < domain::reboot::PHASE_TIMEOUT =>
+                        && read_at.elapsed() < domain_fleet::store::reboot::PHASE_TIMEOUT =>
                 {
                     self.seen.was_down |= self.seen.is_requested && !error.is_overtaken();
                     self.healthy_since = None;
@@ -111,7 +113,7 @@ impl<'a> Round<'a> {
             Claim::Yield => return Ok(Some(Ok(()))),
         }
         self.look(&snapshot, &record).await;
-        match record.next(&snapshot.view(&cluster.project), &self.seen) {
+        match reboot::next(&record, &snapshot.view(&cluster.project), &self.seen) {
             Next::Wait(awaited) => {
                 self.say(awaited);
                 sleep(PAUSE).await;

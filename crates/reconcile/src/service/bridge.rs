@@ -1,15 +1,16 @@
-//! Creates and deletes the bridge of an app (see `domain::service::bridge`).
+//! Creates and deletes the bridge of an app (see `domain_workloads::service::bridge`).
 
 mod create;
 pub(crate) mod isolated;
 
 use std::collections::BTreeMap;
 
-use domain::app::observation::MemberStatus;
-use domain::app::preflight::Facts;
-use domain::app::spec::AppSpec;
-use domain::service::bridge;
-use domain::service::check_proxy::{self, CheckProxy};
+use domain_fleet::facts::Facts;
+use domain_fleet::observation::{MemberStatus, marks};
+use domain_spec::app::AppSpec;
+use domain_spec::bridge_name;
+use domain_workloads::service::bridge;
+use domain_workloads::service::check_proxy::CheckProxy;
 use incus::network::{self, Network};
 
 use super::{netfilter, owner};
@@ -76,13 +77,13 @@ pub(crate) async fn set_check_proxy(
             .send(devices::addition(
                 cluster,
                 (name, description),
-                check_proxy::DEVICE,
+                marks::CHECK_DEVICE,
                 &device,
             ))
             .await;
     }
     if let Some(request) =
-        devices::removal(cluster, name, |device| device == check_proxy::DEVICE).await?
+        devices::removal(cluster, name, |device| device == marks::CHECK_DEVICE).await?
     {
         fence.finish(request).await?;
     }
@@ -90,7 +91,7 @@ pub(crate) async fn set_check_proxy(
 }
 
 pub(crate) fn name(cluster: &Cluster, app: &str) -> String {
-    bridge::name(&owner(&cluster.project, app))
+    bridge_name::of(&owner(&cluster.project, app))
 }
 
 /// Returns the bridge of `app`, or `None` if it doesn't exist on all members.

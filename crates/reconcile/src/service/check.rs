@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::sync::Arc;
 
-use domain::app::preflight::Facts;
-use domain::app::spec::AppSpec;
-use domain::service::check::{self, ServiceContext};
-use domain::service::{ForwardKey, Network};
-use domain::value::issue::Issue;
+use domain_fleet::facts::Facts;
+use domain_fleet::observation::network::{ForwardKey, Network};
+use domain_spec::app::AppSpec;
+use domain_spec::value::issue::Issue;
+use domain_workloads::service::check::{self, ServiceContext};
 use futures_util::future::join_all;
 use incus::error::TransportError;
 use incus::server::{self, Server};

@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use domain::service::drain::{self, SOCKET_TABLES};
+use domain_workloads::service::drain::{self, SOCKET_TABLES};
 use incus::{file, instance};
 
 use crate::cluster::Cluster;

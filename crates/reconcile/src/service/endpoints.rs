@@ -4,8 +4,9 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddrV4};
 
-use domain::doctor::SilentEndpoint;
-use domain::service::{ServiceState, Transport};
+use domain_automation::doctor::SilentEndpoint;
+use domain_fleet::observation::network::ServiceState;
+use domain_spec::service::Transport;
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
 

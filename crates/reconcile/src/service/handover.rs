@@ -3,8 +3,8 @@
 use core::time::Duration;
 use std::net::Ipv4Addr;
 
-use domain::address::HAND_OVER;
-use domain::app::observation::Status;
+use domain_fleet::observation::Status;
+use domain_workloads::address::HAND_OVER;
 use incus::exec::exec_recorded;
 use incus::instance::Command;
 use tokio::time::timeout;

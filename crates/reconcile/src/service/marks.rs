@@ -2,7 +2,7 @@
 //!
 //! The description of a port is `homelab service <project>/<app> <workload>`, or `homelab check …` for a health check.
 
-use domain::service::{Forward, Rule, Share};
+use domain_fleet::observation::network::{Forward, Rule, Share};
 use incus::network::forward::{ForwardPut, Port};
 
 /// The config key that marks a network forward as created by homelab.

@@ -2,7 +2,7 @@
 
 use std::net::Ipv4Addr;
 
-use domain::service::Network;
+use domain_fleet::observation::network::Network;
 use incus::network::forward::{self, ForwardPut};
 use incus::{network, os};
 

@@ -3,8 +3,8 @@
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::sync::Arc;
 
-use domain::app::observation::MemberStatus;
-use domain::service::{Bridge, ForwardKey, Network};
+use domain_fleet::observation::MemberStatus;
+use domain_fleet::observation::network::{Bridge, ForwardKey, Network};
 use futures_util::stream::{self, StreamExt as _};
 use incus::network::{self, forward};
 

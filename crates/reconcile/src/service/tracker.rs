@@ -5,15 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
-use domain::app::observation::{Link, Observation, Status, Workload};
-use domain::app::preflight::{Facts, devices_of_profiles};
-use domain::app::rollout::Inputs;
-use domain::app::rollout::to_probe;
-use domain::app::spec::{AppSpec, Strategy};
-use domain::service::check::ServiceContext;
-use domain::service::drain::Drain;
-use domain::service::routes::CHECK_PORTS;
-use domain::service::{Network, Service, ServiceState, Transport};
+use domain_fleet::facts::Facts;
+use domain_fleet::observation::network::{Network, ServiceState};
+use domain_fleet::observation::{Link, Observation, Status, Workload};
+use domain_spec::app::device::devices_of_profiles;
+use domain_spec::app::{AppSpec, Strategy};
+use domain_spec::service::{Service, Transport};
+use domain_workloads::rollout::{Inputs, to_probe};
+use domain_workloads::service::check::ServiceContext;
+use domain_workloads::service::drain::Drain;
+use domain_workloads::service::routes::CHECK_PORTS;
 use incus::instance::{self, InstanceState};
 use tokio::time::Instant;
 

@@ -9,9 +9,11 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
-use domain::service::routes::Route;
-use domain::service::{ForwardKey, Port, Rule, Share, check, stable_hash};
-use domain::value::issue::Issue;
+use domain_fleet::observation::network::{ForwardKey, Rule, Share};
+use domain_spec::service::{Port, stable_hash};
+use domain_spec::value::issue::Issue;
+use domain_workloads::service::check;
+use domain_workloads::service::routes::Route;
 use futures_util::future::join_all;
 use incus::instance;
 use incus::network::forward::{self, ForwardPut};
@@ -62,7 +64,7 @@ pub(crate) async fn pin(
     name: &str,
     device: &str,
     address: Ipv4Addr,
-    hwaddr: Option<domain::value::mac::Mac>,
+    hwaddr: Option<domain_spec::value::mac::Mac>,
 ) -> Result<(), Error> {
     let project = &fence.cluster().project;
     let instance = fence

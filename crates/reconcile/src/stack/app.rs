@@ -1,15 +1,16 @@
 //! Checks and prepares an app that belongs to a stack: at preflight, before a rollout, and before a workload starts.
 
-use domain::app::observation::Observation;
-use domain::app::preflight::Facts;
-use domain::app::render::RenderContext;
-use domain::app::rollout::has_every_workload;
-use domain::app::spec::{AppSpec, Extension};
-use domain::stack::apps::{self, StackApp};
-use domain::stack::observed::ObservedStack;
-use domain::stack::{StackSpec, step};
-use domain::store::rollout_record::RolloutRecord;
-use domain::value::issue::{Issue, Step};
+use domain_fleet::facts::Facts;
+use domain_fleet::observation::Observation;
+use domain_fleet::store::rollout_record::RolloutRecord;
+use domain_spec::app::{AppSpec, Extension};
+use domain_spec::stack::StackSpec;
+use domain_spec::value::issue::{Issue, Step};
+use domain_workloads::render::RenderContext;
+use domain_workloads::rollout::has_every_workload;
+use domain_workloads::stack::apps::{self, StackApp};
+use domain_workloads::stack::observed::ObservedStack;
+use domain_workloads::stack::step;
 use incus::instance;
 use tokio::sync::OwnedMutexGuard;
 

@@ -1,10 +1,11 @@
 //! Destroys a stack. Publishes a tombstone first, so that no app joins the stack while its volumes are being deleted.
 
-use domain::moves::Unit;
-use domain::operation;
-use domain::stack::observed::ObservedVolume;
-use domain::stack::{StackSpec, admit, step};
-use domain::store::entry::{Entry, Kind};
+use domain_fleet::operation;
+use domain_fleet::store::entry::{Entry, Kind};
+use domain_fleet::unit::Unit;
+use domain_spec::stack::StackSpec;
+use domain_workloads::stack::observed::ObservedVolume;
+use domain_workloads::stack::{admit, step};
 use incus::storage::volume as request;
 
 use super::{StackError, location, observe, revision_name};
@@ -85,7 +86,7 @@ async fn run(context: &Context, destroy: &Destroy) -> Result<Destroyed, StackErr
         spec.volumes
             .keys()
             .filter(|_| destroy.deletes_volumes)
-            .map(|volume| domain::stack::volume_name(name, volume)),
+            .map(|volume| domain_spec::stack::volume_name(name, volume)),
     );
     retry_transient(|| {
         Box::pin(crate::protection::lifecycle::after_destroy(

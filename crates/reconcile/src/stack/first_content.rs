@@ -1,10 +1,10 @@
-//! Gives new shared volumes their first content and owner from an image. `domain::stack::first_content` decides.
+//! Gives new shared volumes their first content and owner from an image. `domain_workloads::stack::first_content` decides.
 
 use std::collections::BTreeMap;
 
-use domain::app::spec::Owner;
-use domain::stack::first_content::{self, FirstContent, Folder};
-use domain::stack::observed::ObservedVolume;
+use domain_spec::app::Owner;
+use domain_workloads::stack::first_content::{self, FirstContent, Folder};
+use domain_workloads::stack::observed::ObservedVolume;
 use incus::file::{self, Content, File};
 use incus::instance::{self, Instance};
 use incus::storage::volume::top_folder;

@@ -1,13 +1,13 @@
-//! Writes a stack's host names into the hosts files of its workloads. `domain::stack::hosts` computes the content.
+//! Writes a stack's host names into the hosts files of its workloads. `domain_workloads::stack::hosts` computes the content.
 //!
 //! Several processes may write the same hosts file at once. After writing, each process recomputes the names and
 //! checks the files again, so the last writer leaves the right names.
 
 use std::collections::BTreeMap;
 
-use domain::app::observation::Status;
-use domain::stack;
-use domain::stack::hosts::{self, Edit, Names};
+use domain_fleet::observation::Status;
+use domain_spec::stack;
+use domain_workloads::stack::hosts::{self, Edit, Names};
 use incus::file::{self, Content, File, Owner};
 
 use crate::cluster::Cluster;

@@ -1,10 +1,11 @@
 //! Creates and deletes the bridge of an isolated stack, and keeps its DNS records.
 
-use domain::app::observation::Link;
-use domain::app::spec::AppSpec;
-use domain::service::bridge::inherited_config;
-use domain::stack::hosts::Names;
-use domain::stack::isolation::{bridge_owner, dns_change};
+use domain_fleet::observation::Link;
+use domain_spec::app::AppSpec;
+use domain_spec::bridge_name::stack_owner;
+use domain_workloads::service::bridge::inherited_config;
+use domain_workloads::stack::hosts::Names;
+use domain_workloads::stack::isolation::dns_change;
 use incus::network;
 use tokio::sync::OwnedRwLockReadGuard;
 
@@ -16,7 +17,7 @@ use crate::service::bridge;
 
 /// Creates the stack's bridge unless it exists. It gets the MTU and the DNS settings of the default profile's bridge.
 pub(super) async fn create_bridge(cluster: &Cluster, stack: &str) -> Result<(), Error> {
-    let owner = bridge_owner(stack);
+    let owner = stack_owner(stack);
     if bridge::get(cluster, &owner).await?.is_some() {
         return Ok(());
     }
@@ -48,7 +49,7 @@ pub(super) async fn create_bridge(cluster: &Cluster, stack: &str) -> Result<(), 
 
 /// Deletes the stack's bridge. Incus refuses that while a workload is on it, so each workload that leaves tries again.
 pub(crate) async fn delete_bridge(cluster: &Cluster, stack: &str) {
-    if let Err(error) = bridge::try_delete(cluster, &bridge_owner(stack)).await {
+    if let Err(error) = bridge::try_delete(cluster, &stack_owner(stack)).await {
         tracing::debug!("the bridge of stack {stack} stays: {error}");
     }
 }
@@ -65,7 +66,7 @@ pub(crate) async fn lock_for_start(
 
 /// Makes the DNS server of the stack's bridge answer for `names`.
 pub(super) async fn sync_dns(cluster: &Cluster, stack: &str, names: &Names) -> Result<(), Error> {
-    if let Some(network) = bridge::get(cluster, &bridge_owner(stack)).await?
+    if let Some(network) = bridge::get(cluster, &stack_owner(stack)).await?
         && let Some(change) = dns_change(&network.config, names)
     {
         let _no_starts = cluster.reads.stack_bridges.of(stack).write_owned().await;

@@ -1,8 +1,10 @@
 //! Moves a stack whose `member` has changed, before its apply publishes the next revision.
 
-use domain::agent::compatibility;
-use domain::moves::{Request, Unit};
-use domain::stack::{StackSpec, admit};
+use domain_fleet::unit::Unit;
+use domain_protection::moves::Request;
+use domain_spec::stack::StackSpec;
+use domain_workloads::compatibility;
+use domain_workloads::stack::admit;
 
 use super::{StackError, Wanted, prepare};
 use crate::app::agents;

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use domain::app::spec::key;
-use domain::install::machine::disk;
-use domain::stack::observed::{Located, ObservedStack, ObservedVolume};
-use domain::stack::{self, StackSpec};
-use domain::store::Progress;
-use domain::value::issue::{Issue, element};
+use domain_fleet::store::Progress;
+use domain_spec::app::key;
+use domain_spec::stack::{self, StackSpec};
+use domain_spec::value::issue::{Issue, element};
+use domain_spec::value::size;
+use domain_workloads::stack::observed::{Located, ObservedStack, ObservedVolume};
 use incus::storage::volume::Volume;
 
 use crate::app::volume;
@@ -54,7 +54,7 @@ impl SharedVolumes {
                 size: one
                     .config
                     .get("size")
-                    .and_then(|size| disk::parse_size(size)),
+                    .and_then(|size| size::parse_size(size)),
                 owner,
                 mode,
                 is_new: one
@@ -111,7 +111,7 @@ impl Snapshot {
             .server
             .api_extensions
             .iter()
-            .any(|one| one == domain::app::spec::Extension::VOLUME_SFTP.name);
+            .any(|one| one == domain_spec::app::Extension::VOLUME_SFTP.name);
         let version = &self.server.environment.server_version;
         let mut observed = ObservedStack {
             volumes: self

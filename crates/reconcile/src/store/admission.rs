@@ -1,8 +1,8 @@
 //! Checks whether this process may publish the next revision of an app. The checks write nothing. The rules are in
-//! `domain::store::entry`.
+//! `domain_fleet::store::entry`.
 
-use domain::app::spec::AppSpec;
-use domain::store::entry::{self, Refusal};
+use domain_fleet::store::entry::{self, Refusal};
+use domain_spec::app::AppSpec;
 
 use crate::cluster::Cluster;
 use crate::error::{Error, StoreError};

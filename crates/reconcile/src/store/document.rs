@@ -5,29 +5,31 @@ mod protection;
 
 use std::collections::BTreeMap;
 
-use domain::app::spec::secret::Secrets;
-use domain::image::login::Logins;
-use domain::job::{Output, RunRecord};
-use domain::logs::failed::FailedOutput;
-use domain::member::pending::JoinRecord;
-use domain::moves::MoveRecord;
-use domain::moves::Unit;
-use domain::network_lease::{HolderRecord, LeaseMember};
-use domain::notify::{NotifyRecord, Receiver};
-use domain::protection::DataRecord;
-use domain::reboot::RebootRecord;
-use domain::recovery::FenceRecord;
-use domain::recovery::lease::LeaseRecord;
-use domain::shutdown::ShutdownRecord;
-use domain::store::Fleet;
-use domain::store::entry::{Applied, Document, Entry, Executor, Kind, ResumeInfo, RevisionName};
-use domain::store::lead;
-use domain::store::rollout_record::RolloutRecord;
-use domain::store::unreadable::Unreadable;
-use domain::store::{hold, run, status};
-use domain::sync::SyncRecord;
-use domain::update::{LookupRecord, UpdateRecord};
-use domain::value::moment::Moment;
+use domain_fleet::data::DataRecord;
+use domain_fleet::job::record::{Output, RunRecord};
+use domain_fleet::moves::MoveRecord;
+use domain_fleet::store::entry::{
+    Applied, Document, Entry, Executor, Kind, ResumeInfo, RevisionName,
+};
+use domain_fleet::store::failed_output::FailedOutput;
+use domain_fleet::store::fence::FenceRecord;
+use domain_fleet::store::join::JoinRecord;
+use domain_fleet::store::lookup::LookupRecord;
+use domain_fleet::store::network_lease::{HolderRecord, LeaseMember};
+use domain_fleet::store::notify::NotifyRecord;
+use domain_fleet::store::reboot::RebootRecord;
+use domain_fleet::store::rollout_record::RolloutRecord;
+use domain_fleet::store::sanlock::LeaseRecord;
+use domain_fleet::store::shutdown::ShutdownRecord;
+use domain_fleet::store::sync::SyncRecord;
+use domain_fleet::store::unreadable::Unreadable;
+use domain_fleet::store::update::UpdateRecord;
+use domain_fleet::store::{Fleet, hold, lead, run, status};
+use domain_fleet::unit::Unit;
+use domain_spec::agent::receiver::Receiver;
+use domain_spec::app::secret::Secrets;
+use domain_spec::image::login::Logins;
+use domain_spec::value::moment::Moment;
 use incus::profile::Profile;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -142,7 +144,7 @@ pub(super) fn fleet(project: &str, profiles: &[Profile]) -> Fleet {
             record.failed_output = read(config, FailedOutput::KEY);
         } else if let Some(job) = Output::job_of(name).and_then(|job| fleet.jobs.get_mut(job)) {
             job.output = read(config, Output::KEY);
-        } else if name == domain::store::history::PROFILE {
+        } else if name == domain_fleet::store::history::PROFILE {
             fleet.history = config
                 .keys()
                 .filter_map(|key| Some((key.clone(), read(config, key)?)))

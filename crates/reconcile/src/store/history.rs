@@ -1,6 +1,6 @@
 //! Adds events to the profile `history`.
 
-use domain::store::history::{Event, KEY_PREFIX, MAX_EVENTS, PROFILE};
+use domain_fleet::store::history::{Event, KEY_PREFIX, MAX_EVENTS, PROFILE};
 use incus::profile::{self, ProfilePut};
 
 use super::document;

@@ -1,6 +1,6 @@
 //! Holds, which keep the agent from changing an app. `homelabctl` sets them, and so does an apply after Ctrl-C.
 
-use domain::store::hold::{self, Hold};
+use domain_fleet::store::hold::{self, Hold};
 
 use crate::cluster::Cluster;
 use crate::context::clock;

@@ -1,8 +1,8 @@
 //! The record `holder.<unit>.r<N>` of a network lease. Its numbers never begin again, so the last record stays.
 
-use domain::moves::Unit;
-use domain::network_lease::HolderRecord;
-use domain::store::entry::{Kind, RevisionName};
+use domain_fleet::store::entry::{Kind, RevisionName};
+use domain_fleet::store::network_lease::HolderRecord;
+use domain_fleet::unit::Unit;
 
 use super::{WRITER, claim_revision, document, prune};
 use crate::cluster::Cluster;

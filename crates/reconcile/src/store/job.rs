@@ -1,8 +1,8 @@
 //! The entry of a job. Each revision has its own secrets, because older releases take `secret.<name>.r<N>` for a part of an app.
 
-use domain::app::spec::secret::Secrets;
-use domain::job::JobSpec;
-use domain::store::entry::Entry;
+use domain_fleet::store::entry::Entry;
+use domain_spec::app::secret::Secrets;
+use domain_spec::job::JobSpec;
 
 use super::document::{self, Keys};
 use crate::cluster::Cluster;

@@ -1,8 +1,8 @@
 //! The record `lead.r<N>`, which names the acting agent. An agent claims the role by creating the next revision, which
 //! only one agent can do.
 
-use domain::store::entry::{Kind, RevisionName};
-use domain::store::lead::{KEY, LeadRecord};
+use domain_fleet::store::entry::{Kind, RevisionName};
+use domain_fleet::store::lead::{KEY, LeadRecord};
 use incus::profile;
 
 use super::{claim_revision, delete, document, highest, names, overtaken, prune};

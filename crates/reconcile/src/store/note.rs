@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use domain::moves::Unit;
-use domain::protection::backup::BackupSecrets;
-use domain::store::status::{self, AppStatus};
+use domain_fleet::data::backup::BackupSecrets;
+use domain_fleet::store::status::{self, AppStatus};
+use domain_fleet::unit::Unit;
 use incus::profile::{self, ProfilePut};
 use serde::Serialize;
 

@@ -1,7 +1,7 @@
 //! Creates the fleet project, and checks the projects of a restricted certificate.
 
-use domain::store::project::{DESCRIPTION, check_restricted, config};
-use domain::value::issue::Issue;
+use domain_fleet::store::project::{DESCRIPTION, check_restricted, config};
+use domain_spec::value::issue::Issue;
 use incus::project::{self, Project};
 
 use crate::cluster::Cluster;

@@ -6,8 +6,8 @@
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use domain::store::entry::Kind;
-use domain::store::run::{self, HEARTBEAT_INTERVAL, Run};
+use domain_fleet::store::entry::Kind;
+use domain_fleet::store::run::{self, HEARTBEAT_INTERVAL, Run};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::cluster::Cluster;

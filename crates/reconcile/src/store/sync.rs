@@ -1,6 +1,6 @@
 //! The records of `homelabctl sync`.
 
-use domain::sync::SyncRecord;
+use domain_fleet::store::sync::SyncRecord;
 
 use super::note;
 use crate::cluster::Cluster;

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use domain::store::entry::{Kind, RevisionName};
+use domain_fleet::store::entry::{Kind, RevisionName};
 use serde::Serialize;
 
 use super::{Fleet, WRITER, claim_revision, delete, document, names, prune};

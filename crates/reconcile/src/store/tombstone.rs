@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use domain::moves::Unit;
-use domain::store::entry::{self, Document, Entry, Kind, RevisionName};
-use domain::value::moment::Moment;
+use domain_fleet::store::entry::{self, Document, Entry, Kind, RevisionName};
+use domain_fleet::unit::Unit;
+use domain_spec::value::moment::Moment;
 
 use super::{AppRecord, Fleet, delete, highest, names, note};
 use crate::cluster::Cluster;

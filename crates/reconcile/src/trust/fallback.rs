@@ -4,8 +4,8 @@
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
-use domain::app::observation::MemberStatus;
-use domain::member::certificate::Certificate;
+use domain_fleet::observation::MemberStatus;
+use domain_spec::certificate::Certificate;
 use futures_util::future::join_all;
 use incus::{Request, os};
 use serde_json::{Value, json};

@@ -1,8 +1,8 @@
 //! Reads how much of a btrfs volume's `size` is used. The limit counts all its files, but Incus reports only the data
 //! that no snapshot shares. The kernel has the right figure in `/sys`, which each container sees.
 
-use domain::usage::mounts;
-use domain::volume_copy::StoredVolume;
+use domain_automation::usage::mounts;
+use domain_fleet::volume_copy::StoredVolume;
 use incus::file::{self, Content};
 
 use super::Meter;

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use domain::agent::report::Finding;
-use domain::usage::mounts;
-use domain::usage::pools::PoolFailure;
-use domain::volume_copy::StoredVolume;
+use domain_automation::usage::mounts;
+use domain_automation::usage::pools::PoolFailure;
+use domain_fleet::report::Finding;
+use domain_fleet::volume_copy::StoredVolume;
 use futures_util::future::join_all;
 use incus::{instance, storage};
 use tokio::time::timeout;

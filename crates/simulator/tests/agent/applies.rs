@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use domain::app::spec::{AppSpec, Replicas};
-use domain::store::Progress;
+use domain_fleet::store::Progress;
+use domain_spec::app::{AppSpec, Replicas};
 use reconcile::error::{Error, RolloutError};
 use serde_json::json;
 use simulator::server::Fate;

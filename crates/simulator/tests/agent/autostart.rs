@@ -1,6 +1,6 @@
 //! Tests that a boot starts only one generation of an exclusive app with `boot.autostart=true`.
 
-use domain::app::spec::AppSpec;
+use domain_spec::app::AppSpec;
 use tokio::time::{sleep, timeout};
 
 use crate::site::{Site, play, seconds, spec};

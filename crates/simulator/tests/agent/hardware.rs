@@ -1,8 +1,9 @@
 //! Tests of `workload.devices_everywhere`: m1 and m3 have a GPU, and m2 has none.
 
-use domain::app::spec::{AppSpec, Placement};
-use domain::moves::{Request, Unit};
-use domain::protection::{Failover, Standby};
+use domain_fleet::unit::Unit;
+use domain_protection::moves::Request;
+use domain_spec::app::{AppSpec, Placement};
+use domain_spec::protection::{Failover, Standby};
 use reconcile::moves;
 use simulator::server::Driver;
 use tokio::time::sleep;

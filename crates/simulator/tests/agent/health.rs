@@ -1,6 +1,6 @@
 //! Tests of the checks after a rollout. A frozen workload fails every kind of check.
 
-use domain::app::spec::{OnFailure, Replicas};
+use domain_spec::app::{OnFailure, Replicas};
 use tokio::time::{Instant, sleep};
 
 use crate::site::{Site, seconds, spec};

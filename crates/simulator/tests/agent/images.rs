@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use domain::image::{ImageServer, Protocol};
+use domain_spec::image::{ImageServer, Protocol};
 use serde_json::{Value, json};
 use simulator::server::{Driver, Fate};
 use tokio::time::sleep;

@@ -4,9 +4,10 @@ mod applies;
 mod schedules;
 mod stacks;
 
-use domain::app::spec::AppType;
-use domain::job::{JobSpec, Run};
-use domain::value::moment::Moment;
+use domain_fleet::job::record::Run;
+use domain_spec::app::AppType;
+use domain_spec::job::JobSpec;
+use domain_spec::value::moment::Moment;
 use reconcile::context::Context;
 use reconcile::job::{self, JobError};
 
@@ -46,6 +47,6 @@ async fn run(person: &Context, name: &str) -> Result<Run, JobError> {
 }
 
 /// Declares the exclusive app `store` in the stack `feeds`.
-fn store() -> domain::app::spec::AppSpec {
+fn store() -> domain_spec::app::AppSpec {
     app("store", AppType::GenericExclusive, "v1")
 }

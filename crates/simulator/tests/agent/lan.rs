@@ -9,8 +9,8 @@ mod kernel;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use domain::app::spec::AppSpec;
-use domain::service::bridge;
+use domain_spec::app::AppSpec;
+use domain_spec::bridge_name;
 use homelab_agent::{Datagram, Input, LeaseHost};
 use serde_json::json;
 use simulator::server::Control;
@@ -74,7 +74,8 @@ impl Lan {
 
     /// Adds the bridge of the app `agent`, which the simulator lets no agent create.
     pub(crate) fn add_agents_bridge(&self) {
-        self.control.add_bare_bridge(&bridge::name("default/agent"));
+        self.control
+            .add_bare_bridge(&bridge_name::of("default/agent"));
     }
 
     /// Makes every later hook on the member fail to load the table.

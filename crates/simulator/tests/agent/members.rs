@@ -1,6 +1,6 @@
 //! Tests of the agent while members fail, return or are evacuated.
 
-use domain::app::spec::Replicas;
+use domain_spec::app::Replicas;
 use serde_json::json;
 use simulator::server::{Control, Fate};
 use tokio::time::sleep;

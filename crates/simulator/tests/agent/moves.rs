@@ -11,8 +11,9 @@ mod orphaned;
 
 use crate::fixtures::stacks::{app, apply_stack, names_in};
 use crate::site::{Site, seconds, spec};
-use domain::app::spec::{AppSpec, AppType, Placement};
-use domain::moves::{Request, Unit};
+use domain_fleet::unit::Unit;
+use domain_protection::moves::Request;
+use domain_spec::app::{AppSpec, AppType, Placement};
 use reconcile::error::Error;
 use reconcile::moves;
 use serde_json::json;

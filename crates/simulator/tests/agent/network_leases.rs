@@ -5,10 +5,10 @@ mod failover;
 mod release;
 mod setup;
 
-use domain::app::spec::{AppSpec, Placement};
-use domain::moves::Unit;
-use domain::network_lease::outlook::outlook;
-use domain::protection::{Failover, Standby};
+use domain_fleet::unit::Unit;
+use domain_protection::network_lease::outlook::outlook;
+use domain_spec::app::{AppSpec, Placement};
+use domain_spec::protection::{Failover, Standby};
 use reconcile::observe::snapshot;
 use simulator::server::Driver;
 use tokio::time::{Instant, sleep};

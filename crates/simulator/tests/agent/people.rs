@@ -1,6 +1,6 @@
 //! Tests of the agent when workloads crash, or a person stops, deletes, copies or renames them.
 
-use domain::app::spec::Replicas;
+use domain_spec::app::Replicas;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 

@@ -1,7 +1,8 @@
 //! Tests `homelabctl stop`, `start` and `restart`.
 
-use domain::app::spec::Replicas;
-use domain::power::Action::{self, Restart, Start, Stop};
+use domain_spec::app::Replicas;
+use domain_workloads::power::Action;
+use domain_workloads::power::Action::{Restart, Start, Stop};
 use reconcile::app::power;
 use simulator::server::Fate;
 use tokio::time::sleep;

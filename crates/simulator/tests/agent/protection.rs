@@ -21,10 +21,12 @@ mod upgrades;
 
 use std::collections::BTreeSet;
 
-use domain::agent::report::Report;
-use domain::app::spec::{AppSpec, Placement};
-use domain::moves::Unit;
-use domain::protection::{Point, PointKind, Protection, Standby, report};
+use domain_fleet::data::point::{Point, PointKind};
+use domain_fleet::report::Report;
+use domain_fleet::unit::Unit;
+use domain_protection::report;
+use domain_spec::app::{AppSpec, Placement};
+use domain_spec::protection::{Protection, Standby};
 use reconcile::observe::snapshot;
 use reconcile::protection::catalog;
 use reconcile::recovery::{self, Answer};

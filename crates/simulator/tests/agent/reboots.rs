@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use domain::app::spec::{AppSpec, Replicas};
+use domain_spec::app::{AppSpec, Replicas};
 use reconcile::context::Context;
 use reconcile::reboot::{self, RebootError};
 use tokio::sync::mpsc;

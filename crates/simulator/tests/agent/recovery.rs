@@ -1,7 +1,7 @@
 //! Tests of the recovery on shared storage, and of what `status` and `what-if` say about a failure.
 
-use domain::app::spec::{AppSpec, Placement, VolumeClass};
-use domain::recovery::Outlook;
+use domain_protection::recovery::Outlook;
+use domain_spec::app::{AppSpec, Placement, VolumeClass};
 use reconcile::observe::snapshot;
 use reconcile::recovery::{self, FenceError};
 use tokio::time::sleep;

@@ -1,7 +1,7 @@
 //! Tests that an app waits for its NAS.
 
-use domain::app::share::{Protocol, Share};
-use domain::app::spec::{AppSpec, Mount, MountSource};
+use domain_spec::app::share::{Protocol, Share};
+use domain_spec::app::{AppSpec, Mount, MountSource};
 use tokio::time::sleep;
 
 use crate::site::{Site, seconds, spec};

@@ -1,7 +1,7 @@
 //! Tests `homelabctl shutdown`.
 
-use domain::power::Action;
-use domain::protection::Standby;
+use domain_spec::protection::Standby;
+use domain_workloads::power::Action;
 use reconcile::app::power;
 use reconcile::shutdown;
 use simulator::server::{Driver, Fate};

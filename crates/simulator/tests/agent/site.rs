@@ -3,12 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use domain::agent::report::{self, Report};
-use domain::agent::settings::AgentSettings;
-use domain::app::spec::secret::Secret;
-use domain::app::spec::{AppSpec, AppType, Replicas};
-use domain::store::hold::Hold;
-use domain::value::moment::Moment;
+use domain_automation::agent::report;
+use domain_fleet::report::Report;
+use domain_fleet::store::hold::Hold;
+use domain_spec::agent::AgentSettings;
+use domain_spec::app::secret::Secret;
+use domain_spec::app::{AppSpec, AppType, Replicas};
+use domain_spec::value::moment::Moment;
 use futures_util::future::LocalBoxFuture;
 use incus::{Client, Endpoint};
 use reconcile::app::{self, ApplyRequest, Destroy};
@@ -199,7 +200,7 @@ impl Site {
 
     /// Returns the history, each event as `subject: text (reason)`.
     pub(crate) async fn history(&self) -> String {
-        let line = |event: &&domain::store::history::Event| {
+        let line = |event: &&domain_fleet::store::history::Event| {
             format!(
                 "{}: {} ({})\n",
                 event.subject,

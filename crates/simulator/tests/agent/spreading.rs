@@ -1,7 +1,7 @@
 //! Tests of `rebalance`, and of placement across failure domains.
 
-use domain::agent::settings::AgentSettings;
-use domain::app::spec::{AppSpec, Replicas};
+use domain_spec::agent::AgentSettings;
+use domain_spec::app::{AppSpec, Replicas};
 use serde_json::json;
 use simulator::server::Fate;
 use tokio::time::sleep;

@@ -1,6 +1,6 @@
 //! Tests of the agent with the apps of a stack.
 
-use domain::app::spec::AppType::{GenericExclusive, GenericStateless};
+use domain_spec::app::AppType::{GenericExclusive, GenericStateless};
 use incus::file;
 use tokio::time::{Instant, sleep};
 

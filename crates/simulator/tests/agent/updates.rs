@@ -1,12 +1,12 @@
 //! Tests of automatic updates. The alias `stable` stands for a tag that moves.
 
-use domain::agent::settings::AgentSettings;
-use domain::app::spec::{AppSpec, AppType, Replicas};
-use domain::image::Track;
-use domain::moves::Unit;
-use domain::protection::PointKind;
-use domain::protection::Standby;
-use domain::update::LookupRecord;
+use domain_fleet::data::point::PointKind;
+use domain_fleet::store::lookup::LookupRecord;
+use domain_fleet::unit::Unit;
+use domain_spec::agent::AgentSettings;
+use domain_spec::app::{AppSpec, AppType, Replicas};
+use domain_spec::image::Track;
+use domain_spec::protection::Standby;
 use reconcile::protection::catalog;
 use reconcile::recovery::{self, Answer};
 use reconcile::update::allow_rejected;

@@ -1,8 +1,8 @@
 //! Tests of applies that add a setting which old agents can't read. The "old" agents run the current code under the
 //! image alias of an old version.
 
-use domain::app::spec::agent::{VERSION, VERSION_KEY};
-use domain::app::spec::{AppSpec, File, FileSource, Mode};
+use domain_spec::app::agent::{VERSION, VERSION_KEY};
+use domain_spec::app::{AppSpec, File, FileSource, Mode};
 use reconcile::error::Error;
 use serde_json::json;
 use tokio::time::{Instant, sleep, timeout};

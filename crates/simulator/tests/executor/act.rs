@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use domain::app::spec::place::Place;
+use domain_spec::app::place::Place;
 use serde_json::Value;
 
 use crate::seen::Instance;

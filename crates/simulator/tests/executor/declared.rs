@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use domain::app::spec::{AppSpec, AppType, Replicas};
-use domain::service::Service;
+use domain_spec::app::{AppSpec, AppType, Replicas};
+use domain_spec::service::Service;
 
 use crate::fixtures::{declare, stacks};
 use crate::story::{Declaration, GOOD, Kind, Setup};

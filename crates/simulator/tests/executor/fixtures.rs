@@ -8,8 +8,8 @@ pub(crate) mod stacks;
 
 use std::collections::BTreeMap;
 
-use domain::app::spec::{AppSpec, AppType, Replicas, Volume, VolumeClass};
-use domain::image::{Image, ImageReference};
+use domain_spec::app::{AppSpec, AppType, Replicas, Volume, VolumeClass};
+use domain_spec::image::{Image, ImageReference};
 use incus::{Client, image};
 
 use crate::archive::archive;

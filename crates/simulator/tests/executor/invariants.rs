@@ -7,9 +7,9 @@ mod volumes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use domain::app::spec::place::Place;
-use domain::app::spec::{AppSpec, Strategy, key};
-use domain::store::entry::RevisionName;
+use domain_fleet::store::entry::RevisionName;
+use domain_spec::app::place::Place;
+use domain_spec::app::{AppSpec, Strategy, key};
 use serde_json::Value;
 use tokio::time::Instant;
 

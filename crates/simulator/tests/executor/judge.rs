@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use domain::app::spec::key;
+use domain_spec::app::key;
 use serde_json::{Value, json};
 use tokio::time::advance;
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use domain::app::spec::{AppSpec, AppType, Replicas};
+use domain_spec::app::{AppSpec, AppType, Replicas};
 use incus::image;
 use reconcile::app;
 use reconcile::cluster::Cluster;

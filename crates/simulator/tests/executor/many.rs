@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use domain::app::spec::{AppSpec, AppType, Replicas};
+use domain_spec::app::{AppSpec, AppType, Replicas};
 use futures_util::stream::{self, StreamExt as _};
 use simulator::server::{Fate, FaultInjector, RequestView};
 use tokio::time::Instant;

@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use domain::app::spec::{AppSpec, AppType, Replicas};
-use domain::store::entry::RevisionName;
-use domain::value::moment::Moment;
+use domain_fleet::store::entry::RevisionName;
+use domain_spec::app::{AppSpec, AppType, Replicas};
+use domain_spec::value::moment::Moment;
 use incus::instance;
 use reconcile::context::clock;
 use reconcile::error::{Error, StoreError};

@@ -2,9 +2,8 @@
 
 use std::path::Path;
 
-use domain::app::rollout::Inputs;
-use domain::app::rollout::forecast;
-use domain::app::spec::AppSpec;
+use domain_spec::app::AppSpec;
+use domain_workloads::rollout::{Inputs, forecast};
 use reconcile::context::clock;
 use reconcile::error::Error;
 use reconcile::{image, observe, store};

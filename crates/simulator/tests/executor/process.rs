@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
-use domain::app::spec::{AppSpec, Volume};
+use domain_spec::app::{AppSpec, Volume};
 use futures_util::future::LocalBoxFuture;
 use incus::{Client, Endpoint};
 use reconcile::app::{self, ApplyRequest, Destroy};

@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use domain::app::observation::place;
-use domain::app::spec::key;
-use domain::app::spec::place::Place;
+use domain_fleet::observation::place;
+use domain_spec::app::key;
+use domain_spec::app::place::Place;
 use serde::Deserialize;
 
 use crate::declared::APP;

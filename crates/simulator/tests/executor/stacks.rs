@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use domain::app::spec::{AppSpec, AppType};
+use domain_spec::app::{AppSpec, AppType};
 use futures_util::future::{try_join, try_join_all};
 use reconcile::cluster::Cluster;
 use reconcile::context::Context;

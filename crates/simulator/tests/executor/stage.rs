@@ -4,8 +4,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use domain::app::spec::AppSpec;
-use domain::value::moment::Moment;
+use domain_spec::app::AppSpec;
+use domain_spec::value::moment::Moment;
 use futures_util::future::join;
 use reconcile::context::clock;
 use reconcile::error::{Error, RolloutError};

@@ -1,7 +1,7 @@
 //! Tests of joins with faults: killed processes, joins that fail halfway, and machines that are switched off or
 //! reinstalled.
 
-use domain::member::decision::Refusal;
+use domain_machines::member::decision::Refusal;
 use reconcile::member::pass::PassOutcome;
 use serde_json::json;
 use simulator::server::{Machine, System};

@@ -6,9 +6,9 @@ use std::ops::Index;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use domain::member::declared::parse_address;
-use domain::member::document::MemberEntry;
-use domain::member::spec::{MemberSpec, Role};
+use domain_fleet::member::address::parse_address;
+use domain_fleet::member::{MemberSpec, Role};
+use domain_fleet::store::member::MemberEntry;
 use incus::{Client, Endpoint};
 use reconcile::cluster::{Cluster, Settings};
 use reconcile::context::Context;

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use domain::app::spec::{AppSpec, AppType, Replicas};
-use domain::image::{Image, ImageReference};
-use domain::member::removal::Refusal;
-use domain::member::spec::{MemberSpec, OnDestroy};
+use domain_fleet::member::{MemberSpec, OnDestroy};
+use domain_machines::member::removal::Refusal;
+use domain_spec::app::{AppSpec, AppType, Replicas};
+use domain_spec::image::{Image, ImageReference};
 use reconcile::context::Context;
 use reconcile::context::deadline::Deadline;
 use reconcile::error::{Error, StepError, StoreError};

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use domain::app::spec::key;
-use domain::member::removal::Refusal;
-use domain::member::spec::OnDestroy;
+use domain_fleet::member::OnDestroy;
+use domain_machines::member::removal::Refusal;
+use domain_spec::app::key;
 use reconcile::member::pass::RemovalOutcome;
 use serde_json::json;
 use tokio::time::sleep;

@@ -1,6 +1,6 @@
 //! Tests of incomplete IncusOS members: the plan lists the missing parts, and the apply adds them.
 
-use domain::member::spec::DAEMON_VOLUMES;
+use domain_fleet::member::DAEMON_VOLUMES;
 use reconcile::member::{missing, read_cluster};
 use serde_json::{Value, json};
 

@@ -1,9 +1,9 @@
 //! Tests of continuing a join from the fleet project alone, without an OpenTofu configuration.
 
-use domain::member::document::{MemberDocument, MemberEntry};
-use domain::member::spec::MemberSpec;
-use domain::store::entry::{Entry, Executor};
-use domain::value::moment::Moment;
+use domain_fleet::member::MemberSpec;
+use domain_fleet::store::entry::{Entry, Executor};
+use domain_fleet::store::member::{MemberDocument, MemberEntry};
+use domain_spec::value::moment::Moment;
 use reconcile::error::{Error, StoreError};
 use reconcile::member::MemberError;
 

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use domain::member::spec::{MemberSpec, OnDestroy, Role, Storage};
+use domain_fleet::member::{MemberSpec, OnDestroy, Role, Storage};
 use reconcile::context::Context;
 use reconcile::error::Error;
 use reconcile::member::pass::{self, PassOutcome, RemovalOutcome};

@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
-use domain::agent::report::{self, Finding, Report};
-use domain::protection::failover::confirmations;
-use domain::recovery::{Fate, Outlook};
+use domain_automation::agent::report;
+use domain_fleet::report::{Finding, Report};
+use domain_fleet::store::fence::confirmations;
+use domain_protection::recovery::{Fate, Outlook};
 use reconcile::observe::snapshot;
 use tokio::time::{Instant, sleep};
 

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use domain::moves::Phase;
+use domain_fleet::moves::Phase;
 use judge::Place;
 use serde_json::Value;
 use tokio::time::{sleep, timeout};

@@ -1,9 +1,9 @@
 //! The declarations of the fleet.
 
-use domain::app::spec::{AppSpec, AppType, Placement, Replicas, Volume};
-use domain::image::{self, ImageReference, Track};
-use domain::moves::Unit;
-use domain::protection::{Backup, Failover, Protection, Standby};
+use domain_fleet::unit::Unit;
+use domain_spec::app::{AppSpec, AppType, Placement, Replicas, Volume};
+use domain_spec::image::{self, ImageReference, Track};
+use domain_spec::protection::{Backup, Failover, Protection, Standby};
 
 use crate::fixtures::{declare, stacks};
 use crate::seconds;
@@ -71,7 +71,7 @@ impl Setup {
             App::Db => vec!["db-data".to_owned()],
             App::Store | App::Reader => vec![
                 "store-data".to_owned(),
-                domain::stack::volume_name(STACK, "files"),
+                domain_spec::stack::volume_name(STACK, "files"),
             ],
         }
     }

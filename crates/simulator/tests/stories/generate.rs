@@ -6,7 +6,7 @@ mod leases;
 mod losses;
 mod power;
 
-use domain::protection::PointKind;
+use domain_fleet::data::point::PointKind;
 
 use crate::random::Random;
 use crate::story::{App, Command, Cue, Driver, Event, Fault, Image, Member, Setup, Story};

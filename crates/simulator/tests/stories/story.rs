@@ -59,7 +59,7 @@ pub(crate) enum Command {
     Move(App, Member),
     Abort(App),
     /// Restores the newest point of a kind, or else the newest of any kind.
-    Restore(App, domain::protection::PointKind),
+    Restore(App, domain_fleet::data::point::PointKind),
     Backup,
     /// Runs `restore --test` with the newest backup of `db`.
     TestRestore,

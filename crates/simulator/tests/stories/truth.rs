@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use domain::moves::MoveRecord;
-use domain::protection::{DataRecord, Point, PointKind};
+use domain_fleet::data::DataRecord;
+use domain_fleet::data::point::{Point, PointKind};
+use domain_fleet::moves::MoveRecord;
 use judge::{Place, Store, Values};
 use simulator::server::{StoredVolume, TrueInstance};
 

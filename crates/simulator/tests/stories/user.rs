@@ -8,11 +8,11 @@ pub(crate) mod power;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use domain::agent::settings::AgentSettings;
-use domain::app::spec::AppSpec;
-use domain::app::spec::secret::Secret;
-use domain::power::Action;
-use domain::store::hold::Hold;
+use domain_fleet::store::hold::Hold;
+use domain_spec::agent::AgentSettings;
+use domain_spec::app::AppSpec;
+use domain_spec::app::secret::Secret;
+use domain_workloads::power::Action;
 use futures_util::FutureExt;
 use futures_util::future::LocalBoxFuture;
 use reconcile::app::{self, ApplyRequest, Destroy};

@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use domain::value::moment::Moment;
+use domain_spec::value::moment::Moment;
 use incus::{Client, Endpoint};
 use reconcile::cluster::{Cluster, Settings};
 use reconcile::context::deadline::Deadline;

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use domain::agent::FleetView;
-use domain::app::observation::{Observation, Status, Workload};
-use domain::app::rollout::{Inputs, phase};
-use domain::app::spec::{AppSpec, Check};
-use domain::protection::readiness::is_cut_off;
-use domain::service::{Transport, routes};
-use domain::store::{self, AppRecord};
+use domain_fleet::observation::{Observation, Status, Workload};
+use domain_fleet::store::{self, AppRecord};
+use domain_fleet::view::FleetView;
+use domain_protection::readiness::is_cut_off;
+use domain_spec::app::{AppSpec, Check};
+use domain_spec::service::Transport;
+use domain_workloads::rollout::{Inputs, phase};
+use domain_workloads::service::routes;
 
 use super::time;
 use crate::model::{self, AppState, Change, Endpoint, Progress};

@@ -1,7 +1,7 @@
 //! Builds the status of one `homelabctl sync`.
 
-use domain::sync::{PendingState, SyncRecord};
-use domain::value::moment::Moment;
+use domain_fleet::store::sync::{PendingState, SyncRecord};
+use domain_spec::value::moment::Moment;
 
 use super::time;
 use crate::model::{GitSync, SyncState};

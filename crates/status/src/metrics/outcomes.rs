@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use domain::agent::outcomes::Outcomes;
+use domain_automation::agent::outcomes::Outcomes;
 use prometheus_client::encoding::{EncodeMetric, MetricEncoder};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::ConstCounter;

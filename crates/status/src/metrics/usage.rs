@@ -1,6 +1,6 @@
 //! The gauges for the use of CPU, memory and disks.
 
-use domain::usage::{AppUsage, Fill, MemberUsage, Usage, VolumeUsage};
+use domain_automation::usage::{AppUsage, Fill, MemberUsage, Usage, VolumeUsage};
 use prometheus_client::registry::Registry;
 
 use super::gauges::Gauges;

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use domain::usage::forecast::MAX_USED_PERCENT;
-use domain::usage::{AppUsage, Fill, MemberUsage, Usage, cpu_percent, size};
+use domain_automation::usage::forecast::MAX_USED_PERCENT;
+use domain_automation::usage::{AppUsage, Fill, MemberUsage, Usage, cpu_percent, size};
 
 use super::Tone;
 use crate::model::App;

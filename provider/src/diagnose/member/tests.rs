@@ -1,6 +1,7 @@
 //! Tests of the advice in member diagnostics.
 
 use core::time::Duration;
+use domain_machines::member::removal;
 use reconcile::error::{StepError, StoreError};
 
 use super::*;

@@ -2,9 +2,9 @@
 //! Only the attributes that the checks need are read, so the others may be unknown. The attributes that are read must
 //! have the right type, so that a malformed argument can't pass as a valid fleet.
 
-use domain::install::fleet::{App, Entries, Fleet, Machine, Network};
-use domain::value::given::Given;
-use domain::value::issue::Step;
+use domain_machines::install::fleet::{App, Entries, Fleet, Machine, Network};
+use domain_spec::value::given::Given;
+use domain_spec::value::issue::Step;
 use tfplugin::Value;
 
 use crate::given::{given, texts};

@@ -2,11 +2,11 @@
 
 use core::time::Duration;
 
-use domain::agent::duties::ended_by_destroy;
-use domain::agent::stops::autorestart_key;
-use domain::app::rollout::phase::Phase;
-use domain::app::spec::AppType;
-use domain::store::{AppRecord, Progress};
+use domain_automation::agent::duties::ended_by_destroy;
+use domain_automation::agent::stops::autorestart_key;
+use domain_fleet::store::{AppRecord, Progress};
+use domain_spec::app::AppType;
+use domain_workloads::rollout::phase::Phase;
 use reconcile::cluster::Cluster;
 use reconcile::observe::snapshot::Snapshot;
 use reconcile::store;

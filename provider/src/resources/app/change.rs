@@ -120,7 +120,7 @@ async fn way_back(cluster: &Cluster, failed: &ApplyError) -> Option<String> {
         .spec
         .as_ref()
         .filter(|spec| has_failed && (spec.stack.is_some() || spec.protection.is_active()))?;
-    domain::protection::failed_upgrade::way_back(
+    domain_protection::failed_upgrade::way_back(
         spec,
         &*reconcile::store::read_fleet(cluster).await.ok()?,
     )

@@ -1,9 +1,9 @@
 //! Warns in a plan if an app would start without its data, or with an image that a restore has left.
 
-use domain::app::spec::AppSpec;
-use domain::image::Track;
-use domain::protection::renames::Layout;
-use domain::protection::{lost, upgrade};
+use domain_fleet::data::renames::Layout;
+use domain_protection::{lost, upgrade};
+use domain_spec::app::AppSpec;
+use domain_spec::image::Track;
 use tfplugin::{Diagnostics, Value};
 
 use crate::diagnose;

@@ -1,7 +1,7 @@
 //! Fills in the attributes that a configuration may leave out. The state has their values, so a user can delete such a
 //! line and keep an empty plan.
 
-use domain::app::spec::AppType;
+use domain_spec::app::AppType;
 use tfplugin::{Diagnostic, Value};
 
 pub(super) const ATTRIBUTES: [&str; 3] = ["type", "replicas", VERSION];

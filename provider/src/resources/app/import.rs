@@ -3,9 +3,9 @@
 //! An import writes nothing to the cluster. Until the first apply, the state lists the instances to adopt in
 //! `workloads`, and `revision` is null.
 
-use domain::app::adoption::{self, AdoptableInstance, Id, Refusal};
-use domain::app::observation::{Observation, Workload};
-use domain::store::entry::Entry;
+use domain_fleet::observation::{Observation, Workload};
+use domain_fleet::store::entry::Entry;
+use domain_workloads::adoption::{self, AdoptableInstance, Id, Refusal};
 use reconcile::cluster::Cluster;
 use reconcile::observe::snapshot::Snapshot;
 use reconcile::store::Fleet;

@@ -2,17 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use domain::agent::settings::{AgentSettings, DeclaredAgentSettings};
-use domain::app::spec::declared::{
+use domain_spec::agent::receiver::DeclaredReceiver;
+use domain_spec::agent::window::DeclaredWindow;
+use domain_spec::agent::{AgentSettings, DeclaredAgentSettings};
+use domain_spec::app::declared::{
     Declared, DeclaredAlloy, DeclaredCheck, DeclaredDestination, DeclaredExec, DeclaredFile,
     DeclaredHealth, DeclaredHeartbeatFile, DeclaredHttp, DeclaredImage, DeclaredMount,
     DeclaredPlacement, DeclaredReload, DeclaredService, DeclaredShare, DeclaredTcp, DeclaredTmpfs,
     DeclaredVolume, DeclaredWorkload,
 };
-use domain::app::spec::secret::{Secret, SecretMap, Secrets};
-use domain::notify::DeclaredReceiver;
-use domain::reboot::window::DeclaredWindow;
-use domain::value::given::Given;
+use domain_spec::app::secret::{Secret, SecretMap, Secrets};
+use domain_spec::value::given::Given;
 use tfplugin::Value;
 
 use crate::given::{flag, given, list, text, texts, whole};

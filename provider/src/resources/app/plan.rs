@@ -5,22 +5,20 @@ mod known;
 mod losses;
 mod moves;
 
-use domain::app::COMPUTED_ATTRIBUTES;
-use domain::app::adoption::{self, Refusal};
-use domain::app::observation::Observation;
-use domain::app::oci;
-use domain::app::rollout::Inputs;
-use domain::app::rollout::forecast::{self, Forecast};
-use domain::app::rollout::phase;
-use domain::app::spec::declared::SpecError;
-use domain::app::spec::{self, AppSpec, AppType, Replicas};
-use domain::image::Track;
-use domain::power;
-use domain::service::check;
-use domain::stack::isolation;
-use domain::store::entry;
-use domain::store::rollout_record::RolloutRecord;
-use domain::value::moment::Moment;
+use domain_fleet::observation::Observation;
+use domain_fleet::store::entry;
+use domain_fleet::store::rollout_record::RolloutRecord;
+use domain_spec::app::declared::SpecError;
+use domain_spec::app::{AppSpec, AppType, Replicas};
+use domain_spec::image::Track;
+use domain_spec::value::moment::Moment;
+use domain_workloads::adoption::{self, Refusal};
+use domain_workloads::preflight::{data_location, process};
+use domain_workloads::rollout::forecast::{self, Forecast};
+use domain_workloads::rollout::{Inputs, phase};
+use domain_workloads::service::check;
+use domain_workloads::stack::isolation;
+use domain_workloads::{COMPUTED_ATTRIBUTES, power};
 use tfplugin::{Diagnostic, Plan, Value};
 
 use super::import;
@@ -173,7 +171,7 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>, is_isolated: Option<b
         let mut planned = spec.clone();
         planned.image.digest = seen.replacement_digest(&spec).or(planned.image.digest);
         plan.diagnostics
-            .extend(diagnose::warnings(&oci::warnings::of_workloads(
+            .extend(diagnose::warnings(&process::of_workloads(
                 &planned,
                 published,
                 &seen.observation,
@@ -197,7 +195,7 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>, is_isolated: Option<b
     let digest = spec.image.digest.clone();
     let moved = private.as_ref().map(|seen| {
         let published = seen.spec.as_ref().unwrap_or(&spec);
-        spec::check_data_not_moved(&spec, published, &seen.observation.volumes)
+        data_location::check_data_not_moved(&spec, published, &seen.observation.volumes)
     });
     if let Some(moved) = moved.filter(|moved| !moved.is_empty()) {
         return plan.diagnostics.extend(diagnose::issues(&moved));

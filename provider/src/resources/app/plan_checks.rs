@@ -2,11 +2,10 @@
 
 use core::time::Duration;
 
-use domain::app::oci;
-use domain::app::preflight::image_volumes::{Loss, losses};
-use domain::app::preflight::{changed_mounts, unsupported};
-use domain::app::spec::AppSpec;
-use domain::image::{Track, expiry_warning};
+use domain_spec::app::AppSpec;
+use domain_spec::image::{Track, expiry_warning};
+use domain_workloads::preflight::image_volumes::{Loss, losses};
+use domain_workloads::preflight::{changed_mounts, process, unsupported};
 use reconcile::app::preflight;
 use reconcile::cluster::Cluster;
 use reconcile::{image, store};
@@ -53,7 +52,7 @@ pub(super) async fn check(
         let mut found = diagnose::issues(spec.check_image_healthcheck().as_slice());
         if config.attr("health").attr("check").is_null() {
             found.extend(diagnose::warnings(
-                oci::warnings::unused_healthcheck(&spec).as_slice(),
+                process::unused_healthcheck(&spec).as_slice(),
             ));
         }
         found.extend(volumes(&cluster, &spec).await.into_iter().flatten());
@@ -99,7 +98,7 @@ async fn project(cluster: &Cluster, spec: &AppSpec) -> Option<Diagnostics> {
     }
     let facts = preflight::known_facts(cluster).await.ok()?;
     Some(diagnose::warnings(
-        oci::warnings::of_project(spec, &facts).as_slice(),
+        process::of_project(spec, &facts).as_slice(),
     ))
 }
 

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use domain::app::spec::{AppSpec, AppType};
-use domain::protection::renames::Layout;
-use domain::service::bridge::Neighbour;
-use domain::service::check::contends;
+use domain_fleet::data::renames::Layout;
+use domain_spec::app::{AppSpec, AppType};
+use domain_workloads::service::bridge::Neighbour;
+use domain_workloads::service::check::contends;
 use tfplugin::{Diagnostic, Plan};
 
 use super::data_checks::layout;

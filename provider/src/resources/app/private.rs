@@ -3,15 +3,15 @@
 
 use std::collections::BTreeSet;
 
-use domain::agent::settings::AgentSettings;
-use domain::app::adoption::AdoptableInstance;
-use domain::app::observation::Observation;
-use domain::app::rollout::has_every_workload;
-use domain::app::spec::AppSpec;
-use domain::app::spec::secret::Secrets;
-use domain::store::Progress;
-use domain::store::rollout_record::RolloutRecord;
-use domain::value::moment::Moment;
+use domain_fleet::observation::Observation;
+use domain_fleet::store::Progress;
+use domain_fleet::store::rollout_record::RolloutRecord;
+use domain_spec::agent::AgentSettings;
+use domain_spec::app::AppSpec;
+use domain_spec::app::secret::Secrets;
+use domain_spec::value::moment::Moment;
+use domain_workloads::adoption::AdoptableInstance;
+use domain_workloads::rollout::has_every_workload;
 use incus::{Fingerprint, KnownCluster};
 use reconcile::store::AppRecord;
 use serde::{Deserialize, Serialize, Serializer};

@@ -3,9 +3,9 @@
 use core::time::Duration;
 use std::net::Ipv4Addr;
 
-use domain::address;
-use domain::app::spec::AppType;
-use domain::service::bridge::Neighbour;
+use domain_spec::app::AppType;
+use domain_workloads::address;
+use domain_workloads::service::bridge::Neighbour;
 use reconcile::cluster::Cluster;
 use reconcile::observe::snapshot::{Snapshot, read_basic};
 use reconcile::service::netfilter::{NoNetfilter, without_netfilter};

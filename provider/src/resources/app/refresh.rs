@@ -2,13 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use domain::agent::report::health;
-use domain::app::observation::{self, MemberStatus, Observation, Workload};
-use domain::app::rollout::Inputs;
-use domain::app::rollout::has_every_workload;
-use domain::app::rollout::phase::{self, Phase};
-use domain::image::Track;
-use domain::store::entry::{self, Refusal};
+use domain_automation::agent::report::health;
+use domain_fleet::observation::{self, MemberStatus, Observation, Workload};
+use domain_fleet::store::entry::{self, Refusal};
+use domain_spec::image::Track;
+use domain_workloads::rollout::phase::{self, Phase};
+use domain_workloads::rollout::{Inputs, has_every_workload};
 use reconcile::app::rollout;
 use reconcile::cluster::Cluster;
 use reconcile::image;
@@ -187,7 +186,7 @@ impl App {
             failed_image: looked_up.failed,
             followed: looked_up.followed,
             remade: looked_up.remade,
-            running_work: domain::interruption::running_work(&look.fleet, name),
+            running_work: domain_fleet::interruption::running_work(&look.fleet, name),
             isolated_stacks: look
                 .fleet
                 .stacks

@@ -4,8 +4,8 @@ mod agent;
 mod container;
 mod type_specific;
 
-use domain::app::spec::AppType;
-use domain::image::{ImageServer, Protocol};
+use domain_spec::app::AppType;
+use domain_spec::image::{ImageServer, Protocol};
 use tfplugin::{Attribute, Schema, Type, Value, same_duration, timeouts_attribute};
 
 use crate::given::validate_no_nulls;

@@ -3,9 +3,10 @@
 use core::time::Duration;
 use std::collections::BTreeMap;
 
-use domain::app::spec::AppSpec;
-use domain::service::{Network, check};
-use domain::value::issue::Issue;
+use domain_fleet::observation::network::Network;
+use domain_spec::app::AppSpec;
+use domain_spec::value::issue::Issue;
+use domain_workloads::service::check;
 use reconcile::service::Survey;
 use tfplugin::{Diagnostics, Value};
 use tokio::sync::{Mutex, OnceCell};

@@ -3,10 +3,11 @@
 
 use std::collections::BTreeMap;
 
-use domain::app::observation::{Observation, Status, Workload};
-use domain::app::spec::place::Place;
-use domain::service::{Port, routes};
-use domain::store::rollout_record::RolloutRecord;
+use domain_fleet::observation::{Observation, Status, Workload};
+use domain_fleet::store::rollout_record::RolloutRecord;
+use domain_spec::app::place::Place;
+use domain_spec::service::Port;
+use domain_workloads::service::routes;
 use serde_json::Value as Json;
 use tfplugin::{Attribute, Number, Schema, Value};
 

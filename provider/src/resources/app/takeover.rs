@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use domain::store::entry::Refusal;
+use domain_fleet::store::entry::Refusal;
 use reconcile::app::{self, App, ApplyError, ApplyRequest, Destroy, Destroyed};
 use reconcile::context::Context;
 use reconcile::error::{Error, StoreError};

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use domain::app::observation::{ListedInstance, Power};
-use domain::app::spec::{AppSpec, key};
-use domain::store::entry::{Entry, Executor};
-use domain::value::moment::Moment;
+use domain_fleet::observation::{ListedInstance, Power};
+use domain_fleet::store::entry::{Entry, Executor};
+use domain_spec::app::{AppSpec, key};
+use domain_spec::value::moment::Moment;
 use incus::Client;
 use reconcile::cluster::Cluster;
 use reconcile::cluster::Settings;
@@ -21,12 +21,12 @@ use super::*;
 mod releases;
 
 fn spec() -> AppSpec {
-    let image = domain::image::ImageReference::Alias("app/v1".to_owned());
+    let image = domain_spec::image::ImageReference::Alias("app/v1".to_owned());
     AppSpec::new(
         "web",
-        domain::app::spec::AppType::GenericStateless,
-        domain::app::spec::Replicas::Count(1),
-        domain::image::Image::local(image),
+        domain_spec::app::AppType::GenericStateless,
+        domain_spec::app::Replicas::Count(1),
+        domain_spec::image::Image::local(image),
     )
 }
 
@@ -273,7 +273,7 @@ fn import_never_enables_delete_volumes() {
         let declaration = serde_json::json!({
             "name": "web", "type": "generic-exclusive", "on_destroy": { "delete_volumes": delete },
         });
-        let applied = domain::store::entry::Applied {
+        let applied = domain_fleet::store::entry::Applied {
             revision: 3,
             declaration: (&declaration).into(),
         };

@@ -2,10 +2,10 @@
 
 use core::time::Duration;
 
-use domain::member::declared::SpecError;
-use domain::member::drift;
-use domain::member::pending::JoinRecord;
-use domain::member::spec::MemberSpec;
+use domain_fleet::member::MemberSpec;
+use domain_fleet::store::join::JoinRecord;
+use domain_machines::member::declared::SpecError;
+use domain_machines::member::drift;
 use reconcile::cluster::Cluster;
 use reconcile::context::Context;
 use reconcile::context::deadline::Deadline;

@@ -1,8 +1,10 @@
 //! Converts a `homelab_cluster_member` configuration or state to the domain's [`Declared`], which validates and
 //! normalises it.
 
-use domain::member::declared::{Declared, DeclaredOnDestroy, DeclaredStorage, DeclaredTimeouts};
-use domain::member::spec::{MemberSpec, Role};
+use domain_fleet::member::{MemberSpec, Role};
+use domain_machines::member::declared::{
+    Declared, DeclaredOnDestroy, DeclaredStorage, DeclaredTimeouts,
+};
 use serde_json::Value as Json;
 use tfplugin::Value;
 

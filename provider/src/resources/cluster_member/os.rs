@@ -1,8 +1,8 @@
 //! The attribute `os` of `homelab_cluster_member`.
 
-use domain::install::seed::DeclaredProxy;
-use domain::member::observation::Member;
-use domain::member::os::{DeclaredOs, DeclaredSyslog};
+use domain_machines::install::seed::DeclaredProxy;
+use domain_machines::member::declared::os::{DeclaredOs, DeclaredSyslog};
+use domain_machines::member::observation::Member;
 use reconcile::member::ClusterSnapshot;
 use tfplugin::{Attribute, Diagnostic, Type, Value};
 

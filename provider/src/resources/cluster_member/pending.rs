@@ -1,6 +1,6 @@
 //! The state of a member with `wait = false` that the agent has not joined yet.
 
-use domain::member::pending::{JoinRecord, WAITING_FOR_HOST};
+use domain_fleet::store::join::{JoinRecord, WAITING_FOR_HOST};
 use tfplugin::{Diagnostic, Value};
 
 const WAITING: &str = "waiting";

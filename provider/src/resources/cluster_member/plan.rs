@@ -1,8 +1,9 @@
 //! Plans a `homelab_cluster_member` as a pure function of configuration, prior state and private state. OpenTofu plans
 //! again during the apply, and both results must agree.
 
-use domain::member::declared::{Declared, SpecError, parse_address};
-use domain::member::spec::MemberSpec;
+use domain_fleet::member::MemberSpec;
+use domain_fleet::member::address::parse_address;
+use domain_machines::member::declared::{Declared, SpecError};
 use tfplugin::{Diagnostic, Plan, Value};
 
 use super::model::{declared, is_same_after_join, name};

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use domain::member::decision::RESET_ADVICE;
+use domain_machines::member::decision::RESET_ADVICE;
 use tfplugin::{Diagnostic, Plan};
 
 use super::model::name;

@@ -2,7 +2,7 @@
 //! unfinished. OpenTofu sometimes loses private state. The provider then accepts any cluster that the provider block
 //! reaches.
 
-use domain::member::pending::JoinRecord;
+use domain_fleet::store::join::JoinRecord;
 use incus::{Fingerprint, KnownCluster};
 use reconcile::member::ClusterSnapshot;
 use serde::{Deserialize, Serialize};

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use domain::member::certificate::Certificate;
-use domain::member::declared::parse_address;
+use domain_fleet::member::address::parse_address;
+use domain_spec::certificate::Certificate;
 use tfplugin::{Attribute, Schema, Type, Value, timeouts_attribute};
 
 pub(super) fn schema() -> Schema {

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use domain::member::observation::{Member, Status};
+use domain_machines::member::observation::{Member, Status};
 use reconcile::member::{self, ClusterSnapshot};
 use tfplugin::Value;
 

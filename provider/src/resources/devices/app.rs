@@ -2,14 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use domain::app::spec::declared::SpecError;
-use domain::app::spec::secret::unapplied_on_devices;
-use domain::device::declared::{self, DeclaredApp, DeclaredContainer, DeclaredPlacement};
-use domain::device::fleet::{App, Fleet, Records};
-use domain::device::renames::placement_warning;
-use domain::device::report::Snapshot;
-use domain::device::spec::AppSpec;
-use domain::device::wait::Subject;
+use domain_devices::declared::{self, DeclaredApp, DeclaredContainer, DeclaredPlacement};
+use domain_devices::fleet::{App, Fleet, Records};
+use domain_devices::renames::placement_warning;
+use domain_devices::report::Snapshot;
+use domain_devices::spec::AppSpec;
+use domain_devices::unapplied_secrets::unapplied_on_devices;
+use domain_devices::wait::Subject;
+use domain_spec::app::declared::SpecError;
 use nats::Kind;
 use serde_json::json;
 use tfplugin::{Diagnostic, Diagnostics, Plan, Schema, Value};

@@ -2,11 +2,11 @@
 
 use core::time::Duration;
 
-use domain::device::fleet::{self, Fleet, Record};
-use domain::device::ownership::{Prior, RecordState};
-use domain::device::report::Snapshot;
-use domain::device::status::Status;
-use domain::device::wait::Subject;
+use domain_devices::fleet::{self, Fleet, Record};
+use domain_devices::ownership::{Prior, RecordState};
+use domain_devices::report::Snapshot;
+use domain_devices::status::Status;
+use domain_devices::wait::Subject;
 use nats::Operator;
 use tfplugin::{Applied, Call, DeleteRequest, Diagnostic, Diagnostics, Timeouts, Value};
 use tokio::time::{Instant, timeout};

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use domain::device::fleet::{self, Fleet, Records};
-use domain::device::image::AgentImage;
-use domain::device::renames::label_warnings;
-use domain::device::report::Snapshot;
-use domain::device::wait::Subject;
-use domain::value::issue::attribute;
-use domain::value::name;
+use domain_devices::fleet::{self, Fleet, Records};
+use domain_devices::image::AgentImage;
+use domain_devices::renames::label_warnings;
+use domain_devices::report::Snapshot;
+use domain_devices::wait::Subject;
+use domain_spec::value::issue::attribute;
+use domain_spec::value::name;
 use nats::Kind;
 use tfplugin::{Attribute, Diagnostic, Diagnostics, Schema, Type, Value};
 

@@ -1,7 +1,7 @@
 //! The diagnostics of a change.
 
-use domain::device::ownership::Refusal;
-use domain::device::wait::{Subject, Verdict};
+use domain_devices::ownership::Refusal;
+use domain_devices::wait::{Subject, Verdict};
 use nats::{Kind, Outcome};
 use tfplugin::{Diagnostic, Diagnostics};
 

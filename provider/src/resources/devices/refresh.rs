@@ -1,10 +1,10 @@
 //! Copies a record into the state, so that the plan shows where it differs from the configuration. The private state has
 //! the revision of the newest record that the resource has seen.
 
-use domain::device::document::Revision;
-use domain::device::fleet::Record;
-use domain::device::ownership::{Prior, RecordState};
-use domain::device::report::Snapshot;
+use domain_devices::document::Revision;
+use domain_devices::fleet::Record;
+use domain_devices::ownership::{Prior, RecordState};
+use domain_devices::report::Snapshot;
 use tfplugin::{Diagnostics, Value};
 
 use super::{Declaration, messages, name_of, warning};

@@ -2,9 +2,9 @@
 
 use std::sync::{Mutex, PoisonError};
 
-use domain::device::renames::warning;
-use domain::protection::renames::Layout;
-use domain::value::issue::Issue;
+use domain_devices::renames::warning;
+use domain_fleet::data::renames::Layout;
+use domain_spec::value::issue::Issue;
 use tfplugin::{Plan, Value};
 
 /// The apps that this plan creates or destroys. A pair of them may be one app under a new address.

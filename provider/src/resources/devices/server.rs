@@ -3,8 +3,8 @@
 use core::time::Duration;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use domain::device::config::{Login, Server};
-use domain::device::report::Snapshot;
+use domain_devices::config::{Login, Server};
+use domain_devices::report::Snapshot;
 use nats::{DeviceLink, Error, Operator};
 use tfplugin::Diagnostic;
 use tokio::sync::OnceCell;

@@ -3,10 +3,11 @@
 
 use core::time::Duration;
 
-use domain::app::spec::declared::SpecError;
-use domain::job::declared::DEFAULT_TIMEOUT;
-use domain::job::{Action, JobRecord, JobSpec};
-use domain::store::entry::Entry;
+use domain_fleet::job::JobRecord;
+use domain_fleet::store::entry::Entry;
+use domain_spec::app::declared::SpecError;
+use domain_spec::job::declared::DEFAULT_TIMEOUT;
+use domain_spec::job::{Action, JobSpec};
 use reconcile::cluster::Cluster;
 use reconcile::context::Context;
 use reconcile::context::deadline::Deadline;
@@ -141,7 +142,7 @@ async fn explain(cluster: &Cluster, doing: &str, spec: &JobSpec, error: &JobErro
     if matches!(error, JobError::Failed { .. })
         && let Ok(fleet) = reconcile::store::read_fleet(cluster).await
     {
-        advice = domain::job::report::way_back(spec, &fleet);
+        advice = domain_automation::job::report::way_back(spec, &fleet);
     }
     diagnose::job::error(doing, &spec.name, error, advice)
 }

@@ -1,8 +1,9 @@
 //! Converts `homelab_job` values to domain types, and defines the job's private state.
 
-use domain::job::declared::{DeclaredExec, DeclaredJob};
-use domain::job::{JobRecord, JobSpec};
-use domain::store::entry::Entry;
+use domain_fleet::job::JobRecord;
+use domain_fleet::store::entry::Entry;
+use domain_spec::job::JobSpec;
+use domain_spec::job::declared::{DeclaredExec, DeclaredJob};
 use incus::{Fingerprint, KnownCluster};
 use serde::{Deserialize, Serialize};
 use tfplugin::Value;

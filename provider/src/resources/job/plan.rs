@@ -1,7 +1,7 @@
 //! Plans a `homelab_job` as a pure function of configuration, prior state and private state.
 
-use domain::app::spec::declared::SpecError;
-use domain::job::{Action, JobSpec};
+use domain_spec::app::declared::SpecError;
+use domain_spec::job::{Action, JobSpec};
 use tfplugin::{Plan, Value};
 
 use super::model::{Private, STORED, declared, with_defaults};

@@ -3,7 +3,7 @@
 
 use core::time::Duration;
 
-use domain::install::seed::{Keys, tunnel_key};
+use domain_machines::install::seed::{Keys, tunnel_key};
 use incus::certificate::{CertificateSpec, self_signed};
 use jiff::Timestamp;
 use tfplugin::{Diagnostic, Path, Value};

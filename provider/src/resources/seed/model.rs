@@ -1,10 +1,10 @@
 //! Converts a `homelab_seed` configuration to the domain's [`Declared`].
 
-use domain::install::seed::{
+use domain_machines::install::seed::{
     Declared, DeclaredProxy, DeclaredTailscale, DeclaredTime, DeclaredUpdate, DeclaredWindow,
     DeclaredWireguard,
 };
-use domain::value::given::Given;
+use domain_spec::value::given::Given;
 use tfplugin::Value;
 
 use crate::given::{flag, given, line, list, text, texts, whole};

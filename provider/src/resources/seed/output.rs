@@ -7,7 +7,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use domain::value::mac::Mac;
+use domain_spec::value::mac::Mac;
 use media::{Files, Format, Recipient};
 use tfplugin::{Diagnostic, Diagnostics, Value};
 

@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use domain::install::seed::{Advice, Declared};
-use domain::value::given::Given;
-use domain::value::hex::hex;
+use domain_machines::install::seed::{Advice, Declared};
+use domain_spec::value::given::Given;
+use domain_spec::value::hex::hex;
 use sha2::{Digest as _, Sha256};
 use tfplugin::{Diagnostic, Plan, Value};
 

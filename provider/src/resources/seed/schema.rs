@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use domain::value::certificate;
+use domain_spec::value::certificate;
 use media::Recipient;
 use tfplugin::{Attribute, Schema, Type, Value};
 

@@ -162,7 +162,8 @@ async fn keys_are_made_once_and_stay() {
     let made = world.applied(&config, &Value::Null).await;
     assert!(made.is_wholly_known() && made.attr("written").is_null());
     let network = made.attr("files").attr("network.json").as_str();
-    let private_key = domain::install::seed::tunnel_key(network.expect("a file")).expect("a key");
+    let private_key =
+        domain_machines::install::seed::tunnel_key(network.expect("a file")).expect("a key");
     let public_key = crate::keys::wireguard_public_key(&private_key).expect("its other half");
     assert_eq!(text(&made, "wireguard_public_key"), public_key);
     assert!(text(&made, "hub_peer").contains(&public_key));

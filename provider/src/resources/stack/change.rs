@@ -3,7 +3,7 @@
 
 use core::time::Duration;
 
-use domain::app::spec::declared::SpecError;
+use domain_spec::app::declared::SpecError;
 use reconcile::cluster::Cluster;
 use reconcile::context::Context;
 use reconcile::context::deadline::Deadline;

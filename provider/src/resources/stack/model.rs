@@ -1,8 +1,8 @@
 //! Converts `homelab_stack` values to domain types, and defines the stack's private state.
 
-use domain::stack::StackSpec;
-use domain::stack::declared::{Declared, DeclaredVolume};
-use domain::stack::observed::ObservedStack;
+use domain_spec::stack::StackSpec;
+use domain_spec::stack::declared::{Declared, DeclaredVolume};
+use domain_workloads::stack::observed::ObservedStack;
 use incus::{Fingerprint, KnownCluster};
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;

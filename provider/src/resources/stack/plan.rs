@@ -1,8 +1,10 @@
 //! Plans a `homelab_stack` as a pure function of configuration, prior state and private state.
 
-use domain::app::spec::declared::SpecError;
-use domain::moves::{Unit, kept_member_warning};
-use domain::stack::{StackSpec, admit, step};
+use domain_fleet::unit::Unit;
+use domain_protection::moves::kept_member_warning;
+use domain_spec::app::declared::SpecError;
+use domain_spec::stack::StackSpec;
+use domain_workloads::stack::{admit, step};
 use tfplugin::{Plan, Value};
 
 use super::model::{Private, RefreshedStack, declared, name_of};

@@ -5,9 +5,9 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use domain::app::spec::AppType;
-use domain::stack::StackSpec;
-use domain::stack::apps::{self, StackApp};
+use domain_spec::app::AppType;
+use domain_spec::stack::StackSpec;
+use domain_workloads::stack::apps::{self, StackApp};
 use tfplugin::{Diagnostics, Value};
 use tokio::time::timeout;
 
@@ -35,7 +35,7 @@ impl PlannedStacks {
     pub(super) fn add_stack(&self, config: &Value) {
         let mut declared = declared(config);
         // Apps only need the stack's volumes, so drop `member`. An unknown `member` would make `spec()` fail.
-        declared.member = domain::value::given::Given::Absent;
+        declared.member = domain_spec::value::given::Given::Absent;
         if let Some(name) = declared.name.known() {
             let mut planned = self.lock();
             planned.stacks.insert(name.clone(), declared.spec().ok());
@@ -54,7 +54,7 @@ impl PlannedStacks {
             .copied()
     }
 
-    pub(crate) fn protection(&self, stack: &str) -> Option<domain::protection::Protection> {
+    pub(crate) fn protection(&self, stack: &str) -> Option<domain_spec::protection::Protection> {
         Some(self.spec(stack)?.protection)
     }
 

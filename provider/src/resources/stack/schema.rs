@@ -1,7 +1,7 @@
 //! The schema of `homelab_stack`.
 
-use domain::app::spec::{Mode, Owner};
-use domain::install::machine::disk::parse_size;
+use domain_spec::app::{Mode, Owner};
+use domain_spec::value::size::parse_size;
 use tfplugin::{Attribute, Schema, Type, Value, timeouts_attribute};
 
 pub(super) fn schema() -> Schema {

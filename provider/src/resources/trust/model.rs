@@ -1,7 +1,8 @@
 //! Converts `homelab_trust` values to domain types, and defines its private state.
 
-use domain::trust::declared::Declared;
-use domain::trust::{ObservedTrust, Purpose, TrustRecord};
+use domain_fleet::store::trust::{Purpose, TrustRecord};
+use domain_machines::trust::ObservedTrust;
+use domain_machines::trust::declared::Declared;
 use incus::{Fingerprint, Identity, KnownCluster};
 use reconcile::cluster::Cluster;
 use serde::{Deserialize, Serialize};

@@ -1,6 +1,6 @@
 //! Plans a `homelab_trust` as a pure function of configuration, prior state and private state.
 
-use domain::trust::{check, outdated, step};
+use domain_machines::trust::{check, outdated, step};
 use tfplugin::{Plan, Value};
 
 use super::model::{KEY, Private, declared};

@@ -3,7 +3,7 @@
 use std::fs::{self, Metadata};
 use std::path::Path;
 
-use domain::app::spec::file::{MAX_FILE_BYTES, MAX_FILES};
+use domain_spec::app::file::{MAX_FILE_BYTES, MAX_FILES};
 
 use super::last_name;
 use super::parse::Mount;

@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 
-use domain::app::spec::file::{MAX_FILE_BYTES, MAX_FILES};
+use domain_spec::app::file::{MAX_FILE_BYTES, MAX_FILES};
 
 use super::classify::Purpose;
 use super::content::{ConfigFile, Content};

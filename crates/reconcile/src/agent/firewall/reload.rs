@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use domain::agent::firewall::reload::{agent_hook, bridge_changes, nic_change};
-use domain::app::observation::Workload;
-use domain::store::history::{Author, EventKind, of_member};
+use domain_automation::agent::firewall::reload::{agent_hook, bridge_changes, nic_change};
+use domain_fleet::observation::Workload;
+use domain_fleet::store::history::{Author, EventKind, of_member};
 use incus::instance::Instance;
 use incus::network;
 

@@ -1,10 +1,10 @@
 //! Lets Incus validate an app's config and devices before any workload stops, by creating and deleting a temporary
 //! profile with those settings.
 
-use domain::app::preflight::Facts;
-use domain::app::preflight::dry_run::{DryRun, PREFIX, refused_together};
-use domain::app::spec::AppSpec;
-use domain::value::issue::Issue;
+use domain_fleet::facts::Facts;
+use domain_spec::app::AppSpec;
+use domain_spec::value::issue::Issue;
+use domain_workloads::preflight::dry_run::{DryRun, PREFIX, refused_together};
 use incus::profile::{self, ProfilePut};
 
 use crate::cluster::Cluster;

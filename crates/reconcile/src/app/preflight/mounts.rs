@@ -6,12 +6,12 @@
 
 use std::collections::BTreeMap;
 
-use domain::app::observation::Observation;
-use domain::app::preflight::Facts;
-use domain::app::preflight::mounts::{Probe, probes};
-use domain::app::spec::AppSpec;
-use domain::helper::Helper;
-use domain::value::issue::Issue;
+use domain_fleet::facts::Facts;
+use domain_fleet::helper::Helper;
+use domain_fleet::observation::Observation;
+use domain_spec::app::AppSpec;
+use domain_spec::value::issue::Issue;
+use domain_workloads::preflight::mounts::{Probe, probes};
 use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 use incus::instance::{self, InstancePost, Source};
 

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use domain::app::spec::AppSpec;
-use domain::app::spec::secret::{self, ResolvedSecrets, Secrets};
-use domain::logs::LogMode;
-use domain::moves::Unit;
-use domain::power::Stopped;
-use domain::store::entry::{Entry, Executor, Kind, ResumeInfo};
+use domain_fleet::store::entry::stopped::Stopped;
+use domain_fleet::store::entry::{Entry, Executor, Kind, ResumeInfo};
+use domain_fleet::unit::Unit;
+use domain_spec::app::AppSpec;
+use domain_spec::app::secret::{self, ResolvedSecrets, Secrets};
+use domain_spec::logs::LogMode;
 
 use super::{Prepared, predecessor, resume_info};
 use crate::app::{ApplyRequest, Published, preflight};

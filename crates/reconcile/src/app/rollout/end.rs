@@ -1,11 +1,12 @@
 //! Stores the failure and the status of a finished rollout in the fleet project.
 
-use domain::app::rollout::phase::Phase;
-use domain::app::rollout::policy::Scope;
-use domain::app::spec::secret::{Secrets, redact};
-use domain::store::Progress;
-use domain::store::status::AppStatus;
-use domain::value::moment::Moment;
+use domain_fleet::store::Progress;
+use domain_fleet::store::status::AppStatus;
+use domain_spec::app::secret::Secrets;
+use domain_spec::app::secret::redact;
+use domain_spec::value::moment::Moment;
+use domain_workloads::rollout::phase::Phase;
+use domain_workloads::rollout::policy::Scope;
 
 use super::Rollout;
 use crate::cluster::Cluster;

@@ -1,4 +1,4 @@
-//! Turns each step into Incus requests. Decisions belong in `domain::app::rollout`, where tests need no cluster. A step
+//! Turns each step into Incus requests. Decisions belong in `domain_workloads::rollout`, where tests need no cluster. A step
 //! may run twice: deletes treat 404 as success, and the next observation shows whether a create or start has worked.
 
 mod container;
@@ -12,14 +12,14 @@ pub(crate) mod unguarded;
 
 use std::collections::BTreeMap;
 
-use domain::app::preflight::split_addresses;
-use domain::app::render::{Files, RenderContext, render};
-use domain::app::rollout::step::{AttachedVolume, Step, StepOutput, without_volume};
-use domain::app::spec::place::Place;
-use domain::app::spec::{AppSpec, AppType, Strategy, Volume, VolumeClass, key};
-use domain::protection::lost::{self, OnLoss};
-use domain::service::Nic;
-use domain::volume_config;
+use domain_fleet::observation::network::Nic;
+use domain_fleet::volume_config;
+use domain_protection::lost::{self, OnLoss};
+use domain_spec::app::device::address::split_addresses;
+use domain_spec::app::place::Place;
+use domain_spec::app::{AppSpec, AppType, Strategy, Volume, VolumeClass, key};
+use domain_workloads::render::{Files, RenderContext, render};
+use domain_workloads::rollout::step::{AttachedVolume, Step, StepOutput, without_volume};
 use incus::Request;
 use incus::instance::{self, InstancePost, Source};
 use incus::storage::volume;
@@ -333,7 +333,7 @@ impl Template<'_> {
 
 /// Returns about the last `LONGEST_OUTPUT` bytes of `output`, starting at a line boundary where possible.
 pub(crate) fn tail(output: &str) -> String {
-    let output = domain::value::output::printable(output);
+    let output = domain_spec::value::output::printable(output);
     let output = output.trim();
     let mut start = output.len().saturating_sub(LONGEST_OUTPUT);
     while !output.is_char_boundary(start) {

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use domain::app::observation::Observation;
-use domain::store::rollout_record::RolloutRecord;
+use domain_fleet::observation::Observation;
+use domain_fleet::store::rollout_record::RolloutRecord;
 
 /// How often a removal lists the instances again, a second apart, to wait for a workload that may still be created.
 const LATE_READS: u32 = 5;

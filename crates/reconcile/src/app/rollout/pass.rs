@@ -10,11 +10,11 @@ mod suspend;
 use core::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
-use domain::app::observation::{Observation, Workload};
-use domain::app::rollout::memory::Memory;
-use domain::app::rollout::policy::{Limits, Policy, skipped_places};
-use domain::app::rollout::{Inputs, Next};
-use domain::value::moment::Moment;
+use domain_fleet::observation::{Observation, Workload};
+use domain_spec::value::moment::Moment;
+use domain_workloads::rollout::memory::Memory;
+use domain_workloads::rollout::policy::{Limits, Policy, skipped_places};
+use domain_workloads::rollout::{Inputs, Next};
 use tokio::time::Instant;
 
 use super::permit::Permit;

@@ -3,16 +3,16 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use domain::app::observation::{Observation, ObservedVolume};
-use domain::app::rollout::grace::Kill;
-use domain::app::rollout::phase::Phase;
-use domain::app::rollout::{Decision, Next, removal};
-use domain::app::spec::place::Place;
-use domain::app::spec::{AppType, Volume};
-use domain::app::unpack;
-use domain::moves::Unit;
-use domain::store::entry::Kind;
-use domain::store::rollout_record::RolloutRecord;
+use domain_fleet::observation::{Observation, ObservedVolume};
+use domain_fleet::store::entry::Kind;
+use domain_fleet::store::rollout_record::RolloutRecord;
+use domain_fleet::store::rollout_record::kill::Kill;
+use domain_fleet::unit::Unit;
+use domain_spec::app::place::Place;
+use domain_spec::app::{AppType, Volume};
+use domain_workloads::rollout::phase::Phase;
+use domain_workloads::rollout::{Decision, Next, removal};
+use domain_workloads::unpack;
 use futures_util::FutureExt as _;
 
 use super::late::LateCreates;

@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use domain::app::observation::{Link, Observation};
-use domain::app::rollout::Decision;
-use domain::app::rollout::memory::Reserved;
-use domain::app::rollout::step::Step;
+use domain_fleet::observation::{Link, Observation};
+use domain_workloads::rollout::Decision;
+use domain_workloads::rollout::memory::Reserved;
+use domain_workloads::rollout::step::Step;
 use tokio::time::Instant;
 
 /// How long a new workload's IP address stays reserved. After this time, Incus lists the workload with its address.

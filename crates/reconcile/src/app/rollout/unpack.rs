@@ -1,12 +1,12 @@
-//! Lets Incus unpack a new image while the old workload still serves. `domain::app::unpack` decides where.
+//! Lets Incus unpack a new image while the old workload still serves. `domain_workloads::unpack` decides where.
 //!
 //! A failure is only logged: the rollout works without this, and reports a bad image or a full pool itself.
 
 use std::collections::BTreeMap;
 
-use domain::app::rollout::policy::Scope;
-use domain::app::unpack;
-use domain::helper::Helper;
+use domain_fleet::helper::Helper;
+use domain_workloads::rollout::policy::Scope;
+use domain_workloads::unpack;
 use incus::instance::{self, InstancePost, Source};
 
 use super::{Rollout, Target};

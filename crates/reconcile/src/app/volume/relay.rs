@@ -1,7 +1,7 @@
 //! Reaches a volume on another member where Incus doesn't relay the request to its target: for SFTP, and for the
 //! volume's usage. Incus does relay every request about an instance, so a workload with the volume can stand in.
 
-use domain::app::preflight::is_true;
+use domain_spec::app::device::is_true;
 use incus::storage::copy;
 use incus::storage::volume::{self, Volume};
 use incus::{instance, server};

@@ -4,8 +4,8 @@
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
-use domain::app::spec::agent::{VERSION, fingerprint};
-use domain::image::ImageConfig;
+use domain_spec::app::agent::{VERSION, fingerprint};
+use domain_spec::image::ImageConfig;
 
 /// Returns the user's folder for this release. Another release may read other fields of a configuration.
 pub fn folder() -> Option<PathBuf> {

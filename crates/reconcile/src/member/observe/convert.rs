@@ -1,11 +1,12 @@
-//! Converts the objects of Incus to the types of `domain::member`.
+//! Converts the objects of Incus to the types of `domain_machines::member`.
 
-use domain::member::declared::parse_address;
-use domain::member::observation::{
-    Member, MemberKey, MemberServer, PendingToken, Pool, Roles, Status, TrustKind,
-    TrustedCertificate, Version, Volume,
+use domain_fleet::member::address::parse_address;
+use domain_fleet::member::os::OsSettings;
+use domain_fleet::store::trust::TrustKind;
+use domain_machines::member::observation::{
+    Member, MemberKey, MemberServer, PendingToken, Pool, Roles, Status, TrustedCertificate,
+    Version, Volume,
 };
-use domain::member::os::OsSettings;
 use incus::certificate_store;
 use incus::cluster::{self, join, token};
 use incus::network;
@@ -59,7 +60,7 @@ pub(super) fn pool_of(pool: storage::Pool) -> Pool {
     Pool {
         has_refquota: pool
             .config
-            .contains_key(domain::volume_config::POOL_REFQUOTA),
+            .contains_key(domain_fleet::volume_config::POOL_REFQUOTA),
         created: pool.status == "Created",
         name: pool.name,
         driver: pool.driver,

@@ -3,7 +3,7 @@
 use crate::error::StepError;
 use std::sync::Mutex;
 
-use domain::member::decision::Waiting;
+use domain_machines::member::decision::Waiting;
 use incus::Client;
 use tokio_util::sync::CancellationToken;
 

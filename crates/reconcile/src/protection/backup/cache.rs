@@ -1,8 +1,9 @@
 //! Creates and deletes the volume with restic's cache. A backup also works without it, so failures are only logged.
 
-use domain::moves::{Site, Unit};
-use domain::protection::{cache, restic};
-use domain::volume_copy::StoredVolume;
+use domain_fleet::site::Site;
+use domain_fleet::unit::Unit;
+use domain_fleet::volume_copy::StoredVolume;
+use domain_protection::backup::restic;
 
 use crate::context::fence::Fence;
 use crate::protection::restic::{Device, disk};
@@ -16,14 +17,14 @@ pub(super) async fn prepare(
     unit: &Unit,
     member: &str,
 ) -> Option<Device> {
-    let wanted = cache::volume(
+    let wanted = domain_protection::backup::cache::volume(
         unit,
         &fence.cluster().project,
         restic::root_pool(site)?,
         member,
     );
     let mut exists = false;
-    for volume in cache::of_unit(unit, &site.volumes) {
+    for volume in domain_protection::backup::cache::of_unit(unit, &site.volumes) {
         if (&volume.pool, &volume.name) == (&wanted.pool, &wanted.name) && volume.is_on(member) {
             exists = true;
         } else if site.is_reachable(&volume.member) {
@@ -41,7 +42,7 @@ pub(super) async fn prepare(
 }
 
 pub(crate) async fn delete(fence: &Fence<'_>, unit: &Unit, volumes: &[StoredVolume]) {
-    for volume in cache::of_unit(unit, volumes) {
+    for volume in domain_protection::backup::cache::of_unit(unit, volumes) {
         log_leftover(unit, volume_copy::delete(fence, volume).await);
     }
 }

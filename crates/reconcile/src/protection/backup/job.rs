@@ -1,12 +1,15 @@
 //! The agent's backup job: backs up a clone of a snapshot, deletes old backups, and checks the repository.
 
-use domain::moves::Unit;
-use domain::operation::{self, Kind, Target};
-use domain::protection::repository::Ownership;
-use domain::protection::stored::{ResticSummary, short_id};
-use domain::protection::upload::Upload;
-use domain::protection::{Activity, Backup, Point, PointKind, StoredBackup, restic};
-use domain::volume_copy::{Role, VolumeCopy};
+use domain_fleet::data::Activity;
+use domain_fleet::data::backup::stored::{self, ResticSummary, StoredBackup, short_id};
+use domain_fleet::data::point::{Point, PointKind};
+use domain_fleet::operation::{self, Kind, Target};
+use domain_fleet::store::upload::Upload;
+use domain_fleet::unit::Unit;
+use domain_fleet::volume_copy::{Role, VolumeCopy};
+use domain_protection::backup::repository::Ownership;
+use domain_protection::backup::restic;
+use domain_spec::protection::Backup;
 use futures_util::FutureExt as _;
 use tokio::time::Instant;
 
@@ -263,7 +266,7 @@ impl Job<'_> {
             disk(
                 &source.pool,
                 &set.name(Role::Backup, index),
-                &restic::path(&source.name),
+                &stored::backup_path(&source.name),
                 true,
             )
         });

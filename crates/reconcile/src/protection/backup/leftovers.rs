@@ -2,9 +2,9 @@
 
 use core::time::Duration;
 
-use domain::moves::Unit;
-use domain::protection::upload::Upload;
-use domain::volume_copy::{DATA_OF, Role};
+use domain_fleet::store::upload::Upload;
+use domain_fleet::unit::Unit;
+use domain_fleet::volume_copy::{DATA_OF, Role};
 
 use super::cache;
 use crate::app::rollout::execute;

@@ -2,9 +2,12 @@
 
 use std::hash::{BuildHasher as _, RandomState};
 
-use domain::moves::Unit;
-use domain::protection::repository::{IDENTITY_KEY, IDENTITY_PROFILE, Ownership, RepositoryRecord};
-use domain::protection::{Backup, StoredBackup, restic, retention};
+use domain_fleet::data::backup::stored::StoredBackup;
+use domain_fleet::store::repository::{IDENTITY_KEY, IDENTITY_PROFILE, RepositoryRecord};
+use domain_fleet::unit::Unit;
+use domain_protection::backup::repository::Ownership;
+use domain_protection::backup::{restic, retention};
+use domain_spec::protection::Backup;
 
 use crate::cluster::Cluster;
 use crate::context::retry::retry_transient;

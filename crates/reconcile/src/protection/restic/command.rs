@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use domain::app::spec::secret::redact;
-use domain::moves::Unit;
-use domain::protection::stored::ResticSnapshot;
-use domain::protection::{StoredBackup, restic};
+use domain_fleet::data::backup::stored::{ResticSnapshot, StoredBackup};
+use domain_fleet::unit::Unit;
+use domain_protection::backup::restic;
+use domain_spec::app::secret::redact;
 use incus::exec::{ExecOutcome, exec_recorded, exec_recorded_up_to, exec_streamed};
 use incus::instance::Command;
 use tokio::sync::mpsc::Sender;

@@ -2,12 +2,12 @@
 
 use core::time::Duration;
 
-use domain::app::observation::Probe;
-use domain::app::spec::secret::redact;
-use domain::protection::restore_test::{
+use domain_fleet::observation::Probe;
+use domain_fleet::store::scratch::Scratch;
+use domain_protection::restore_test::{
     Sandbox, Sighting, TestApp, Trial, Verdict, judge_network_check, network_check,
 };
-use domain::protection::scratch::Scratch;
+use domain_spec::app::secret::redact;
 use incus::instance::{self, InstancePost, Source};
 use tokio::time::{Instant, sleep};
 

@@ -2,8 +2,9 @@
 
 use core::time::Duration;
 
-use domain::moves::{MoveRecord, Unit};
-use domain::protection::standby::{ROUND_WAIT, StandbyLoan};
+use domain_fleet::data::standby::loan::{ROUND_WAIT, StandbyLoan};
+use domain_fleet::moves::MoveRecord;
+use domain_fleet::unit::Unit;
 use tokio::time::{Instant, sleep};
 
 use super::{match_snapshots, resize, snapshot_lists};

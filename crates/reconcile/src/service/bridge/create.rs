@@ -8,8 +8,8 @@
 use core::time::Duration;
 use std::collections::BTreeMap;
 
-use domain::app::observation::Member;
-use domain::service::bridge::is_ours;
+use domain_fleet::observation::Member;
+use domain_spec::bridge_name::is_ours;
 use incus::network;
 use tokio::time::{Instant, sleep};
 

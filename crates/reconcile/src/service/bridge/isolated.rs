@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use domain::app::observation::Member;
+use domain_fleet::observation::Member;
 use incus::network::{self, acl};
 
 use super::{PROJECT, name};

@@ -1,13 +1,13 @@
 //! Reads the notes about backups, restore tests and failed upgrades.
 
-use domain::app::spec::secret::Secrets;
-use domain::protection::backup::BackupSecrets;
-use domain::protection::failed_upgrade::FailedUpgrades;
-use domain::protection::repository::{IDENTITY_KEY, IDENTITY_PROFILE, RepositoryRecord};
-use domain::protection::restore_test::TestRecord;
-use domain::protection::scratch::Scratch;
-use domain::protection::upload::Upload;
-use domain::store::Fleet;
+use domain_fleet::data::backup::BackupSecrets;
+use domain_fleet::store::Fleet;
+use domain_fleet::store::failed_upgrades::FailedUpgrades;
+use domain_fleet::store::repository::{IDENTITY_KEY, IDENTITY_PROFILE, RepositoryRecord};
+use domain_fleet::store::restore_test::TestRecord;
+use domain_fleet::store::scratch::Scratch;
+use domain_fleet::store::upload::Upload;
+use domain_spec::app::secret::Secrets;
 
 use super::{Keys, SECRET, read};
 

@@ -1,11 +1,9 @@
 //! Tests reading and writing the profiles of the fleet project.
 
-use domain::app::spec::{AppSpec, AppType, Replicas};
-use domain::image::{Image, ImageReference};
-use domain::member::document::MemberDocument;
-use domain::member::spec::Role;
-
-use domain::member::document::MemberEntry;
+use domain_fleet::member::Role;
+use domain_fleet::store::member::{MemberDocument, MemberEntry};
+use domain_spec::app::{AppSpec, AppType, Replicas};
+use domain_spec::image::{Image, ImageReference};
 
 use super::*;
 
@@ -166,10 +164,7 @@ fn app_profile_keys_are_stable() {
 #[test]
 fn secrets_are_found_by_the_revision_that_names_them() {
     let named = |value: &str| Secrets {
-        shared: BTreeMap::from([(
-            "K".to_owned(),
-            domain::app::spec::secret::Secret::new(value),
-        )]),
+        shared: BTreeMap::from([("K".to_owned(), domain_spec::app::secret::Secret::new(value))]),
         ..Secrets::default()
     };
     let damaged = Keys::from([(SECRET.to_owned(), "{".to_owned())]);

@@ -2,7 +2,8 @@
 
 use core::time::Duration;
 
-use domain::job::{Action, Exec, JobSpec, Outcome};
+use domain_fleet::job::record::Outcome;
+use domain_spec::job::{Action, Exec, JobSpec};
 use reconcile::context::deadline::Deadline;
 use reconcile::job::JobError;
 use simulator::server::Fate;

@@ -1,6 +1,6 @@
 //! Tests the runs that the agent makes.
 
-use domain::job::Outcome;
+use domain_fleet::job::record::Outcome;
 use reconcile::context::clock;
 use tokio::time::sleep;
 

@@ -1,8 +1,10 @@
 //! Tests jobs together with the snapshots, moves and failovers of their stack.
 
-use domain::moves::{Request, Unit};
-use domain::power::Action;
-use domain::protection::{Failover, PointKind, Protection, Standby};
+use domain_fleet::data::point::PointKind;
+use domain_fleet::unit::Unit;
+use domain_protection::moves::Request;
+use domain_spec::protection::{Failover, Protection, Standby};
+use domain_workloads::power::Action;
 use reconcile::moves;
 use simulator::server::{Driver, Fate};
 use tokio::time::{Instant, sleep};

@@ -4,8 +4,8 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io::{self, ErrorKind};
 use std::net::Ipv4Addr;
 
-use domain::app::spec::agent::{GATE_NIC, LEASE_DEVICE};
-use domain::network_lease::message::Output;
+use domain_protection::network_lease::message::Output;
+use domain_spec::app::agent::{GATE_NIC, LEASE_DEVICE};
 use homelab_agent::{Datagram, Input, LeaseHost};
 use tokio::sync::mpsc;
 use tokio::time::Instant;

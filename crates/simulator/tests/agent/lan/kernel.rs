@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use domain::network_lease::message::{Answer, CardState, Command, Ticket};
-use domain::network_lease::{LEASE_TIME, TICKET_TIME, guard};
-use domain::value::mac::Mac;
+use domain_fleet::observation::marks;
+use domain_protection::network_lease::message::{Answer, CardState, Command, Ticket};
+use domain_protection::network_lease::{LEASE_TIME, TICKET_TIME};
+use domain_spec::value::mac::Mac;
 use simulator::server::LiveInstance;
 use tokio::time::Instant;
 
@@ -33,7 +34,7 @@ impl Kernel {
                 continue;
             }
             let config = [("raw.lxc".to_owned(), instance.raw_lxc.clone())];
-            if let Some(macs) = guard::guarded(&config.into()) {
+            if let Some(macs) = marks::guarded(&config.into()) {
                 self.run_hook(macs, has_nft);
             }
         }

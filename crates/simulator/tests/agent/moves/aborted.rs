@@ -1,7 +1,9 @@
 //! Tests of moves that lose their new member after the commit, and of the way back.
 
-use domain::app::spec::AppType::{GenericExclusive, GenericStateless};
-use domain::moves::{Phase, RestoreOptions, Unit};
+use domain_fleet::moves::Phase;
+use domain_fleet::unit::Unit;
+use domain_protection::moves::RestoreOptions;
+use domain_spec::app::AppType::{GenericExclusive, GenericStateless};
 use reconcile::error::Error;
 use reconcile::moves;
 use reconcile::protection::{catalog, restore};

@@ -1,6 +1,6 @@
 //! Tests what Incus starts when a member boots during a move.
 
-use domain::moves::Phase;
+use domain_fleet::moves::Phase;
 use tokio::time::sleep;
 
 use super::aborted::move_until;

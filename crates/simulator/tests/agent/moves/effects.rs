@@ -1,8 +1,9 @@
 //! Tests what moves, restores and work on a member announce.
 
-use domain::interruption::{self, MemberWork};
-use domain::moves::{RestoreOptions, describe_declared};
-use domain::power::Action;
+use domain_automation::maintenance::MemberWork;
+use domain_fleet::interruption;
+use domain_protection::moves::{RestoreOptions, describe_declared};
+use domain_workloads::power::Action;
 use reconcile::observe::snapshot;
 use reconcile::protection::{catalog, restore};
 
@@ -94,7 +95,7 @@ async fn work_on_a_member_names_the_apps_and_jobs_that_it_interrupts() {
     );
     assert_eq!(describe(removal, &site.other_than(&member)), [""; 0]);
     assert_eq!(
-        interruption::of_power(&view, &["db".to_owned()], Action::Stop),
+        domain_workloads::power::interruption::of_power(&view, &["db".to_owned()], Action::Stop),
         of_jobs
     );
     assert_eq!(interruption::running_work(&look.fleet, "db"), [of_jobs[1]]);
@@ -105,8 +106,9 @@ async fn an_upload_fails_if_a_move_has_begun_or_ended_meanwhile() {
     let site = with_db_on_m1().await;
     let read = async || snapshot::read_basic(&site.cluster).await.expect("a look");
     let workload = read().await.app("db").workloads.remove(0);
-    let check =
-        async || domain::moves::check_upload(&read().await.view("default"), "db", &workload);
+    let check = async || {
+        domain_protection::moves::check_upload(&read().await.view("default"), "db", &workload)
+    };
     assert_eq!(check().await, Ok(()));
     let (moved, during) = tokio::join!(move_to(&site, db(), "m2"), async {
         while site.fleet().await.moves.is_empty() {

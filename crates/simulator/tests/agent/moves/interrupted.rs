@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use domain::app::spec::AppType;
-use domain::moves::Unit;
+use domain_fleet::unit::Unit;
+use domain_spec::app::AppType;
 use reconcile::stack::{self, Wanted};
 use simulator::server::Fate;
 use tokio::sync::Notify;

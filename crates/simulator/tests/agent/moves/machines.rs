@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use domain::app::spec::{Kind, Replicas};
-use domain::power::Action;
+use domain_spec::app::{Kind, Replicas};
+use domain_workloads::power::Action;
 use incus::image;
 use reconcile::app::power;
 

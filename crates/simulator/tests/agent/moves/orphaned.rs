@@ -1,6 +1,7 @@
 //! Tests of moves that lose both their old member and their new volume, so that only their copy has the data.
 
-use domain::moves::{Phase, RestoreOptions};
+use domain_fleet::moves::Phase;
+use domain_protection::moves::RestoreOptions;
 use reconcile::moves;
 use reconcile::protection::{catalog, restore};
 use serde_json::Value;

@@ -1,6 +1,6 @@
 //! Tests the evacuation of a member whose app has an automatic failover, and no `allow_stop`.
 
-use domain::interruption::left_by_evacuation;
+use domain_automation::maintenance::left_by_evacuation;
 use reconcile::moves::{away_from, movable};
 use serde_json::json;
 

@@ -1,6 +1,6 @@
 //! Tests when the agents fail over by themselves, and when they don't.
 
-use domain::protection::Failover;
+use domain_spec::protection::Failover;
 use simulator::server::Fate;
 use tokio::time::sleep;
 

@@ -1,6 +1,6 @@
 //! Tests the release of leases by a person, after two of three members have lost their power.
 
-use domain::network_lease::release::{Proof, Reply, Request};
+use domain_protection::network_lease::release::{Proof, Reply, Request};
 use incus::Identity;
 use incus::certificate::Fingerprint;
 use incus::certificate_store::{self, Kind};

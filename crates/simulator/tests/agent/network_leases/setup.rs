@@ -1,6 +1,6 @@
 //! Tests how guards begin and end, and that the app keeps its network meanwhile.
 
-use domain::protection::Failover;
+use domain_spec::protection::Failover;
 use tokio::join;
 
 use super::{armed, db, declared, with_agents};
@@ -110,7 +110,7 @@ fn a_destroy_of_the_agents_names_the_copy_and_the_failover() {
     play(async {
         let site = armed().await;
         assert_eq!(
-            domain::agent::duties::ended_by_destroy(&*site.fleet().await),
+            domain_automation::agent::duties::ended_by_destroy(&*site.fleet().await),
             [
                 "The standby copy of app db is no longer refreshed.",
                 "The automatic failover of app db ends."

@@ -1,7 +1,7 @@
 //! Tests that an app doesn't fail over while its old member would start it again at the boot.
 
-use domain::app::spec::AppSpec;
-use domain::protection::Protection;
+use domain_spec::app::AppSpec;
+use domain_spec::protection::Protection;
 use simulator::server::{Driver, Fate};
 use tokio::time::{sleep, timeout};
 

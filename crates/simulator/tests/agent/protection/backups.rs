@@ -1,9 +1,10 @@
 //! Tests the agent's backups and restore tests.
 
-use domain::app::spec::AppSpec;
-use domain::image::{Image, ImageReference};
-use domain::moves::RestoreOptions;
-use domain::protection::{Backup, Point};
+use domain_fleet::data::point::Point;
+use domain_protection::moves::RestoreOptions;
+use domain_spec::app::AppSpec;
+use domain_spec::image::{Image, ImageReference};
+use domain_spec::protection::Backup;
 use reconcile::error::Error;
 use reconcile::protection::{backup, catalog, files, restore_test};
 use simulator::server::Driver;

@@ -1,6 +1,6 @@
 //! Tests what blocks a restore or a failover, and what doesn't.
 
-use domain::protection::PointKind;
+use domain_fleet::data::point::PointKind;
 use reconcile::error::Error;
 use serde_json::json;
 use simulator::server::{Driver, Fate};

@@ -1,8 +1,8 @@
 //! Tests that data follows a change of its declaration.
 
-use domain::app::spec::{AppSpec, Volume};
-use domain::moves::RestoreOptions;
-use domain::protection::PointKind;
+use domain_fleet::data::point::PointKind;
+use domain_protection::moves::RestoreOptions;
+use domain_spec::app::{AppSpec, Volume};
 use reconcile::protection::{catalog, restore};
 use simulator::server::Driver;
 use tokio::time::sleep;

@@ -1,11 +1,11 @@
 //! Tests of failovers with real agents.
 
-use domain::app::spec::AppType::{GenericExclusive, GenericStateless};
-use domain::app::spec::{AppSpec, Placement};
-use domain::moves::Unit;
-use domain::power::Action;
-use domain::protection::PointKind;
-use domain::recovery::Outlook;
+use domain_fleet::data::point::PointKind;
+use domain_fleet::unit::Unit;
+use domain_protection::recovery::Outlook;
+use domain_spec::app::AppType::{GenericExclusive, GenericStateless};
+use domain_spec::app::{AppSpec, Placement};
+use domain_workloads::power::Action;
 use reconcile::app::power;
 use reconcile::observe::snapshot;
 use serde_json::json;
@@ -253,7 +253,7 @@ async fn the_forward_of_an_app_that_was_destroyed_after_a_failover_goes_when_the
     let site = Site::with(&[]).await;
     let mut declared = protected("v1");
     declared.workload.devices = app("db", GenericExclusive, "v1").workload.devices;
-    declared.service = Some(domain::service::Service {
+    declared.service = Some(domain_spec::service::Service {
         ports: vec!["53/udp".parse().expect("a port")],
         drain: seconds(1),
         address: None,

@@ -1,8 +1,8 @@
 //! Tests that the last holder of data stays after a member is lost, and that no other copy does.
 
-use domain::app::spec::AppSpec;
-use domain::moves::RestoreOptions;
-use domain::protection::{Point, PointKind};
+use domain_fleet::data::point::{Point, PointKind};
+use domain_protection::moves::RestoreOptions;
+use domain_spec::app::AppSpec;
 use reconcile::protection::restore::plan;
 use serde_json::{Value, json};
 use simulator::server::Driver;

@@ -1,6 +1,6 @@
 //! Tests what the agent does after a person has deleted a volume.
 
-use domain::protection::PointKind;
+use domain_fleet::data::point::PointKind;
 use serde_json::Value;
 use simulator::server::Driver;
 use tokio::time::sleep;

@@ -1,7 +1,7 @@
 //! Tests the copies and the status around planned work.
 
-use domain::app::spec::AppType::GenericExclusive;
-use domain::service::Service;
+use domain_spec::app::AppType::GenericExclusive;
+use domain_spec::service::Service;
 use reconcile::shutdown;
 use serde_json::json;
 

@@ -1,7 +1,8 @@
 //! Tests of operations that overlap: two moves, or a reboot and another operation.
 
-use domain::moves::{Phase, Request};
-use domain::protection::PointKind;
+use domain_fleet::data::point::PointKind;
+use domain_fleet::moves::Phase;
+use domain_protection::moves::Request;
 use futures_util::future::LocalBoxFuture;
 use reconcile::error::Error;
 use reconcile::moves::{self, Activity};

@@ -1,7 +1,7 @@
 //! Tests of copies that can't be made. The app keeps running, and the good copies stay.
 
-use domain::agent::report::AppState;
-use domain::protection::PointKind;
+use domain_automation::agent::report::AppState;
+use domain_fleet::data::point::PointKind;
 use reconcile::observe::snapshot;
 use serde_json::json;
 use simulator::server::{Driver, Fate};

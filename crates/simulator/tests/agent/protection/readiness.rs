@@ -1,9 +1,9 @@
 //! Tests what `status` and `what-if` say about automatic failovers. The tests supply the records of the leases.
 
-use domain::agent::FleetView;
-use domain::network_lease::{BootId, HolderRecord, LeaseId, LeaseMember, Voters};
-use domain::protection::Failover;
-use domain::recovery::Outlook;
+use domain_fleet::store::network_lease::{BootId, HolderRecord, LeaseId, LeaseMember, Voters};
+use domain_fleet::view::FleetView;
+use domain_protection::recovery::Outlook;
+use domain_spec::protection::Failover;
 
 use super::*;
 
@@ -43,7 +43,7 @@ async fn advice(site: &Site, is_armed: bool, state: LeaseMember) -> String {
         fleet: &fleet,
         ..look.view("default")
     };
-    let report = domain::agent::report::complete(&view, &look.inventory("default"));
+    let report = domain_automation::agent::report::complete(&view, &look.inventory("default"));
     let fates = Outlook::of(&view, "m1").workloads.into_iter();
     let fates = Vec::from_iter(fates.map(|(_, name, fate)| format!("{name} {fate}")));
     format!("{report:#?}\n{fates:#?}")

@@ -1,7 +1,8 @@
 //! Tests of rolling reboots with a unit that has `failover = "auto"`.
 
-use domain::app::spec::AppSpec;
-use domain::protection::{Failover, PointKind, Protection, Standby};
+use domain_fleet::data::point::PointKind;
+use domain_spec::app::AppSpec;
+use domain_spec::protection::{Failover, Protection, Standby};
 use reconcile::reboot::{self, RebootError};
 use simulator::server::{Driver, Fate};
 use tokio::time::{sleep, timeout};

@@ -1,6 +1,7 @@
 //! Tests of records that a later release, or a computer with a wrong clock, has written.
 
-use domain::protection::{DataRecord, PointKind};
+use domain_fleet::data::DataRecord;
+use domain_fleet::data::point::PointKind;
 use serde_json::{Value, json};
 use simulator::server::Driver;
 use tokio::time::sleep;
@@ -58,7 +59,7 @@ fn an_unreadable_record_blocks_only_its_unit_and_status_names_it() {
 async fn an_unreadable_hold_still_keeps_the_agent_away_from_its_app() {
     let site = Site::with(&["web"]).await;
     let later = json!({ "app": "web", "by": { "later": 1 } });
-    store(&site, "act.later", domain::store::hold::KEY, &later).await;
+    store(&site, "act.later", domain_fleet::store::hold::KEY, &later).await;
     site.delete("web-g0").await;
     site.expect_quiet(60).await;
     site.expect_in_status("act.later").await;

@@ -1,9 +1,11 @@
 //! Tests of the snapshots before upgrades, and of restores.
 
-use domain::app::spec::AppSpec;
-use domain::app::spec::AppType::{GenericExclusive, GenericStateless};
-use domain::moves::{RestoreOptions, Unit};
-use domain::protection::{Point, PointKind, Protection};
+use domain_fleet::data::point::{Point, PointKind};
+use domain_fleet::unit::Unit;
+use domain_protection::moves::RestoreOptions;
+use domain_spec::app::AppSpec;
+use domain_spec::app::AppType::{GenericExclusive, GenericStateless};
+use domain_spec::protection::Protection;
 use reconcile::error::Error;
 use reconcile::protection::restore;
 use simulator::server::{Driver, Fate};

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use domain::app::spec::AppType;
-use domain::moves::{RestoreOptions, Unit};
-use domain::protection::scratch::Scratch;
+use domain_fleet::store::scratch::Scratch;
+use domain_fleet::unit::Unit;
+use domain_protection::moves::RestoreOptions;
+use domain_spec::app::AppType;
 use reconcile::protection::{backup, restore_test};
 use simulator::server::Driver;
 use tokio::time::{Instant, sleep};

@@ -1,7 +1,8 @@
 //! Tests of restores that lose a clone or their new member, and of the ways out.
 
-use domain::moves::{Phase, RestoreOptions};
-use domain::protection::PointKind;
+use domain_fleet::data::point::PointKind;
+use domain_fleet::moves::Phase;
+use domain_protection::moves::RestoreOptions;
 use reconcile::moves;
 use reconcile::protection::restore;
 use serde_json::Value;

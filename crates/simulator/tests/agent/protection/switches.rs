@@ -1,9 +1,11 @@
 //! Tests of what makes a switch to the standby fast: frequent copies, and their loan to a move.
 
-use domain::app::spec::AppSpec;
-use domain::app::spec::AppType::{GenericExclusive, GenericStateless};
-use domain::moves::{Phase, Unit};
-use domain::protection::{PointKind, Protection, Standby};
+use domain_fleet::data::point::PointKind;
+use domain_fleet::moves::Phase;
+use domain_fleet::unit::Unit;
+use domain_spec::app::AppSpec;
+use domain_spec::app::AppType::{GenericExclusive, GenericStateless};
+use domain_spec::protection::{Protection, Standby};
 use reconcile::context::clock;
 use simulator::server::{Driver, Fate};
 use tokio::time::sleep;

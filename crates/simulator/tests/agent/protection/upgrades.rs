@@ -1,9 +1,9 @@
 //! Tests which snapshots and images an upgrade leaves for the way back.
 
-use domain::app::spec::AppType::GenericExclusive;
-use domain::moves::Unit;
-use domain::protection::PointKind;
-use domain::sync::{Pending, PendingState, SyncRecord};
+use domain_fleet::data::point::PointKind;
+use domain_fleet::store::sync::{Pending, PendingState, SyncRecord};
+use domain_fleet::unit::Unit;
+use domain_spec::app::AppType::GenericExclusive;
 use reconcile::context::clock;
 use reconcile::store::sync;
 use simulator::server::Driver;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use domain::app::spec::Strategy;
+use domain_spec::app::Strategy;
 
 use super::{Judge, Judged, check};
 use crate::act::WorkloadChange;

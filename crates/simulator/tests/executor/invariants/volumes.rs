@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use domain::app::spec::key;
+use domain_spec::app::key;
 use serde_json::Value;
 
 use super::{Judge, Judged, check};

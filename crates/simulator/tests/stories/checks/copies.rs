@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use domain::protection::PointKind;
-use domain::value::moment::Moment;
+use domain_fleet::data::point::PointKind;
+use domain_spec::value::moment::Moment;
 use judge::{Judge, Values};
 use simulator::server::StoredVolume;
 

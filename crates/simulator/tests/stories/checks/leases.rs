@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use domain::network_lease::HolderRecord;
-use domain::protection::Standby;
+use domain_fleet::store::network_lease::HolderRecord;
+use domain_spec::protection::Standby;
 use tokio_util::sync::CancellationToken;
 
 use super::{Checks, Failure, fail};

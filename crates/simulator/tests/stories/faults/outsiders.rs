@@ -1,7 +1,7 @@
 //! The changes that a person makes with `incus`, and what a newer release or another fleet writes.
 
-use domain::moves::MoveRecord;
-use domain::protection::DataRecord;
+use domain_fleet::data::DataRecord;
+use domain_fleet::moves::MoveRecord;
 use serde_json::{Value, json};
 use simulator::server::StoredVolume;
 

@@ -1,6 +1,6 @@
 //! Draws the loss of a member for good, and what a user does about the data of `db`.
 
-use domain::protection::PointKind::{Backup, Copy, Rescue, Upgrade};
+use domain_fleet::data::point::PointKind::{Backup, Copy, Rescue, Upgrade};
 
 use super::Generator;
 use crate::story::{App, Command, Cue, Fault, Member};

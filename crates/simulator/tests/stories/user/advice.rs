@@ -1,6 +1,6 @@
 //! Finds the commands in what `status` or a failed command prints, and runs them.
 
-use domain::protection::PointKind;
+use domain_fleet::data::point::PointKind;
 use reconcile::protection::restore;
 use reconcile::update;
 use serde_json::json;
@@ -120,7 +120,10 @@ impl User {
                     .await?;
             }
             Advice::Backup { starts_again } => self.back_up(starts_again).await?,
-            Advice::Start(app) => self.power(app, domain::power::Action::Start).await?,
+            Advice::Start(app) => {
+                self.power(app, domain_workloads::power::Action::Start)
+                    .await?
+            }
             Advice::RunJob(job) => self.run_job(&job).await?,
             Advice::TestRestore => self.test_restore().await?,
             Advice::AllowImage(app) => {

@@ -1,7 +1,7 @@
 //! The user's commands that move or replace data. Each tells the judge which loss it has announced.
 
-use domain::moves::{Request, RestoreOptions};
-use domain::protection::{Point, PointKind};
+use domain_fleet::data::point::{Point, PointKind};
+use domain_protection::moves::{Request, RestoreOptions};
 use reconcile::moves;
 use reconcile::protection::{backup, catalog, restore, restore_test};
 use reconcile::recovery::{self, Answer, FenceError};

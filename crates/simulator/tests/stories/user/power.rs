@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use domain::power::Action;
+use domain_workloads::power::Action;
 use reconcile::app::power;
 
 use super::{Outcome, User};

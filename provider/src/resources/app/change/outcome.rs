@@ -1,9 +1,9 @@
 //! Builds the state of an app after an apply.
 
-use domain::app::rollout::Inputs;
-use domain::app::rollout::phase::{self, Phase};
-use domain::app::spec::AppSpec;
-use domain::store::Progress;
+use domain_fleet::store::Progress;
+use domain_spec::app::AppSpec;
+use domain_workloads::rollout::Inputs;
+use domain_workloads::rollout::phase::{self, Phase};
 use reconcile::app::App;
 use reconcile::cluster::Cluster;
 use reconcile::context::clock;

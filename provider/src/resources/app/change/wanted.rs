@@ -1,8 +1,8 @@
 //! Converts OpenTofu's requests to the inputs of `reconcile::app`, before any request goes to Incus.
 
-use domain::agent::settings::AgentSettings;
-use domain::app::spec::AppSpec;
-use domain::app::spec::declared::SpecError;
+use domain_spec::agent::AgentSettings;
+use domain_spec::app::AppSpec;
+use domain_spec::app::declared::SpecError;
 use reconcile::app::{ApplyRequest, Destroy};
 use tfplugin::{CreateRequest, Diagnostic, Diagnostics, UpdateRequest, Value};
 

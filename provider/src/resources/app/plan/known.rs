@@ -1,11 +1,11 @@
 //! Predicts which computed values an update leaves unchanged, so that the plan shows only real changes. The apply must
 //! return the planned values. If the cluster changes in between, the next refresh corrects the state.
 
-use domain::app::observation::{Status, Workload};
-use domain::app::rollout::resize::can_keep_workload;
-use domain::app::spec::AppSpec;
-use domain::app::spec::place::Place;
-use domain::service::Port;
+use domain_fleet::observation::{Status, Workload};
+use domain_spec::app::AppSpec;
+use domain_spec::app::place::Place;
+use domain_spec::service::Port;
+use domain_workloads::rollout::resize::can_keep_workload;
 use tfplugin::Value;
 
 use super::super::private::Private;

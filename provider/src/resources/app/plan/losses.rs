@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use domain::app::observation::Workload;
-use domain::app::root_disk;
+use domain_fleet::observation::Workload;
+use domain_fleet::root_disk;
 use tfplugin::Diagnostic;
 
 use crate::resources::app::private::Private;

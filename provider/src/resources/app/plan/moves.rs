@@ -1,10 +1,12 @@
 //! The dry run of a changed `placement.member`, as far as the last refresh allows. The apply checks space and folders.
 
-use domain::app::observation::{Observation, Workload};
-use domain::app::rollout::relocation::Relocation;
-use domain::app::spec::AppSpec;
-use domain::moves::{Method, Unit, kept_member_warning};
-use domain::store::rollout_record::RolloutRecord;
+use domain_fleet::moves::method::Method;
+use domain_fleet::observation::{Observation, Workload};
+use domain_fleet::store::entry::relocation::Relocation;
+use domain_fleet::store::rollout_record::RolloutRecord;
+use domain_fleet::unit::Unit;
+use domain_protection::moves::kept_member_warning;
+use domain_spec::app::AppSpec;
 use tfplugin::Diagnostic;
 
 use crate::diagnose;

@@ -3,9 +3,9 @@
 mod known;
 mod losses;
 
-use domain::app::adoption::AdoptableInstance;
-use domain::app::observation::{Status, Workload};
-use domain::app::spec::place::Place;
+use domain_fleet::observation::{Status, Workload};
+use domain_spec::app::place::Place;
+use domain_workloads::adoption::AdoptableInstance;
 use tfplugin::testing;
 
 use super::*;
@@ -24,7 +24,7 @@ fn config(image: &str, replicas: &str) -> Value {
 const UNKNOWN_IN_UPDATE: [&str; 4] = ["revision", "phase", "last_error", "workloads"];
 
 /// Returns the spec of `config` with its image resolved to `digest`.
-fn published_spec(config: &Value, digest: &str) -> domain::app::spec::AppSpec {
+fn published_spec(config: &Value, digest: &str) -> domain_spec::app::AppSpec {
     let mut spec = declared(config).spec().expect("a sound declaration");
     spec.image.digest = Some(digest.to_owned());
     spec
@@ -130,7 +130,7 @@ fn reverting_a_failed_change_plans_an_update() {
     let (state, mut seen) = applied();
     seen.revision = 2;
     if let Some(spec) = &mut seen.spec {
-        spec.replicas = domain::app::spec::Replicas::Count(3);
+        spec.replicas = domain_spec::app::Replicas::Count(3);
     }
     let plan = planned(config("app/v1", "1"), &state, seen.write());
     assert_eq!(unknown(&plan), UNKNOWN_IN_UPDATE);
@@ -148,8 +148,8 @@ fn another_image_is_looked_up_also_when_the_private_state_is_lost() {
 }
 
 /// Returns the record of a failed rollout of `app/v2`.
-fn failed(place: u32, generation: u64) -> domain::store::rollout_record::FailureRecord {
-    domain::store::rollout_record::FailureRecord {
+fn failed(place: u32, generation: u64) -> domain_fleet::store::rollout_record::FailureRecord {
+    domain_fleet::store::rollout_record::FailureRecord {
         place: Place::Ordinal(place),
         revision: 0,
         candidate: String::new(),
@@ -247,7 +247,7 @@ fn failure_triggers_a_new_lookup_of_an_unchanged_alias() {
     };
     seen.failed_image = Some("d2".to_owned());
     assert_eq!(digest(&changed, &seen).as_deref(), Some("d1"), "no failure");
-    seen.work.failure = Some(domain::store::rollout_record::FailureRecord {
+    seen.work.failure = Some(domain_fleet::store::rollout_record::FailureRecord {
         image: "app/v1".to_owned(),
         ..failed(0, 1)
     });

@@ -1,6 +1,6 @@
 //! The `homelab_app` attributes for volumes, secrets, placement, waiting, and the `alloy` and `agent` types.
 
-use domain::install::machine::disk::parse_size;
+use domain_spec::value::size::parse_size;
 use tfplugin::{Attribute, Type, Value};
 
 use crate::given::{validate_no_nulls, validate_whole};

@@ -1,6 +1,6 @@
 //! Tests that configurations written for earlier releases still produce the same spec.
 
-use domain::app::spec::AppSpec;
+use domain_spec::app::AppSpec;
 use serde_json::Value as Json;
 
 use super::*;

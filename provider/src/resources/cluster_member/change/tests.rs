@@ -7,7 +7,7 @@ use super::*;
 fn a_success_returns_what_was_planned() {
     let config = Value::object([("name", "b".into()), ("address", "10.0.0.2".into())]);
     let spec = spec_of(&config).expect("a declaration");
-    let member = domain::member::observation::Member {
+    let member = domain_machines::member::observation::Member {
         name: "b".to_owned(),
         address: Some(spec.address.clone()),
         ..Default::default()

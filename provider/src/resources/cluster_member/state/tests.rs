@@ -1,6 +1,6 @@
 //! Tests of refreshing a member's state.
 
-use domain::member::observation::{Cluster, MemberServer, Version};
+use domain_machines::member::observation::{Cluster, MemberServer, Version};
 
 use super::*;
 
@@ -8,7 +8,7 @@ use super::*;
 fn member() -> Member {
     Member {
         name: "b".to_owned(),
-        address: domain::member::declared::parse_address("10.0.0.2").ok(),
+        address: domain_fleet::member::address::parse_address("10.0.0.2").ok(),
         status: Status::Online,
         groups: ["default".to_owned(), "ssd".to_owned()].into(),
         config: BTreeMap::from([("user.x".to_owned(), "1".to_owned())]),

@@ -1,8 +1,8 @@
 //! Gives a stopped OCI container what depends on its instance: the hosts file, and the ids of a named user.
 
-use domain::app::oci::{UserName, hosts};
-use domain::app::render::{Files, Target};
-use domain::app::spec::AppSpec;
+use domain_spec::app::AppSpec;
+use domain_spec::app::oci::UserName;
+use domain_workloads::render::{Files, Target, hosts};
 use incus::file::{self, Content};
 use incus::instance;
 

@@ -1,8 +1,8 @@
 //! Writes the files of a workload into its root disk before it starts.
 
 use bytes::Bytes;
-use domain::app::render::Files;
-use domain::app::spec::Owner;
+use domain_spec::app::Owner;
+use domain_workloads::render::Files;
 use incus::file::{self, Content, File};
 
 use crate::context::fence::Fence;

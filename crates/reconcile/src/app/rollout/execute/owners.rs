@@ -2,9 +2,9 @@
 //!
 //! An OCI image may give its user as a name, such as `postgres`. The uid is then known only once the instance exists.
 
-use domain::app::render::{Target, parents};
-use domain::app::rollout::step::{AttachedVolume, OwnerChange};
-use domain::app::spec::{Extension, Owner};
+use domain_spec::app::{Extension, Owner};
+use domain_workloads::render::{Target, parents};
+use domain_workloads::rollout::step::{AttachedVolume, OwnerChange};
 use incus::{file, instance};
 
 use super::files::create_folder;

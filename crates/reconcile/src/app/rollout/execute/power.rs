@@ -2,9 +2,9 @@
 
 use core::time::Duration;
 
-use domain::app::rollout::PROBE_INTERVAL;
-use domain::app::rollout::grace::Grace;
-use domain::app::rollout::step::StepOutput;
+use domain_workloads::rollout::PROBE_INTERVAL;
+use domain_workloads::rollout::grace::Grace;
+use domain_workloads::rollout::step::StepOutput;
 use incus::instance::{self, Action};
 use tokio::time::sleep;
 

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use domain::app::spec::key;
-use domain::protection::autostart;
+use domain_protection::autostart;
+use domain_spec::app::key;
 use incus::Request;
 use incus::instance::{self, Instance};
 

@@ -1,12 +1,12 @@
-//! Executes the steps of a reload. `domain::app::reload` says why each file has three paths.
+//! Executes the steps of a reload. `domain_spec::app::reload` says why each file has three paths.
 
 use std::collections::BTreeMap;
 
-use domain::app::observation::Probe;
-use domain::app::reload::{self, COMMAND_TIMEOUT, ChangedFile, HASHES_KEY, UNFINISHED_KEY};
-use domain::app::rollout::reload::{Action, ReloadStep};
-use domain::app::rollout::step::StepOutput;
-use domain::app::spec::secret::SecretMap;
+use domain_fleet::observation::Probe;
+use domain_spec::app::reload::{self, COMMAND_TIMEOUT, ChangedFile, HASHES_KEY, UNFINISHED_KEY};
+use domain_spec::app::secret::SecretMap;
+use domain_workloads::rollout::reload::{Action, ReloadStep};
+use domain_workloads::rollout::step::StepOutput;
 use incus::file::{self, Content, File};
 use incus::instance;
 

@@ -1,8 +1,9 @@
 //! Starts a workload, and names the share if one keeps it from starting.
 
-use domain::app::share::failure;
-use domain::app::spec::AppSpec;
-use domain::app::spec::secret::{Secrets, redact};
+use domain_spec::app::AppSpec;
+use domain_spec::app::secret::Secrets;
+use domain_spec::app::secret::redact;
+use domain_spec::app::share::failure;
 
 use super::power;
 use crate::context::fence::Fence;

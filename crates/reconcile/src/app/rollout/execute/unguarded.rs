@@ -1,10 +1,10 @@
-//! Stops workloads whose init would kill them one second into a stop. `domain::app::oci::init` explains the guard.
+//! Stops workloads whose init would kill them one second into a stop. `domain_spec::app::oci::init` explains the guard.
 
 use core::time::Duration;
 
-use domain::app::oci::init;
-use domain::app::rollout::grace::{Grace, unguarded_on};
-use domain::app::spec::Owner;
+use domain_spec::app::Owner;
+use domain_spec::app::oci::init;
+use domain_workloads::rollout::grace::{Grace, unguarded_on};
 use incus::exec::exec_recorded;
 use incus::instance::{self, Command};
 use tokio::time::{Instant, sleep};

@@ -1,9 +1,9 @@
 //! The second stage of a pass: checks the health of the candidates, and lets `domain` decide.
 
-use domain::agent::role::Agents;
-use domain::app::observation::Observation;
-use domain::app::rollout::{self, Decision, Next, phase};
-use domain::app::spec::AppType;
+use domain_fleet::observation::Observation;
+use domain_fleet::view::agents::Agents;
+use domain_spec::app::AppType;
+use domain_workloads::rollout::{self, Decision, Next, phase};
 use futures_util::stream::{self, StreamExt as _};
 
 use super::{Goal, Passes};

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use domain::app::observation::Observation;
-use domain::app::rollout::step::{Step, StepOutput};
-use domain::app::rollout::step_results::TooManyFailures;
-use domain::app::rollout::{Decision, Next, PROBE_INTERVAL, to_probe};
-use domain::app::spec::place::Place;
+use domain_fleet::observation::Observation;
+use domain_spec::app::place::Place;
+use domain_workloads::rollout::step::{Step, StepOutput};
+use domain_workloads::rollout::step_results::TooManyFailures;
+use domain_workloads::rollout::{Decision, Next, PROBE_INTERVAL, to_probe};
 use futures_util::stream::{self, StreamExt as _};
 use tokio::time::Instant;
 

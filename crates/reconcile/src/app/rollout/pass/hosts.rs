@@ -4,8 +4,8 @@
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
-use domain::app::observation::{Observation, Status};
-use domain::app::rollout::Next;
+use domain_fleet::observation::{Observation, Status};
+use domain_workloads::rollout::Next;
 
 use super::{Goal, Passes, Rollout};
 use crate::error::Error;

@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use domain::agent::validate_read;
-use domain::app::observation::Observation;
-use domain::app::preflight::{is_exclusive, occupied_members};
-use domain::app::rollout::phase::Phase;
-use domain::app::rollout::silence::SilentMembers;
-use domain::app::rollout::{Inputs, PROBE_INTERVAL};
-use domain::store::rollout_record::WorkloadRecord;
+use domain_automation::agent::validate_read;
+use domain_fleet::observation::Observation;
+use domain_fleet::store::rollout_record::WorkloadRecord;
+use domain_workloads::preflight::{is_exclusive, occupied_members};
+use domain_workloads::rollout::phase::Phase;
+use domain_workloads::rollout::silence::SilentMembers;
+use domain_workloads::rollout::{Inputs, PROBE_INTERVAL};
 use tokio::time::{Instant, sleep};
 
 use super::{Goal, Passes};

@@ -1,10 +1,12 @@
 //! The third stage of a pass: stores the decision in the fleet project, before any step is executed.
 
-use domain::app::observation::Observation;
-use domain::app::rollout::Decision;
-use domain::app::rollout::policy::Scope;
-use domain::app::rollout::step::Step;
-use domain::app::rollout::step_results::MAX_FAILED_PASSES;
+use domain_fleet::observation::Observation;
+use domain_workloads::rollout::Decision;
+use domain_workloads::rollout::events::record_decision;
+use domain_workloads::rollout::events::record_stops;
+use domain_workloads::rollout::policy::Scope;
+use domain_workloads::rollout::step::Step;
+use domain_workloads::rollout::step_results::MAX_FAILED_PASSES;
 
 use super::Passes;
 use crate::error::{Error, StoreError};
@@ -25,13 +27,18 @@ impl Passes<'_, '_> {
         let mut decision = decision.redact_secrets(&rollout.secrets, &rollout.work);
         let Decision { work, steps, .. } = &mut decision;
         self.memory.steps.record_kills(work, self.now);
-        work.record_stops(steps, observation, self.now);
+        record_stops(work, steps, observation, self.now);
         if rollout.scope == Scope::Repairs {
             // A repair keeps the failure of the last rollout in the record.
             work.failure.clone_from(&rollout.found.work.failure);
         }
         if !steps.is_empty() || work.failure != rollout.work.failure {
-            work.record_decision(&self.inputs(observation), steps, &rollout.context.author());
+            record_decision(
+                work,
+                &self.inputs(observation),
+                steps,
+                &rollout.context.author(),
+            );
         }
         // The workloads' UUIDs alone aren't worth a write, so add them only if the record will be written anyway.
         if *work != rollout.work || steps.iter().any(Step::needs_record) {

@@ -3,7 +3,7 @@
 
 use core::time::Duration;
 
-use domain::value::moment::Moment;
+use domain_spec::value::moment::Moment;
 use tokio::time::Instant;
 
 /// If the wall clock advances this much more than the monotonic clock, we assume that the computer was suspended.

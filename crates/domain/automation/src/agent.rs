@@ -1,0 +1,258 @@
+//! The agent's decisions in one pass over the fleet: whether this agent acts, and which job each app needs.
+//!
+//! The crate `agent` reads the cluster, calls [`Agent::pass`], and carries out the answer with `reconcile`.
+
+pub mod delays;
+pub mod duties;
+pub mod firewall;
+mod jobs;
+mod members;
+mod moves;
+pub mod order;
+pub mod outcomes;
+mod protection;
+pub mod report;
+mod restarts;
+pub mod role;
+pub mod schedule;
+mod shutdown;
+mod spread;
+pub mod stops;
+pub mod tasks;
+mod timers;
+mod updates;
+
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+
+use domain_fleet::observation::{Member, MemberStatus, Status, Workload};
+use domain_fleet::store::fence::FenceRecord;
+use domain_fleet::store::history::Author;
+use domain_fleet::store::network_lease::LeaseMember;
+use domain_fleet::store::notify::NotifyRecord;
+use domain_fleet::store::sanlock::LeaseRecord;
+use domain_fleet::store::{hold, run};
+use domain_fleet::view::agents::Agents;
+use domain_fleet::view::{FleetView, RESYNC_INTERVAL};
+use domain_protection::network_lease::Hearing;
+
+use order::Order;
+use role::Role;
+use schedule::{JobKey, Schedule};
+use stops::Stops;
+use timers::Timers;
+
+/// The time between two passes while the cluster cannot be read or a member does not answer.
+pub const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+
+/// The agent discards a cluster read that takes this long, because the database leader may have changed meanwhile.
+pub const READ_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The state that an agent keeps between passes. Losing it only delays the agent's actions.
+#[derive(Debug, Default)]
+pub struct Agent {
+    /// The name of the instance in which the agent runs.
+    instance: String,
+    timers: Timers,
+    /// The members that were not Online in the last complete read.
+    away: BTreeSet<String>,
+    /// The members that were Online in any complete read.
+    seen_online: BTreeSet<String>,
+    /// The offline members that may still be booting after a power cut of the site.
+    booting: BTreeSet<String>,
+    /// The offline members that have announced a shutdown, and may still be rebooting.
+    rebooting: BTreeSet<String>,
+    /// Tracks which instances have stopped, according to Incus's lifecycle events.
+    pub stops: Stops,
+    pub schedule: Schedule,
+    /// The voters of network leases that the agent hears on the LAN. Set it before each pass.
+    pub hearing: Hearing,
+}
+
+/// The reason why the agent discards a read.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum UnreliableRead {
+    #[error("the API of this member is blocked or slow: it did not answer within 5 s")]
+    Slow,
+    /// Incus lists all members as Offline for some seconds after its database leader has failed.
+    #[error("the cluster does not list this member as Online")]
+    NotOnline,
+    /// No listed workload is this agent: its instance is a copy, its member was removed, or the list is incomplete.
+    #[error("the fleet does not list this agent")]
+    NotListed,
+}
+
+/// The decisions of one pass.
+#[derive(Debug)]
+pub struct Pass {
+    /// The name of the agent app.
+    pub app: String,
+    /// This agent's own workload.
+    pub own: Workload,
+    /// Whether the agent still has to mark its instance as ready.
+    pub is_first: bool,
+    /// Whether this agent acts, follows, or claims the role of the acting agent.
+    pub role: Role,
+    /// The jobs that may run. The agent cancels all other jobs.
+    pub orders: BTreeMap<JobKey, Order>,
+    /// The names of the profiles that are no longer needed, such as an expired hold.
+    pub expired: Vec<String>,
+    /// The longest time until the next pass.
+    pub wait: Duration,
+}
+
+impl Pass {
+    /// Whether a restart of this agent would fail a rollout. A repair, such as on a new member, changes no revision.
+    pub fn is_rolling_out(&self, view: &FleetView<'_>) -> bool {
+        let Self { app, own, .. } = self;
+        let slot = view
+            .fleet
+            .apps
+            .get(app)
+            .and_then(|record| record.work.slots.get(&own.place));
+        view.fleet.is_changing(app)
+            || slot.is_some_and(|slot| {
+                slot.generation == own.generation && slot.serving != Some(own.generation)
+            })
+    }
+}
+
+/// Checks that the read was fast enough and lists the agent's own `member` as Online.
+pub fn validate_read(
+    took: Duration,
+    members: &[Member],
+    member: Option<&str>,
+) -> Result<(), UnreliableRead> {
+    let is_online = |name: &str| {
+        members
+            .iter()
+            .any(|one| one.name == name && one.status == MemberStatus::Online)
+    };
+    if took >= READ_TIMEOUT {
+        return Err(UnreliableRead::Slow);
+    }
+    member
+        .is_none_or(is_online)
+        .then_some(())
+        .ok_or(UnreliableRead::NotOnline)
+}
+
+impl Agent {
+    /// Creates the state of the agent that runs in `instance`.
+    pub fn new(instance: &str) -> Self {
+        Self {
+            instance: instance.to_owned(),
+            ..Self::default()
+        }
+    }
+
+    /// Restarts all timers and backoffs. Call it after a failed read.
+    pub fn reset_timers(&mut self) {
+        self.timers = Timers::default();
+        self.schedule = Schedule::default();
+    }
+
+    /// Decides what to do. `took` is the duration of the read, and `uptime` is the agent's monotonic clock.
+    ///
+    /// # Errors
+    /// If the read is incomplete. The agent changes nothing then.
+    pub fn pass(
+        &mut self,
+        view: &FleetView<'_>,
+        took: Duration,
+        uptime: Duration,
+    ) -> Result<Pass, UnreliableRead> {
+        let mut apps = view.apps.iter();
+        let found = apps.find_map(|(app, seen)| Some((*app, seen, seen.workload(&self.instance)?)));
+        let (app, seen, own) = found.ok_or(UnreliableRead::NotListed)?;
+        let record = view.fleet.apps.get(app).ok_or(UnreliableRead::NotListed)?;
+        validate_read(took, view.members, own.member.as_deref())?;
+        self.timers.begin_pass(uptime);
+        self.forget_stops_of_shutdown(view);
+        let limits = self.member_limits(view, seen);
+        // Poll again soon if a member stops answering, because Incus sends no event when it marks a member Offline.
+        if seen
+            .workloads
+            .iter()
+            .any(|one| one.status == Status::Unknown)
+            && self.away.is_empty()
+        {
+            self.timers.wake_in(RETRY_INTERVAL);
+        }
+        let lead = view.fleet.lead.as_ref();
+        let role = role::role(
+            &Agents { record, seen, lead },
+            own,
+            view.fleet.rebooting(),
+            &mut self.timers,
+            view.now,
+        );
+        let (mut orders, mut expired) = Default::default();
+        if matches!(role, Role::Act(_)) {
+            orders = match &view.fleet.shutdown {
+                Some(record) => self.shutdown_orders(view, record),
+                None => self.orders(view, &limits),
+            };
+            expired = self.expired(view);
+        }
+        Ok(Pass {
+            app: app.to_owned(),
+            own: own.clone(),
+            is_first: !seen.ready.contains(&own.name),
+            role,
+            orders,
+            expired,
+            wait: self.timers.next().min(RESYNC_INTERVAL),
+        })
+    }
+
+    fn author(&self, view: &FleetView<'_>) -> Author {
+        Author {
+            name: self.instance.clone(),
+            at: view.now,
+        }
+    }
+
+    fn expired(&mut self, view: &FleetView<'_>) -> Vec<String> {
+        let holds = view
+            .fleet
+            .holds
+            .iter()
+            .filter(|(_, hold)| hold.is_expired(view.now));
+        let mut expired: Vec<String> = holds.map(|(id, _)| hold::profile_name(id)).collect();
+        expired.extend(view.fleet.expired_joins());
+        expired.extend(view.fleet.expired_uploads());
+        expired.extend(view.fleet.expired_update_records());
+        let is_silent = view
+            .fleet
+            .agent_settings()
+            .is_some_and(|settings| settings.notify.is_none());
+        expired.extend(
+            (is_silent && view.fleet.notifications.is_some())
+                .then(|| NotifyRecord::PROFILE.to_owned()),
+        );
+        let is_removed = |name: &&String| view.members.iter().all(|member| member.name != **name);
+        let removed = view.fleet.leases.keys().filter(is_removed);
+        expired.extend(removed.map(|member| LeaseRecord::profile_name(member)));
+        let removed = view.fleet.lease_members.keys().filter(is_removed);
+        expired.extend(removed.map(|member| LeaseMember::profile_name(member)));
+        let fences = view.fleet.fences.keys();
+        expired.extend(
+            fences
+                .filter(|member| domain_protection::recovery::fence(view, member).is_none())
+                .map(|member| FenceRecord::profile_name(member)),
+        );
+        for (id, run) in &view.fleet.runs {
+            let is_old = view.now.since(run.since) > run::RETENTION;
+            if is_old
+                && self.timers.has_lasted(
+                    format!("run {id} is at {}", run.counter),
+                    run::HEARTBEAT_TIMEOUT,
+                )
+            {
+                expired.push(run::profile_name(id));
+            }
+        }
+        expired
+    }
+}

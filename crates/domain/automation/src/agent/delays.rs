@@ -1,0 +1,88 @@
+//! Decides how long the agent waits before it repeats a job or a failed read.
+
+use core::time::Duration;
+
+use domain_fleet::store::rollout_record::restarts;
+use domain_protection::duty::Duty;
+use domain_workloads::stack::hosts::CHECK_INTERVAL;
+
+use super::RETRY_INTERVAL;
+use super::order::Task;
+use super::schedule::Action;
+use crate::reboot;
+
+/// The pause after a job whose record says when it is due again.
+const SHORT_PAUSE: Duration = Duration::from_secs(1);
+
+/// A longer pause would delay the repairs after Incus has elected a new database leader.
+const MAX_READ_PAUSE: Duration = Duration::from_secs(10);
+
+/// What follows the end of a job.
+#[derive(Debug, Clone, Copy)]
+pub struct Requeue {
+    pub on_success: Action,
+    pub on_failure: Action,
+}
+
+impl Task {
+    /// `backoff` is the job's delay, which grows with each run.
+    pub fn requeue(&self, backoff: Duration) -> Requeue {
+        let always = |delay| (Some(delay), delay);
+        let (on_success, on_failure) = match self {
+            Self::Note { .. } => (None, backoff),
+            // These wait after a success too, so that a crashing workload isn't restarted in a loop.
+            Self::Resume { .. } | Self::Move { .. } | Self::Join(_) => always(backoff),
+            Self::Restart { .. } => always(restarts::FLEET_PAUSE),
+            Self::Protect {
+                duty: Duty::FailOver | Duty::RestoreTest | Duty::Sweep(_),
+                ..
+            }
+            | Self::LookUp(_)
+            | Self::Run(_) => (Some(SHORT_PAUSE), backoff),
+            // The records have the retry delays of copies, backups and updates.
+            Self::Protect { .. } | Self::Update { .. } => (Some(SHORT_PAUSE), RETRY_INTERVAL),
+            Self::SetAutostart(_)
+            | Self::ContinueReboot
+            | Self::EndShutdown(_)
+            | Self::Log { .. } => always(RETRY_INTERVAL),
+            Self::CheckCopies => (Some(domain_protection::lost::CHECK_INTERVAL), backoff),
+            Self::BeginReboot => always(reboot::CHECK_INTERVAL),
+            Self::SyncHosts { .. } => always(CHECK_INTERVAL),
+        };
+        Requeue {
+            on_success: on_success.map_or(Action::AwaitChange, Action::Requeue),
+            on_failure: Action::Requeue(on_failure),
+        }
+    }
+}
+
+/// The time between two passes. An event shortens it down to `min`.
+#[derive(Debug, Clone, Copy)]
+pub struct Pause {
+    pub min: Duration,
+    pub max: Duration,
+}
+
+impl Pause {
+    pub fn up_to(max: Duration) -> Self {
+        Self {
+            min: Duration::ZERO,
+            max,
+        }
+    }
+
+    /// Returns the pause after this many failed passes in a row.
+    pub fn after_failure(failures: u32) -> Self {
+        Self::up_to(RETRY_INTERVAL.min(SHORT_PAUSE * failures))
+    }
+
+    /// Incus keeps working on a read that has timed out, so each early retry makes an overloaded member slower.
+    pub fn after_slow_read(failures: u32) -> Self {
+        let time =
+            MAX_READ_PAUSE.min(SHORT_PAUSE * 2_u32.saturating_pow(failures.saturating_sub(1)));
+        Self {
+            min: time,
+            max: time,
+        }
+    }
+}

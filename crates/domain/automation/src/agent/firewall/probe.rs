@@ -1,0 +1,149 @@
+//! Chooses where a probe goes, and reads its answer. A probe is a datagram from the agent to the network address of one
+//! of its member's subnets. No machine has that address, so the member's kernel answers with an ICMP error.
+
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+
+use domain_fleet::health::firewall::Rules;
+use domain_fleet::observation::Status;
+use domain_fleet::view::FleetView;
+use domain_spec::app::device::is_true;
+use domain_spec::bridge_name;
+use domain_spec::value::subnet::Subnet;
+
+const HOST_UNREACHABLE: u8 = 1;
+const PROHIBITED: u8 = 13;
+
+/// An address of the member, with the network address of its subnet.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Interface {
+    address: Ipv4Addr,
+    network: Ipv4Addr,
+}
+
+impl Interface {
+    /// Parses a text such as `10.0.0.1/24`. Returns `None` if the subnet has no spare address.
+    pub fn parse(text: &str) -> Option<Self> {
+        let (address, subnet) = Subnet::parse_host(text).ok()?;
+        (subnet.prefix_length() <= 30).then(|| Self {
+            address,
+            network: subnet.network(),
+        })
+    }
+}
+
+/// The subnets of a member.
+#[derive(Debug, Default)]
+pub struct Subnets {
+    /// The config of each managed bridge.
+    pub bridges: BTreeMap<String, BTreeMap<String, String>>,
+    pub lan: Option<Interface>,
+}
+
+impl Subnets {
+    fn bridge(&self, name: &str) -> Option<Interface> {
+        Interface::parse(self.bridges.get(name)?.get("ipv4.address")?)
+    }
+
+    /// Returns the probe from the agents' bridge to that of an isolated stack. One table closes all stacks.
+    pub fn isolation_probe(&self, from: &str, to: &str) -> Option<Probe> {
+        Some(Probe {
+            subject: Subject::Isolation,
+            from: self.bridge(from)?,
+            to: self.bridge(to)?,
+        })
+    }
+
+    /// Returns the probe from the agents' bridge to the LAN. Incus 7 translates nothing between its own bridges.
+    pub fn nat_probe(&self, from: &str) -> Option<Probe> {
+        let has_nat = is_true(self.bridges.get(from)?.get("ipv4.nat")?);
+        // A public subnet belongs to a hoster, who may not want the probe's ARP requests.
+        let to = self.lan.filter(|lan| has_nat && lan.address.is_private())?;
+        Some(Probe {
+            subject: Subject::Nat,
+            from: self.bridge(from)?,
+            to,
+        })
+    }
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Subject {
+    Isolation,
+    Nat,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub struct Probe {
+    subject: Subject,
+    from: Interface,
+    to: Interface,
+}
+
+impl Probe {
+    pub fn destination(self) -> Ipv4Addr {
+        self.to.network
+    }
+
+    /// Judges an ICMP packet with its IP header. Returns `None` unless that is the member's answer to this probe.
+    pub fn judge(self, packet: &[u8]) -> Option<Rules> {
+        const DESTINATION_UNREACHABLE: u8 = 3;
+        const SOURCE: usize = 12;
+        const QUOTED_DESTINATION: usize = 8 + 16;
+        let address =
+            |bytes: &[u8], at: usize| Some(Ipv4Addr::from(*bytes.get(at..)?.first_chunk::<4>()?));
+        let icmp = packet.get(usize::from(packet.first()? & 0xf) * 4..)?;
+        let (sender, [kind, code]) = (address(packet, SOURCE)?, *icmp.first_chunk::<2>()?);
+        let is_answer = kind == DESTINATION_UNREACHABLE
+            && address(icmp, QUOTED_DESTINATION)? == self.destination()
+            && [self.from.address, self.to.address].contains(&sender);
+        is_answer.then_some(match (self.subject, code) {
+            (Subject::Isolation, PROHIBITED) => Rules::Loaded,
+            // The kernel answers from its address nearest to the probe's source, which NAT has changed.
+            (Subject::Nat, HOST_UNREACHABLE) if sender == self.to.address => Rules::Loaded,
+            (_, HOST_UNREACHABLE) => Rules::Missing,
+            _ => Rules::Unknown,
+        })
+    }
+}
+
+/// A running workload of an isolated stack.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct IsolatedWorkload {
+    pub app: String,
+    pub bridge: String,
+}
+
+/// Returns the running isolated workloads by member. `only` names the apps that count.
+pub fn isolated_workloads(
+    view: &FleetView<'_>,
+    only: Option<&[&str]>,
+) -> BTreeMap<Option<String>, Vec<IsolatedWorkload>> {
+    let mut members = BTreeMap::<_, Vec<_>>::new();
+    for (app, seen) in view
+        .apps
+        .iter()
+        .filter(|(app, _)| only.is_none_or(|only| only.contains(app)))
+    {
+        for workload in &seen.workloads {
+            let mut links = seen
+                .nics
+                .get(&workload.name)
+                .into_iter()
+                .flat_map(|nics| &nics.links);
+            if let Some(link) = links.find(|link| bridge_name::is_isolated(&link.network))
+                && workload.status == Status::Running
+            {
+                members
+                    .entry(workload.member.clone())
+                    .or_default()
+                    .push(IsolatedWorkload {
+                        app: (*app).to_owned(),
+
+                        bridge: link.network.clone(),
+                    });
+            }
+        }
+    }
+    members
+}

@@ -1,0 +1,76 @@
+//! The changes that load the rules again without a restart of an app.
+//!
+//! Incus loads the rules of a bridge or a NIC whenever one of its settings changes. So these changes spell the same
+//! setting in another way, and then spell it back.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use domain_fleet::observation::Link;
+use domain_protection::network_lease::guard::{Patch, check_autorestart};
+use domain_spec::app::device::{Devices, is_true};
+use domain_spec::app::oci::raw_lxc;
+use domain_workloads::stack::isolation;
+
+type Config = BTreeMap<String, String>;
+
+/// The start of our line in an agent's `raw.lxc`.
+const MARK: &str = "lxc.hook.pre-start = /bin/sh -c ': homelab-isolation;";
+
+/// Settings of a bridge with their defaults. Each member has its own value, so Incus changes them on one member only,
+/// and also while another one is offline.
+const MEMBER_SETTINGS: [(&str, &str); 2] =
+    [("bgp.ipv6.nexthop", "::"), ("bgp.ipv4.nexthop", "0.0.0.0")];
+
+const NIC_FILTERS: [&str; 3] = [
+    "security.mac_filtering",
+    "security.ipv4_filtering",
+    "security.ipv6_filtering",
+];
+
+/// Returns the change that makes an agent's start load the isolation of `bridges`. That hook always succeeds.
+pub fn agent_hook(
+    config: &Config,
+    bridges: &BTreeSet<String>,
+    api_ports: &BTreeSet<u16>,
+) -> Result<Patch, String> {
+    check_autorestart(config)?;
+    let script = isolation::load_script(bridges.iter().map(String::as_str), api_ports);
+    let hook = format!("{MARK} {script}; true'");
+    let before = config.get(raw_lxc::KEY).map_or("", String::as_str);
+    let mut patch = Patch::default();
+    if !before.lines().any(|line| line == hook) {
+        // The line of the network lease stays the last one, or the agent would take it for new.
+        let others = before.lines().filter(|line| !line.starts_with(MARK));
+        let lines = Vec::from_iter([hook.as_str()].into_iter().chain(others));
+        patch
+            .config
+            .insert(raw_lxc::KEY.to_owned(), lines.join("\n"));
+    }
+    Ok(patch)
+}
+
+/// Returns the two changes of a bridge with this member's `config`; `None` if the user has set both next hops.
+pub fn bridge_changes(config: &Config) -> Option<[Config; 2]> {
+    let is_free =
+        |(key, default): &(&str, &str)| config.get(*key).is_none_or(|value| value == default);
+    let (key, default) = MEMBER_SETTINGS.into_iter().find(is_free)?;
+    Some([default, ""].map(|value| [(key.to_owned(), value.to_owned())].into()))
+}
+
+/// Returns the change of the bridged NICs that have a filter. A second such change restores the spelling `true`.
+pub fn nic_change(devices: &Devices) -> Patch {
+    let respell = |(name, device): (&String, &Config)| {
+        Link::of(name, device)?;
+        let key = NIC_FILTERS
+            .into_iter()
+            .find(|key| device.get(*key).is_some_and(|text| is_true(text)))?;
+        let word = if device[key] == "true" { "on" } else { "true" };
+        let mut device = device.clone();
+        device.insert(key.to_owned(), word.to_owned());
+        Some((name.clone(), device))
+    };
+    Patch {
+        devices: devices.iter().filter_map(respell).collect(),
+        ..Patch::default()
+    }
+}

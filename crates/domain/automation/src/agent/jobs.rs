@@ -1,0 +1,43 @@
+//! Chooses what the acting agent does for each `homelab_job`: it begins the scheduled runs, and follows abandoned ones.
+
+use domain_fleet::job::{JobRecord, step};
+use domain_fleet::view::FleetView;
+
+use super::Agent;
+use super::order::Task;
+use super::protection::Job;
+use super::schedule::JobKey;
+use crate::job::start;
+
+impl Agent {
+    pub(super) fn run_jobs(&mut self, view: &FleetView<'_>) -> Vec<Job> {
+        let readable =
+            view.fleet.jobs.iter().filter(|(name, job)| {
+                view.jobs.contains_key(name.as_str()) && job.unread.is_none()
+            });
+        let order = |(name, job): (&String, &JobRecord)| {
+            // Each run that ends resets the delay after failures.
+            let version = job.runs.last.as_ref().map_or(0, |run| run.number);
+            let task = self
+                .has_work(view, name, job)
+                .then(|| Task::Run(name.clone()));
+            (JobKey::Run(name.clone()), version.to_string(), task)
+        };
+        readable.map(order).collect()
+    }
+
+    fn has_work(&mut self, view: &FleetView<'_>, name: &str, job: &JobRecord) -> bool {
+        if let Some(run) = &job.runs.current {
+            return self.has_ended(
+                view,
+                &format!("run {} of job {name}", run.number),
+                run.process.as_deref(),
+            );
+        }
+        let due = job
+            .next_time(view.in_zone)
+            .filter(|time| self.timers.has_elapsed(time.since(view.now)));
+        due.is_some_and(|time| start::obstacle(view, name, time).is_none())
+            || !step::leftovers(view, name).is_empty()
+    }
+}

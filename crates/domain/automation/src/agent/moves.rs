@@ -1,0 +1,78 @@
+//! Chooses the acting agent's jobs that fail a unit over, or continue its move. A unit has one such job at a time.
+
+use domain_fleet::operation::{self, Admission, Kind, Target};
+use domain_fleet::unit::Unit;
+use domain_fleet::view::FleetView;
+use domain_protection::duty::{self, Duty};
+use domain_protection::failover;
+use domain_protection::network_lease::fence;
+use domain_workloads::rollout::policy::Limits;
+
+use super::Agent;
+use super::order::{Order, Task};
+use super::schedule::{JobKey, Version};
+
+impl Agent {
+    pub(super) fn move_orders(
+        &mut self,
+        view: &FleetView<'_>,
+        limits: &Limits,
+    ) -> Vec<(JobKey, Order)> {
+        let mut units = view.fleet.protected_units();
+        units.retain(|unit| self.must_fail_over(view, unit));
+        units.extend(view.fleet.moving_units());
+        units.retain(|unit| duty::is_own(view, unit));
+        let order = |unit: Unit| {
+            let (task, mut limits) = (self.move_task(view, &unit), limits.clone());
+            // The move must start the workloads again if their member has rebooted meanwhile.
+            for app in unit.apps(view.fleet) {
+                if let Some((record, seen)) =
+                    view.fleet.apps.get(&app).zip(view.apps.get(app.as_str()))
+                {
+                    self.check_stops(record, seen, &mut limits, view.now);
+                }
+            }
+            let key = JobKey::Move(unit);
+            let order = self.order(&key, Version(String::new()), task);
+            (key, Order { limits, ..order })
+        };
+        units.into_iter().map(order).collect()
+    }
+
+    /// Whether a person has confirmed the member's outage, or its lease may have ended. A member that has announced its
+    /// shutdown gets time to return.
+    fn must_fail_over(&self, view: &FleetView<'_>, unit: &Unit) -> bool {
+        failover::due(view, unit).is_some()
+            || fence::candidate(view, unit).is_some_and(|(_, record)| {
+                self.hearing.suspects(record) && !self.rebooting.contains(&record.member)
+            })
+    }
+
+    fn move_task(&mut self, view: &FleetView<'_>, unit: &Unit) -> Option<Task> {
+        let (fleet, unit) = (view.fleet, unit.clone());
+        let is_foreign = fleet
+            .moves
+            .get(&unit)
+            .is_some_and(|(_, record)| record.project != view.project);
+        let has_move = match operation::admit(fleet, Kind::Resume, &[Target::Unit(&unit)], view.now)
+        {
+            Admission::Start => false,
+            Admission::TakeOver(moving)
+                if !is_foreign && self.has_ended(view, &moving.name, moving.run.as_deref()) =>
+            {
+                true
+            }
+            Admission::TakeOver(_) | Admission::Wait(_) => return None,
+        };
+        if !self.must_fail_over(view, &unit) {
+            return has_move.then_some(Task::Move { unit });
+        }
+        if failover::is_first_attempt(view, &unit) {
+            self.schedule.reset(&JobKey::Move(unit.clone()));
+        }
+        Some(Task::Protect {
+            unit,
+            duty: Duty::FailOver,
+        })
+    }
+}

@@ -1,0 +1,448 @@
+//! Chooses the acting agent's job for each app. The agent skips apps that an apply is changing or that are on hold.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+
+use domain_fleet::observation::{Observation, Status};
+use domain_fleet::operation::{self, Kind, Rule, Target};
+use domain_fleet::store::rollout_record::{RolloutRecord, Stop, StopCause};
+use domain_fleet::store::{AppRecord, Fleet, Progress};
+use domain_fleet::unit::Unit;
+use domain_fleet::view::FleetView;
+use domain_protection::network_lease::fence;
+use domain_spec::app::{AppType, Strategy};
+use domain_spec::value::moment::Moment;
+use domain_workloads::rollout::Inputs;
+use domain_workloads::rollout::grace::Grace;
+use domain_workloads::rollout::phase::{self, Phase};
+use domain_workloads::rollout::policy::{Limits, Policy, Scope, skipped_places};
+use domain_workloads::service::routes;
+use domain_workloads::stack::hosts;
+
+use super::Agent;
+use super::schedule::{JobKey, Version};
+use super::stops::{Restart, presumed_crash, restart};
+use crate::agent::tasks::PendingJoin;
+
+/// How long the start of a guarded workload waits for its member to hold the lease.
+const LEASE_WAIT: Duration = Duration::from_secs(45);
+
+/// The instructions for one background job of the agent. Each pass of the agent computes them again.
+#[derive(Debug, Clone)]
+pub struct Order {
+    pub version: Version,
+    /// The work to start, unless the job is running already.
+    pub task: Option<Task>,
+    /// How long the agent waits before it runs the job again after a failure.
+    pub backoff: Duration,
+    pub limits: Limits,
+    pub(super) is_held: bool,
+    /// Whether the app needs no job now, and is not on hold.
+    pub(super) is_idle: bool,
+}
+
+impl Order {
+    /// Whether to cancel the app's running rollout: the app is on hold, or replacing a lost workload is more urgent.
+    pub fn ends(&self, running: Scope) -> bool {
+        let is_urgent = matches!(
+            self.task,
+            Some(Task::Resume {
+                scope: Scope::Repairs,
+                ..
+            })
+        );
+        self.is_held || is_urgent && running == Scope::Declared
+    }
+}
+
+#[derive(Debug, Clone)]
+pub enum Task {
+    /// Writes a rollout record that says who has stopped a workload, or which workload must move.
+    Note {
+        record: Box<AppRecord>,
+        work: Box<RolloutRecord>,
+    },
+    /// Executes the steps of a rollout or removal.
+    Resume {
+        record: Box<AppRecord>,
+        scope: Scope,
+    },
+    /// Writes a rollout record that counts the restart, and then restarts an unhealthy workload.
+    Restart {
+        record: Box<AppRecord>,
+        work: Box<RolloutRecord>,
+        workload: String,
+        /// The time after which the workload is killed.
+        grace: Grace,
+    },
+    /// Repairs the hosts files of a stack.
+    SyncHosts {
+        stack: String,
+    },
+    /// Continues a move that its process has abandoned.
+    Move {
+        unit: Unit,
+    },
+    /// Does a duty for the data of an app or a stack.
+    Protect {
+        unit: Unit,
+        duty: domain_protection::duty::Duty,
+    },
+    /// Forgets the copies whose volumes are gone.
+    CheckCopies,
+    SetAutostart(Vec<domain_protection::autostart::Change>),
+    /// Joins a machine once it is ready.
+    Join(Box<PendingJoin>),
+    /// Stores the record of a rolling reboot, if members need one.
+    BeginReboot,
+    /// Continues a rolling reboot that no other process works on.
+    ContinueReboot,
+    /// Marks the workloads that a shutdown has stopped, and deletes its record.
+    EndShutdown(Vec<domain_protection::autostart::Change>),
+    /// Looks up the digests of images.
+    LookUp(Vec<domain_fleet::store::lookup::Lookup>),
+    /// Takes one step of an automatic update.
+    Update {
+        record: Box<AppRecord>,
+        step: crate::update::Step,
+    },
+    /// Follows the current run of a `homelab_job`, or else begins the one that its schedule asks for.
+    Run(String),
+    /// Adds events to the history.
+    Log {
+        events: Vec<domain_fleet::store::history::Event>,
+    },
+}
+
+impl Agent {
+    pub(super) fn orders(
+        &mut self,
+        view: &FleetView<'_>,
+        of_members: &Limits,
+    ) -> BTreeMap<JobKey, Order> {
+        self.schedule.retain(|key| match key {
+            JobKey::App(app) => view.fleet.apps.contains_key(app),
+            JobKey::Hosts(stack) => view.fleet.stacks.contains_key(stack),
+            JobKey::Move(unit) => {
+                view.fleet.moves.contains_key(unit)
+                    || view.fleet.locked.contains(unit)
+                    || view.fleet.data.contains_key(unit)
+            }
+            JobKey::Retire(unit) | JobKey::Thaw(unit) | JobKey::Copy(unit) => {
+                view.fleet.data.contains_key(unit) || view.fleet.protection(unit).is_some()
+            }
+            JobKey::Backup(_)
+            | JobKey::CheckCopies
+            | JobKey::RestoreTest
+            | JobKey::Sweep
+            | JobKey::Autostart
+            | JobKey::Lookups => true,
+            JobKey::Update(unit) => !unit.apps(view.fleet).is_empty(),
+            JobKey::Shutdown => view.fleet.shutdown.is_some(),
+            JobKey::Run(job) => view.fleet.jobs.contains_key(job),
+            JobKey::Join(member) => view.fleet.members.contains_key(member),
+            JobKey::Restart | JobKey::History | JobKey::Reboot | JobKey::RebootCheck => true,
+        });
+        let mut orders = BTreeMap::new();
+        for (app, seen) in &view.apps {
+            let order = self.app_order(view, app, seen, of_members.clone());
+            orders.extend(order.map(|order| (JobKey::App((*app).to_owned()), order)));
+        }
+        for stack in view.fleet.stacks.keys() {
+            let order = self.hosts_order(view, stack);
+            orders.extend(order.map(|order| (JobKey::Hosts(stack.clone()), order)));
+        }
+        orders.extend(self.task_orders(view, of_members));
+        orders.extend(self.move_orders(view, of_members));
+        self.spread(view, &mut orders);
+        let restart = self.restart(view, &orders);
+        let restart = self.order(&JobKey::Restart, Version(String::new()), restart);
+        orders.insert(JobKey::Restart, restart);
+        orders
+    }
+
+    /// Builds the order for a job. The order omits `task` while the job's retry delay is still running.
+    pub(super) fn order(&mut self, key: &JobKey, version: Version, task: Option<Task>) -> Order {
+        // Never delay a `Task::Note`: it stores who stopped a workload, which no other process knows.
+        let is_due = |task: &Task| {
+            matches!(task, Task::Note { .. })
+                || self.schedule.is_due(key, &version, &mut self.timers)
+        };
+        Order {
+            task: task.filter(is_due),
+            backoff: self.schedule.backoff(key, &version),
+            version,
+            limits: Limits::default(),
+            is_held: false,
+            is_idle: false,
+        }
+    }
+
+    /// Orders a check of a stack's hosts files when the stack's host names have changed or a workload has started.
+    fn hosts_order(&mut self, view: &FleetView<'_>, stack: &str) -> Option<Order> {
+        let apps = view
+            .fleet
+            .apps_of(stack)
+            .filter(|(app, _)| view.fleet.hold(app, view.now).is_none());
+        let workloads = apps
+            .filter_map(|(app, _)| view.apps.get(app))
+            .flat_map(|seen| &seen.workloads);
+        let running = workloads.filter(|one| one.status == Status::Running);
+        let starts: Vec<_> = running.map(|one| (&one.name, &one.started_at)).collect();
+        (!starts.is_empty()).then(|| {
+            let version = Version(format!("{:?} {starts:?}", hosts::names(view.fleet, stack)));
+            let task = Task::SyncHosts {
+                stack: stack.to_owned(),
+            };
+            self.order(&JobKey::Hosts(stack.to_owned()), version, Some(task))
+        })
+    }
+
+    fn app_order(
+        &mut self,
+        view: &FleetView<'_>,
+        app: &str,
+        seen: &Observation,
+        mut limits: Limits,
+    ) -> Option<Order> {
+        let record = view.fleet.apps.get(app)?;
+        if !is_managed(view, app, record) {
+            return None;
+        }
+        let mut is_held = false;
+        for (rule, other) in
+            operation::conflicts(view.fleet, Kind::Repair, &[Target::App(app)], view.now)
+        {
+            let work = format!("{other} r{}", record.revision());
+            match rule {
+                // The agent still records who stops the workloads of an app on hold.
+                Rule::Wait if other.is_hold() => is_held = true,
+                Rule::TakeOver if self.has_ended(view, &work, other.run.as_deref()) => {}
+                _ => return None,
+            }
+        }
+        if let Some(spec) = record.spec() {
+            limits.fail_over_if_unserved(spec, seen);
+            let may_return = |member: &String| {
+                self.booting.contains(member)
+                    || spec.address().is_none() && self.rebooting.contains(member)
+            };
+            limits
+                .failed
+                .retain(|member| !may_return(member) || limits.fenced.contains_key(member));
+        }
+        let noted = self.check_stops(record, seen, &mut limits, view.now);
+        // A workload that starts cut off gets no address from DHCP.
+        for name in fence::closed_at_start(view, app, &self.hearing) {
+            if limits.may_start.contains_key(name)
+                && !self
+                    .timers
+                    .has_lasted(format!("{name} has no lease"), LEASE_WAIT)
+            {
+                limits.may_start.remove(name);
+            }
+        }
+        let task = match noted {
+            Some(work) => Some(Task::Note {
+                record: Box::new(record.clone()),
+                work: Box::new(work),
+            }),
+            None if is_held => None,
+            None => self.resume(view, app, record, seen, &limits),
+        };
+        let version = Version(record.revision().to_string());
+        Some(Order {
+            limits,
+            is_held,
+            is_idle: !is_held && task.is_none(),
+            ..self.order(&JobKey::App(app.to_owned()), version, task)
+        })
+    }
+
+    /// Adds to `limits` the stopped workloads that the agent may restart. If the rollout record doesn't list a
+    /// workload's stop yet, returns a copy of the record with that stop added.
+    pub(super) fn check_stops(
+        &mut self,
+        record: &AppRecord,
+        seen: &Observation,
+        limits: &mut Limits,
+        now: Moment,
+    ) -> Option<RolloutRecord> {
+        let spec = record
+            .spec()
+            .filter(|_| !record.is_destroyed() && record.stopped().is_none())?;
+        let revision = record.revision();
+        let applying = is_unfinished(record).then_some(revision);
+        let mut noted: Option<RolloutRecord> = None;
+        let stopped = seen
+            .workloads
+            .iter()
+            .filter(|one| one.status == Status::Stopped);
+        for workload in stopped.filter(|one| !record.work.is_pending_delete(one)) {
+            let (name, start) = (&workload.name, &workload.started_at);
+            let recorded = record.work.stop_of(workload);
+            let heard = self.stops.of(workload, revision).or_else(|| {
+                let delay = presumed_crash(spec, workload, seen, &record.work, now)
+                    .filter(|_| recorded.is_none())?;
+                let fact = format!("no event says who stopped {name} after {start}");
+                self.timers.has_lasted(fact, delay).then(|| Stop {
+                    by: StopCause::Itself,
+                    at: now,
+                    start: start.clone(),
+                    revision,
+                })
+            });
+            let may_start = match restart(spec, recorded.or(heard.as_ref()), applying) {
+                Restart::After(time) => self
+                    .timers
+                    .has_lasted(format!("{name} is stopped after {start}"), time),
+                Restart::At(at) => self.timers.has_elapsed(at.since(now)),
+                Restart::Never => false,
+            };
+            if may_start {
+                limits.may_start.insert(name.clone(), start.clone());
+            }
+            if let Some(stop) = heard.filter(|_| recorded.is_none()) {
+                let work = noted.get_or_insert_with(|| record.current_work());
+                work.by_agent = true;
+                work.record_stop(workload, stop);
+            }
+        }
+        noted
+    }
+
+    /// Returns the task that rolls out, repairs or removes the app, or `None` if there is nothing to do.
+    fn resume(
+        &mut self,
+        view: &FleetView<'_>,
+        app: &str,
+        record: &AppRecord,
+        seen: &Observation,
+        limits: &Limits,
+    ) -> Option<Task> {
+        let judge = |scope| Assessment::of(scope, record, seen, limits, view.now);
+        let is_due = retry_at(view.fleet, record)
+            .is_some_and(|at| self.timers.has_elapsed(at.since(view.now)));
+        let scope = match record.progress() {
+            // Retry a failed rollout only if no workload is lost or stopped. The next arm repairs such workloads.
+            Progress::Failed(_)
+                if is_due && judge(Scope::Repairs).is_none_or(|one| !one.is_degraded) =>
+            {
+                Scope::Declared
+            }
+            Progress::Failed(_) => Scope::Repairs,
+            Progress::Done if has_failed_upgrade(record, seen) => Scope::Repairs,
+            _ => Scope::Declared,
+        };
+        let outlook = judge(scope)?;
+        let lacks_mark = scope == Scope::Declared && record.progress() != Progress::Done;
+        let has_old_status = record.progress() == Progress::Done
+            && scope == Scope::Declared
+            && record.status.is_some();
+        if !(record.is_destroyed()
+            || outlook.has_work
+            || outlook.is_whole && (lacks_mark || has_old_status))
+        {
+            if outlook.is_whole {
+                self.schedule.reset(&JobKey::App(app.to_owned()));
+            }
+            return None;
+        }
+        Some(Task::Resume {
+            record: Box::new(record.clone()),
+            scope,
+        })
+    }
+}
+
+/// Whether the app's entry is one that this agent looks after.
+fn is_managed(view: &FleetView<'_>, app: &str, record: &AppRecord) -> bool {
+    let is_older_destroy = record.is_destroyed() && !is_newer_than_agent(view.fleet, record);
+    !is_older_destroy
+        && record.admission_state(app).check(view.project).is_ok()
+        && !matches!(record.progress(), Progress::Gone | Progress::Unknown)
+}
+
+/// A forecast of the work that a rollout would find.
+struct Assessment {
+    has_work: bool,
+    /// A workload is lost or stopped.
+    is_degraded: bool,
+    /// Every replica is serving, and the agent doesn't have to skip any replica.
+    is_whole: bool,
+}
+
+impl Assessment {
+    fn of(
+        scope: Scope,
+        record: &AppRecord,
+        seen: &Observation,
+        limits: &Limits,
+        now: Moment,
+    ) -> Option<Self> {
+        let (spec, work) = scope.of(record)?;
+        let inputs =
+            Inputs::new(spec, seen, &work, now).with_policy(Policy::Agent { scope, limits });
+        // Ignore network forwards here: an outdated forward must not make the app count as degraded.
+        let phase = phase::of_workloads(&inputs);
+        Some(Self {
+            has_work: routes::need_repair(&inputs) || phase::workloads_need_steps(&inputs),
+            is_degraded: phase == Phase::Degraded,
+            is_whole: phase == Phase::Serving && skipped_places(&inputs).is_empty(),
+        })
+    }
+}
+
+/// Returns when the agent retries a failed rollout. It never retries exclusive apps or the agent app. Nor does it retry
+/// apps in a stack with volumes, where each try might migrate the stack's database, nor automatic updates, nor
+/// reloads, which change the serving workload.
+pub(super) fn retry_at(fleet: &Fleet, record: &AppRecord) -> Option<Moment> {
+    let Progress::Failed(failed_attempt) = record.progress() else {
+        return None;
+    };
+    let spec = record.spec()?;
+    let is_harmless = spec.strategy() == Strategy::BlueGreen
+        && !record
+            .work
+            .failure
+            .as_ref()
+            .is_some_and(|one| one.is_reload)
+        && !fleet.is_updating(&spec.name)
+        && spec.r#type != AppType::Agent
+        && !spec
+            .stack
+            .as_ref()
+            .is_some_and(|stack| fleet.has_volumes(stack));
+    (is_harmless && is_newer_than_agent(fleet, record)).then(|| failed_attempt.retry_at())
+}
+
+pub(super) fn is_unfinished(record: &AppRecord) -> bool {
+    matches!(
+        record.progress(),
+        Progress::WithApply(_) | Progress::WithAgent
+    )
+}
+
+/// Whether the latest revision in `record` was published after the current agent app was created.
+pub(super) fn is_newer_than_agent(fleet: &Fleet, record: &AppRecord) -> bool {
+    let then = record
+        .resume_info()
+        .and_then(|resume_info| resume_info.agent.as_ref());
+    let entry = fleet.agent().and_then(|(_, agent)| agent.entry.as_ref());
+    entry.is_some_and(|entry| then == Some(&entry.owner))
+}
+
+/// Whether the agent has tried and failed to upgrade a workload of an exclusive app. The agent does such an upgrade
+/// when the apply had to skip the workload because its member was down.
+fn has_failed_upgrade(record: &AppRecord, seen: &Observation) -> bool {
+    let spec = record
+        .spec()
+        .filter(|spec| spec.strategy() == Strategy::StopReplace);
+    spec.filter(|_| record.work.failure.is_some())
+        .is_some_and(|spec| {
+            let hash = spec.hash();
+            seen.workloads
+                .iter()
+                .any(|one| one.status.is_reachable() && one.spec != hash)
+        })
+}

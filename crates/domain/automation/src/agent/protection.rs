@@ -1,0 +1,179 @@
+//! Chooses the acting agent's jobs that protect data. None of them shares a key with the repairs of an app.
+
+use std::collections::BTreeMap;
+
+use domain_fleet::operation::{self, Kind, Target};
+use domain_fleet::unit::Unit;
+use domain_fleet::view::{self, FleetView};
+use domain_protection::duty::{self, Duty};
+use domain_protection::{restore_test, snapshot};
+use domain_spec::value::moment::Moment;
+
+use super::Agent;
+use super::order::Task;
+use super::schedule::JobKey;
+
+/// A job's key, its version, and the work to start.
+pub(super) type Job = (JobKey, String, Option<Task>);
+
+impl Agent {
+    pub(super) fn protection_jobs(&mut self, view: &FleetView<'_>) -> Vec<Job> {
+        let changes = duty::autostart_changes(view);
+        let mut jobs = vec![(
+            JobKey::Autostart,
+            String::new(),
+            (!changes.is_empty()).then_some(Task::SetAutostart(changes)),
+        )];
+        // One backup at a time in each repository. Two `restic init` would overwrite each other's keys.
+        let mut backups: BTreeMap<&String, Vec<(Moment, Unit)>> = BTreeMap::new();
+        for unit in view
+            .fleet
+            .protected_units()
+            .into_iter()
+            .filter(|unit| duty::is_own(view, unit))
+        {
+            let task = |duty| Task::Protect {
+                unit: unit.clone(),
+                duty,
+            };
+            let record = view.fleet.data_of(&unit);
+            let has_returned =
+                record.is_some_and(|record| record.returned(view.members).next().is_some());
+            let may_retire = || {
+                operation::blocker(view.fleet, Kind::Retire, &[Target::Unit(&unit)], view.now)
+                    .is_none()
+            };
+            jobs.push((
+                JobKey::Retire(unit.clone()),
+                String::new(),
+                (has_returned && may_retire()).then(|| task(Duty::Retire)),
+            ));
+            let expired = record
+                .and_then(|record| record.freeze.clone())
+                .filter(|freeze| {
+                    self.timers.has_lasted(
+                        format!("the freeze {} is at {}", freeze.holder, freeze.counter),
+                        snapshot::FREEZE_TIMEOUT,
+                    )
+                });
+            let expired = expired.or_else(|| record?.late_freeze(view).cloned());
+            jobs.push((
+                JobKey::Thaw(unit.clone()),
+                String::new(),
+                expired.map(|freeze| task(Duty::Thaw(freeze))),
+            ));
+            // Without its order, a running round ends at once.
+            let moving = view.fleet.moves.get(&unit);
+            let may_run = duty::check_in_place(view, &unit).is_ok()
+                || moving.is_some_and(|(_, moving)| moving.lets_round_finish(view.now));
+            if view.fleet.standby(&unit).is_some() && may_run {
+                let is_due = duty::next_copy(view, &unit)
+                    .is_some_and(|at| self.timers.has_elapsed(at.since(view.now)));
+                // End a round whose target has failed. Incus would let it hang for minutes.
+                let state = record
+                    .and_then(|record| record.standby.as_ref())
+                    .filter(|state| state.is_refreshing);
+                let version = state
+                    .is_some_and(|state| view::is_offline(view, &state.copy.to))
+                    .to_string();
+                jobs.push((
+                    JobKey::Copy(unit.clone()),
+                    version,
+                    is_due.then(|| task(Duty::Copy)),
+                ));
+            }
+            // The end of an apply sends no event, and the first copy should not wait for the next resync.
+            if view
+                .fleet
+                .protection(&unit)
+                .is_some_and(|one| one.standby.is_some() || one.backup.is_some())
+                && duty::is_being_applied(view, &unit)
+            {
+                self.timers.wake_in(super::RETRY_INTERVAL);
+            }
+            if let Some(backup) = view.fleet.backup(&unit) {
+                let due = duty::next_backup(view, &unit)
+                    .filter(|at| self.timers.has_elapsed(at.since(view.now)));
+                backups
+                    .entry(&backup.repository)
+                    .or_default()
+                    .extend(due.map(|at| (at, unit.clone())));
+            }
+        }
+        for (repository, due) in backups {
+            let task = due.into_iter().min().map(|(_, unit)| Task::Protect {
+                unit,
+                duty: Duty::Backup,
+            });
+            jobs.push((JobKey::Backup(repository.clone()), String::new(), task));
+        }
+        // A member that leaves the cluster takes its copies along, so a change of the members starts the check at once.
+        let members = Vec::from_iter(
+            view.members
+                .iter()
+                .map(|member| (&member.name, member.status)),
+        );
+        let has_copies = view
+            .fleet
+            .data
+            .values()
+            .any(|(_, record)| record.standby.is_some());
+        jobs.push((
+            JobKey::CheckCopies,
+            format!("{members:?}"),
+            has_copies.then_some(Task::CheckCopies),
+        ));
+        jobs
+    }
+
+    pub(super) fn scratch_jobs(&mut self, view: &FleetView<'_>) -> [Job; 2] {
+        let (mut test, mut sweep) = (None, None);
+        // Incus neither creates nor deletes a bridge while a member is offline.
+        if view.outages.is_empty() {
+            let units = view
+                .fleet
+                .protected_units()
+                .into_iter()
+                .filter(|unit| duty::is_own(view, unit));
+            let next = units
+                .filter_map(|unit| Some((restore_test::next(view, &unit)?, unit)))
+                .min();
+            test = next
+                .filter(|(at, _)| self.timers.has_elapsed(at.since(view.now)))
+                .map(|(_, unit)| (unit, Duty::RestoreTest));
+            for (id, scratch) in view
+                .fleet
+                .scratch
+                .iter()
+                .filter(|(_, one)| one.project == view.project)
+            {
+                let duty = Some((scratch.unit.clone(), Duty::Sweep(id.clone())));
+                match &scratch.run {
+                    // This task starts only if no test of this agent is running.
+                    None => test = duty,
+                    // An interrupted `cp --replace` still needs its files.
+                    Some(_)
+                        if view
+                            .fleet
+                            .moves
+                            .get(&scratch.unit)
+                            .is_some_and(|(_, moving)| {
+                                moving
+                                    .restore
+                                    .as_ref()
+                                    .is_some_and(|restore| restore.point.is_left_behind())
+                            }) => {}
+                    Some(run) if self.has_ended(view, id, Some(run)) => sweep = duty,
+                    Some(_) => {}
+                }
+            }
+        }
+        [(JobKey::RestoreTest, test), (JobKey::Sweep, sweep)].map(|(key, work)| {
+            (
+                key,
+                String::new(),
+                work.map(|(unit, duty)| Task::Protect { unit, duty }),
+            )
+        })
+    }
+}

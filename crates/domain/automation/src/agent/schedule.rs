@@ -1,0 +1,177 @@
+//! Tracks when each of the agent's jobs may run again, based on the [`Action`] that the job last returned.
+
+use core::time::Duration;
+use std::collections::BTreeMap;
+
+use domain_fleet::unit::Unit;
+
+use super::timers::Timers;
+
+/// The retry delays in seconds for a job that didn't finish its work. All further retries use the last delay.
+const BACKOFF: [u64; 6] = [2, 10, 30, 60, 120, 300];
+
+/// Identifies a job. Jobs with different keys run concurrently, and never delay each other.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum JobKey {
+    /// The rollouts and repairs of an app.
+    App(String),
+    /// The hosts files of a stack.
+    Hosts(String),
+    /// The move of an app's or a stack's data.
+    Move(Unit),
+    /// The join of a member.
+    Join(String),
+    /// The rolling reboot.
+    Reboot,
+    /// The check whether members need a reboot.
+    RebootCheck,
+    /// The end of the site's shutdown.
+    Shutdown,
+    /// The lookups of the images with `track = "auto"`.
+    Lookups,
+    /// The automatic update of an app, or of one app in a stack.
+    Update(Unit),
+    /// The history of members' failures and returns.
+    History,
+    /// The restarts of unhealthy workloads. They share one key, so the whole fleet has one restart at a time.
+    Restart,
+    /// The hand-over of the autostart between Incus and the agent.
+    Autostart,
+    /// The clean-up on a member that has returned after a failover.
+    Retire(Unit),
+    /// The end of an abandoned freeze.
+    Thaw(Unit),
+    /// The standby copy of an app's or a stack's data.
+    Copy(Unit),
+    /// The backups to one repository.
+    Backup(String),
+    /// The check that the recorded copies exist.
+    CheckCopies,
+    /// The restore tests. They share one key, because each needs as much memory as its apps.
+    RestoreTest,
+    /// The clean-up after a person's restore test or `homelabctl files` that was killed.
+    Sweep,
+    /// The runs of a `homelab_job`.
+    Run(String),
+}
+
+/// A class of jobs that can run for hours. Each class gets only a part of the agent's jobs, so it never delays a repair.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Background {
+    Transfer,
+    Run,
+}
+
+impl JobKey {
+    pub fn background(&self) -> Option<Background> {
+        match self {
+            Self::Copy(_) | Self::Backup(_) => Some(Background::Transfer),
+            Self::Run(_) => Some(Background::Run),
+            _ => None,
+        }
+    }
+}
+
+/// The result of a job.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Action {
+    /// The job may run again as soon as a pass finds work for it.
+    AwaitChange,
+    /// The job may run again after this time, or earlier if its [`Version`] changes.
+    Requeue(Duration),
+}
+
+/// A job's inputs, such as its app's revision. When they change, the agent cancels the job and drops its retry delay.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Version(pub(crate) String);
+
+#[derive(Debug, Default)]
+pub struct Schedule(BTreeMap<JobKey, Requeued>);
+
+#[derive(Debug)]
+struct Requeued {
+    version: Version,
+    /// How often the job has run with the inputs in `version`.
+    runs: usize,
+    /// The uptime of the agent at which the next run may start.
+    not_before: Duration,
+}
+
+impl Schedule {
+    /// Records the result of a job.
+    pub fn finish(&mut self, key: JobKey, version: Version, action: Action, uptime: Duration) {
+        if let Action::Requeue(delay) = action {
+            let runs = self.get(&key, &version).map_or(0, |last| last.runs) + 1;
+            self.0.insert(
+                key,
+                Requeued {
+                    version,
+                    runs,
+                    not_before: uptime + delay,
+                },
+            );
+        }
+    }
+
+    /// Whether a job may start now. If not, schedules a pass for the time at which the job is due.
+    pub(super) fn is_due(&self, key: &JobKey, version: &Version, timers: &mut Timers) -> bool {
+        self.get(key, version)
+            .is_none_or(|last| timers.uptime_reached(last.not_before))
+    }
+
+    /// Returns the delay to apply if the job's next run fails. The delay grows with each run.
+    pub(super) fn backoff(&self, key: &JobKey, version: &Version) -> Duration {
+        let runs = self.get(key, version).map_or(0, |last| last.runs);
+        Duration::from_secs(BACKOFF[runs.min(BACKOFF.len() - 1)])
+    }
+
+    pub(super) fn reset(&mut self, key: &JobKey) {
+        self.0.remove(key);
+    }
+
+    pub(super) fn retain(&mut self, keep: impl Fn(&JobKey) -> bool) {
+        self.0.retain(|key, _| keep(key));
+    }
+
+    fn get(&self, key: &JobKey, version: &Version) -> Option<&Requeued> {
+        self.0.get(key).filter(|last| last.version == *version)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_requeue_delays_only_its_own_key_and_version() {
+        let (app, hosts) = (
+            JobKey::App("web".to_owned()),
+            JobKey::Hosts("web".to_owned()),
+        );
+        let [first, second] = ["1", "2"].map(|text| Version(text.to_owned()));
+        let (mut schedule, mut timers) = (Schedule::default(), Timers::default());
+        let delay = schedule.backoff(&app, &first);
+        schedule.finish(
+            app.clone(),
+            first.clone(),
+            Action::Requeue(delay),
+            Duration::ZERO,
+        );
+        schedule.finish(
+            hosts.clone(),
+            first.clone(),
+            Action::AwaitChange,
+            Duration::ZERO,
+        );
+        timers.begin_pass(Duration::ZERO);
+        assert!(
+            schedule.is_due(&app, &second, &mut timers)
+                && schedule.is_due(&hosts, &first, &mut timers)
+        );
+        assert!(!schedule.is_due(&app, &first, &mut timers));
+        assert_eq!(timers.next(), delay);
+        timers.begin_pass(delay);
+        assert!(schedule.is_due(&app, &first, &mut timers));
+        assert!(schedule.backoff(&app, &first) > schedule.backoff(&app, &second));
+    }
+}

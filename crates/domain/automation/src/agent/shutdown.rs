@@ -1,0 +1,38 @@
+//! Suspends the agent's work during a shutdown of the site, and ends the shutdown after the boot.
+
+use std::collections::BTreeMap;
+
+use domain_fleet::store::shutdown::ShutdownRecord;
+use domain_fleet::view::FleetView;
+
+use super::Agent;
+use super::order::{Order, Task};
+use super::schedule::{JobKey, Version};
+use crate::shutdown;
+
+impl Agent {
+    /// Returns the only order during a shutdown. The agent cancels all other jobs.
+    pub(super) fn shutdown_orders(
+        &mut self,
+        view: &FleetView<'_>,
+        record: &ShutdownRecord,
+    ) -> BTreeMap<JobKey, Order> {
+        let task = record
+            .is_over(view)
+            .then(|| Task::EndShutdown(shutdown::marks(record, view)));
+        let order = self.order(&JobKey::Shutdown, Version(record.since.0.to_string()), task);
+        [(JobKey::Shutdown, order)].into()
+    }
+
+    /// Incus names a person for the stops of a shutdown. That must not keep the workloads off afterwards.
+    pub(super) fn forget_stops_of_shutdown(&mut self, view: &FleetView<'_>) {
+        for name in view
+            .fleet
+            .shutdown
+            .iter()
+            .flat_map(|record| record.workloads.keys())
+        {
+            self.stops.forget(name);
+        }
+    }
+}

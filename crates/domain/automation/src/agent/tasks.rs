@@ -1,0 +1,107 @@
+//! Chooses the acting agent's jobs that belong to no single app: joins, reboots and the history.
+
+use std::collections::BTreeMap;
+
+use domain_fleet::store::join::JoinRecord;
+use domain_fleet::store::member::MemberEntry;
+use domain_fleet::store::run::HEARTBEAT_TIMEOUT;
+use domain_fleet::view::FleetView;
+use domain_spec::agent::AgentSettings;
+use domain_workloads::rollout::policy::Limits;
+
+use super::Agent;
+use super::order::{Order, Task};
+use super::schedule::{JobKey, Version};
+use crate::reboot::may_begin_by_itself;
+
+impl Agent {
+    pub(super) fn task_orders(
+        &mut self,
+        view: &FleetView<'_>,
+        limits: &Limits,
+    ) -> BTreeMap<JobKey, Order> {
+        let mut tasks = Vec::new();
+        for (member, entry) in view.fleet.pending_members() {
+            let Some(settings) = view
+                .fleet
+                .agent_settings()
+                .filter(|settings| settings.joiner.is_some())
+            else {
+                break;
+            };
+            let join = PendingJoin {
+                member: member.clone(),
+                entry: entry.clone(),
+                record: entry.current(view.fleet.joins.get(member)).cloned(),
+                settings: settings.clone(),
+            };
+            let version = format!(
+                "{} {:?} {}",
+                entry.revision, settings.joiner, settings.discover
+            );
+            tasks.push((
+                JobKey::Join(member.clone()),
+                version,
+                Some(Task::Join(Box::new(join))),
+            ));
+        }
+        tasks.extend(self.protection_jobs(view));
+        tasks.extend(self.scratch_jobs(view));
+        tasks.extend(self.update_jobs(view));
+        tasks.extend(self.run_jobs(view));
+        tasks.push((JobKey::Reboot, String::new(), self.reboot_task(view)));
+        tasks.push((
+            JobKey::RebootCheck,
+            String::new(),
+            (view.fleet.reboot.is_none() && may_begin_by_itself(view)).then_some(Task::BeginReboot),
+        ));
+        let events = self.member_events(view, limits);
+        tasks.push((
+            JobKey::History,
+            String::new(),
+            (!events.is_empty()).then_some(Task::Log { events }),
+        ));
+        let order = |(key, version, task): (JobKey, String, Option<Task>)| {
+            let order = Order {
+                limits: limits.clone(),
+                ..self.order(&key, Version(version), task)
+            };
+            (key, order)
+        };
+        tasks.into_iter().map(order).collect()
+    }
+
+    fn reboot_task(&mut self, view: &FleetView<'_>) -> Option<Task> {
+        let (_, record) = view.fleet.reboot.as_ref()?;
+        let is_due = record.project == view.project
+            && !record.blocks_next_round(view.now)
+            && self.has_ended(view, "the reboot", record.run.as_deref());
+        is_due.then_some(Task::ContinueReboot)
+    }
+
+    /// Whether the person's process with the id `run` has ended during `work`. `None` stands for the agent.
+    pub(super) fn has_ended(
+        &mut self,
+        view: &FleetView<'_>,
+        work: &str,
+        run: Option<&str>,
+    ) -> bool {
+        run.is_none_or(|run| {
+            let counter = view.fleet.runs.get(run).map(|run| run.counter);
+            self.timers.has_lasted(
+                format!("{work} by {run} is at {counter:?}"),
+                HEARTBEAT_TIMEOUT,
+            )
+        })
+    }
+}
+
+/// What the agent needs to join one machine.
+#[derive(Debug, Clone)]
+pub struct PendingJoin {
+    pub member: String,
+    pub entry: MemberEntry,
+    /// The progress that this agent or an earlier one has stored.
+    pub record: Option<JoinRecord>,
+    pub settings: AgentSettings,
+}

@@ -1,0 +1,76 @@
+//! Decides what `homelabctl doctor` reports: the faults that make a later apply, reboot or restore fail.
+//! `homelabctl status` reports what is wrong now.
+
+mod certificates;
+mod machines;
+mod network;
+mod storage;
+#[cfg(test)]
+mod tests;
+mod versions;
+
+use std::collections::BTreeMap;
+
+use domain_fleet::facts::Facts;
+use domain_fleet::report::{Finding, Report};
+use domain_fleet::store::Fleet;
+use domain_spec::value::issue::Issue;
+use domain_spec::value::moment::Moment;
+
+pub use certificates::{Certificate, CertificateKind};
+pub use machines::{ClockReading, IncusOs, Machine};
+pub use network::{ManagedBridge, SilentEndpoint};
+
+/// What the checks need besides the fleet and the facts of the preflight.
+#[derive(Debug, Default)]
+pub struct Observation {
+    /// The members that answer, or the only server.
+    pub machines: Vec<Machine>,
+    /// The error of each other member.
+    pub unreadable: BTreeMap<String, String>,
+    pub bridges: Vec<ManagedBridge>,
+    /// By app.
+    pub silent_endpoints: BTreeMap<String, SilentEndpoint>,
+    pub certificates: Vec<Certificate>,
+    /// The warnings that a plan would show about the server and the projects.
+    pub warnings: Vec<Issue>,
+    /// The number of problems in `homelabctl status`.
+    pub current_problems: usize,
+    /// The version of OpenTofu on this computer.
+    pub tofu_version: Option<String>,
+    pub at: Moment,
+}
+
+pub fn report(seen: &Observation, fleet: &Fleet, facts: &Facts) -> Report {
+    let mut report = Report::default();
+    if seen.current_problems > 0 {
+        report.problems.push(Finding::new(
+            "The fleet is not as declared",
+            "Run `homelabctl status`, which lists the problems.",
+        ));
+    }
+    if facts.project_config.is_none() {
+        let name = &facts.project;
+        report.problems.push(Finding::new(
+            format!("The project {name} does not exist"),
+            format!("Run `incus project create {name}`, or correct `project`."),
+        ));
+    }
+    versions::check(seen, fleet, facts, &mut report);
+    machines::check(seen, facts, &mut report);
+    storage::check(seen, fleet, facts, &mut report);
+    network::check(seen, facts, &mut report);
+    report.problems.extend(
+        seen.certificates
+            .iter()
+            .filter_map(|one| one.check(seen.at)),
+    );
+    report
+        .problems
+        .extend(seen.warnings.iter().cloned().map(finding));
+    report
+}
+
+fn finding(issue: Issue) -> Finding {
+    Finding::new(issue.summary, issue.detail)
+}

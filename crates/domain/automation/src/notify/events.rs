@@ -1,0 +1,38 @@
+//! Chooses the failovers, automatic updates, reboots and applied commits that a message reports.
+
+use domain_fleet::store::history::{Event, EventKind};
+use domain_fleet::store::notify::NotifyRecord;
+use domain_spec::value::moment::Moment;
+
+use super::tracker::{MEMORY, PATIENCE_IN_FAILOVER};
+use super::{Message, News};
+
+/// Reports the events that were not sent yet. They wait for a while if a further failover is about to join them.
+pub(super) fn announce(record: &mut NotifyRecord, news: &News, now: Moment) -> Option<Message> {
+    let new = Vec::from_iter(unsent(record, news, now));
+    let first = new.iter().find(|event| event.kind == EventKind::Failover);
+    if news.is_failing_over && first.is_some_and(|event| now.since(event.at) < PATIENCE_IN_FAILOVER)
+    {
+        return None;
+    }
+    let message = Message::events(&new)?;
+    record.events = recent(record.since, news, now).map(id).collect();
+    Some(message)
+}
+
+pub(super) fn unsent<'a>(
+    record: &'a NotifyRecord,
+    news: &'a News,
+    now: Moment,
+) -> impl Iterator<Item = &'a Event> {
+    recent(record.since, news, now).filter(|event| !record.events.contains(&id(event)))
+}
+
+fn recent(since: Moment, news: &News, now: Moment) -> impl Iterator<Item = &Event> {
+    let events = news.events.iter();
+    events.filter(move |event| event.at >= since && now.since(event.at) < MEMORY)
+}
+
+fn id(event: &Event) -> String {
+    format!("{} {}", event.at.0, event.subject)
+}

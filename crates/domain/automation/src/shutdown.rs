@@ -1,0 +1,154 @@
+//! Decides what a shutdown stops, and in which order. It waits for no other operation, because the battery doesn't.
+
+use std::collections::BTreeSet;
+
+use domain_fleet::observation::{LAST_POWER, Workload};
+use domain_fleet::operation::{self, State};
+use domain_fleet::store::history::Author;
+use domain_fleet::store::shutdown::{ShutdownRecord, agent_starts, apps_by_unit};
+use domain_fleet::unit::Unit;
+use domain_fleet::view::FleetView;
+use domain_protection::autostart::Change;
+use domain_workloads::compatibility::OutdatedAgents;
+use domain_workloads::power::is_up;
+use domain_workloads::rollout::grace::{Grace, grace_period};
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Stop {
+    pub workload: String,
+    pub grace: Grace,
+    /// Lets the stopped workload start at the next boot.
+    pub mark: Change,
+    /// The unit, if a copy or a backup may freeze it. A frozen program can't use its grace period.
+    pub freezable: Option<Unit>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Plan {
+    pub record: ShutdownRecord,
+    /// The jobs whose runs end first.
+    pub jobs: Vec<String>,
+    /// The lists run at the same time, and the stops of one list in order.
+    pub stops: Vec<Vec<Stop>>,
+    /// Sentences that say what the shutdown interrupts, and what it can't do.
+    pub notices: Vec<String>,
+}
+
+impl Plan {
+    /// Plans the rest of the shutdown, also of one that has begun.
+    pub fn new(view: &FleetView<'_>, author: &Author) -> Result<Self, String> {
+        let needed = [("homelabctl shutdown", "0.4.0")].into();
+        let agents = view.agents();
+        if agents.is_some_and(|agents| OutdatedAgents::find(&needed, agents.seen).is_some()) {
+            return Err("agents before version 0.4.0 would not start the apps again. Run `tofu apply` to upgrade them".to_owned());
+        }
+        let earlier = view.fleet.shutdown.iter();
+        let stopped = earlier.flat_map(|record| record.stopped(view));
+        let runs = view.fleet.current_runs();
+        let mut plan = Self {
+            record: ShutdownRecord {
+                by: author.name.clone(),
+                since: author.at,
+                agents: agent_starts(view),
+                workloads: stopped
+                    .map(|one| (one.name.clone(), one.started_at.clone()))
+                    .collect(),
+            },
+            jobs: runs.map(|(job, _)| job.to_owned()).collect(),
+            stops: Vec::new(),
+            notices: Vec::from_iter(
+                domain_fleet::store::shutdown::current(view)
+                    .map(|earlier| format!("{} has prepared a shutdown already.", earlier.by)),
+            ),
+        };
+        for apps in apps_by_unit(view) {
+            let stops = Vec::from_iter(apps.iter().rev().flat_map(|app| plan.add_app(view, app)));
+            match apps.len() {
+                // The replicas of one app don't wait for each other.
+                1 => plan.stops.extend(stops.into_iter().map(|stop| vec![stop])),
+                _ => plan.stops.extend((!stops.is_empty()).then_some(stops)),
+            }
+        }
+        let running = operation::in_progress(view.fleet, view.now).into_iter();
+        let work = running.filter(|one| !one.is_hold()).filter(|one| {
+            !matches!(
+                one.state,
+                State::Shutdown | State::Stopped | State::Unreadable
+            )
+        });
+        plan.notices.extend(BTreeSet::from_iter(
+            work.map(|one| format!("The shutdown interrupts {one}.")),
+        ));
+        Ok(plan)
+    }
+
+    /// Records and describes the stops of an app, and returns them.
+    fn add_app(&mut self, view: &FleetView<'_>, app: &str) -> Vec<Stop> {
+        let (Some(spec), seen) = (view.fleet.apps[app].spec(), &view.apps[app]) else {
+            return Vec::new();
+        };
+        let unit = Unit::of(spec);
+        let is_freezable =
+            view.fleet.standby(&unit).is_some() || view.fleet.backup(&unit).is_some();
+        let mut stops = Vec::new();
+        for one in &seen.workloads {
+            let name = one.name_and_member();
+            if !one.status.is_reachable() {
+                let notice =
+                    format!("Workload {name} can't be stopped, because its member doesn't answer.");
+                self.notices.push(notice);
+            } else if seen.ephemeral.contains(&one.name) {
+                let notice =
+                    format!("Workload {name} keeps running, because a stop would delete it.");
+                self.notices.push(notice);
+            } else if is_up(one) {
+                let start = one.started_at.clone();
+                self.record.workloads.insert(one.name.clone(), start);
+                stops.push(Stop {
+                    workload: one.name.clone(),
+                    grace: grace_period(spec, seen, one),
+                    mark: mark(one),
+                    freezable: is_freezable.then(|| unit.clone()),
+                });
+            }
+        }
+        if stops.is_empty() {
+            return stops;
+        }
+        self.notices.push(match spec.address() {
+            Some(address) => format!("App {app} stops, and its address {address} goes silent."),
+            None => format!("App {app} stops."),
+        });
+        if domain_workloads::render::autostart::keys(spec).is_empty() {
+            let notice = format!(
+                "App {app} turns `boot.autostart` off, so Incus won't start it at the boot."
+            );
+            self.notices.push(notice);
+        } else if !seen.started_by_agent.is_empty() && view.fleet.hold(app, view.now).is_some() {
+            let notice = format!("After the boot, app {app} stays off until its hold ends.");
+            self.notices.push(notice);
+        }
+        stops
+    }
+}
+
+/// Returns the changes that let the stopped workloads start at the next boot.
+pub fn marks(record: &ShutdownRecord, view: &FleetView<'_>) -> Vec<Change> {
+    let is_marked = |one: &Workload| {
+        let mut apps = view.apps.values();
+        apps.any(|seen| seen.missed_autostart.contains(&one.name))
+    };
+    let unmarked = record
+        .stopped(view)
+        .into_iter()
+        .filter(|one| !is_marked(one));
+    unmarked.map(mark).collect()
+}
+
+fn mark(workload: &Workload) -> Change {
+    Change {
+        workload: workload.name.clone(),
+        description: workload.description.clone(),
+        keys: [(LAST_POWER.to_owned(), "RUNNING".to_owned())].into(),
+    }
+}

@@ -1,0 +1,9 @@
+//! The decisions of `homelabctl sync`, which applies the commits of a git branch.
+
+mod review;
+mod source;
+#[cfg(test)]
+mod tests;
+
+pub use review::{Approval, Plan};
+pub use source::{Login, Source, SourceError};

@@ -1,0 +1,273 @@
+//! The record of a unit's data, the profile `data.<unit>.r<N>`. It outlives the unit, as its volumes do.
+
+pub mod backup;
+pub mod lineage;
+mod lost;
+pub mod matching;
+pub mod point;
+pub mod renames;
+pub mod snapshot;
+mod stale;
+pub mod standby;
+pub mod survivors;
+pub mod upgrade;
+
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+
+use domain_spec::value::moment::Moment;
+use serde::{Deserialize, Serialize};
+
+use crate::store::Fleet;
+use crate::store::rollout_record::truncate_error;
+use crate::store::unreadable::UnknownFields;
+use crate::unit::Unit;
+use crate::volume_copy::{RESTORE_ID, Source, counter};
+use backup::BackupState;
+use point::{Point, PointKind};
+use standby::StandbyState;
+
+const FIRST_RETRY: Duration = Duration::from_secs(15);
+const MAX_RETRY: Duration = Duration::from_secs(15 * 60);
+
+/// Instance names, by app.
+pub type Workloads = BTreeMap<String, BTreeSet<String>>;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct DataRecord {
+    /// The complete snapshots, copies and rescue volumes, oldest first. The repository lists the backups.
+    pub points: Vec<Point>,
+    /// The snapshots that are being taken, copied or cloned.
+    pub pending: BTreeMap<PointKind, String>,
+    pub freeze: Option<Freeze>,
+    /// The last freeze that another process has had to end, and when. Its requests may still arrive.
+    pub abandoned_freeze: Option<(Freeze, Moment)>,
+    /// When the last freeze has ended, and its length in seconds, if it was too long.
+    pub long_freeze: Option<(Moment, u64)>,
+    /// The names of the volumes that have been given a data id.
+    pub identified: BTreeSet<String>,
+    /// The id of the last upgrade snapshot that was taken while no rollout had failed.
+    pub before_upgrade: Option<String>,
+    /// The run id of the apply that has taken the last upgrade snapshot.
+    pub upgrade_run: Option<String>,
+    pub standby: Option<StandbyState>,
+    /// The id of an abandoned set of copies that has no good snapshot.
+    pub incomplete_set: Option<String>,
+    /// The time of the last restore or failover. Earlier copies hold the data that it has replaced.
+    pub switched_at: Option<Moment>,
+    /// The id of that restore or failover.
+    pub switched_to: Option<String>,
+    /// The members that restores and failovers have taken the data from, and the member that the last one has taken it to.
+    pub relocated: Option<(BTreeSet<String>, String)>,
+    pub backup: BackupState,
+    pub failures: BTreeMap<Activity, Failure>,
+    pub stale: Vec<Stale>,
+    /// The digest of the image that a restore has left, by app.
+    pub refused_images: BTreeMap<String, String>,
+    #[serde(flatten)]
+    pub unknown: UnknownFields,
+}
+
+/// The lock of the process that freezes the workloads. Another process thaws them if `counter` stops rising.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Freeze {
+    pub holder: String,
+    pub counter: u64,
+    pub workloads: Workloads,
+}
+
+/// What a failover has left on a fenced member.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Stale {
+    /// The id in the names of the rescue volumes.
+    pub id: String,
+    pub member: String,
+    pub volumes: Vec<Source>,
+    pub workloads: Workloads,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Activity {
+    Copy,
+    Backup,
+    /// Deleting old backups, and checking the repository.
+    Maintenance,
+    Failover,
+}
+
+impl Activity {
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Copy => "copy",
+            Self::Backup => "backup",
+            Self::Maintenance => "repository maintenance",
+            Self::Failover => "failover",
+        }
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Failure {
+    pub error: String,
+    /// The time of the first failure in a row.
+    pub since: Moment,
+    pub at: Moment,
+    pub attempts: u32,
+    /// The unit's revision at that time. After an apply, the agent tries again at once.
+    pub revision: u64,
+}
+
+impl Failure {
+    pub fn retry_at(&self, every: Duration) -> Moment {
+        let delay = FIRST_RETRY * (1 << self.attempts.saturating_sub(1).min(6));
+        self.at.plus(delay.min(every).min(MAX_RETRY))
+    }
+}
+
+impl DataRecord {
+    pub const KEY: &str = "user.homelab-ops.data";
+
+    /// Returns the points of one kind, newest first.
+    pub fn newest(&self, kind: PointKind) -> impl Iterator<Item = &Point> {
+        self.points
+            .iter()
+            .rev()
+            .filter(move |point| point.kind == kind)
+    }
+
+    /// Whether a copy or a backup was made after the last restore or failover. Its id on a volume proves that, and so
+    /// does a higher counter than that of the replaced volumes, whatever the clocks have said.
+    pub fn is_after_switch(&self, point: &Point) -> bool {
+        let rescue = self
+            .newest(PointKind::Rescue)
+            .find(|one| Some(&one.id) == self.switched_to.as_ref());
+        let is_above = |old: &Source| {
+            point
+                .volumes
+                .iter()
+                .any(|new| new.name == old.name && counter(&new.keys) > counter(&old.keys))
+        };
+        let mut ids = point
+            .volumes
+            .iter()
+            .filter_map(|new| new.keys.get(RESTORE_ID));
+        ids.any(|id| Some(id) == self.switched_to.as_ref())
+            || rescue.is_some_and(|rescue| rescue.volumes.iter().any(is_above))
+            || Some(point.at) > self.switched_at
+    }
+
+    /// Returns the counters of all volumes on record, including the lost ones.
+    pub fn counters(&self) -> impl Iterator<Item = u64> {
+        let points = self.points.iter().chain(&self.backup.last);
+        points
+            .flat_map(|point| &point.volumes)
+            .map(|source| counter(&source.keys))
+    }
+
+    /// Adds a point, and forgets all but the newest `count` of its kind and those with the ids `kept`.
+    pub(super) fn add_point(&mut self, point: Point, count: usize, kept: &[&String]) {
+        let kind = point.kind;
+        self.points.retain(|other| other.id != point.id);
+        self.points.push(point);
+        let old: BTreeSet<String> = self
+            .newest(kind)
+            .skip(count)
+            .map(|point| point.id.clone())
+            .collect();
+        self.points
+            .retain(|point| !old.contains(&point.id) || kept.contains(&&point.id));
+        self.pending.remove(&kind);
+    }
+
+    /// Forgets what a destroy has ended. `has_data` says whether the live volumes still exist.
+    pub fn after_destroy(&mut self, has_data: bool) {
+        if !has_data {
+            self.points
+                .retain(|point| point.kind != PointKind::Copy && point.set.is_some());
+            *self = Self {
+                points: core::mem::take(&mut self.points),
+                stale: core::mem::take(&mut self.stale),
+                unknown: core::mem::take(&mut self.unknown),
+                ..Self::default()
+            };
+        }
+        self.failures.clear();
+        self.refused_images.clear();
+    }
+
+    pub fn record_failure(&mut self, activity: Activity, error: &str, revision: u64, now: Moment) {
+        let (since, attempts) = self
+            .failures
+            .get(&activity)
+            .map_or((now, 0), |last| (last.since, last.attempts));
+        let failure = Failure {
+            error: truncate_error(error),
+            since,
+            at: now,
+            attempts: attempts.saturating_add(1),
+            revision,
+        };
+        self.failures.insert(activity, failure);
+        self.abandon(activity);
+    }
+
+    /// Notes that an activity has ended without a result. Its round no longer keeps others from deleting snapshots.
+    pub fn abandon(&mut self, activity: Activity) {
+        self.pending
+            .retain(|kind, _| activity != Activity::Copy || *kind != PointKind::Copy);
+    }
+}
+
+impl Fleet {
+    pub fn data_of(&self, unit: &Unit) -> Option<&DataRecord> {
+        self.data.get(unit).map(|(_, record)| record)
+    }
+
+    /// Returns the number of the unit's highest revision; 0 if it has none.
+    pub fn revision_of(&self, unit: &Unit) -> u64 {
+        match unit {
+            Unit::App(name) => self.apps.get(name).map_or(0, |record| record.revision()),
+            Unit::Stack(name) => self.stacks.get(name).map_or(0, |entry| entry.revision),
+        }
+    }
+
+    /// Returns when each app of the unit was created.
+    pub fn creation_times(&self, unit: &Unit) -> impl Iterator<Item = Moment> {
+        unit.apps(self)
+            .into_iter()
+            .filter_map(|app| self.apps.get(&app)?.entry.as_ref()?.created)
+    }
+
+    /// Tells the rollout record of each app which of its workloads are frozen or abandoned, and where.
+    pub(crate) fn mark_workloads(&mut self) {
+        for (unit, (_, record)) in &self.data {
+            for stale in &record.stale {
+                for app in unit.apps(self) {
+                    self.apps
+                        .entry(app)
+                        .or_default()
+                        .stale_members
+                        .insert(stale.member.clone());
+                }
+            }
+            for (app, names) in record.freeze.iter().flat_map(|freeze| &freeze.workloads) {
+                self.apps
+                    .entry(app.clone())
+                    .or_default()
+                    .work
+                    .frozen
+                    .extend(names.iter().cloned());
+            }
+            for (app, names) in record.stale.iter().flat_map(|stale| &stale.workloads) {
+                self.apps
+                    .entry(app.clone())
+                    .or_default()
+                    .work
+                    .abandoned
+                    .extend(names.iter().cloned());
+            }
+        }
+    }
+}

@@ -1,0 +1,108 @@
+//! Decides whether a backup may be made, and remembers the state of the repository.
+
+pub mod stored;
+
+use core::time::Duration;
+
+use domain_spec::app::secret::Secrets;
+use domain_spec::value::moment::Moment;
+use serde::{Deserialize, Serialize};
+
+use super::point::Point;
+use super::{Activity, DataRecord};
+use crate::store::unreadable::UnknownFields;
+use crate::unit::Unit;
+use stored::StoredBackup;
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(30 * 24 * 60 * 60);
+
+/// What is known about the declared repository.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct BackupState {
+    pub repository: String,
+    /// Whether the repository has been opened. If it is missing later, `restic init` would hide the loss.
+    pub is_initialized: bool,
+    pub last: Option<Point>,
+    pub checked_at: Option<Moment>,
+    /// The time of a person's request for a backup now.
+    pub request: Option<Moment>,
+    /// The last request that the agent has answered.
+    pub answered: Option<Moment>,
+    /// Whether a person has allowed the next backup to begin a new series.
+    pub starts_again: bool,
+    #[serde(flatten)]
+    pub unknown: UnknownFields,
+}
+
+/// The profile `backup.<unit>`: the values of `backup_secrets_wo`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct BackupSecrets {
+    pub version: u64,
+    pub values: Secrets,
+}
+
+impl BackupSecrets {
+    pub const VERSION_KEY: &str = "user.homelab-ops.version";
+
+    pub fn profile_name(unit: &Unit) -> String {
+        format!("backup.{}", unit.key())
+    }
+
+    pub fn unit_of(profile: &str) -> Option<Unit> {
+        Unit::parse(profile.strip_prefix("backup.")?)
+    }
+}
+
+impl DataRecord {
+    /// Returns the state of `repository`, unless the record is about another one.
+    pub fn backup_in(&self, repository: &str) -> Option<&BackupState> {
+        Some(&self.backup).filter(|state| state.repository == repository)
+    }
+
+    /// Like [`backup_in`](Self::backup_in), but forgets another repository.
+    pub fn backup_mut(&mut self, repository: &str) -> &mut BackupState {
+        if self.backup.repository != repository {
+            self.backup = BackupState {
+                repository: repository.to_owned(),
+                ..BackupState::default()
+            };
+            self.failures.remove(&Activity::Maintenance);
+        }
+        &mut self.backup
+    }
+
+    pub fn add_backup(&mut self, repository: &str, point: Point) {
+        // A restore may have brought other data while this backup ran.
+        let is_current = self.is_after_switch(&point);
+        let state = self.backup_mut(repository);
+        state.starts_again &= !is_current;
+        state.last = Some(point);
+        self.failures.remove(&Activity::Backup);
+    }
+}
+
+impl BackupState {
+    pub fn is_check_due(&self, now: Moment) -> bool {
+        self.checked_at
+            .is_none_or(|at| now.since(at) >= CHECK_INTERVAL)
+    }
+
+    /// Returns why the data with the id `data_id` gets no backup: an empty app must not hide the backups of its data.
+    pub fn check_series(
+        &self,
+        unit: &Unit,
+        data_id: &str,
+        stored: &[StoredBackup],
+    ) -> Result<(), String> {
+        if stored.is_empty() || self.starts_again || stored.iter().any(|one| one.data_id == data_id)
+        {
+            return Ok(());
+        }
+        let name = unit.argument();
+        Err(format!(
+            "the repository has only backups of other data of {unit}. To bring that data back, run `homelabctl restore {name}`. \
+             To back up the current data instead, run `homelabctl backup {name} --start-again`"
+        ))
+    }
+}

@@ -1,0 +1,216 @@
+//! Warns in a plan about a change after which an app gets other volumes, and so starts without its data.
+
+use std::collections::BTreeMap;
+
+use domain_spec::app::{key, volume_name};
+use domain_spec::stack;
+use domain_spec::value::issue::{Issue, attribute, element};
+
+use super::matching::{Certainty, match_volumes};
+use super::point::Images;
+use crate::volume_copy::{MOUNT_PATH, Source, StoredVolume};
+
+/// The part of an app's declaration that selects its volumes. A plan knows it even if other values are unknown.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Layout {
+    pub app: String,
+    pub stack: Option<String>,
+    pub has_one_replica: bool,
+    /// The path and the `from_stack` of each entry of `volumes`.
+    pub volumes: BTreeMap<String, (String, Option<String>)>,
+}
+
+impl Layout {
+    fn sources(&self) -> Vec<Source> {
+        let source = |(volume, (path, shared)): (&String, &(String, Option<String>))| Source {
+            pool: String::new(),
+            name: match self.stack.as_ref().zip(shared.as_ref()) {
+                Some((stack, shared)) => stack::volume_name(stack, shared),
+                None => volume_name(&self.app, None, volume),
+            },
+            keys: [(key::VOLUME, volume), (MOUNT_PATH, path)]
+                .map(|(key, value)| (key.to_owned(), value.clone()))
+                .into(),
+        };
+        self.volumes.iter().map(source).collect()
+    }
+
+    /// Returns the summary of a warning about these volumes.
+    pub fn left_behind(&self) -> String {
+        format!("This change leaves the data of app {} behind", self.app)
+    }
+
+    /// Whether `self` lacks a volume of `before`.
+    pub fn leaves_data(&self, before: &Self) -> bool {
+        let new = self.sources();
+        before
+            .sources()
+            .iter()
+            .any(|old| new.iter().all(|one| one.name != old.name))
+    }
+
+    /// Whether this app has another name than `old`, and the same volumes of its own.
+    pub fn may_replace(&self, old: &Self) -> bool {
+        self.app != old.app
+            && self.volumes == old.volumes
+            && self.volumes.values().any(|(_, shared)| shared.is_none())
+    }
+
+    /// Returns the warning of a plan that destroys the resource of `old`, and creates another one for this app.
+    pub fn replacement_warning(&self, old: &Self, deletes_volumes: bool) -> Issue {
+        let (old, new) = (&old.app, &self.app);
+        let advice = if deletes_volumes {
+            format!(
+                "`on_destroy.delete_volumes` deletes the data of {old}. If this is a rename, add a block `moved {{ from = … to = … }}`, which keeps the volumes. Then run this after the apply"
+            )
+        } else {
+            "If this is a rename, run this after the apply to bring the data along".to_owned()
+        };
+        Issue::new(
+            attribute("name"),
+            format!("This plan destroys app {old}, and app {new} starts without its data"),
+            format!("{advice}:\n\n  homelabctl restore {new} --from {old}"),
+        )
+    }
+
+    /// Returns a warning for each volume of `before` that stays behind. `stored` are the volumes that exist.
+    pub fn warnings(&self, before: &Self, stored: &[StoredVolume]) -> Vec<Issue> {
+        let (app, earlier, today, none) =
+            (&self.app, before.sources(), self.sources(), &Images::new());
+        let origins = match_volumes((&earlier, none), (&today, none), Certainty::Named);
+        let pairs = today
+            .iter()
+            .zip(&origins)
+            .filter_map(|(new, old)| Some((new, (*old)?)))
+            .filter(|(new, old)| new.name != old.name);
+        // One restore brings all volumes of a renamed app.
+        let (renamed, others): (Vec<_>, Vec<_>) = pairs.partition(|(new, old)| {
+            let volume = &new.keys[key::VOLUME];
+            new.name == volume_name(app, None, volume)
+                && old.name == volume_name(&before.app, None, volume)
+        });
+        let warning = |path, pairs: &[(&Source, &Source)], arguments: String| {
+            let (new, old): (Vec<&str>, Vec<&str>) = pairs
+                .iter()
+                .map(|(new, old)| (new.name.as_str(), old.name.as_str()))
+                .unzip();
+            let state = if stored.iter().any(|one| new.contains(&one.name.as_str())) {
+                "with what is in there already"
+            } else {
+                "and starts empty"
+            };
+            let (old, new) = (old.join(", "), new.join(", "));
+            let detail = if self.has_one_replica || self.stack.is_some() {
+                format!(
+                    "Its data stays in {old}. The app gets {new} instead, {state}. To bring the data along, run this after the apply:\n\n  homelabctl restore {app} {arguments}"
+                )
+            } else {
+                "Each replica gets a new volume, and starts empty. The old volumes stay. Change the name back, or copy the data yourself.".to_owned()
+            };
+            Issue::new(path, before.left_behind(), detail)
+        };
+        let mut issues = Vec::from_iter((!renamed.is_empty()).then(|| {
+            warning(
+                attribute("name"),
+                &renamed,
+                format!("--from {}", before.app),
+            )
+        }));
+        for (new, old) in others {
+            issues.push(warning(
+                element("volumes", &new.keys[key::VOLUME]),
+                &[(new, old)],
+                format!("--from {} --into {}", old.name, new.name),
+            ));
+        }
+        // A shared volume stays with its stack.
+        let dropped = earlier.iter().filter(|old| {
+            !origins.contains(&Some(old)) && before.volumes[&old.keys[key::VOLUME]].1.is_none()
+        });
+        issues.extend(dropped.map(|Source { name, keys, .. }| {
+            Issue::new(
+                attribute("volumes"),
+                format!("App {app} starts without its data in {:?}", keys[MOUNT_PATH]),
+                format!("The data stays in {name}, which the app no longer mounts. To copy it into another volume, run this after the apply:\n\n  homelabctl restore {app} --from {name} --into VOLUME"),
+            )
+        }));
+        issues
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Parses `APP STACK KEY:PATH[:SHARED]…`.
+    fn layout(text: &str) -> Layout {
+        let words = Vec::from_iter(text.split(' '));
+        let volume = |word: &&str| {
+            let parts = Vec::from_iter(word.split(':').map(str::to_owned));
+            (parts[0].clone(), (parts[1].clone(), parts.get(2).cloned()))
+        };
+        Layout {
+            app: words[0].to_owned(),
+            stack: Some(words[1].to_owned()),
+            has_one_replica: true,
+            volumes: words[2..].iter().map(volume).collect(),
+        }
+    }
+
+    #[test]
+    fn each_change_that_leaves_data_behind_names_the_restore() {
+        for (before, after, path, command) in [
+            (
+                "db s a:/x b:/y",
+                "pg s a:/x b:/y",
+                "name",
+                "restore pg --from db",
+            ),
+            (
+                "db s a:/x b:/y",
+                "db s c:/x b:/y",
+                "volumes[\"c\"]",
+                "restore db --from db-a --into db-c",
+            ),
+            (
+                "db s a:/x",
+                "db s a:/x:files",
+                "volumes[\"a\"]",
+                "--from db-a --into stack.s.files",
+            ),
+            (
+                "db s a:/x:files",
+                "db t a:/x:files",
+                "volumes[\"a\"]",
+                "--from stack.s.files --into stack.t.files",
+            ),
+            (
+                "db s a:/x b:/y",
+                "db s b:/y",
+                "volumes:",
+                "--from db-a --into VOLUME",
+            ),
+        ] {
+            let found = Vec::from_iter(
+                layout(after)
+                    .warnings(&layout(before), &[])
+                    .iter()
+                    .map(ToString::to_string),
+            );
+            assert!(
+                matches!(&found[..], [only] if only.starts_with(path) && only.ends_with(command)),
+                "{found:#?}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_change_that_keeps_the_volumes_has_no_warning() {
+        for (before, after) in [
+            ("db s a:/x", "db t a:/y b:/z"),
+            ("web s a:/x:files", "www s b:/x:files"),
+        ] {
+            assert_eq!(layout(after).warnings(&layout(before), &[]), []);
+        }
+    }
+}

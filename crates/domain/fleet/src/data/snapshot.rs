@@ -1,0 +1,149 @@
+//! The names of our snapshots, which of them stay, and the lock under which a unit is frozen for one.
+
+use core::time::Duration;
+use std::collections::BTreeSet;
+
+use domain_spec::value::moment::Moment;
+use sha2::{Digest as _, Sha256};
+
+use crate::data::point::PointKind;
+use crate::data::{DataRecord, Freeze, Workloads};
+use crate::observation::Status;
+use crate::view::FleetView;
+use crate::volume_copy::{DATA_ID, StoredVolume, counter};
+
+/// How long a request to freeze may be under way to a member that is cut off.
+const MAX_REQUEST_DELAY: Duration = Duration::from_secs(20 * 60);
+const MAX_FREEZE: Duration = Duration::from_secs(30);
+/// How long scheduled snapshots pause after a longer freeze.
+const LONG_FREEZE_PAUSE: Duration = Duration::from_secs(24 * 60 * 60);
+/// The space that a snapshot or a copy must leave in a pool, in bytes.
+pub const RESERVE: u64 = 256 << 20;
+
+pub fn prefix(kind: PointKind) -> &'static str {
+    match kind {
+        PointKind::Upgrade => "homelab-upgrade-",
+        PointKind::Copy | PointKind::Rescue => "homelab-standby-",
+        PointKind::Backup => "homelab-backup-",
+    }
+}
+
+/// Whether this module has named a snapshot.
+pub fn is_own_snapshot(name: &str) -> bool {
+    [PointKind::Upgrade, PointKind::Copy, PointKind::Backup]
+        .into_iter()
+        .any(|kind| name.starts_with(prefix(kind)))
+}
+
+/// Derives the id from the volumes' creation, because an apply and the agent may both give them their first id.
+fn new_data_id(volumes: &[StoredVolume]) -> String {
+    let created = volumes
+        .iter()
+        .map(|one| format!("{} {}\n", one.name, one.created_at));
+    let digest = Sha256::digest(String::from_iter(created));
+    digest[..8]
+        .iter()
+        .map(|byte| format!("{byte:02x}"))
+        .collect()
+}
+
+impl DataRecord {
+    /// Returns the id that all `volumes` must have. The data counts as new if a volume has lost its id: it was deleted
+    /// and created again.
+    pub fn data_id(&self, volumes: &[StoredVolume]) -> String {
+        let is_recreated = |volume: &StoredVolume| {
+            !volume.config.contains_key(DATA_ID) && self.identified.contains(&volume.name)
+        };
+        // A restore from a backup has given the id of that data only to the volumes in the backup.
+        let identified = volumes
+            .iter()
+            .filter_map(|volume| Some((counter(&volume.config), volume.config.get(DATA_ID)?)));
+        let id = identified
+            .max()
+            .filter(|_| !volumes.iter().any(is_recreated));
+        id.map_or_else(|| new_data_id(volumes), |(_, id)| id.clone())
+    }
+
+    /// Takes the freeze for `holder`. Returns false if another process has it, unless that is still at `expired`.
+    pub fn lock(
+        &mut self,
+        holder: &str,
+        mut workloads: Workloads,
+        expired: Option<&Freeze>,
+        now: Moment,
+    ) -> bool {
+        match &self.freeze {
+            Some(other) if other.holder == holder || Some(other) == expired => {
+                if other.holder != holder {
+                    self.abandoned_freeze = Some((other.clone(), now));
+                }
+                for (app, names) in &other.workloads {
+                    workloads
+                        .entry(app.clone())
+                        .or_default()
+                        .extend(names.iter().cloned());
+                }
+            }
+            Some(_) => return false,
+            None => {}
+        }
+        self.freeze = Some(Freeze {
+            holder: holder.to_owned(),
+            counter: 0,
+            workloads,
+        });
+        true
+    }
+
+    /// Returns the abandoned freeze, if one of its requests has arrived after the thaw.
+    pub fn late_freeze(&self, view: &FleetView<'_>) -> Option<&Freeze> {
+        let (freeze, at) = self
+            .abandoned_freeze
+            .as_ref()
+            .filter(|_| self.freeze.is_none())?;
+        let is_frozen = |(app, names): (&String, &BTreeSet<String>)| {
+            let mut workloads = view
+                .apps
+                .get(app.as_str())
+                .into_iter()
+                .chain(view.jobs.get(app.as_str()))
+                .flat_map(|seen| &seen.workloads);
+            workloads.any(|one| one.status == Status::Other && names.contains(&one.name))
+        };
+        (view.now.since(*at) < MAX_REQUEST_DELAY && freeze.workloads.iter().any(is_frozen))
+            .then_some(freeze)
+    }
+
+    /// Ends the freeze of `holder`. Returns false if another process has taken it, and so may have thawed too early.
+    pub fn unlock(&mut self, holder: &str) -> bool {
+        self.freeze
+            .take_if(|freeze| freeze.holder == holder)
+            .is_some()
+    }
+
+    pub fn record_freeze_time(&mut self, took: Duration, now: Moment) {
+        self.long_freeze = (took > MAX_FREEZE).then_some((now, took.as_secs()));
+    }
+
+    /// Returns why a scheduled snapshot is skipped.
+    pub fn check_schedule(&self, now: Moment) -> Result<(), String> {
+        match self.long_freeze {
+            Some((at, seconds)) if now.since(at) < LONG_FREEZE_PAUSE => Err(format!(
+                "the last snapshot has paused the workloads for {seconds} s, so the agent skips scheduled snapshots for a day. A single volume on a ZFS or btrfs pool needs no such pause"
+            )),
+            _ => Ok(()),
+        }
+    }
+
+    /// Whether a snapshot of a live volume is ours, and no longer needed.
+    pub fn is_obsolete(&self, snapshot: &str) -> bool {
+        let points = self
+            .points
+            .iter()
+            .filter(|point| point.kind != PointKind::Copy || self.standby.is_some());
+        let mut needed = points
+            .flat_map(|point| &point.snapshot)
+            .chain(self.pending.values());
+        is_own_snapshot(snapshot) && needed.all(|name| name != snapshot)
+    }
+}

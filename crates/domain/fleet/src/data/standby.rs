@@ -1,0 +1,175 @@
+//! The rounds of a standby copy.
+//!
+//! A refresh may destroy its target, so a round continues a set of copies only if that is known to be safe. Otherwise it
+//! begins a new set. The old set stays until the new one has two good snapshots.
+
+pub mod loan;
+mod retention;
+
+use serde::{Deserialize, Serialize};
+
+use crate::data::point::{Point, PointKind};
+use crate::data::{Activity, DataRecord};
+use crate::site::Site;
+use crate::unit::Unit;
+use crate::volume_copy::{StoredVolume, VolumeCopy};
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StandbyState {
+    pub copy: VolumeCopy,
+    /// Whether a refresh may be running. A refresh that hangs can resume minutes later.
+    pub is_refreshing: bool,
+}
+
+/// The names of the snapshots of a live volume and of its copy, oldest first.
+#[derive(Debug, Clone, Default)]
+pub struct SnapshotLists {
+    pub live: Vec<String>,
+    pub copy: Vec<String>,
+}
+
+impl SnapshotLists {
+    /// Returns the snapshots to delete on the copy. If the oldest snapshots differ, Incus 6.0 deletes all on ZFS.
+    pub fn only_on_copy(&self) -> impl Iterator<Item = &String> {
+        self.copy.iter().filter(|name| !self.live.contains(name))
+    }
+
+    fn begin_alike(&self) -> bool {
+        self.copy.iter().find(|name| self.live.contains(name)) == self.live.first()
+    }
+}
+
+impl DataRecord {
+    /// Returns the set of copies that a round from `from` to `to` could continue, as far as the record knows.
+    pub fn current_copy(
+        &self,
+        from: &str,
+        to: &str,
+        volumes: &[StoredVolume],
+    ) -> Option<&VolumeCopy> {
+        let copy = &self.standby.as_ref()?.copy;
+        let names = copy
+            .volumes
+            .iter()
+            .map(|source| (&source.pool, &source.name));
+        (copy.from == from
+            && copy.to == to
+            && names.eq(volumes.iter().map(|one| (&one.pool, &one.name))))
+        .then_some(copy)
+    }
+
+    /// Records the start of a round, and returns its set. `point` is the round's snapshot. `lists` has an element for
+    /// each volume of the [`current_copy`](Self::current_copy), or is empty if there is none.
+    pub fn begin_round(
+        &mut self,
+        unit: &Unit,
+        point: &Point,
+        to: &str,
+        lists: &[SnapshotLists],
+    ) -> VolumeCopy {
+        let state = self.standby.take();
+        let set = state.as_ref().map(|state| state.copy.id.clone());
+        let has = |list: &[String], point: &Point| {
+            point
+                .snapshot
+                .as_ref()
+                .is_some_and(|name| list.contains(name))
+        };
+        // A refresh would bring a deleted snapshot back, and Incus lists it before its data arrives.
+        self.points.retain(|one| {
+            one.kind != PointKind::Copy
+                || one.set != set
+                || lists.iter().all(|list| has(&list.copy, one))
+        });
+        let base = self
+            .newest(PointKind::Copy)
+            .find(|one| one.set == set && self.is_after_switch(one));
+        let has_base = base.is_some_and(|base| lists.iter().all(|list| has(&list.live, base)));
+        let is_other_data = |old: &Point| {
+            old.data_id()
+                .zip(point.data_id())
+                .is_some_and(|(old, new)| old != new)
+        };
+        if base.is_some_and(|base| !has_base || is_other_data(base))
+            && let Some(set) = &set
+        {
+            // The live volumes are new, or have lost their snapshots. The copies may be all that is left of the data.
+            self.rescue_set(set);
+        }
+        let is_safe = |state: &StandbyState| {
+            has_base
+                && !state.is_refreshing
+                && (state.copy.from == point.member
+                    && state.copy.to == to
+                    && lists.len() == point.volumes.len())
+                && lists.iter().all(SnapshotLists::begin_alike)
+                && self.newest(PointKind::Copy).any(|one| one.set == set)
+        };
+        let id = state
+            .filter(is_safe)
+            .map_or(point.id.clone(), |state| state.copy.id);
+        // The last set has never been complete, so it may go before the new one is.
+        self.incomplete_set = set.filter(|set| {
+            *set != id && self.points.iter().all(|one| one.set.as_ref() != Some(set))
+        });
+        let copy = VolumeCopy {
+            id,
+            owner: unit.key(),
+            from: point.member.clone(),
+            to: to.to_owned(),
+            volumes: point.volumes.clone(),
+            rounds: 0,
+        };
+        self.standby = Some(StandbyState {
+            copy: copy.clone(),
+            is_refreshing: true,
+        });
+        self.pending
+            .extend(point.snapshot.clone().map(|name| (PointKind::Copy, name)));
+        copy
+    }
+
+    pub fn lists_copy(&self, snapshot: &str) -> bool {
+        self.newest(PointKind::Copy)
+            .any(|point| point.snapshot.as_deref() == Some(snapshot))
+    }
+
+    /// Drops the copy with this snapshot from the list of restore points.
+    pub fn forget_copy(&mut self, snapshot: &str) {
+        self.points.retain(|point| {
+            point.kind != PointKind::Copy || point.snapshot.as_deref() != Some(snapshot)
+        });
+    }
+
+    pub fn is_last_good_copy(&self, snapshot: &str) -> bool {
+        self.newest(PointKind::Copy)
+            .next()
+            .is_some_and(|point| point.snapshot.as_deref() == Some(snapshot))
+    }
+
+    /// Records that all refreshes of the round with the snapshot `point` have ended. `took_ms` is `None` if one failed.
+    ///
+    /// `site` is the present state, if the record [has replaced copies](Self::has_replaced_copies). Their rescue volumes
+    /// may have been lost since the restore.
+    pub fn end_round(&mut self, point: &Point, took_ms: Option<u64>, site: Option<&Site>) {
+        let is_current = self.pending.get(&PointKind::Copy) == point.snapshot.as_ref();
+        let Some(state) = self.standby.as_mut().filter(|_| is_current) else {
+            return;
+        };
+        state.is_refreshing = false;
+        let good = Point {
+            member: state.copy.to.clone(),
+            set: Some(state.copy.id.clone()),
+            took_ms,
+            ..point.clone()
+        };
+        self.pending.remove(&PointKind::Copy);
+        if took_ms.is_some() {
+            self.failures.remove(&Activity::Copy);
+            if let Some(site) = site {
+                self.rescue_last_holders(site, &good.volumes);
+            }
+            self.add_copy(good);
+        }
+    }
+}

@@ -1,0 +1,246 @@
+//! The profiles `runs.<job>.r<N>` and `output.<job>`. A process creates the next number of the first before each step of a
+//! run, so only one process starts a run.
+
+use core::fmt;
+use core::time::Duration;
+
+use domain_spec::app::oci::exit::ExitCode;
+use domain_spec::value::duration;
+use domain_spec::value::moment::Moment;
+use serde::{Deserialize, Serialize};
+
+use crate::store::Fleet;
+use crate::store::unreadable::UnknownFields;
+use crate::unit::Unit;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct RunRecord {
+    /// The number of the latest run.
+    pub count: u64,
+    pub current: Option<Run>,
+    /// The last run that has ended, except for abandoned ones.
+    pub last: Option<Run>,
+    /// Each time of the schedule up to this one has had its run.
+    pub covered: Moment,
+    pub success: Option<Success>,
+    #[serde(flatten)]
+    pub unknown: UnknownFields,
+}
+
+/// The last run that has succeeded.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Success {
+    pub hash: String,
+    /// The owner of the job's stack or app. One that is created again has another owner, and may have other data.
+    pub unit_owner: Option<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Run {
+    pub number: u64,
+    /// Marks the processes and the output of a command.
+    pub id: String,
+    pub trigger: Trigger,
+    /// The revision and the hash of the job.
+    pub revision: u64,
+    pub hash: String,
+    pub unit: Option<Unit>,
+    pub unit_owner: Option<String>,
+    /// The run's own container, or the workload in which its command runs.
+    pub instance: String,
+    /// For a command: its app, and the start time of the workload.
+    pub exec: Option<(String, String)>,
+    pub member: Option<String>,
+    /// The id of the person's process that has begun the run; `None` for the agent.
+    pub process: Option<String>,
+    pub by: String,
+    pub began_at: Moment,
+    /// Set before the request that starts the run.
+    pub started_at: Option<Moment>,
+    pub timeout_seconds: u64,
+    pub stage: Stage,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Trigger {
+    Apply,
+    /// The first time of the schedule that the run covers.
+    Schedule(Moment),
+    /// `homelabctl run`.
+    Manual,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Stage {
+    /// The process that has begun the run creates its container.
+    Preparing,
+    /// The container waits for the network lease of its stack.
+    Guarding,
+    /// The run may have started. No process starts it again.
+    Running,
+    /// Any process stops the run, saves its output, and deletes its container.
+    Ended(Outcome, Moment),
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Outcome {
+    Exited(ExitCode),
+    TimedOut(u64),
+    NotStarted(String),
+    /// The run may have done a part of its work, or all of it.
+    Lost(String),
+    /// A person has stopped the run, or has destroyed the job.
+    Cancelled,
+    /// The run has certainly not started, and doesn't count.
+    Abandoned,
+}
+
+impl Outcome {
+    pub fn is_success(&self) -> bool {
+        matches!(self, Self::Exited(exit) if exit.code == 0)
+    }
+
+    /// Begins the sentence that says what to do after a failure.
+    pub fn remedy(&self) -> &'static str {
+        match self {
+            Self::TimedOut(_) => "Correct the cause or raise `timeout`",
+            _ => "Correct the cause",
+        }
+    }
+}
+
+/// Completes a sentence that begins with the job.
+impl fmt::Display for Outcome {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            _ if self.is_success() => write!(formatter, "has succeeded"),
+            Self::Exited(exit) => write!(formatter, "has failed with {exit}"),
+            Self::TimedOut(seconds) => write!(
+                formatter,
+                "was stopped at its timeout of {}",
+                duration::format(Duration::from_secs(*seconds))
+            ),
+            Self::NotStarted(reason) => write!(formatter, "could not start: {reason}"),
+            Self::Lost(reason) => write!(formatter, "has no result, because {reason}"),
+            Self::Cancelled => write!(formatter, "was cancelled"),
+            Self::Abandoned => write!(formatter, "has not started"),
+        }
+    }
+}
+
+impl Run {
+    pub fn outcome(&self) -> Option<&Outcome> {
+        match &self.stage {
+            Stage::Ended(outcome, _) => Some(outcome),
+            Stage::Preparing | Stage::Guarding | Stage::Running => None,
+        }
+    }
+
+    pub fn ended_at(&self) -> Option<Moment> {
+        match self.stage {
+            Stage::Ended(_, at) => Some(at),
+            Stage::Preparing | Stage::Guarding | Stage::Running => None,
+        }
+    }
+
+    pub fn timeout(&self) -> Duration {
+        Duration::from_secs(self.timeout_seconds)
+    }
+
+    /// Returns the run as the record has it before its start. The agent enforces the timeout by its own clock, so a person's
+    /// slow clock must not count.
+    #[must_use]
+    pub fn starting(&self, fleet: &Fleet, now: Moment) -> Self {
+        Self {
+            started_at: Some(fleet.lead.as_ref().map_or(now, |lead| now.max(lead.at))),
+            stage: Stage::Running,
+            ..self.clone()
+        }
+    }
+}
+
+impl RunRecord {
+    pub const KEY: &str = "user.homelab-ops.runs";
+
+    /// Returns the record in which `run` is the current one.
+    #[must_use]
+    pub fn with_current(&self, run: Run) -> Self {
+        Self {
+            count: self.count.max(run.number),
+            current: Some(run),
+            ..self.clone()
+        }
+    }
+
+    /// Returns the record after the clean-up of the current run.
+    #[must_use]
+    pub fn finished(&self) -> Self {
+        let mut next = self.clone();
+        let run = next.current.take();
+        let Some(run) = run.filter(|run| run.outcome() != Some(&Outcome::Abandoned)) else {
+            return next;
+        };
+        // One run makes up for all times that have passed before its start.
+        if let Trigger::Schedule(time) = run.trigger {
+            next.covered = run.started_at.unwrap_or(run.began_at).max(time);
+        }
+        if run.outcome().is_some_and(Outcome::is_success) {
+            next.success = Some(Success {
+                hash: run.hash.clone(),
+                unit_owner: run.unit_owner.clone(),
+            });
+        }
+        next.last = Some(run);
+        next
+    }
+
+    /// Returns the record for a job that succeeds a destroyed one of the same name.
+    #[must_use]
+    pub fn without_results(&self) -> Self {
+        Self {
+            last: None,
+            success: None,
+            ..self.clone()
+        }
+    }
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Output {
+    /// The number of the run.
+    pub run: u64,
+    pub text: String,
+    /// Whether the beginning is missing.
+    pub is_truncated: bool,
+}
+
+impl Output {
+    pub const KEY: &str = "user.homelab-ops.output";
+    /// The bytes that stay of a run. Each pass of the agent reads them.
+    pub const LIMIT: usize = 64 << 10;
+
+    /// Keeps the whole lines at the end of `text`.
+    pub fn new(run: u64, text: &str) -> Self {
+        let start = text.ceil_char_boundary(text.len().saturating_sub(Self::LIMIT));
+        let rest = &text[start..];
+        let lines = rest.split_once('\n').map(|(_, lines)| lines);
+        let lines = lines.filter(|lines| start > 0 && !lines.is_empty());
+        Self {
+            run,
+            text: lines.unwrap_or(rest).to_owned(),
+            is_truncated: start > 0,
+        }
+    }
+
+    pub fn profile_name(job: &str) -> String {
+        format!("output.{job}")
+    }
+
+    pub fn job_of(profile: &str) -> Option<&str> {
+        profile.strip_prefix("output.")
+    }
+}

@@ -1,0 +1,203 @@
+//! Decides the next step of a run that any process may follow, and which containers earlier runs have left.
+
+use core::time::Duration;
+
+use domain_spec::app::oci::exit::{self, ExitCode};
+
+use super::exec::Progress;
+use super::record::{Outcome, Run, Stage, Trigger};
+use crate::observation::{MemberStatus, Observation, Status, Workload};
+use crate::store::fence;
+use crate::store::rollout_record::truncate_error;
+use crate::unit::Unit;
+use crate::view::{self, FleetView};
+
+/// How long a request to start a run may be under way.
+const START_TIME: Duration = Duration::from_secs(60);
+
+/// How long the list of instances may lag behind the record.
+const LIST_LAG: Duration = Duration::from_secs(5);
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Step {
+    Wait,
+    /// Store this outcome.
+    End(Outcome),
+    /// Stop the run, save its output, delete its container, and store [`RunRecord::finished`](super::RunRecord::finished).
+    CleanUp,
+}
+
+/// What the following process knows besides the fleet.
+#[derive(Debug, Clone, Default)]
+pub struct Follower {
+    /// How long it has followed the run.
+    pub elapsed: Duration,
+    /// How long the status of the run's instance has been the same.
+    pub unchanged_for: Duration,
+    /// Only the agent's clock dates the runs of other processes.
+    pub is_agent: bool,
+    /// What the log of a stopped container or the output of a command says.
+    pub progress: Progress,
+}
+
+impl Run {
+    fn observation<'a>(&self, view: &'a FleetView<'_>, job: &str) -> Option<&'a Observation> {
+        match &self.exec {
+            Some((app, _)) => view.apps.get(app.as_str()),
+            None => view.jobs.get(job),
+        }
+    }
+
+    /// Returns the run's container, or the workload of its command.
+    pub fn workload<'a>(&self, view: &'a FleetView<'_>, job: &str) -> Option<&'a Workload> {
+        let workload = self.observation(view, job)?.workload(&self.instance);
+        workload.filter(|one| one.status.is_reachable())
+    }
+
+    /// Returns the member of the run if it is offline.
+    pub fn offline_member<'a>(&'a self, view: &FleetView<'_>) -> Option<&'a str> {
+        let member = self.member.as_deref();
+        member.filter(|member| view::is_offline(view, member))
+    }
+
+    /// Returns the run after `homelabctl stop`, or why it can't be stopped.
+    pub fn cancelled(&self, view: &FleetView<'_>) -> Result<Self, String> {
+        if let Some(member) = self.offline_member(view) {
+            return Err(format!(
+                "its member {member} is offline. If it is off, run `homelabctl fence-confirm {member}`"
+            ));
+        }
+        let outcome = self.outcome().cloned().unwrap_or(Outcome::Cancelled);
+        Ok(Self {
+            stage: Stage::Ended(outcome, self.ended_at().unwrap_or(view.now)),
+            ..self.clone()
+        })
+    }
+
+    pub fn next_step(&self, view: &FleetView<'_>, job: &str, follower: &Follower) -> Step {
+        let is_destroyed = !view.fleet.has_job(job);
+        match self.stage {
+            Stage::Ended(..) => return Step::CleanUp,
+            // Only the process that has begun the run starts it, and only after it has stored the next stage.
+            Stage::Preparing | Stage::Guarding => return Step::End(Outcome::Abandoned),
+            Stage::Running => {}
+        }
+        let lost = |reason: String| Step::End(Outcome::Lost(reason));
+        if let Some(member) = self.offline_member(view) {
+            // A member that has only lost its cable still runs the job.
+            return if is_destroyed || self.is_cut_off(view, member) {
+                lost(format!("member {member} has failed"))
+            } else {
+                Step::Wait
+            };
+        }
+        let Some(workload) = self.workload(view, job) else {
+            return if follower.unchanged_for < LIST_LAG || self.is_silent(view, job) {
+                Step::Wait
+            } else {
+                lost(format!("{} is gone", self.instance))
+            };
+        };
+        // The log of a container that has never started is that of an earlier one with its name.
+        if self.exec.is_some() || workload.ever_started {
+            match &follower.progress {
+                Progress::Exited(code) => return Step::End(Outcome::Exited(*code)),
+                Progress::NotStarted(reason) => {
+                    return Step::End(Outcome::NotStarted(reason.clone()));
+                }
+                Progress::Unknown | Progress::Begun => {}
+            }
+        }
+        let is_off = matches!(workload.status, Status::Stopped | Status::Evacuated);
+        let (has_started, is_interrupted) = match &self.exec {
+            Some((_, start)) => (
+                follower.progress != Progress::Unknown,
+                is_off || workload.started_at != *start,
+            ),
+            None => (workload.ever_started, is_off),
+        };
+        let age = self.started_at.filter(|_| follower.is_agent);
+        let age = age.map_or(Duration::ZERO, |at| view.now.since(at));
+        match (has_started, is_interrupted) {
+            (false, _) if follower.elapsed < START_TIME => Step::Wait,
+            // The output of a command may have been deleted.
+            (false, _) if self.exec.is_some() => lost("its start was interrupted".to_owned()),
+            (false, _) => Step::End(Outcome::Abandoned),
+            // Incus lists a container as stopped while it starts.
+            (true, true) if self.exec.is_none() && follower.unchanged_for < START_TIME => {
+                Step::Wait
+            }
+            (true, true) => lost(format!("{} was interrupted", self.instance)),
+            (true, false) if age.max(follower.elapsed) > self.timeout() => {
+                Step::End(Outcome::TimedOut(self.timeout_seconds))
+            }
+            // A migration must not stop half-way. OpenTofu also destroys a job to repeat its interrupted create.
+            (true, false) if is_destroyed && self.trigger != Trigger::Apply => {
+                Step::End(Outcome::Cancelled)
+            }
+            (true, false) => Step::Wait,
+        }
+    }
+
+    /// Whether the run can no longer reach anything, although its member is only known to be offline.
+    fn is_cut_off(&self, view: &FleetView<'_>, member: &str) -> bool {
+        let has_failed_over = |unit: &Unit| {
+            let data = view.fleet.data_of(unit);
+            data.is_some_and(|data| data.stale.iter().any(|stale| stale.member == member))
+        };
+        fence::is_confirmed(view, member) || self.unit.as_ref().is_some_and(has_failed_over)
+    }
+
+    /// Whether Incus on the member of the run doesn't answer, so that the list says nothing about the instance.
+    fn is_silent(&self, view: &FleetView<'_>, job: &str) -> bool {
+        let seen = self.observation(view, job);
+        let mut members = view.members.iter();
+        members
+            .any(|one| Some(&one.name) == self.member.as_ref() && one.status == MemberStatus::Other)
+            || seen.is_some_and(|seen| {
+                seen.unclear.contains(&self.instance) || seen.workload(&self.instance).is_some()
+            })
+    }
+}
+
+impl Outcome {
+    /// Judges a start that Incus has reported as failed. It also does that for a program that exits at once.
+    pub fn of_failed_start(error: &str, log: &str) -> Option<Self> {
+        let reason = match Progress::from_log(log) {
+            Progress::Exited(_) => return None,
+            Progress::NotStarted(reason) => reason,
+            Progress::Unknown | Progress::Begun => start_failure(error, log),
+        };
+        Some(Self::NotStarted(reason))
+    }
+}
+
+impl Progress {
+    /// Reads the log of a stopped container.
+    pub fn from_log(log: &str) -> Self {
+        if exit::has_failed_to_start(log) || exit::exec_error(log).is_some() {
+            return Self::NotStarted(start_failure("LXC has failed to start its container", log));
+        }
+        ExitCode::from_log(log).map_or(Self::Unknown, Self::Exited)
+    }
+}
+
+fn start_failure(error: &str, log: &str) -> String {
+    exit::exec_error(log)
+        .unwrap_or_else(|| truncate_error(format!("{error}\n{}", exit::start_errors(log)).trim()))
+}
+
+/// Returns the containers of the runs of `job` that have ended. Their member was offline at that time.
+pub fn leftovers<'a>(view: &'a FleetView<'_>, job: &str) -> Vec<&'a str> {
+    let Some((record, seen)) = view.fleet.jobs.get(job).zip(view.jobs.get(job)) else {
+        return Vec::new();
+    };
+    let current = record.runs.current.as_ref().map(|run| run.number);
+    // The list may be newer than the record, and so have the container of a later run.
+    let ended = seen.workloads.iter().filter(|one| {
+        one.status.is_reachable()
+            && one.generation <= record.runs.count
+            && Some(one.generation) != current
+    });
+    ended.map(|one| one.name.as_str()).collect()
+}

@@ -1,0 +1,25 @@
+//! What is known about a cluster: the records in the fleet project, and what Incus reports.
+//!
+//! Each record has the methods that check it and advance it.
+
+pub mod data;
+pub mod facts;
+pub mod health;
+pub mod helper;
+pub mod interruption;
+pub mod job;
+pub mod member;
+pub mod moves;
+pub mod observation;
+pub mod operation;
+pub mod report;
+pub mod root_disk;
+pub mod site;
+pub mod store;
+#[cfg(any(test, feature = "testing"))]
+pub mod testing;
+pub mod unapplied_secrets;
+pub mod unit;
+pub mod view;
+pub mod volume_config;
+pub mod volume_copy;

@@ -1,0 +1,70 @@
+//! Finds the copy of a move that is the last holder of its data.
+
+use super::MoveRecord;
+use super::abort::ABORTED;
+use super::old_data::rescue_set;
+use crate::data::point::{Point, PointKind};
+use crate::site::Site;
+use crate::volume_copy::{Source, StoredVolume};
+
+impl MoveRecord {
+    /// Returns the copy of a move as a rescue point, if the move has lost the volumes that have the same data.
+    pub fn orphaned_copy(&self, site: &Site) -> Option<Point> {
+        // A destroy deletes the original on purpose.
+        site.fleet.protection(&self.unit)?;
+        let point = if self.error.as_deref() == Some(ABORTED) {
+            self.copy_of_aborted_move(site)?
+        } else {
+            self.last_good_round(site)?
+        };
+        Some(Point {
+            images: site.fleet.images_of(&self.unit),
+            ..point
+        })
+    }
+
+    /// Returns the last good round, if the move has lost its original. After the commit, it must also have lost a new volume.
+    fn last_good_round(&self, site: &Site) -> Option<Point> {
+        let copy = &self.copy;
+        if self.restore.is_some() || copy.rounds == 0 {
+            return None;
+        }
+        let is_committed = self.retired.contains(&copy.id) || self.deletable.contains(&copy.id);
+        let has_original = |old: &Source| {
+            let is_retired =
+                |one: &StoredVolume| rescue_set(copy, &old.name, one) == Some(&copy.id);
+            let mut here = site.volumes.iter().filter(|one| one.member == copy.from);
+            here.any(|one| one.name == old.name || is_retired(one))
+                || is_committed && self.old_volume(old, site).is_some()
+        };
+        let has_old_volumes =
+            site.is_reachable(&copy.from) && copy.volumes.iter().all(has_original);
+        let has_new_volumes = is_committed && self.check_clones(site).is_ok();
+        let point = Point {
+            member: copy.to.clone(),
+            set: Some(copy.id.clone()),
+            snapshot: Some(copy.snapshot(copy.rounds)),
+            volumes: copy.volumes.clone(),
+            ..Point::new(copy.id.clone(), PointKind::Rescue, self.since)
+        };
+        (!has_old_volumes && !has_new_volumes && point.exists(&site.volumes)).then_some(point)
+    }
+
+    /// Returns the copy that an aborted move has committed, if the way back has lost its member or a volume.
+    ///
+    /// The point needs no snapshot. The apps were stopped for the last round, and no refresh runs after the commit.
+    fn copy_of_aborted_move(&self, site: &Site) -> Option<Point> {
+        if site.is_reachable(&self.copy.to) && self.check_clones(site).is_ok() {
+            return None;
+        }
+        let point_of = |id: &String| Point {
+            id: id.clone(),
+            set: Some(id.clone()),
+            ..self.rescue_point(self.since)
+        };
+        let committed = self.retired.iter().chain(self.deletable.iter().rev());
+        committed
+            .map(point_of)
+            .find(|point| point.exists(&site.volumes))
+    }
+}

@@ -1,0 +1,90 @@
+//! Tells the user what a planned restore does.
+
+use super::Restore;
+use crate::moves::MoveRecord;
+use crate::observation::Workload;
+use crate::report::in_seconds;
+use crate::site::Site;
+use crate::volume_copy::{Source, StoredVolume};
+use crate::{interruption, root_disk};
+
+impl MoveRecord {
+    /// Describes a planned restore, one sentence per line.
+    pub fn describe_restore(&self, site: &Site) -> Vec<String> {
+        let Some(
+            restore @ Restore {
+                point,
+                images,
+                replaced: (replaced, current),
+                ..
+            },
+        ) = &self.restore
+        else {
+            return Vec::new();
+        };
+        let unit = &self.unit;
+        let mut lines = vec![if point.is_left_behind() {
+            format!("The {unit} stops, and starts with a copy of {point}.")
+        } else {
+            format!(
+                "The {unit} stops, and starts with the data of {point}, which is {} old.",
+                in_seconds(self.since, point.at)
+            )
+        }];
+        lines.extend(site.fleet.stopped_notice(unit));
+        lines.extend(interruption::of_stop(&site.fleet, &unit.apps(&site.fleet)));
+        for (app, seen) in &site.apps {
+            let is_replaced = |one: &Workload| self.place.iter().all(|place| *place == one.place);
+            lines.extend(root_disk::warnings(&site.fleet, app, seen, is_replaced));
+        }
+        if self.copy.from != self.copy.to {
+            lines.push(format!("It then runs on {}.", self.copy.to));
+        }
+        for (app, image) in images
+            .iter()
+            .filter(|(app, image)| current.get(*app) != Some(image))
+        {
+            lines.push(format!(
+                "App {app} gets the image of that time, {} ({}).",
+                image.reference.as_str(),
+                image.digest.as_deref().unwrap_or_default()
+            ));
+        }
+        let mut kept = site.wanted_volumes(unit);
+        kept.retain(|one| self.copy.volumes.iter().all(|new| new.name != one.name));
+        lines.extend(restore.describe_volumes(&self.copy.volumes, &kept));
+        lines.extend(replaced.iter().map(|source| {
+            format!(
+                "The current data of {} stays as a rescue volume.",
+                source.name
+            )
+        }));
+        if !self.abandons() && !replaced.is_empty() && site.fleet.stopped_notice(unit).is_none() {
+            lines.push(format!(
+                "If the {unit} fails on the restored data, it returns to the current data."
+            ));
+        }
+        lines
+    }
+}
+
+impl Restore {
+    /// Describes how the `new` and the `kept` volumes differ from those of the point.
+    pub fn describe_volumes(&self, new: &[Source], kept: &[StoredVolume]) -> Vec<String> {
+        let point = &self.point;
+        let changed = self.origins.iter().map(|(new, old)| match old {
+            Some(old) => format!("Volume {new} gets the data of {old}."),
+            None => format!("Volume {new} starts empty, because it gets no data of {point}."),
+        });
+        let unused = point
+            .volumes
+            .iter()
+            .filter(|old| kept.iter().all(|one| one.name != old.name))
+            .filter(|old| new.iter().all(|one| self.origin(&one.name) != Some(old)));
+        let unused = unused.map(|Source { name, .. }| format!("No volume gets the data of {name}. A restore with `--from {name} --into VOLUME` would choose one."));
+        let kept = kept
+            .iter()
+            .map(|one| format!("Volume {} keeps its current data.", one.name));
+        changed.chain(unused).chain(kept).collect()
+    }
+}

@@ -1,0 +1,99 @@
+//! Notes in a unit's [`DataRecord`] that a restore or a failover has replaced its volumes.
+
+use domain_spec::value::moment::Moment;
+
+use super::MoveRecord;
+use crate::data::point::{Point, PointKind};
+use crate::data::{Activity, DataRecord, Stale, Workloads};
+use crate::site::Site;
+use crate::store::run::HEARTBEAT_TIMEOUT;
+
+impl DataRecord {
+    /// Records that a restore replaces the live volumes. It may be called again.
+    pub fn record_switch(&mut self, moving: &MoveRecord, site: &Site, now: Moment) {
+        let Some(restore) = moving
+            .restore
+            .as_ref()
+            .filter(|_| self.switched_to.as_ref() != Some(&moving.copy.id))
+        else {
+            return;
+        };
+        let rescue = moving.rescue_point(now);
+        let is_awaited = |point: &Point| {
+            self.stale
+                .iter()
+                .any(|stale| Some(&stale.id) == point.set.as_ref())
+        };
+        self.points = self
+            .points
+            .iter()
+            .filter(|point| point.exists(&site.volumes) || is_awaited(point))
+            .cloned()
+            .collect();
+        self.rescue_last_holders(site, &moving.copy.volumes);
+        // The snapshots of the live volumes stay with them.
+        self.points
+            .iter_mut()
+            .filter(|point| point.set.is_none())
+            .for_each(|point| point.set.clone_from(&rescue.set));
+        if moving.abandons() {
+            let mut workloads = Workloads::new();
+            for (app, workload) in moving.old_workloads(site) {
+                workloads
+                    .entry(app.to_owned())
+                    .or_default()
+                    .insert(workload.name.clone());
+            }
+            self.stale.push(Stale {
+                id: rescue.id.clone(),
+                member: rescue.member.clone(),
+                volumes: rescue.volumes.clone(),
+                workloads,
+            });
+        }
+        // The abort of a move brings the data back to where it was.
+        if moving.copy.from != moving.copy.to && moving.retired.is_empty() {
+            let (former, home) = self.relocated.get_or_insert_default();
+            former.insert(moving.copy.from.clone());
+            home.clone_from(&moving.copy.to);
+        }
+        for (app, image) in &restore.images {
+            // A restore that returns to a refused image undoes an earlier restore.
+            if self
+                .refused_images
+                .get(app)
+                .is_some_and(|digest| Some(digest) == image.digest.as_ref())
+                || moving.error.is_some()
+            {
+                self.refused_images.remove(app);
+            } else if let Some(left) = restore
+                .left
+                .get(app)
+                .filter(|left| Some(*left) != image.digest.as_ref())
+            {
+                self.refused_images.insert(app.clone(), left.clone());
+            }
+        }
+        // A person has chosen this data, so it gets backups whatever the repository has.
+        self.backup.starts_again |= !restore.is_failover;
+        self.backup.starts_again &= moving.error.is_none();
+        self.switched_at = Some(self.switch_time(site, now));
+        (self.switched_to, self.freeze) = (Some(rescue.id.clone()), None);
+        // A round that is still running copies the replaced data.
+        self.pending.remove(&PointKind::Copy);
+        if restore.is_failover {
+            self.failures.remove(&Activity::Copy);
+        }
+        self.points
+            .extend(Some(rescue).filter(|point| !point.volumes.is_empty()));
+    }
+
+    /// Returns `now` by the clock of the acting agent, which dates the copies and backups. A person's clock may be wrong.
+    fn switch_time(&self, site: &Site, now: Moment) -> Moment {
+        let now = site.fleet.lead.as_ref().map_or(now, |lead| {
+            now.clamp(lead.at, lead.at.plus(HEARTBEAT_TIMEOUT))
+        });
+        let earlier = self.newest(PointKind::Copy).chain(&self.backup.last);
+        earlier.map(|point| point.at).fold(now, Moment::max)
+    }
+}

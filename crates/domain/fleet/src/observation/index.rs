@@ -1,0 +1,100 @@
+//! Indexes the instance list by app, so that observing all apps walks the list only once.
+
+use std::collections::BTreeMap;
+
+use domain_spec::app::key;
+use domain_spec::app::oci::Config;
+
+use super::{ListedInstance, Member, Observation, classify};
+use crate::store::rollout_record::RolloutRecord;
+
+/// An index of Incus's instance list. Each `usize` in a `Vec` is a position in that list.
+#[derive(Debug, Clone, Default)]
+pub struct Index {
+    /// The instances relevant to each app. For the app `web`, these are the instances whose config names `web` as their
+    /// app, and all instances called `web-…`, because their names could collide with a new workload.
+    by_app: BTreeMap<String, Vec<usize>>,
+    /// The instances on members that don't answer.
+    unclear: Vec<usize>,
+    /// The number of instances on each member.
+    load: BTreeMap<String, usize>,
+}
+
+impl Index {
+    pub fn new(seen: &[ListedInstance]) -> Self {
+        let mut by_app: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
+        let mut load: BTreeMap<&str, usize> = BTreeMap::new();
+        let mut unclear = Vec::new();
+        for (position, instance) in seen.iter().enumerate() {
+            if let Some(member) = &instance.member {
+                *load.entry(member).or_default() += 1;
+            }
+            let Some(config) = &instance.config else {
+                unclear.push(position);
+                continue;
+            };
+            let by_name = instance
+                .name
+                .match_indices('-')
+                .map(|(end, _)| &instance.name[..end]);
+            for app in by_name.chain(config.get(key::APP).map(String::as_str)) {
+                let positions = by_app.entry(app).or_default();
+                if positions.last() != Some(&position) {
+                    positions.push(position);
+                }
+            }
+        }
+        Self {
+            by_app: owned(by_app),
+            unclear,
+            load: owned(load),
+        }
+    }
+
+    /// Returns the observation of `app`. `seen` must be the same list that was passed to [`Index::new`].
+    pub fn of_app(
+        &self,
+        app: &str,
+        seen: &[ListedInstance],
+        members: &[Member],
+        work: &RolloutRecord,
+    ) -> Observation {
+        let positions = self
+            .by_app
+            .get(app)
+            .into_iter()
+            .flatten()
+            .chain(&self.unclear);
+        let near: Vec<&ListedInstance> = positions
+            .filter_map(|position| seen.get(*position))
+            .collect();
+        Observation {
+            load: self.load.clone(),
+            ..classify::of_app(app, &near, members, work)
+        }
+    }
+}
+
+/// Returns the observation of `app`. To observe several apps, build one [`Index`] instead.
+pub fn of_app(
+    app: &str,
+    seen: &[ListedInstance],
+    members: &[Member],
+    work: &RolloutRecord,
+) -> Observation {
+    Index::new(seen).of_app(app, seen, members, work)
+}
+
+fn owned<T>(map: BTreeMap<&str, T>) -> BTreeMap<String, T> {
+    map.into_iter()
+        .map(|(name, value)| (name.to_owned(), value))
+        .collect()
+}
+
+/// Returns the configs of the instances of an app.
+pub fn configs_of_app<'a>(app: &str, instances: &'a [ListedInstance]) -> Vec<&'a Config> {
+    let configs = instances.iter().filter_map(|one| one.config.as_ref());
+    configs
+        .filter(|config| config.get(key::APP).is_some_and(|name| name == app))
+        .collect()
+}

@@ -1,0 +1,71 @@
+//! The requests to move workloads, which a revision stores.
+
+use std::collections::BTreeMap;
+
+use domain_spec::app::AppSpec;
+use serde::{Deserialize, Serialize};
+
+use crate::observation::Workload;
+use crate::store::rollout_record::RolloutRecord;
+use crate::store::{AppRecord, Progress};
+
+/// The workloads that must leave their member, by instance name.
+pub type Relocations = BTreeMap<String, Relocation>;
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Relocation {
+    pub to: String,
+    /// The reason, for the history.
+    pub reason: String,
+}
+
+impl Relocation {
+    /// Returns the relocations that bring `workloads` to the member `to`.
+    pub fn of_all<'a>(
+        workloads: impl IntoIterator<Item = &'a Workload>,
+        to: &str,
+        reason: &str,
+    ) -> Relocations {
+        let relocation = || Self {
+            to: to.to_owned(),
+            reason: reason.to_owned(),
+        };
+        workloads
+            .into_iter()
+            .map(|one| (one.name.clone(), relocation()))
+            .collect()
+    }
+}
+
+/// Whether a relocation takes the instance itself along. Otherwise a new generation replaces it.
+pub fn migrates(spec: &AppSpec, workload: &Workload) -> bool {
+    spec.live_migration && workload.spec == spec.hash()
+}
+
+impl AppRecord {
+    /// Returns the rollout record from which a process continues with the highest revision.
+    pub fn current_work(&self) -> RolloutRecord {
+        self.continued(self.work.clone())
+    }
+
+    /// Makes `work` a record of the highest revision. Until that revision is rolled out, its relocations apply.
+    pub fn continued(&self, mut work: RolloutRecord) -> RolloutRecord {
+        if self.progress() != Progress::Done || work.revision != self.revision() {
+            let unfinished = self
+                .resume_info()
+                .filter(|_| self.progress() != Progress::Done);
+            work.relocations = unfinished
+                .map(|info| info.relocations.clone())
+                .unwrap_or_default();
+        }
+        work.revision = self.revision();
+        work.is_stopped = self.stopped().is_some();
+        let unfinished = self
+            .resume_info()
+            .filter(|_| self.progress() != Progress::Done);
+        work.restart_requests = unfinished
+            .map(|info| info.restart_requests.clone())
+            .unwrap_or_default();
+        work
+    }
+}

@@ -1,0 +1,113 @@
+//! The stop and the restarts that a revision stores.
+
+use std::collections::BTreeMap;
+
+use domain_spec::app::AppSpec;
+use domain_spec::value::moment::Moment;
+use serde::{Deserialize, Serialize};
+
+use crate::observation::Workload;
+use crate::report::Finding;
+use crate::store::rollout_record::RolloutRecord;
+use crate::store::{AppRecord, Fleet};
+use crate::unit::Unit;
+
+/// The workloads to restart, each with the start time of the run that must end.
+pub type RestartRequests = BTreeMap<String, String>;
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Stopped {
+    pub by: String,
+    pub since: Moment,
+    /// The spec that a start rolls out. Its `placement` is the declared one, whatever has moved the app.
+    pub pending: Option<AppSpec>,
+}
+
+impl Stopped {
+    pub fn note(&self, app: &str) -> Finding {
+        let changes = if self.pending.is_some() {
+            ", which also rolls out its changes"
+        } else {
+            ""
+        };
+        Finding::new(
+            format!("App {app} was stopped by {}", self.by),
+            format!("It stays off until you run `homelabctl start {app}`{changes}."),
+        )
+        .since(self.since)
+    }
+
+    /// Returns what an apply of `new` publishes instead. Only the protection of the data changes at once.
+    pub fn defer(&self, current: &AppSpec, new: AppSpec, declared: &AppSpec) -> (AppSpec, Self) {
+        let mut current = current.clone();
+        if new.stack == current.stack {
+            current.protection.clone_from(&new.protection);
+        }
+        let pending = (new != current).then(|| AppSpec {
+            placement: declared.placement.clone(),
+            ..new
+        });
+        (
+            current,
+            Self {
+                pending,
+                ..self.clone()
+            },
+        )
+    }
+}
+
+impl AppRecord {
+    pub fn stopped(&self) -> Option<&Stopped> {
+        self.resume_info()?.stopped.as_deref()
+    }
+
+    pub fn pending(&self) -> Option<&AppSpec> {
+        self.stopped()?.pending.as_ref()
+    }
+
+    /// Returns the spec of the last apply, also if it waits for a start.
+    pub fn declared(&self) -> Option<AppSpec> {
+        let current = self.spec()?;
+        Some(self.pending().map_or_else(
+            || current.clone(),
+            |pending| pending.clone().with_member_of(current),
+        ))
+    }
+}
+
+impl Fleet {
+    /// Returns what a move or a restore of `unit` means for its stopped apps.
+    pub fn stopped_notice(&self, unit: &Unit) -> Option<String> {
+        let mut stopped = unit.apps(self);
+        stopped.retain(|app| self.apps[app].stopped().is_some());
+        (!stopped.is_empty()).then(|| {
+            format!(
+                "These apps stay stopped, so nothing checks them on the new volumes: {}.",
+                stopped.join(", ")
+            )
+        })
+    }
+
+    /// Returns why a move or a restore could not start the running apps of a stack. An app may need all earlier ones.
+    pub fn check_can_start(&self, unit: &Unit) -> Result<(), String> {
+        let (mut apps, is_stopped) = (unit.apps(self).into_iter(), |app: &String| {
+            self.apps[app].stopped().is_some()
+        });
+        match apps.find(is_stopped).zip(apps.find(|app| !is_stopped(app))) {
+            // An unfinished move refuses both commands, and a restore may be its only way out.
+            Some((stopped, running)) if !self.moves.contains_key(unit) => Err(format!(
+                "app {running} may not start while app {stopped} is stopped. First run `homelabctl stop --stack {}`, or `homelabctl start {stopped}`",
+                unit.name()
+            )),
+            _ => Ok(()),
+        }
+    }
+}
+
+impl RolloutRecord {
+    /// Whether a restart was requested, and the workload has not started since.
+    pub fn must_restart(&self, workload: &Workload) -> bool {
+        self.restart_requests.get(&workload.name) == Some(&workload.started_at)
+    }
+}

@@ -1,0 +1,54 @@
+//! The last output of an app's failed workload. The rollout deletes that workload, and Incus then serves none of its logs.
+
+use domain_spec::app::AppSpec;
+use domain_spec::app::place::Place;
+use domain_spec::value::moment::Moment;
+use serde::{Deserialize, Serialize};
+
+use crate::job::record::Output;
+use crate::observation::Observation;
+
+const PREFIX: &str = "failed-output.";
+
+/// The profile `failed-output.<app>`. It stays until a rollout of the app succeeds.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FailedOutput {
+    pub workload: String,
+    /// When the output was read.
+    pub at: Moment,
+    pub text: String,
+    /// Whether the beginning is missing.
+    pub is_truncated: bool,
+}
+
+impl FailedOutput {
+    pub const KEY: &str = "user.homelab-ops.failed-output";
+
+    /// Keeps as much of `text` as a job would.
+    pub fn new(workload: &str, at: Moment, text: &str) -> Self {
+        let Output {
+            text, is_truncated, ..
+        } = Output::new(0, text);
+        Self {
+            workload: workload.to_owned(),
+            at,
+            text,
+            is_truncated,
+        }
+    }
+
+    pub fn profile_name(app: &str) -> String {
+        format!("{PREFIX}{app}")
+    }
+
+    pub fn app_of(profile: &str) -> Option<&str> {
+        profile.strip_prefix(PREFIX)
+    }
+
+    /// Returns the place of the workload, if the app still has that place.
+    pub fn place(&self, spec: &AppSpec, seen: &Observation) -> Option<Place> {
+        let generation = self.workload.rsplit_once("-g")?.1.parse().ok()?;
+        seen.places(spec.replicas)
+            .find(|place| spec.workload_name(place, generation) == self.workload)
+    }
+}

@@ -1,0 +1,57 @@
+//! The record that confirms that a member is off.
+
+use std::collections::BTreeMap;
+
+use domain_spec::value::moment::Moment;
+use serde::{Deserialize, Serialize};
+
+use crate::store::Fleet;
+use crate::view::FleetView;
+
+/// The author of a [`FenceRecord`] that follows from a dead lease.
+pub const SANLOCK: &str = "sanlock";
+
+/// Returns the `outages` for which a person has confirmed that the member is off. A dead lease only shows that the
+/// member has lost a disk.
+pub fn confirmations(
+    fleet: &Fleet,
+    outages: &BTreeMap<String, String>,
+) -> BTreeMap<String, String> {
+    let mut confirmed = outages.clone();
+    confirmed.retain(|member, outage| {
+        fleet
+            .fences
+            .get(member)
+            .is_some_and(|fence| fence.outage == *outage && fence.by != SANLOCK)
+    });
+    confirmed
+}
+
+pub fn is_confirmed(view: &FleetView<'_>, member: &str) -> bool {
+    confirmations(view.fleet, view.outages).contains_key(member)
+}
+
+/// The profile `fence.<member>`: the confirmation that a member is off, by a person or by sanlock.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FenceRecord {
+    pub by: String,
+    pub at: Moment,
+    /// The member's last heartbeat. The confirmation doesn't count for a later outage, which has a later heartbeat.
+    pub outage: String,
+}
+
+impl FenceRecord {
+    pub const KEY: &str = "user.homelab-ops.fence";
+
+    pub fn profile_name(member: &str) -> String {
+        format!("fence.{member}")
+    }
+
+    pub fn member_of(profile: &str) -> Option<&str> {
+        profile.strip_prefix("fence.")
+    }
+
+    pub fn evidence(&self) -> String {
+        format!("{} has confirmed that its member is off", self.by)
+    }
+}

@@ -1,0 +1,92 @@
+//! Looks up the declared protection of a unit in the fleet's entries.
+
+use std::collections::BTreeSet;
+
+use domain_spec::app::AppSpec;
+use domain_spec::protection::{Backup, Protection, Standby};
+
+use crate::store::Fleet;
+use crate::unit::Unit;
+
+/// Sets `AppRecord::forbids_autostart`.
+pub(crate) fn mark_autostart(fleet: &mut Fleet) {
+    let has_agent = fleet.agent().is_some();
+    let is_forbidden = |app: &&String| {
+        let unit = fleet.unit_of(app);
+        fleet.apps[*app].stopped().is_some()
+            || has_agent && fleet.standby(&unit).is_some()
+            || fleet
+                .moves
+                .get(&unit)
+                .is_some_and(|(_, record)| record.is_on_trial())
+    };
+    for app in Vec::from_iter(fleet.apps.keys().filter(is_forbidden).cloned()) {
+        fleet.apps.entry(app).or_default().forbids_autostart = true;
+    }
+}
+
+impl Fleet {
+    /// Whether the agents keep the unit under a lease.
+    pub fn needs_network_lease(&self, unit: &Unit) -> bool {
+        self.has_auto_failover(unit) && self.agent().is_some()
+    }
+
+    /// Whether any unit needs a lease, or any member still has to give one up.
+    pub fn uses_network_leases(&self) -> bool {
+        let mut units = self.protected_units().into_iter();
+        self.lease_members.values().any(|member| member.is_guarding)
+            || units.any(|unit| self.needs_network_lease(&unit))
+    }
+
+    /// Returns the protection of an app or a stack, unless that is destroyed or unreadable.
+    pub fn protection(&self, unit: &Unit) -> Option<&Protection> {
+        match unit {
+            Unit::App(name) => {
+                let record = self
+                    .apps
+                    .get(name)
+                    .filter(|record| !record.is_destroyed())?;
+                record
+                    .spec()
+                    .filter(|spec| spec.stack.is_none())
+                    .map(|spec| &spec.protection)
+            }
+            Unit::Stack(name) => self.stack(name)?.spec.as_ref().map(|spec| &spec.protection),
+        }
+    }
+
+    pub fn standby(&self, unit: &Unit) -> Option<&Standby> {
+        self.protection(unit)?.standby.as_ref()
+    }
+
+    pub fn has_auto_failover(&self, unit: &Unit) -> bool {
+        self.protection(unit)
+            .is_some_and(Protection::has_auto_failover)
+    }
+
+    pub fn backup(&self, unit: &Unit) -> Option<&Backup> {
+        self.protection(unit)?.backup.as_ref()
+    }
+
+    /// Returns the units that declare a protection, or still have a record of one.
+    pub fn protected_units(&self) -> BTreeSet<Unit> {
+        let apps = self.apps.iter().filter(|(_, record)| {
+            record
+                .spec()
+                .is_some_and(|spec| spec.protection.is_active())
+        });
+        let apps = apps.map(|(name, _)| Unit::App(name.clone()));
+        let stacks = self.stacks.keys().cloned().map(Unit::Stack);
+        let declared = apps
+            .chain(stacks)
+            .filter(|unit| self.protection(unit).is_some_and(Protection::is_active));
+        declared.chain(self.data.keys().cloned()).collect()
+    }
+
+    /// Returns the published specs of a unit's apps.
+    pub fn specs_of<'a>(&'a self, unit: &Unit) -> impl Iterator<Item = &'a AppSpec> + use<'a> {
+        unit.apps(self)
+            .into_iter()
+            .filter_map(|app| self.apps.get(&app)?.spec())
+    }
+}

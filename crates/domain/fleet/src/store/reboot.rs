@@ -1,0 +1,157 @@
+//! The record of a rolling reboot, and which process runs it.
+
+use core::time::Duration;
+
+use domain_spec::value::moment::Moment;
+use serde::{Deserialize, Serialize};
+
+use crate::store::Fleet;
+use crate::store::history::{EventKind, of_member};
+use crate::store::unreadable::UnknownFields;
+
+/// How long a member may take to come back, and how long its apps may take after that.
+pub const PHASE_TIMEOUT: Duration = Duration::from_secs(20 * 60);
+
+/// How long a failed round keeps the agent from beginning another one.
+const FAILURE_RETENTION: Duration = Duration::from_secs(20 * 60 * 60);
+/// Why a round stops if no process has worked on it within the time limit.
+pub const STALLED: &str = "it has not advanced for 20 minutes";
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Claim {
+    /// The round belongs to the caller.
+    Own,
+    /// Store this record, which gives the round to the caller.
+    Take(Box<RebootRecord>),
+    /// Leave the round to the other process.
+    Yield,
+}
+
+impl RebootRecord {
+    /// Decides for the process `run`, or with `None` for the agent. `has_worked` says whether it has had the round before.
+    pub fn claim(&self, run: Option<String>, has_worked: bool, now: Moment) -> Claim {
+        if self.run == run {
+            Claim::Own
+        } else if run.is_none() && has_worked {
+            // A person's process has taken its round back, for example after its endpoint has rebooted.
+            Claim::Yield
+        } else {
+            // With a start in the future, the phase would never time out.
+            Claim::Take(Box::new(Self {
+                run,
+                since: self.since.min(now),
+                ..self.clone()
+            }))
+        }
+    }
+
+    /// Whether a process will bring the round to its end. Without an agent, only the next command continues the round of a
+    /// process that was killed.
+    pub(crate) fn is_attended(&self, fleet: &Fleet, now: Moment) -> bool {
+        let is_alive = self
+            .run
+            .as_ref()
+            .is_some_and(|run| fleet.runs.contains_key(run));
+        !matches!(self.phase, Phase::Failed(_))
+            && (fleet.agent().is_some() || is_alive && self.is_recent(now))
+    }
+
+    /// Whether the phase is within its time limit. A record that no process ends blocks nothing after that.
+    pub fn is_recent(&self, now: Moment) -> bool {
+        now.since(self.since) < PHASE_TIMEOUT
+    }
+
+    pub const KEY: &str = "user.homelab-ops.reboot";
+    /// The name in `reboot.<name>.r<N>`. A fleet has one round at a time.
+    pub const NAME: &str = "members";
+
+    pub fn has_more_to_reboot(&self) -> bool {
+        !self.members.is_empty() && !matches!(self.phase, Phase::Failed(_))
+    }
+
+    #[must_use]
+    pub fn in_phase(&self, phase: Phase, now: Moment) -> Self {
+        Self {
+            phase,
+            since: now,
+            ..self.clone()
+        }
+    }
+
+    /// Returns the record that a cancelled process leaves: the agent sees a member that is going down back, and stops.
+    pub fn cancelled(&self, now: Moment) -> Option<Self> {
+        let member = self
+            .members
+            .first()
+            .filter(|_| self.phase == Phase::Rebooting)?;
+        Some(Self {
+            members: vec![member.clone()],
+            run: None,
+            cancelled_at: Some(now),
+            ..self.clone()
+        })
+    }
+
+    /// Returns the members that are left, except those whose reboot another process has added to the history.
+    pub fn unconfirmed(&self, fleet: &Fleet) -> Vec<String> {
+        let has_rebooted = |member: &str| {
+            fleet.history.values().any(|event| {
+                event.kind == EventKind::Reboot
+                    && event.subject == of_member(member)
+                    && event.at >= self.since
+            })
+        };
+        let left = self.members.iter().filter(|member| !has_rebooted(member));
+        left.cloned().collect()
+    }
+
+    /// Whether the round has failed so recently that the agent leaves the record, and begins no new round.
+    pub fn blocks_next_round(&self, now: Moment) -> bool {
+        matches!(self.phase, Phase::Failed(_)) && now.since(self.since) < FAILURE_RETENTION
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RebootRecord {
+    /// The members that are left. The first one is next, or is rebooting.
+    pub members: Vec<String>,
+    pub phase: Phase,
+    /// When the phase began.
+    pub since: Moment,
+    /// The start of the agent on the rebooting member, before its reboot. A new start shows a boot on any system.
+    pub agent_start: Option<String>,
+    /// The member that has rebooted last.
+    pub previous: Option<String>,
+    /// Whether the agent has begun the round, which then ends with the maintenance window.
+    pub is_scheduled: bool,
+    pub by: String,
+    /// The id of the person's process that runs the round; `None` for the agent.
+    pub run: Option<String>,
+    /// The project of the workloads.
+    pub project: String,
+    /// When a person has cancelled the round.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cancelled_at: Option<Moment>,
+    #[serde(flatten)]
+    pub unknown: UnknownFields,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Phase {
+    /// Waits until all members are online and all apps are healthy. Moves the units with `failover = "auto"` away.
+    Checking,
+    Rebooting,
+    Failed(String),
+}
+
+impl Fleet {
+    /// Returns the member that a rolling reboot has taken down, or is about to.
+    pub fn rebooting(&self) -> Option<&str> {
+        let (_, record) = self
+            .reboot
+            .as_ref()
+            .filter(|(_, record)| record.phase == Phase::Rebooting)?;
+        record.members.first().map(String::as_str)
+    }
+}

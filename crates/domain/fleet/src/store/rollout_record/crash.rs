@@ -1,0 +1,83 @@
+//! The recorded crashes of an app's workloads.
+
+use std::collections::BTreeMap;
+
+use domain_spec::app::oci::exit::ExitCode;
+use domain_spec::app::place::Place;
+use domain_spec::value::moment::Moment;
+use serde::{Deserialize, Serialize};
+
+use crate::observation::{Observation, Status, Workload};
+use crate::store::rollout_record::RolloutRecord;
+use crate::store::rollout_record::notes::StopCause;
+
+/// Only for display. Version 0.2 drops it when it writes a rollout record.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct CrashRecord {
+    /// The restarts after crashes and failed checks, by instance name.
+    pub restarts: BTreeMap<String, u32>,
+    pub last: Option<Crash>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Crash {
+    pub workload: String,
+    pub place: Place,
+    pub generation: u64,
+    /// When the run began, in Incus's format.
+    pub started_at: String,
+    /// When the crash was noticed.
+    pub at: Moment,
+    pub exit: Option<ExitCode>,
+}
+
+impl Crash {
+    /// Returns `None` unless the workload is stopped, and neither a person, a rollout nor a reboot is known to have done that.
+    pub fn of(
+        workload: &Workload,
+        seen: &Observation,
+        work: &RolloutRecord,
+        exit: Option<ExitCode>,
+        now: Moment,
+    ) -> Option<Self> {
+        let stop = work.stop_of(workload);
+        // Without an agent, only the code tells `incus stop` from a crash. SIGTERM gives 143.
+        let is_orderly = exit.is_some_and(|exit| matches!(exit.code, 0 | 143));
+        let has_crashed = workload.status == Status::Stopped
+            && workload.ever_started
+            && !work.is_pending_delete(workload)
+            && !seen.missed_autostart.contains(&workload.name)
+            && stop.map_or(!is_orderly, |stop| stop.by == StopCause::Itself);
+        has_crashed.then(|| Self {
+            workload: workload.name.clone(),
+            place: workload.place.clone(),
+            generation: workload.generation,
+            started_at: workload.started_at.clone(),
+            at: stop.map_or(now, |stop| stop.at),
+            exit,
+        })
+    }
+}
+
+impl CrashRecord {
+    pub(crate) fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// Records a crash once, however often its restart is tried.
+    pub fn add(&mut self, crash: Crash, seen: &Observation) {
+        if self.last.as_ref().is_none_or(|last| {
+            (&last.workload, &last.started_at) != (&crash.workload, &crash.started_at)
+        }) {
+            self.count_restart(&crash.workload, seen);
+            self.last = Some(crash);
+        }
+    }
+
+    pub fn count_restart(&mut self, workload: &str, seen: &Observation) {
+        self.restarts
+            .retain(|name, _| seen.workload(name).is_some());
+        *self.restarts.entry(workload.to_owned()).or_default() += 1;
+    }
+}

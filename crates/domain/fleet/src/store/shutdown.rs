@@ -1,0 +1,104 @@
+//! The shutdown of the whole site.
+//!
+//! Without a quorum, Incus can't read a workload's stop signal or its grace period. So the last member to shut down would
+//! kill its apps. `homelabctl shutdown` stops all workloads while the quorum lasts, and marks them as Incus marks those
+//! that it stops itself. The next boot is then the same as one after a power cut.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use domain_spec::app::AppType;
+use domain_spec::value::moment::Moment;
+use serde::{Deserialize, Serialize};
+
+use crate::observation::{Status, Workload};
+use crate::report::Finding;
+use crate::view::FleetView;
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ShutdownRecord {
+    pub by: String,
+    pub since: Moment,
+    /// The start time of each running agent, by machine. Another time shows a boot, whatever the clocks say.
+    pub agents: BTreeMap<String, String>,
+    /// The workloads to stop, each with the start time of the run that ends.
+    pub workloads: BTreeMap<String, String>,
+}
+
+impl ShutdownRecord {
+    pub const PROFILE: &str = "shutdown";
+    pub const KEY: &str = "user.homelab-ops.shutdown";
+
+    /// Whether other operations wait. Only an agent deletes the record after the boot, so without one nothing may wait.
+    pub fn suspends_operations(&self) -> bool {
+        !self.agents.is_empty()
+    }
+
+    /// Whether the agent ends the shutdown, because a member has booted.
+    pub fn is_over(&self, view: &FleetView<'_>) -> bool {
+        let has_booted = |(machine, start): (&String, &String)| {
+            self.agents.get(machine).is_some_and(|then| then != start)
+        };
+        !self.suspends_operations() || agent_starts(view).iter().any(has_booted)
+    }
+
+    /// Returns the workloads that the shutdown has stopped, and that have not run since. An app follows those that it may
+    /// need. A workload that a rollout or a move has taken out of service is left out.
+    pub fn stopped<'a>(&self, view: &'a FleetView<'_>) -> Vec<&'a Workload> {
+        let mut stopped = Vec::new();
+        for app in apps_by_unit(view).concat() {
+            let (record, seen) = (&view.fleet.apps[&app], &view.apps[app.as_str()]);
+            if record.stopped().is_some() || view.fleet.switching_move(&app).is_some() {
+                continue;
+            }
+            stopped.extend(seen.workloads.iter().filter(|one| {
+                one.status == Status::Stopped
+                    && self.workloads.get(&one.name) == Some(&one.started_at)
+                    && !one.released
+                    && !record.work.is_pending_delete(one)
+                    && record.work.stop_of(one).is_none()
+            }));
+        }
+        stopped
+    }
+
+    pub fn finding(&self) -> Finding {
+        Finding::new(
+            format!("{} has prepared the shutdown of the site", self.by),
+            "The apps start at the next boot. To start them now, run `homelabctl shutdown --cancel`.",
+        )
+        .since(self.since)
+    }
+}
+
+/// Returns the shutdown that keeps the apps off now. In a fleet without an agent, the record outlasts the boot.
+pub fn current<'a>(view: &FleetView<'a>) -> Option<&'a ShutdownRecord> {
+    let record = view.fleet.shutdown.as_ref()?;
+    let mut workloads = view.apps.values().flat_map(|seen| &seen.workloads);
+    let is_current = record.suspends_operations()
+        || workloads.all(|one| one.status != Status::Running) && !record.stopped(view).is_empty();
+    is_current.then_some(record)
+}
+
+pub fn agent_starts(view: &FleetView<'_>) -> BTreeMap<String, String> {
+    let agents = view
+        .agents()
+        .into_iter()
+        .flat_map(|all| &all.seen.workloads);
+    agents
+        .filter(|one| one.status == Status::Running)
+        .filter_map(|one| Some((one.place.machine()?.to_owned(), one.started_at.clone())))
+        .collect()
+}
+
+/// Returns the apps of each unit in the order of their start. The agents are left out, because Incus stops them.
+pub fn apps_by_unit(view: &FleetView<'_>) -> Vec<Vec<String>> {
+    let is_wanted = |app: &String| {
+        let spec = view.fleet.apps[app].spec();
+        view.apps.contains_key(app.as_str())
+            && spec.is_some_and(|spec| spec.r#type != AppType::Agent)
+    };
+    let units = BTreeSet::from_iter(view.apps.keys().map(|app| view.fleet.unit_of(app)));
+    let apps = units.iter().map(|unit| unit.apps(view.fleet));
+    apps.map(|apps| apps.into_iter().filter(is_wanted).collect())
+        .collect()
+}

@@ -1,0 +1,73 @@
+//! Finds the changes of secrets that an apply leaves out, because their version is unchanged.
+
+use std::collections::BTreeSet;
+
+use domain_spec::app::declared::Declared;
+use domain_spec::app::secret::{PreviousRevision, SecretMap, Secrets};
+use domain_spec::value::given::Given;
+use domain_spec::value::issue::{Issue, attribute};
+
+use crate::store::Fleet;
+use crate::unit::Unit;
+
+/// Returns a warning for `secrets_wo` and one for `node_secrets_wo`. They have names, and never a value.
+pub fn unapplied(declared: &Declared, given: &Secrets, stored: PreviousRevision<'_>) -> Vec<Issue> {
+    let (spec, Some(secrets)) = (stored.spec, stored.secrets) else {
+        return Vec::new();
+    };
+    // A configuration may have the version without the values.
+    let shared = differing(&given.shared, &secrets.shared).filter(|_| declared.secrets.is_set());
+    // A new machine gets its secrets without a new version.
+    let of_machines = given
+        .machines
+        .iter()
+        .filter_map(|(machine, given)| Some(differing(given, secrets.machines.get(machine)?)));
+    let unit = Unit::App(spec.name.clone());
+    let same = |declared: &Given<u64>, stored: Option<u64>| {
+        stored.filter(|stored| declared.known() == Some(stored))
+    };
+    let shared = same(&declared.secrets_version, spec.secrets)
+        .and_then(|version| warning(&unit, "secrets_wo", shared, version));
+    let of_machines = same(&declared.node_secrets_version, spec.node_secrets)
+        .and_then(|version| warning(&unit, "node_secrets_wo", of_machines.flatten(), version));
+    shared.into_iter().chain(of_machines).collect()
+}
+
+/// Like [`unapplied`], for `backup_secrets_wo` with its declared `version`.
+pub fn unapplied_for_backup(
+    fleet: &Fleet,
+    unit: &Unit,
+    given: &SecretMap,
+    version: u64,
+) -> Option<Issue> {
+    let stored = fleet
+        .backup_secrets
+        .get(unit)
+        .filter(|stored| stored.version == version)?;
+    warning(
+        unit,
+        "backup_secrets_wo",
+        differing(given, &stored.values.shared),
+        version,
+    )
+}
+
+pub fn warning<'a>(
+    unit: &Unit,
+    name: &'static str,
+    secrets: impl Iterator<Item = &'a str>,
+    version: u64,
+) -> Option<Issue> {
+    let secrets = Vec::from_iter(BTreeSet::from_iter(secrets)).join(", ");
+    (!secrets.is_empty()).then(|| Issue::new(attribute(name), format!("The {unit} has other secrets than the configuration: {secrets}"), format!(
+            "It keeps its stored secrets. Check the values of your variables. If you have changed `{name}` on purpose, set \
+             `{name}_version = {}`. A database or a backup repository must get a new password first.",
+            version.saturating_add(1)
+        )))
+}
+
+/// Returns the names of the changed, the added and the removed secrets.
+pub fn differing<'a>(given: &'a SecretMap, stored: &'a SecretMap) -> impl Iterator<Item = &'a str> {
+    let names = given.keys().chain(stored.keys()).map(String::as_str);
+    names.filter(|name| given.get(*name) != stored.get(*name))
+}

@@ -1,0 +1,123 @@
+//! Finds what a network lease can't cover. The lease stops only the packets of a container's bridged NICs, so the old
+//! workload must have no other way to a client or to shared data.
+
+use std::collections::BTreeMap;
+
+use domain_fleet::facts::Facts;
+use domain_fleet::unit::Unit;
+use domain_spec::app::device::{device_path, devices_of_profiles, is_true};
+use domain_spec::app::{AppSpec, Kind, VolumeClass};
+use domain_spec::protection::declared::at;
+use domain_spec::value::issue::{Issue, Step, element};
+use domain_workloads::rollout::relocation::ties;
+
+const MAC_FILTERING: &str = "security.mac_filtering";
+
+/// A property of an app, such as "has the proxy device web", with its reason and its remedy.
+type Obstacle = (String, &'static str);
+
+pub(super) fn check_project(unit: &Unit, facts: &Facts) -> Option<Issue> {
+    facts.forbids_low_level().then(|| {
+        Issue::new(
+            at("standby", "failover"),
+            format!("The project {:?} forbids raw.lxc", facts.project),
+            format!(
+                "The automatic failover of {unit} needs a start hook in `raw.lxc`. Run `incus project set {} \
+                 restricted.containers.lowlevel=allow`, or remove `standby.failover`.",
+                facts.project
+            ),
+        )
+    })
+}
+
+/// Returns each reason why `spec` can't fail over automatically, at the app's attribute.
+pub(super) fn check_app(spec: &AppSpec, facts: &Facts) -> Vec<Issue> {
+    let mut found: Vec<(Vec<Step>, Obstacle)> = Vec::new();
+    if spec.workload.kind == Kind::Vm {
+        let help = "A member can cut off only containers. Run the app in a container.";
+        found.push((
+            at("workload", "kind"),
+            ("is a virtual machine".to_owned(), help),
+        ));
+    }
+    if spec.service.is_some() && spec.address().is_none() {
+        let help = "Its clients would keep using the address of the failed member. Set `service.address` to a free address of your LAN.";
+        found.push((
+            at("service", "address"),
+            ("has a service without an address".to_owned(), help),
+        ));
+    }
+    for (name, _) in spec.mounts.iter().filter(|(_, mount)| !mount.read_only) {
+        let help = "The old workload could still write to that folder. Set `read_only = true`, or keep the data in `volumes`.";
+        found.push((
+            element("mounts", name),
+            (format!("has the writable mount {name}"), help),
+        ));
+    }
+    for (name, volume) in &spec.volumes {
+        if volume.class == VolumeClass::Replicated {
+            let help = "The old workload could still write to the shared pool. Use a local volume.";
+            found.push((
+                element("volumes", name),
+                (format!("has the replicated volume {name}"), help),
+            ));
+        }
+    }
+    // The rest of the spec, so that nothing is reported twice.
+    let mut rest = spec.clone();
+    rest.mounts.retain(|_, mount| mount.read_only);
+    for (name, device) in &spec.workload.devices {
+        if let Some(obstacle) = check_device(name, device, facts) {
+            found.push((device_path(name, "type"), obstacle));
+            rest.workload.devices.remove(name);
+        }
+    }
+    for (name, device) in &devices_of_profiles(spec, &facts.profiles) {
+        let obstacle = check_device(&format!("{name} of a profile"), device, facts);
+        found.extend(obstacle.map(|obstacle| (at("workload", "profiles"), obstacle)));
+    }
+    for tie in ties(&rest) {
+        let help = "Another member may not have it. Remove it, set `same_everywhere = true` on a folder that all members share, or list the device in `workload.devices_everywhere`.";
+        found.push((Vec::new(), (format!("uses {tie}"), help)));
+    }
+    let issue = |(path, (what, help)): (Vec<Step>, Obstacle)| {
+        let summary = format!("App {} can't fail over automatically: it {what}", spec.name);
+        Issue::new(path, summary, help)
+    };
+    found.into_iter().map(issue).collect()
+}
+
+fn check_device(name: &str, device: &BTreeMap<String, String>, facts: &Facts) -> Option<Obstacle> {
+    let text = |key: &str| device.get(key).map_or("", String::as_str);
+    // The same apply may create a network that is missing now.
+    let is_bridged = match text("network") {
+        "" => text("nictype") == "bridged",
+        network => facts
+            .networks
+            .get(network)
+            .is_none_or(|kind| kind == "bridge"),
+    };
+    let is_unfiltered = !text(MAC_FILTERING).is_empty() && !is_true(text(MAC_FILTERING));
+    let is_writable_source = !["", "tmpfs:"].contains(&text("source"))
+        && !text("source").starts_with("cloud-init:")
+        && !is_true(text("readonly"));
+    match text("type") {
+        "proxy" => Some((
+            format!("has the proxy device {name}"),
+            "A member can't cut off a proxy device. Use a `service` with an `address` instead.",
+        )),
+        "nic" | "infiniband" if !is_bridged => Some((
+            format!("has the NIC {name}, which is not bridged"),
+            "A member can cut off only bridged NICs. Attach the NIC to a bridge, such as `network = \"incusbr0\"`.",
+        )),
+        "nic" if is_unfiltered => Some((
+            format!("turns off `{MAC_FILTERING}` on the NIC {name}"),
+            "A member cuts a workload off by its MAC address. Remove that key, and the agent sets it.",
+        )),
+        "disk" if is_writable_source => Some((
+            format!("has the writable disk {name}"),
+            "The old workload could still write to that disk. Keep the data in `volumes`.",
+        )),
+        _ => None,
+    }
+}

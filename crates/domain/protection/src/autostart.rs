@@ -1,0 +1,120 @@
+//! Decides who starts a workload after its member boots.
+//!
+//! A member that returns after a failover must not start its old workload. Incus starts workloads before it accepts a
+//! request to stop them. So a workload with a standby has its autostart off, and the agent starts it.
+//! The same holds while a move starts a workload, because an abort may leave its member, and while an app is stopped.
+
+use std::collections::BTreeMap;
+
+use domain_fleet::data::standby::StandbyState;
+use domain_fleet::observation::marks::AUTOSTART_KEY;
+use domain_fleet::observation::{LAST_POWER, Observation};
+use domain_fleet::store::{AppRecord, Fleet};
+use domain_fleet::unit::Unit;
+use domain_fleet::volume_config::Config;
+use domain_spec::app::device::is_true;
+use domain_workloads::render::autostart::{AUTOSTART, keys};
+
+/// A change of a workload's config. An empty value removes a key.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Change {
+    pub workload: String,
+    pub description: String,
+    pub keys: BTreeMap<String, String>,
+}
+
+/// Returns the keys that keep a stopped workload off at a boot, and the values that a rollback gives back.
+/// `own` is the workload's config, and `expanded` includes its profiles.
+pub fn disable(own: &Config, expanded: &Config) -> (Config, Config) {
+    let (mut keys, mut saved) = (Config::new(), Config::new());
+    if own.get(LAST_POWER).is_some_and(|power| power == "RUNNING") {
+        keys.insert(LAST_POWER.to_owned(), "STOPPED".to_owned());
+    }
+    if expanded.get(AUTOSTART).is_some_and(|value| is_true(value)) {
+        keys.insert(AUTOSTART.to_owned(), "false".to_owned());
+        let before = own.get(AUTOSTART).cloned().unwrap_or_default();
+        saved.insert(AUTOSTART.to_owned(), before);
+    }
+    (keys, saved)
+}
+
+/// Returns the keys that undo [`disable`]. There are none if the agent has taken the autostart over meanwhile.
+pub fn restore(own: &Config, saved: Config) -> Config {
+    if own.contains_key(AUTOSTART_KEY) {
+        return Config::new();
+    }
+    saved
+}
+
+/// Returns why `unit` must not start elsewhere while its member `home` is offline.
+pub fn check_off(fleet: &Fleet, unit: &Unit, home: &str) -> Result<(), String> {
+    // A copy begins only once the autostart is off, and `stale_standbys` covers an autostart that has come back.
+    let is_taken_over = fleet.agent().is_some()
+        && fleet
+            .data_of(unit)
+            .is_some_and(|record| record.standby.is_some());
+    let is_declared_off = || fleet.specs_of(unit).all(|spec| keys(spec).is_empty());
+    if fleet.standby(unit).is_some() && (is_taken_over || is_declared_off()) {
+        return Ok(());
+    }
+    Err(format!(
+        "member {home} would start {unit} again when it returns"
+    ))
+}
+
+/// Returns the standby states that an apply of `applied` must delete before it publishes.
+///
+/// An unfinished removal of the agent or of a standby leaves the state, although Incus may have the autostart back. If
+/// the apply declares either again, [`check_off`] would trust that state.
+pub fn stale_standbys<'a>(fleet: &'a Fleet, applied: &Unit) -> Vec<(&'a Unit, &'a StandbyState)> {
+    let has_agent = fleet.agent().is_some();
+    let is_stale = |unit: &Unit| {
+        fleet
+            .protection(unit)
+            .is_some_and(|declared| !has_agent || unit == applied && declared.standby.is_none())
+    };
+    let stale = fleet.data.iter().filter(|(unit, _)| is_stale(unit));
+    stale
+        .filter_map(|(unit, (_, record))| Some((unit, record.standby.as_ref()?)))
+        .collect()
+}
+
+/// Returns the changes that hand the autostart of an app's workloads to the agent, or back to Incus.
+pub fn changes(record: &AppRecord, seen: &Observation) -> Vec<Change> {
+    let Some(spec) = record.spec().filter(|_| !record.is_destroyed()) else {
+        return Vec::new();
+    };
+    let change = |one: &domain_fleet::observation::Workload| {
+        let keys = match (
+            record.forbids_autostart,
+            seen.started_by_agent.contains(&one.name),
+        ) {
+            (true, false) => keys(spec),
+            (false, true) => {
+                // With `true`, Incus would start a replaced workload beside its successor.
+                let declared = spec
+                    .workload
+                    .config
+                    .get(AUTOSTART)
+                    .filter(|value| !(one.released && is_true(value)))
+                    .cloned()
+                    .unwrap_or_default();
+                [
+                    (AUTOSTART.to_owned(), declared),
+                    (AUTOSTART_KEY.to_owned(), String::new()),
+                ]
+                .into()
+            }
+            _ => return None,
+        };
+        (!keys.is_empty()).then(|| Change {
+            workload: one.name.clone(),
+            description: one.description.clone(),
+            keys,
+        })
+    };
+    let workloads = seen.workloads.iter().filter(|one| {
+        one.status.is_reachable() && one.ever_started && !record.work.is_pending_delete(one)
+    });
+    workloads.filter_map(change).collect()
+}

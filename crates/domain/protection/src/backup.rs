@@ -1,0 +1,6 @@
+//! Decides how restic makes, keeps and deletes backups.
+
+pub mod cache;
+pub mod repository;
+pub mod restic;
+pub mod retention;

@@ -1,0 +1,232 @@
+//! Decides when the agent copies and backs up a unit's data, and what else it must do for that data.
+
+use core::time::Duration;
+
+use domain_fleet::data::point::{Images, Point, PointKind};
+use domain_fleet::data::{Activity, DataRecord, Freeze};
+use domain_fleet::operation::{self, Kind, Operation, State, Target};
+use domain_fleet::store::{Fleet, Progress};
+use domain_fleet::unit::Unit;
+use domain_fleet::view::{FleetView, is_offline};
+use domain_spec::protection::schedule::TimeOfDay;
+use domain_spec::value::moment::Moment;
+
+use super::{autostart, failover};
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Duty {
+    /// Restarts the unit from its newest copy.
+    FailOver,
+    /// Thaws the workloads of a freeze whose holder has ended.
+    Thaw(Freeze),
+    /// Deletes the old workloads on a member that has returned after a failover, and keeps its data as rescue volumes.
+    Retire,
+    Copy,
+    Backup,
+    RestoreTest,
+    /// Deletes the scratch space with this id, whose process has ended.
+    Sweep(String),
+}
+
+/// Whether the agent of this project looks after the unit.
+pub fn is_own(view: &FleetView<'_>, unit: &Unit) -> bool {
+    view.fleet.is_in_project(unit, view.project)
+}
+
+/// Returns why the unit's volumes can't be read: their member is offline, or a move may be changing them.
+pub fn check_in_place(view: &FleetView<'_>, unit: &Unit) -> Result<(), String> {
+    if let Some(home) = failover::home(view, unit).filter(|home| is_offline(view, home)) {
+        return Err(format!("member {home} is offline. See `homelabctl status`"));
+    }
+    match blocker(view, unit, Activity::Copy) {
+        Some(one) if one.is_move() || one.state == State::Unreadable => Err(one.refusal()),
+        _ => Ok(()),
+    }
+}
+
+/// Returns the operation that an activity of `unit` must wait for.
+pub(crate) fn blocker(view: &FleetView<'_>, unit: &Unit, activity: Activity) -> Option<Operation> {
+    let standby = view
+        .fleet
+        .data_of(unit)
+        .and_then(|record| Some(record.standby.as_ref()?.copy.to.as_str()));
+    let (kind, other) = match activity {
+        Activity::Copy => (Kind::Copy, standby),
+        Activity::Backup | Activity::Maintenance => (Kind::Backup, None),
+        Activity::Failover => (Kind::Failover, standby),
+    };
+    // A server without a cluster has no member names.
+    let home = failover::home(view, unit).map_or(Target::AllMembers, Target::Member);
+    let targets = [Target::Unit(unit), home]
+        .into_iter()
+        .chain(other.map(Target::Member));
+    operation::blocker(view.fleet, kind, &Vec::from_iter(targets), view.now)
+}
+
+/// Describes the operation that may have made a copy or a backup fail, for example by stopping a workload in its freeze.
+pub fn disturbance(
+    before: &Fleet,
+    after: &Fleet,
+    unit: &Unit,
+    activity: Activity,
+    now: Moment,
+) -> Option<String> {
+    let kind = match activity {
+        Activity::Copy => Kind::Copy,
+        Activity::Backup => Kind::Backup,
+        Activity::Maintenance | Activity::Failover => return None,
+    };
+    let is_changed = |app: &String| before.app(app).revision() != after.app(app).revision();
+    let running = operation::check(after, kind, &[Target::Unit(unit)], now).err();
+    running.or_else(|| {
+        unit.apps(before)
+            .iter()
+            .any(is_changed)
+            .then(|| format!("{unit} has changed meanwhile"))
+    })
+}
+
+fn may_begin(view: &FleetView<'_>, unit: &Unit, activity: Activity) -> bool {
+    !unit.apps(view.fleet).is_empty()
+        && failover::home(view, unit).is_none_or(|home| !is_offline(view, home))
+        && blocker(view, unit, activity).is_none()
+}
+
+pub fn is_being_applied(view: &FleetView<'_>, unit: &Unit) -> bool {
+    unit.apps(view.fleet)
+        .iter()
+        .filter_map(|app| view.fleet.apps.get(app))
+        .any(|record| matches!(record.progress(), Progress::WithApply(_)))
+}
+
+/// Returns the changes of the autostart for all apps.
+pub fn autostart_changes(view: &FleetView<'_>) -> Vec<autostart::Change> {
+    let apps = view
+        .apps
+        .iter()
+        .filter_map(|(app, seen)| Some((*app, view.fleet.apps.get(*app)?, seen)));
+    let free = apps.filter(|(app, record, _)| {
+        record.admission_state(app).check(view.project).is_ok()
+            && view.fleet.unreadable_of(&view.fleet.unit_of(app)).is_none()
+    });
+    free.flat_map(|(_, record, seen)| autostart::changes(record, seen))
+        .collect()
+}
+
+/// Returns when the next copy is due; `None` if the unit has no standby, or can't be copied now.
+pub fn next_copy(view: &FleetView<'_>, unit: &Unit) -> Option<Moment> {
+    copy_time(view, unit).filter(|_| may_begin(view, unit, Activity::Copy))
+}
+
+/// Like [`next_copy`], whatever else is running.
+pub(crate) fn copy_time(view: &FleetView<'_>, unit: &Unit) -> Option<Moment> {
+    let standby = view.fleet.standby(unit)?;
+    // A copy allows a failover, so Incus must no longer start the workloads.
+    let is_pending = |app: &String| {
+        view.fleet
+            .apps
+            .get(app)
+            .zip(view.apps.get(app.as_str()))
+            .is_some_and(|(record, seen)| !autostart::changes(record, seen).is_empty())
+    };
+    if unit.apps(view.fleet).iter().any(is_pending) {
+        return None;
+    }
+    let Some(record) = view.fleet.data_of(unit) else {
+        return Some(view.now);
+    };
+    let has_moved = record
+        .standby
+        .as_ref()
+        .is_none_or(|state| Some(state.copy.from.as_str()) != failover::home(view, unit));
+    let last = record
+        .newest(PointKind::Copy)
+        .next()
+        .filter(|point| !has_moved && fits_declaration(view, unit, point));
+    Some(next(
+        view,
+        unit,
+        record,
+        Activity::Copy,
+        last,
+        standby.every(),
+        None,
+    ))
+}
+
+/// Whether a copy has all volumes of the unit, and was made with its current images.
+fn fits_declaration(view: &FleetView<'_>, unit: &Unit, copy: &Point) -> bool {
+    let digests = |images: &Images| {
+        Vec::from_iter(
+            images
+                .iter()
+                .map(|(app, image)| (app.clone(), image.digest.clone())),
+        )
+    };
+    let declared = view.fleet.declared_volumes(unit, view.project);
+    digests(&copy.images) == digests(&view.fleet.images_of(unit))
+        && declared
+            .iter()
+            .all(|one| copy.volumes.iter().any(|source| one.has_name(&source.name)))
+}
+
+/// Returns when the next backup is due; `None` if the unit has no `backup`, or can't be backed up now.
+pub fn next_backup(view: &FleetView<'_>, unit: &Unit) -> Option<Moment> {
+    backup_time(view, unit).filter(|_| may_begin(view, unit, Activity::Backup))
+}
+
+/// Like [`next_backup`], whatever else is running.
+pub(crate) fn backup_time(view: &FleetView<'_>, unit: &Unit) -> Option<Moment> {
+    let backup = view.fleet.backup(unit)?;
+    let Some(record) = view.fleet.data_of(unit) else {
+        return Some(view.now);
+    };
+    let state = record.backup_in(&backup.repository);
+    if state.is_some_and(|state| state.request != state.answered) {
+        return Some(Moment(0));
+    }
+    // Unless its job still runs, the backup was interrupted, and has left its container and clones.
+    if view.fleet.uploads.contains_key(unit) {
+        return Some(view.now);
+    }
+    // The first apply of a stack creates its apps one by one.
+    let last = state
+        .and_then(|state| state.last.as_ref())
+        .filter(|point| point.images.keys().eq(view.fleet.images_of(unit).keys()));
+    Some(next(
+        view,
+        unit,
+        record,
+        Activity::Backup,
+        last,
+        backup.every(),
+        backup.at.as_ref(),
+    ))
+}
+
+fn next(
+    view: &FleetView<'_>,
+    unit: &Unit,
+    record: &DataRecord,
+    activity: Activity,
+    last: Option<&Point>,
+    every: Duration,
+    time_of_day: Option<&TimeOfDay>,
+) -> Moment {
+    // A time in the future comes from a wrong clock.
+    let is_plausible = |at: Moment| at.since(view.now) < every;
+    match record.failures.get(&activity) {
+        Some(failure)
+            if failure.revision == view.fleet.revision_of(unit) && failure.at <= view.now =>
+        {
+            failure.retry_at(every)
+        }
+        Some(failure) => failure.at.min(view.now),
+        None => last
+            .filter(|point| record.is_after_switch(point) && is_plausible(point.at))
+            .map_or(view.now, |point| match time_of_day {
+                Some(time) => time.next(point.at, every, view.in_zone),
+                None => point.at.plus(every),
+            }),
+    }
+}

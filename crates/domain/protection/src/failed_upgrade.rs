@@ -1,0 +1,56 @@
+//! Tells the user how to return to the snapshot before a failed upgrade.
+
+use domain_fleet::data::point::Point;
+use domain_fleet::observation::Status;
+use domain_fleet::site::Site;
+use domain_fleet::store::failed_upgrades::{before_upgrade, snapshots};
+use domain_fleet::store::{Fleet, Progress};
+use domain_fleet::unit::Unit;
+use domain_spec::app::AppSpec;
+
+/// Returns the snapshot before a failed upgrade from which its app has not recovered. Later backups have the damage.
+pub(crate) fn unrepaired(site: &Site) -> Option<&Point> {
+    let broken = site.apps.iter().filter(|(app, seen)| {
+        let is_settled =
+            site.fleet.apps.get(app).is_some_and(|record| {
+                record.progress() == Progress::Done && record.status.is_none()
+            });
+        let is_up = seen
+            .workloads
+            .iter()
+            .any(|one| one.status == Status::Running && one.healthy_since.is_some());
+        let is_stopped = site
+            .fleet
+            .apps
+            .get(app)
+            .is_some_and(|record| record.stopped().is_some());
+        !(is_settled && (is_up || is_stopped))
+    });
+    // A restore has moved the earlier snapshots to its rescue volumes.
+    broken
+        .filter_map(|(app, _)| snapshots(&site.fleet, app).pop())
+        .filter(|point| point.set.is_none())
+        .min_by_key(|point| point.at)
+}
+
+/// Returns the sentence that tells how to undo what a failed upgrade has done to the data.
+pub fn way_back(spec: &AppSpec, fleet: &Fleet) -> Option<String> {
+    let unit = Unit::of(spec);
+    let is_declared = fleet
+        .protection(&unit)
+        .is_some_and(|one| one.snapshot_before_upgrade);
+    let latest = before_upgrade(fleet.data_of(&unit)?).filter(|_| is_declared);
+    // A new setting can fail too.
+    let is_changing = fleet.settled_spec(&spec.name).is_some_and(|good| {
+        good.unsized_hash() != spec.unsized_hash() && good.image.digest == spec.image.digest
+    });
+    let point = snapshots(fleet, &spec.name)
+        .pop()
+        .filter(|_| !is_changing)
+        .or(latest)?;
+    Some(format!(
+        "If the upgrade has damaged the data, run `homelabctl restore {} {}`.",
+        unit.argument(),
+        point.id
+    ))
+}

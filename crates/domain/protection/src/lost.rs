@@ -1,0 +1,244 @@
+//! Notices that a volume or a copy is gone, for example with its member, and keeps its app from starting empty unnoticed.
+
+use core::time::Duration;
+
+use domain_fleet::data::Activity;
+use domain_fleet::data::point::{Point, PointKind};
+use domain_fleet::data::survivors::{Creator, check_may_create};
+use domain_fleet::report::Finding;
+use domain_fleet::report::object::Object;
+use domain_fleet::site::volumes::DeclaredVolume;
+use domain_fleet::store::Fleet;
+use domain_fleet::unit::Unit;
+use domain_fleet::volume_copy::{DATA_ID, Source, StoredVolume};
+use domain_spec::app::{AppSpec, Replicas, key};
+use domain_spec::value::issue::{Issue, element};
+use domain_workloads::preflight::image_volumes::NEEDS_PERSON;
+
+use super::report;
+
+/// The time between two checks of the agent that the copies exist.
+pub const CHECK_INTERVAL: Duration = Duration::from_secs(5 * 60);
+
+/// Whether the app has run with data in this volume. Several replicas are expected to replicate their data themselves.
+fn has_had_data(fleet: &Fleet, app: &str, volume: &str) -> bool {
+    let record = fleet.apps.get(app).filter(|record| !record.is_destroyed());
+    let has = |spec: &AppSpec| {
+        spec.replicas == Replicas::Count(1)
+            && spec.volumes.contains_key(volume)
+            && !spec.protection.excluded.contains(volume)
+    };
+    record
+        .and_then(|record| record.last_good())
+        .is_some_and(has)
+}
+
+/// What a rollout does about a volume that has had data, and is gone.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OnLoss {
+    Refuse,
+    /// For an apply that has begun after the loss, because its plan has said so.
+    CreateEmpty,
+}
+
+/// Fails if this volume, which is about to be created, would replace a lost one.
+pub fn check_is_new(fleet: &Fleet, spec: &AppSpec, volume: &str) -> Result<(), String> {
+    if spec.replicas == Replicas::Count(1) && has_had_data(fleet, &spec.name, volume) {
+        return Err(format!(
+            "its volume {volume} is gone, so it would start empty. `homelabctl status` says how to get the data back"
+        ));
+    }
+    Ok(())
+}
+
+/// Returns the volumes of a unit that have existed, and are not among `stored`. An outdated volume replaces none.
+pub fn volumes(fleet: &Fleet, unit: &Unit, stored: &[StoredVolume]) -> Vec<DeclaredVolume> {
+    // A move renames the volumes, and has its own advice.
+    if fleet
+        .moves
+        .get(unit)
+        .is_some_and(|(_, moving)| moving.owns_apps())
+    {
+        return Vec::new();
+    }
+    let has_existed = |one: &DeclaredVolume| match (
+        one.new.config.get(key::APP),
+        one.new.config.get(key::VOLUME),
+    ) {
+        // An app that changes its stack is in both until its rollout ends.
+        (Some(app), Some(volume)) => {
+            fleet.unit_of(app) == *unit && has_had_data(fleet, app, volume)
+        }
+        _ => fleet
+            .stack(unit.name())
+            .is_some_and(|entry| entry.is_idle()),
+    };
+    let mut lost = fleet.declared_volumes(unit, "");
+    lost.retain(|one| {
+        has_existed(one)
+            && stored
+                .iter()
+                .all(|volume| !one.has_name(&volume.name) || fleet.is_outdated(volume))
+    });
+    lost
+}
+
+/// Returns the newest copy or backup that still exists, as far as the cluster knows.
+fn best_point<'a>(fleet: &'a Fleet, unit: &Unit, stored: &[StoredVolume]) -> Option<&'a Point> {
+    let copy = fleet
+        .data_of(unit)?
+        .newest(PointKind::Copy)
+        .find(|copy| copy.exists(stored));
+    report::last_backup(fleet, unit)
+        .into_iter()
+        .chain(copy)
+        .max_by_key(|point| point.at)
+}
+
+/// Offers the replaced data of the lost volume `name`. Even a later backup may lack it. The text begins with a space.
+fn rescue_advice(
+    fleet: &Fleet,
+    unit: &Unit,
+    name: &str,
+    stored: &[StoredVolume],
+) -> Option<String> {
+    if let Some(old) = stored
+        .iter()
+        .find(|one| one.name == name && fleet.is_outdated(one))
+    {
+        let condition = match fleet.agent() {
+            Some(_) => "When that member is online",
+            None => "After `homelabctl agent deploy`",
+        };
+        return Some(format!(
+            " Member {} still has the data from before the failover. {condition}, the agent turns it into a rescue volume, which you can restore.",
+            old.member
+        ));
+    }
+    let has_volume = |point: &&Point| {
+        let mut volumes = point.volumes.iter();
+        volumes.any(|old| old.name == name && point.holder(old, stored).is_some())
+    };
+    let rescue = fleet
+        .data_of(unit)?
+        .newest(PointKind::Rescue)
+        .find(has_volume)?;
+    Some(format!(
+        " A rescue volume may have data that no copy or backup has. To start from it, run `homelabctl restore {} {}`.",
+        unit.argument(),
+        rescue.id
+    ))
+}
+
+fn restore_advice(unit: &Unit, point: &Point) -> String {
+    format!(
+        "To start from that {}, run `homelabctl restore {} {}`.",
+        point.kind.as_str(),
+        unit.argument(),
+        point.id
+    )
+}
+
+/// Returns the problem of a unit whose volume is gone, or was created again without its data.
+pub(crate) fn problem(fleet: &Fleet, unit: &Unit, stored: &[StoredVolume]) -> Option<Finding> {
+    let Some(DeclaredVolume {
+        new: StoredVolume { name, .. },
+        ..
+    }) = volumes(fleet, unit, stored).pop()
+    else {
+        return recreated(fleet, unit, stored);
+    };
+    let gone = format!("Volume {name} of {unit} is gone");
+    let mut finding = match best_point(fleet, unit, stored) {
+        Some(copy) if copy.kind == PointKind::Copy => Finding::new(
+            format!("{gone}, but {} has a copy", copy.member),
+            restore_advice(unit, copy),
+        ),
+        Some(backup) => Finding::new(
+            format!("{gone}, but it has a backup"),
+            restore_advice(unit, backup),
+        ),
+        None => Finding::new(
+            gone,
+            format!(
+                "`homelabctl snapshots {}` lists what is left of the data. If that is nothing, `tofu apply` creates an empty volume.",
+                unit.argument()
+            ),
+        ),
+    };
+    finding
+        .help
+        .extend(rescue_advice(fleet, unit, &name, stored));
+    let has_others = fleet.declared_volumes(unit, "").iter().any(|other| {
+        stored
+            .iter()
+            .any(|one| other.has_name(&one.name) && !fleet.is_outdated(one))
+    });
+    let partial = report::last_backup(fleet, unit)
+        .filter(|backup| has_others && backup.volumes.iter().any(|old| old.name == name));
+    finding.help.extend(partial.map(|backup| {
+        format!(
+            " To keep the other volumes as they are, run `homelabctl restore {} {} --into {name}`.",
+            unit.argument(),
+            backup.id
+        )
+    }));
+    Some(finding.about(Object::Data(unit.clone(), Activity::Copy)))
+}
+
+fn recreated(fleet: &Fleet, unit: &Unit, stored: &[StoredVolume]) -> Option<Finding> {
+    let record = fleet
+        .data_of(unit)
+        .filter(|record| !record.backup.starts_again && !fleet.moves.contains_key(unit))?;
+    let backup =
+        report::last_backup(fleet, unit).filter(|backup| record.is_after_switch(backup))?;
+    let declared = fleet.declared_volumes(unit, "");
+    let is_other_data = |old: &&Source| {
+        let mut namesakes = stored
+            .iter()
+            .filter(|one| (&one.pool, &one.name) == (&old.pool, &old.name));
+        declared.iter().any(|one| one.has_name(&old.name))
+            && namesakes.any(|one| one.config.get(DATA_ID) != old.keys.get(DATA_ID))
+    };
+    backup.volumes.iter().find(is_other_data)?;
+    let help = format!(
+        "{} To keep the new data instead, run `homelabctl backup {} --start-again`.",
+        restore_advice(unit, backup),
+        unit.argument()
+    );
+    let summary =
+        format!("The {unit} has started on an empty volume, and its earlier data is in {backup}");
+    Some(Finding::new(summary, help).about(Object::Data(unit.clone(), Activity::Copy)))
+}
+
+/// Returns the warnings of a plan about the lost volumes of `app`, or with `None` about those of the stack itself.
+pub fn warnings(
+    fleet: &Fleet,
+    unit: &Unit,
+    app: Option<&str>,
+    stored: &[StoredVolume],
+) -> Vec<Issue> {
+    let warning = |DeclaredVolume { new, .. }| {
+        let effect = match check_may_create(fleet, &new.name, stored, Creator::Rollout) {
+            Ok(()) => "The apply creates it again, empty.",
+            Err(_) => "The apply refuses to create it empty.",
+        };
+        let advice = best_point(fleet, unit, stored)
+            .map(|point| format!(" Its data is in {point}. {}", restore_advice(unit, point)));
+        let rescue = rescue_advice(fleet, unit, &new.name, stored).unwrap_or_default();
+        let path = element("volumes", new.config.get(key::VOLUME)?);
+        let issue = Issue::new(
+            path,
+            format!("Volume {} of {unit} is gone", new.name),
+            format!(
+                "{effect}{}{rescue} {NEEDS_PERSON}",
+                advice.unwrap_or_default()
+            ),
+        );
+        (new.config.get(key::APP).map(String::as_str) == app).then_some(issue)
+    };
+    volumes(fleet, unit, stored)
+        .into_iter()
+        .filter_map(warning)
+        .collect()
+}

@@ -1,0 +1,96 @@
+//! Decides what happens to the workloads of a failed member.
+//!
+//! An exclusive workload may still run on a member that Incus lists as offline. So it restarts elsewhere only if all
+//! its disks are on a shared pool, and only after the member is *fenced*: there is evidence that the machine is off.
+
+pub mod lease;
+mod outlook;
+
+use std::collections::BTreeSet;
+
+use domain_fleet::observation::Workload;
+use domain_fleet::store::fence::FenceRecord;
+use domain_fleet::view::FleetView;
+
+pub use outlook::{Fate, Outlook};
+
+/// Returns the record that fences a member in its current outage.
+pub fn fence<'a>(view: &FleetView<'a>, member: &str) -> Option<&'a FenceRecord> {
+    view.fleet
+        .fences
+        .get(member)
+        .filter(|fence| view.outages.get(member) == Some(&fence.outage))
+}
+
+/// Returns the TCP endpoints at the own addresses of the apps that run only on `member`.
+pub fn endpoints(fleet: &domain_fleet::store::Fleet, member: &str) -> Vec<std::net::SocketAddrV4> {
+    let is_only_there = |app: &str| {
+        let slots = fleet
+            .apps
+            .get(app)
+            .into_iter()
+            .flat_map(|record| record.work.slots.values());
+        let members: BTreeSet<Option<&str>> = slots
+            .flat_map(|slot| &slot.workloads)
+            .map(|one| one.member.as_deref())
+            .collect();
+        members == BTreeSet::from([Some(member)])
+    };
+    let mut endpoints = Vec::new();
+    for (_, service) in fleet.with_addresses().filter(|(app, _)| is_only_there(app)) {
+        let ports = service
+            .ports
+            .iter()
+            .filter(|port| port.protocol == domain_spec::service::Transport::Tcp);
+        endpoints.extend(
+            ports.filter_map(|port| {
+                Some(std::net::SocketAddrV4::new(service.address?, port.listen))
+            }),
+        );
+    }
+    endpoints
+}
+
+/// Returns the apps that can restart on another member only once `member` is fenced.
+pub fn waiting_apps(view: &FleetView<'_>, member: &str) -> Vec<String> {
+    apps_with(&Outlook::of(view, member), Fate::needs_confirmation)
+}
+
+fn apps_with(outlook: &Outlook, matches: fn(&Fate) -> bool) -> Vec<String> {
+    let found = outlook.workloads.iter().filter(|(.., fate)| matches(fate));
+    Vec::from_iter(found.map(|(app, ..)| app.clone()).collect::<BTreeSet<_>>())
+}
+
+/// Returns what a person should do about a member that is not online.
+pub fn next_step(view: &FleetView<'_>, member: &str) -> String {
+    let outlook = Outlook::of(view, member);
+    let apps = apps_with(&outlook, Fate::needs_confirmation);
+    let step = match fence(view, member).filter(|_| apps.is_empty()) {
+        Some(fence) => format!(
+            "{} has confirmed that the member is off. Repair it, and switch it on again.",
+            fence.by
+        ),
+        None if apps.is_empty() => "Check the member's power and network. `incus cluster list` shows why the member is not online.".to_owned(),
+        None => format!(
+            "Check the member's power and network. If it is really off, run `homelabctl fence-confirm {member}`, so that {} can restart on another member.",
+            apps.join(", ")
+        ),
+    };
+    match apps_with(&outlook, Fate::is_automatic_failover).join(", ") {
+        automatic if automatic.is_empty() => step,
+        automatic => format!("The agent is about to restart {automatic} on another member. {step}"),
+    }
+}
+
+/// Returns the advice for a workload that is out of reach and must not run twice.
+pub fn advice(view: &FleetView<'_>, app: &str, workload: &Workload) -> String {
+    let member = workload.member.as_deref().unwrap_or_default();
+    match Outlook::of_app(view, app, member)
+        .into_iter()
+        .find(|(_, name, _)| *name == workload.name)
+    {
+        Some((.., fate @ Fate::Waits(_))) => format!("It {fate}. Bring that member back."),
+        Some((.., fate)) => format!("It {fate}."),
+        None => "Bring its member back.".to_owned(),
+    }
+}

@@ -1,0 +1,238 @@
+//! Reports the age of each copy and backup, and the problems of the protection.
+//!
+//! These problems stop no reboot and no apply, so they are not part of the agent's own report.
+
+pub mod activity;
+
+use core::time::Duration;
+
+use domain_fleet::data::point::{Point, PointKind};
+use domain_fleet::data::{Activity, DataRecord};
+use domain_fleet::report::object::Object;
+use domain_fleet::report::{Finding, Report, in_seconds};
+use domain_fleet::store::Fleet;
+use domain_fleet::unit::Unit;
+use domain_fleet::view::FleetView;
+use domain_spec::app::place::Place;
+use domain_spec::value::moment::Moment;
+
+use super::backup::repository;
+use super::inventory::Inventory;
+use super::{duty, failover, readiness, restore_test};
+use crate::report::activity::{transfers, waits};
+
+/// A copy or a backup is overdue after its interval and this time, or after two intervals if that is less.
+const MAX_DELAY: Duration = Duration::from_secs(6 * 60 * 60);
+/// The time that a short round may take in addition.
+const GRACE: Duration = Duration::from_secs(60);
+
+pub fn last_copy<'a>(fleet: &'a Fleet, unit: &Unit) -> Option<&'a Point> {
+    let record = fleet.data_of(unit)?;
+    record
+        .newest(PointKind::Copy)
+        .next()
+        .filter(|point| record.is_after_switch(point))
+}
+
+/// Returns the newest copy that survives the unit's member. After a move to the standby, the last copy doesn't.
+pub fn surviving_copy<'a>(fleet: &'a Fleet, unit: &Unit) -> Option<&'a Point> {
+    match recorded_home(fleet, unit) {
+        Some(home) => failover::newest_copy(fleet, unit, home),
+        None => last_copy(fleet, unit),
+    }
+}
+
+/// Like `home`, but from the records alone.
+fn recorded_home<'a>(fleet: &'a Fleet, unit: &Unit) -> Option<&'a str> {
+    match unit {
+        Unit::Stack(name) => fleet.stack(name)?.spec.as_ref()?.member.as_deref(),
+        Unit::App(name) => {
+            let slot = fleet.apps.get(name)?.work.slots.get(&Place::FIRST)?;
+            let mut workloads = slot.workloads.iter();
+            let serving = workloads.find(|one| Some(one.generation) == slot.serving)?;
+            serving.member.as_deref()
+        }
+    }
+}
+
+pub fn last_backup<'a>(fleet: &'a Fleet, unit: &Unit) -> Option<&'a Point> {
+    fleet
+        .data_of(unit)?
+        .backup_in(&fleet.backup(unit)?.repository)?
+        .last
+        .as_ref()
+}
+
+/// Returns one sentence for each copy and each backup of `units`: its age, and so what a failure now would lose.
+pub fn ages<'a>(
+    fleet: &Fleet,
+    units: impl IntoIterator<Item = &'a Unit>,
+    now: Moment,
+) -> Vec<String> {
+    let mut lines = Vec::new();
+    for unit in units {
+        lines.extend(fleet.standby(unit).map(|_| match surviving_copy(fleet, unit) {
+            Some(Point { member, at, .. }) => format!("The copy of {unit} on {member} is {} old. A failover now would lose the changes since.", in_seconds(now, *at)),
+            None => format!("The {unit} has no good copy yet, so it can't fail over."),
+        }));
+        lines.extend(fleet.backup(unit).map(|_| match last_backup(fleet, unit) {
+            Some(point) => format!("The backup of {unit} is {} old. Losing the cluster now would lose the changes since.", in_seconds(now, point.at)),
+            None => format!("The {unit} has no backup yet."),
+        }));
+    }
+    lines
+}
+
+/// Like [`ages`], and also says whether each failover needs a person.
+pub fn forecasts<'a>(
+    view: &FleetView<'_>,
+    units: impl IntoIterator<Item = &'a Unit>,
+) -> Vec<String> {
+    let of_unit = |unit| {
+        let mut lines = ages(view.fleet, [unit], view.now);
+        if let Some(sentence) = readiness::sentence(view, unit) {
+            // The first line is the age of the copy.
+            lines.insert(1, sentence);
+        }
+        lines
+    };
+    units.into_iter().flat_map(of_unit).collect()
+}
+
+/// Adds the ages, problems and notes of the fleet, or of one unit.
+pub fn add(report: &mut Report, view: &FleetView<'_>, inventory: &Inventory, only: Option<&Unit>) {
+    let is_wanted = |unit: &Unit| only.is_none_or(|only| only == unit);
+    let units: Vec<Unit> = view
+        .fleet
+        .protected_units()
+        .into_iter()
+        .filter(|unit| is_wanted(unit) && duty::is_own(view, unit))
+        .collect();
+    report.data = forecasts(view, &units);
+    report
+        .problems
+        .extend(readiness::problems(view, &units, only));
+    for unit in &units {
+        let record = view.fleet.data_of(unit).cloned().unwrap_or_default();
+        // Copies and backups fail without the volume, and their advice would mislead.
+        if !inventory.has_lost_data(unit) {
+            report.problems.extend(problems(view, unit, &record));
+        }
+        restore_test::report(report, view, unit);
+        report.notes.extend(notes(unit, &record));
+        report
+            .notes
+            .extend(repository::note(view.fleet, unit, view.now));
+        report.notes.extend(waits(view, unit));
+        report
+            .data
+            .extend(transfers(view, unit).into_iter().map(|line| line + "."));
+    }
+    inventory.report(report, only);
+}
+
+fn problems(view: &FleetView<'_>, unit: &Unit, record: &DataRecord) -> Vec<Finding> {
+    let fleet = view.fleet;
+    let failed = |activity: Activity, help: &str| {
+        let failure = record.failures.get(&activity)?;
+        let next_attempt = match activity {
+            Activity::Copy => duty::next_copy(view, unit),
+            Activity::Backup | Activity::Maintenance => duty::next_backup(view, unit),
+            Activity::Failover => None,
+        };
+        let finding = Finding::new(
+            format!("The {} of {unit} has failed", activity.as_str()),
+            help,
+        )
+        .about(Object::Data(unit.clone(), activity))
+        .since(failure.since);
+        Some(Finding {
+            reason: Some(failure.error.clone()),
+            next_attempt,
+            ..finding
+        })
+    };
+    let overdue = |activity: Activity, last: Option<&Point>, every: Duration| {
+        let (what, object) = (activity.as_str(), Object::Data(unit.clone(), activity));
+        if fleet.agent().is_none() {
+            return Some(
+                Finding::new(
+                    format!("Nothing makes the {what} of {unit}"),
+                    "Add a `homelab_app` with `type = \"agent\"` and `replicas = \"per-node\"`.",
+                )
+                .about(object),
+            );
+        }
+        let help = "The agent waits while the member is offline, and during a rollout, a move or a reboot. A first copy or backup may also take this long.";
+        let due = overdue_since(view, unit, last, every)?;
+        Some(
+            Finding::new(format!("The {what} of {unit} is overdue"), help)
+                .about(object)
+                .since(due),
+        )
+    };
+    let mut found = Vec::new();
+    if let Some(standby) = fleet.standby(unit) {
+        let help = "Earlier copies are kept. Correct the cause, and the agent tries again.";
+        found.extend(
+            failed(Activity::Copy, help)
+                // The member's failure has ended that round, and the user has nothing to correct.
+                .filter(|_| {
+                    !fleet.has_auto_failover(unit) || duty::check_in_place(view, unit).is_ok()
+                })
+                .or_else(|| overdue(Activity::Copy, last_copy(fleet, unit), standby.every())),
+        );
+        let help = format!(
+            "The agent tries again. To use another copy, run `homelabctl restore {} ID`.",
+            unit.argument()
+        );
+        found.extend(failed(Activity::Failover, &help).filter(|_| {
+            failover::due(view, unit).is_some()
+                || crate::network_lease::fence::candidate(view, unit).is_some()
+        }));
+    }
+    if let Some(backup) = fleet.backup(unit) {
+        let help = format!(
+            "Earlier backups are kept. Correct the cause, and run `homelabctl backup {}`.",
+            unit.argument()
+        );
+        found.extend(
+            failed(Activity::Backup, &help)
+                .or_else(|| overdue(Activity::Backup, last_backup(fleet, unit), backup.every())),
+        );
+        found.extend(failed(Activity::Maintenance, "The agent tries again after the next backup. If the repository is damaged, restic's manual describes `restic repair`."));
+    }
+    found
+}
+
+/// Returns when the copy or backup after `last` was due, if it is overdue.
+pub fn overdue_since(
+    view: &FleetView<'_>,
+    unit: &Unit,
+    last: Option<&Point>,
+    every: Duration,
+) -> Option<Moment> {
+    let switched_at = || view.fleet.data_of(unit)?.switched_at;
+    let due = last
+        .map(|point| point.at)
+        .or_else(switched_at)
+        .or_else(|| view.fleet.creation_times(unit).max())?
+        .plus(every);
+    (view.now.since(due) > every.min(MAX_DELAY) + GRACE).then_some(due)
+}
+
+fn notes(unit: &Unit, record: &DataRecord) -> Vec<Finding> {
+    let stale = record.stale.iter().map(|stale| {
+        Finding::new(
+            format!("Member {} still has the data of {unit} from before the failover", stale.member),
+            "When the member returns, the agent deletes the old workloads there, and keeps the data as a rescue volume.",
+        )
+    });
+    let refused = record.refused_images.keys().map(|app| {
+        Finding::new(
+            format!("Applies refuse the image that the restore of app {app} has left"),
+            format!("To try that image again, run `homelabctl allow-image {app}`."),
+        )
+    });
+    stale.chain(refused).collect()
+}

@@ -1,0 +1,121 @@
+//! Decides how a snapshot of all volumes of a unit is taken.
+
+use core::time::Duration;
+
+use domain_fleet::data::Workloads;
+use domain_fleet::data::point::{Point, PointKind};
+use domain_fleet::data::snapshot::{RESERVE, prefix};
+use domain_fleet::facts::PoolSpace;
+use domain_fleet::observation::{ListedInstance, Observation, Power, Status};
+use domain_fleet::site::Site;
+use domain_fleet::unit::Unit;
+use domain_fleet::volume_copy::{Source, StoredVolume, is_copy_on_write};
+use domain_spec::app::key;
+use domain_spec::value::moment::Moment;
+
+/// How often the holder of a freeze shows that it is alive.
+pub const FREEZE_HEARTBEAT: Duration = Duration::from_secs(5);
+/// After this time without a heartbeat, another process thaws the workloads.
+pub const FREEZE_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Returns the point that a new snapshot of `volumes` gives. `at` must be unique.
+pub fn new_point(
+    site: &Site,
+    unit: &Unit,
+    kind: PointKind,
+    volumes: &[StoredVolume],
+    mut at: Moment,
+) -> Point {
+    // A clock that was set back can repeat the time of an earlier point or set.
+    let points = site
+        .fleet
+        .data_of(unit)
+        .map_or(&[][..], |data| &data.points);
+    let is_taken = |id: String| {
+        let has_id = |point: &Point| point.id == id || point.set.as_ref() == Some(&id);
+        points.iter().any(has_id)
+    };
+    while is_taken(at.0.to_string()) {
+        at.0 += 1;
+    }
+    Point {
+        member: site.home(unit),
+        snapshot: Some(format!("{}{}", prefix(kind), at.0)),
+        volumes: volumes.iter().map(Source::from).collect(),
+        images: site.fleet.images_of(unit),
+        ..Point::new(at.0.to_string(), kind, at)
+    }
+}
+
+/// Returns the apps that mount a volume.
+fn with_volumes(site: &Site) -> impl Iterator<Item = &(String, Observation)> {
+    site.apps.iter().filter(|(app, _)| {
+        let mut specs = site
+            .fleet
+            .apps
+            .get(app)
+            .into_iter()
+            .flat_map(|record| record.spec().into_iter().chain(record.last_good()));
+        specs.any(|spec| !spec.volumes.is_empty() || !spec.stack_volumes.is_empty())
+    })
+}
+
+/// Whether the snapshots show one moment only if nothing writes.
+pub fn needs_freeze(site: &Site, volumes: &[StoredVolume]) -> bool {
+    let is_atomic = |volume: &StoredVolume| {
+        site.facts
+            .pools
+            .get(&volume.pool)
+            .is_some_and(|pool| is_copy_on_write(&pool.driver))
+    };
+    volumes.len() > 1 || !volumes.iter().all(is_atomic)
+}
+
+/// Returns the running workloads and jobs that mount a volume.
+pub fn writers(site: &Site) -> Workloads {
+    let running = |(app, seen): &(String, Observation)| {
+        let running = seen
+            .workloads
+            .iter()
+            .filter(|one| one.status == Status::Running);
+        (app.clone(), running.map(|one| one.name.clone()).collect())
+    };
+    with_volumes(site).chain(&site.jobs).map(running).collect()
+}
+
+/// Returns why the snapshots may be torn: a workload has started or was thawed while they were taken.
+pub fn check_frozen(writers: &Workloads, instances: &[ListedInstance]) -> Result<(), String> {
+    let writes = |one: &&ListedInstance| {
+        one.power == Power::Running
+            && one
+                .config
+                .as_ref()
+                .and_then(|config| config.get(key::APP))
+                .is_some_and(|app| writers.contains_key(app))
+    };
+    instances.iter().find(writes).map_or(Ok(()), |one| {
+        Err(format!("workload {} has run during the snapshot", one.name))
+    })
+}
+
+/// Returns why a pool on `member` has no room for a snapshot, or for `copies` full copies of the data.
+pub fn check_space(space: &PoolSpace, member: &str, copies: u64) -> Result<(), String> {
+    let needed = space
+        .data
+        .saturating_mul(copies + u64::from(!is_copy_on_write(&space.driver)))
+        .saturating_add(RESERVE);
+    let on = if member.is_empty() {
+        String::new()
+    } else {
+        format!(" on {member}")
+    };
+    if needed > space.free {
+        return Err(format!(
+            "the pool {}{on} is too full: {} MiB are free, and {} MiB are needed",
+            space.pool,
+            space.free >> 20,
+            needed >> 20
+        ));
+    }
+    Ok(())
+}

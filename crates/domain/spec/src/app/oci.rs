@@ -1,0 +1,18 @@
+//! Makes an OCI container behave as it does under Docker. `docs/decisions/processes.md` gives the reasons.
+
+mod container;
+pub mod exit;
+mod health;
+pub mod home;
+pub mod init;
+mod model;
+pub mod raw_lxc;
+mod user;
+
+pub use container::Container;
+pub use health::ExecOptions;
+pub use model::ProcessModel;
+pub use user::{UnknownName, User, UserName};
+
+/// The config keys of an Incus instance.
+pub type Config = std::collections::BTreeMap<String, String>;

@@ -1,0 +1,48 @@
+//! Reads from the config of an instance how its OCI container runs.
+
+use serde::{Deserialize, Serialize};
+
+use super::init::Init;
+use super::{Config, ProcessModel, raw_lxc};
+use crate::app::Owner;
+
+/// The observed settings of an OCI container.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Container {
+    pub model: ProcessModel,
+    pub init: Init,
+    /// The user and the group of process 1.
+    pub user: Owner,
+    pub working_dir: String,
+    /// Whether the log of LXC gets the exit code.
+    pub logs_exit: bool,
+}
+
+impl Container {
+    /// The keys that a profile may set for the container.
+    pub const INHERITED_KEYS: [&str; 5] = [
+        raw_lxc::KEY,
+        "oci.entrypoint",
+        "oci.uid",
+        "oci.gid",
+        "oci.cwd",
+    ];
+
+    /// Returns `None` if the instance is not an OCI container.
+    pub fn of(config: &Config, started_at: &str) -> Option<Self> {
+        let id = |key: &str| config.get(key)?.parse().ok();
+        let raw = |key| raw_lxc::get(config.get(raw_lxc::KEY)?, key);
+        Some(Self {
+            init: Init::of(config, started_at)?,
+            model: config
+                .get(ProcessModel::KEY)
+                .map_or(ProcessModel::Incus, |_| ProcessModel::Docker),
+            user: Owner {
+                uid: id("oci.uid").unwrap_or(0),
+                gid: id("oci.gid"),
+            },
+            working_dir: config.get("oci.cwd").cloned().unwrap_or_default(),
+            logs_exit: raw(raw_lxc::LOG_LEVEL).is_some(),
+        })
+    }
+}

@@ -1,0 +1,60 @@
+//! Runs the HEALTHCHECK of an image as an `exec` check.
+
+use super::Container;
+use super::init::Init;
+use crate::app::{AppSpec, Check, Owner};
+use crate::value::issue::{Issue, Step};
+
+/// How a health command runs in a workload.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ExecOptions {
+    /// Empty for root's home.
+    pub working_dir: String,
+    /// `None` means root.
+    pub user: Option<Owner>,
+    /// Whether process 1 is the app's program, which may leave orphans as zombies.
+    pub lacks_reaper: bool,
+}
+
+impl AppSpec {
+    /// Returns the check to run. It is [`Check::Image`] only if the image has no HEALTHCHECK.
+    pub fn effective_check(&self) -> Check {
+        let of_image = self
+            .image
+            .config
+            .as_ref()
+            .and_then(|image| image.healthcheck.as_ref());
+        match (&self.health.check, of_image) {
+            (Check::Image {}, Some(check)) => Check::Exec {
+                command: check.command.clone(),
+                timeout: check.timeout,
+            },
+            (declared, _) => declared.clone(),
+        }
+    }
+
+    /// The image's check runs as the user of the process, as under Docker. A declared command runs as root.
+    pub fn exec_options(&self, container: Option<&Container>) -> ExecOptions {
+        container.map_or_else(ExecOptions::default, |container| ExecOptions {
+            working_dir: container.working_dir.clone(),
+            user: (self.health.check == Check::Image {}).then_some(container.user),
+            lacks_reaper: container.init == Init::Program,
+        })
+    }
+
+    /// Whether the app can't run without the image's configuration, which only the registry has.
+    pub fn needs_image_config(&self) -> bool {
+        self.workload.process.needs_image_config() || self.health.check == Check::Image {}
+    }
+
+    /// Refuses `health.check.image` if the image has no HEALTHCHECK.
+    pub fn check_image_healthcheck(&self) -> Option<Issue> {
+        (self.effective_check() == Check::Image {}).then(|| {
+            Issue::new(
+                ["health", "check", "image"].map(Step::Attribute),
+                format!("The image {} has no HEALTHCHECK", self.image.reference.as_str()),
+                "Choose another check, such as `http = { port = 80 }` or `exec = { command = [\"…\"] }`. Nothing was changed.",
+            )
+        })
+    }
+}

@@ -1,0 +1,31 @@
+//! Decides how the instances of an app reach its spec: preflight, rendering, rollouts, services and stacks.
+//!
+//! A workload is an Incus instance that runs one generation of an app.
+
+pub mod address;
+pub mod adoption;
+pub mod compatibility;
+pub mod hardware;
+pub mod logs;
+pub mod power;
+pub mod preflight;
+pub mod process_model;
+pub mod render;
+pub mod rollout;
+pub mod service;
+pub mod stack;
+pub mod unpack;
+
+/// The attributes of a `homelab_app` that the provider sets.
+pub const COMPUTED_ATTRIBUTES: [&str; 10] = [
+    "owner",
+    "update_strategy",
+    "executor",
+    "revision",
+    "phase",
+    "last_error",
+    "image_digest",
+    "endpoints",
+    "rollout_steps",
+    "workloads",
+];

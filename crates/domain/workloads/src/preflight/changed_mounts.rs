@@ -1,0 +1,53 @@
+//! Warns about a change of `volumes` after which an app doesn't find its present data.
+
+use domain_fleet::facts::Facts;
+use domain_spec::app::AppSpec;
+use domain_spec::app::mount::is_within;
+use domain_spec::value::issue::{Issue, attribute};
+
+use super::image_volumes::unkept;
+
+/// Warns about each VOLUME of the image that `spec` keeps and `before` doesn't. Its data ends with the running workload.
+pub fn first_kept(spec: &AppSpec, before: &AppSpec, facts: &Facts) -> Vec<Issue> {
+    let Some(config) = &spec.image.config else {
+        return Vec::new();
+    };
+    let (earlier, now) = (
+        unkept(before, &config.volumes, facts),
+        unkept(spec, &config.volumes, facts),
+    );
+    let is_cache = |path: &str| spec.workload.tmpfs.keys().any(|top| is_within(path, top));
+    let app = &spec.name;
+    let warning = |path: &String| {
+        let quoted = shlex::try_quote(path).unwrap_or_default();
+        Issue::new(
+            attribute("volumes"),
+            format!("App {app} starts without its present data in {path:?}"),
+            format!(
+                "No volume has kept this path so far. The rollout deletes the running workload with what it has written there. \
+                 To save that, run `homelabctl exec {app} -- tar -C {quoted} -c . >{app}.tar` before you apply. The guide \
+                 \"Convert Compose files\" has the commands that fill a volume."
+            ),
+        )
+    };
+    let kept = earlier.difference(&now).filter(|path| !is_cache(path));
+    kept.map(warning).collect()
+}
+
+/// Warns about each volume that gets another path. A program that still uses the old path starts empty.
+pub fn new_paths(spec: &AppSpec, before: &AppSpec) -> Vec<Issue> {
+    let changed = spec.volumes.iter().filter_map(|(name, volume)| {
+        let (old, new) = (&before.volumes.get(name)?.path, &volume.path);
+        (old != new).then(|| {
+            Issue::new(
+                attribute("volumes"),
+                format!("The files of app {} move from {old:?} to {new:?}", spec.name),
+                format!(
+                    "Volume {name} keeps its content, and gets another path. If the program still looks in {old:?}, it \
+                     starts without its data. To keep both paths, leave this entry as it was, and add another one."
+                ),
+            )
+        })
+    });
+    changed.collect()
+}

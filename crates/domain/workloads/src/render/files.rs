@@ -1,0 +1,116 @@
+//! Renders the files that a workload gets before it starts.
+//!
+//! A file goes to its path in the root disk. If a volume or another mount would hide that path, the file is stored in
+//! `BOUND_FILES` and LXC bind-mounts it. Either way the file is on the root disk. So each generation has its own
+//! copy, and a rollback restores the old content. A file that reloads is always mounted.
+
+use core::fmt;
+use std::collections::BTreeSet;
+
+use domain_spec::app::device::disk_path;
+use domain_spec::app::file::bound_path;
+use domain_spec::app::mount::is_within;
+use domain_spec::app::secret::SecretMap;
+use domain_spec::app::{AppSpec, Owner, reload};
+
+use super::{Rendered, Target};
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Files(pub Vec<File>);
+
+impl Files {
+    /// Returns the parent folders of all files, with parents before their children.
+    pub fn folders(&self) -> BTreeSet<&str> {
+        self.0.iter().flat_map(|file| parents(&file.path)).collect()
+    }
+}
+
+/// Returns the ancestors of a path, outermost first, without `/`.
+pub fn parents(path: &str) -> impl Iterator<Item = &str> {
+    path.match_indices('/').skip(1).map(|(end, _)| &path[..end])
+}
+
+/// A file in the root disk of a workload. `Debug` prints no content, which may be a secret.
+#[derive(Clone, PartialEq, Eq)]
+pub struct File {
+    /// The absolute path.
+    pub path: String,
+    pub mode: u32,
+    pub owner: Owner,
+    pub content: Vec<u8>,
+}
+
+impl fmt::Debug for File {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            formatter,
+            "{} ({:04o}, {})",
+            self.path, self.mode, self.owner
+        )
+    }
+}
+
+/// Returns the paths of the declared files that a mount would hide.
+pub(crate) fn hidden_files<'a>(spec: &'a AppSpec, target: &Target) -> BTreeSet<&'a str> {
+    let mut mounted = spec.mount_points();
+    mounted.extend(target.profile_devices.values().filter_map(disk_path));
+    // Treat `/run` as a mount point: Incus 7.0.1 and older always mount a tmpfs there in an OCI container.
+    if spec.image.is_oci() && !target.forbids_low_level {
+        mounted.insert("/run");
+    }
+    let paths = spec.files.keys().map(String::as_str);
+    paths
+        .filter(|path| mounted.iter().any(|point| is_within(path, point)))
+        .collect()
+}
+
+pub(super) fn declared(
+    rendered: &mut Rendered,
+    spec: &AppSpec,
+    secrets: &SecretMap,
+    target: &Target,
+) {
+    // Without the mounts and the key, a change of the files starts a new generation.
+    let may_reload = !target.forbids_low_level;
+    if spec.has_reloads() && may_reload {
+        let key = reload::HASHES_KEY.to_owned();
+        rendered.config.insert(key, spec.file_hashes());
+    }
+    let hidden = hidden_files(spec, target);
+    for (index, (path, file)) in spec.files.iter().enumerate() {
+        // Skip a file whose secret is missing. A machine that joined after the last apply may have no secrets yet.
+        let Some(content) = file.source.bytes(secrets) else {
+            continue;
+        };
+        let mut stored = path.clone();
+        let mut mount = |source: &str, option: &str| {
+            let (source, path) = (fstab_path(source), fstab_path(path));
+            let entry =
+                format!("lxc.mount.entry = {source} {path} none bind,relative,{option} 0 0");
+            rendered.append_raw_lxc(target, &entry);
+        };
+        let reloads = file.reload.is_some() && may_reload;
+        if hidden.contains(path.as_str()) || reloads {
+            stored = bound_path(index);
+            mount(&stored, "create=file");
+        }
+        if reloads {
+            mount(&reload::previous_path(&stored), "optional");
+        }
+        // A declared file replaces a file that the app type has rendered at the same path.
+        rendered.files.0.retain(|other| other.path != stored);
+        rendered.files.0.push(File {
+            path: stored,
+            mode: file.mode.0,
+            owner: file.owner,
+            content,
+        });
+    }
+}
+
+/// Returns the path relative to the container's root, escaped as in `/etc/fstab`.
+pub(crate) fn fstab_path(path: &str) -> String {
+    path.trim_start_matches('/')
+        .replace('\\', r"\134")
+        .replace(' ', r"\040")
+}

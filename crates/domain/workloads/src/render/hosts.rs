@@ -1,0 +1,58 @@
+//! Builds the `/etc/hosts` of an OCI container, in which its host name has its own address.
+//!
+//! The file of Incus maps the name to 127.0.1.1. A program that listens on `$HOSTNAME` would be out of reach there.
+
+use std::net::Ipv4Addr;
+
+use domain_spec::app::device::Devices;
+use domain_spec::app::oci::{Config, ProcessModel};
+use domain_spec::app::{AppSpec, Owner};
+
+use crate::render::{File, Target};
+
+const STANDARD_LINES: &str = "127.0.0.1 localhost
+::1 localhost ip6-localhost ip6-loopback
+fe00::0 ip6-localnet
+ff00::0 ip6-mcastprefix
+ff02::1 ip6-allnodes
+ff02::2 ip6-allrouters
+";
+
+/// Whether the app's new workloads get this file.
+pub fn is_managed(spec: &AppSpec, target: &Target) -> bool {
+    spec.image.process_model == ProcessModel::Docker && !target.forbids_low_level
+}
+
+/// Returns the file for an instance with this expanded config and these devices. A stack appends its names later.
+pub fn file(
+    spec: &AppSpec,
+    target: &Target,
+    instance: &str,
+    config: &Config,
+    devices: &Devices,
+) -> File {
+    let nics = || {
+        devices
+            .values()
+            .filter(|device| device.get("type").is_some_and(|kind| kind == "nic"))
+    };
+    let fixed = nics().find_map(|nic| nic.get("ipv4.address")?.split('/').next()?.parse().ok());
+    let mut bridges = nics().filter_map(|nic| nic.get("network").or(nic.get("parent")));
+    let declared = spec.workload.process.hostname.as_deref();
+    let is_in_dns = declared.is_none()
+        && !config.contains_key("oci.dns.nameservers")
+        && bridges.any(|bridge| target.dhcp_bridges.contains(bridge));
+    // An address from DHCP is unknown before the start. A program can at least listen on 0.0.0.0, and connect to it.
+    let address = fixed.or((!is_in_dns).then_some(Ipv4Addr::UNSPECIFIED));
+    let name = declared.unwrap_or(instance);
+    let own_line = address.map(|address| match name.split_once('.') {
+        Some((short, _)) => format!("{address} {name} {short}\n"),
+        None => format!("{address} {name}\n"),
+    });
+    File {
+        path: crate::stack::hosts::path(spec).to_owned(),
+        mode: 0o644,
+        owner: Owner::ROOT,
+        content: format!("{STANDARD_LINES}{}", own_line.unwrap_or_default()).into(),
+    }
+}

@@ -1,0 +1,56 @@
+//! Renders the host name of an OCI container, and the variables that Docker sets and Incus doesn't.
+
+use domain_spec::app::oci::{home, raw_lxc};
+use domain_spec::app::{AppSpec, Owner};
+
+use super::{File, Rendered, Target};
+use crate::render::hosts;
+
+pub(super) fn render(rendered: &mut Rendered, spec: &AppSpec, instance: &str, target: &Target) {
+    let has_home = rendered.config.contains_key(home::VARIABLE)
+        || target.profile_config.contains_key(home::VARIABLE);
+    if let Some(path) = spec.image.passed_home().filter(|_| !has_home) {
+        rendered.set_variable("HOME", path);
+        rendered
+            .config
+            .insert(home::MARK.to_owned(), "true".to_owned());
+    }
+    if !hosts::is_managed(spec, target) {
+        return;
+    }
+    // A stack has mounted the same file.
+    if spec.stack.is_none() {
+        mount_over(rendered, target, "hosts");
+    }
+    if let Some(name) = &spec.workload.process.hostname {
+        rendered.set_lxc(target, raw_lxc::HOSTNAME, name);
+        mount_over(rendered, target, "hostname");
+        rendered.files.0.push(File {
+            path: "/etc/hostname.homelab".to_owned(),
+            mode: 0o644,
+            owner: Owner::ROOT,
+            content: format!("{name}\n").into(),
+        });
+    }
+    let key = "environment.HOSTNAME";
+    let is_declared = rendered.config.contains_key(key) || target.profile_config.contains_key(key);
+    if !is_declared && spec.image.lacks_variable("HOSTNAME") {
+        let name = raw_lxc::get(rendered.raw_lxc(target), raw_lxc::HOSTNAME);
+        rendered
+            .config
+            .insert(key.to_owned(), name.unwrap_or(instance).to_owned());
+    }
+    // Incus drops a config key without a value.
+    for (name, value) in &spec.workload.environment {
+        if value.is_empty() && !name.contains(char::is_control) {
+            rendered.set_lxc(target, "lxc.environment", &format!("{name}="));
+        }
+    }
+}
+
+/// Mounts `/etc/NAME.homelab` over the file that Incus provides. The mount is optional, because an older agent may
+/// finish an interrupted create without that file.
+fn mount_over(rendered: &mut Rendered, target: &Target, name: &str) {
+    let entry = format!("etc/{name}.homelab etc/{name} none bind,relative,optional 0 0");
+    rendered.set_lxc(target, "lxc.mount.entry", &entry);
+}

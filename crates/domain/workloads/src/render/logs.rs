@@ -1,0 +1,28 @@
+//! Renders a kept log, unless the project forbids it or the user's own `raw.lxc` configures the console.
+
+use domain_spec::app::AppSpec;
+use domain_spec::app::place::Place;
+use domain_spec::logs;
+
+use super::{RenderContext, Rendered};
+use crate::logs::hooks;
+
+pub(super) fn render(
+    rendered: &mut Rendered,
+    spec: &AppSpec,
+    place: &Place,
+    generation: u64,
+    context: &RenderContext,
+) {
+    let target = &context.target;
+    if let Some(id) = &context.log_id
+        && !target.forbids_low_level
+        && !hooks::CONSOLE_KEYS
+            .iter()
+            .any(|key| rendered.sets_lxc(target, key))
+    {
+        let (segment, lines) = hooks::render(id, place, generation, spec.image.reference.as_str());
+        rendered.append_raw_lxc(target, &lines);
+        rendered.config.insert(logs::KEY.to_owned(), segment);
+    }
+}

@@ -1,0 +1,109 @@
+//! Writes the lines of `raw.lxc` that mount shares. The hooks run as root on the member, and contain no text of a user:
+//! they read each share from a comment, in which all such text is escaped.
+
+use domain_spec::app::oci::raw_lxc;
+use domain_spec::app::secret::SecretMap;
+use domain_spec::app::share::{Protocol, Share, password};
+use domain_spec::app::{AppSpec, Owner};
+use domain_spec::value::hex::hex;
+use sha2::{Digest as _, Sha256};
+
+/// The start of the comment that describes a share to `mount.sh`.
+const MARK: &str = "#homelab-share";
+
+/// With `soft`, a request fails after a minute without an answer. Otherwise nothing could stop the app while its NAS
+/// hangs. `nosharecache` keeps the mounts of different apps from waiting for each other.
+const NFS_OPTIONS: &str = "soft,timeo=200,retrans=2,proto=tcp,nosharecache";
+
+/// Like [`NFS_OPTIONS`]. The kernel gives a connection up after three intervals without an answer.
+const SMB_OPTIONS: &str = "soft,echo_interval=15,nosharesock,iocharset=utf8";
+
+/// Returns the lines for the workload `instance`.
+pub(crate) fn render(spec: &AppSpec, secrets: &SecretMap, project: &str, instance: &str) -> String {
+    let id = hex(&Sha256::digest(format!("{project}/{instance}"))[..8]);
+    let link = format!("/run/homelab-shares/{id}");
+    let mut shares = Vec::from_iter(spec.shares());
+    // A share inside another one comes after it.
+    shares.sort_by_key(|(_, mount, _)| &mount.path);
+    let mut lines = Vec::new();
+    for (name, mount, share) in shares {
+        let (uid, gid) = share.owner.unwrap_or(Owner::ROOT).ids();
+        let (server, versions) = (&share.server, versions(share));
+        let fstab = fstab_fields(share, mount.read_only, secrets);
+        lines.push(format!(
+            "{MARK} {name} {server} {uid} {gid} {versions} {fstab}"
+        ));
+        let path = crate::render::files::fstab_path(&mount.path);
+        lines.push(format!(
+            "lxc.mount.entry = {link}/{name} {path} none bind,create=dir 0 0"
+        ));
+    }
+    for (event, script) in [
+        ("pre-start", include_str!("mount.sh")),
+        ("post-stop", include_str!("unmount.sh")),
+    ] {
+        let code = raw_lxc::one_line(script);
+        lines.push(raw_lxc::hook(event, &format!("b={link}; {code}")));
+    }
+    lines.join("\n")
+}
+
+/// Returns the versions to try, in order. The kernel negotiates only those of SMB.
+fn versions(share: &Share) -> &str {
+    match (share.protocol, share.version.as_deref()) {
+        (Protocol::Nfs, None) => "4.2,4.1,4.0,3",
+        (Protocol::Nfs, Some("4")) => "4.2,4.1,4.0",
+        (Protocol::Smb, None) => "default",
+        (_, Some(version)) => version,
+    }
+}
+
+/// Returns a line of `/etc/fstab` without its mount point.
+fn fstab_fields(share: &Share, is_read_only: bool, secrets: &SecretMap) -> String {
+    let source = escape(&share.to_string());
+    let access = if is_read_only { "ro" } else { "rw" };
+    let (r#type, options) = match share.protocol {
+        Protocol::Nfs => ("nfs", NFS_OPTIONS.to_owned()),
+        Protocol::Smb => ("cifs", smb_options(share, secrets)),
+    };
+    format!("{source} {type} {access},nosuid,nodev,{options} 0 0")
+}
+
+fn smb_options(share: &Share, secrets: &SecretMap) -> String {
+    // These modes exist only on the member. The server checks the rights of the account.
+    let modes = match share.owner {
+        Some(_) => "file_mode=0664,dir_mode=0775",
+        None => "file_mode=0666,dir_mode=0777",
+    };
+    let inodes = if share.ignores_server_inodes {
+        ",noserverino"
+    } else {
+        ""
+    };
+    let Some(login) = &share.login else {
+        return format!("{SMB_OPTIONS}{inodes},{modes},sec=none");
+    };
+    let password = share.password_secret().and_then(|name| secrets.get(name));
+    // The password comes last, because a backslash at its end would escape the next comma.
+    let values = [
+        ("username", Some(login.username.clone())),
+        ("domain", login.domain.clone()),
+        ("password", password.map(password::option_value)),
+    ];
+    let values = values
+        .into_iter()
+        .filter_map(|(key, value)| Some(format!(",{key}={}", escape(&value?))));
+    format!("{SMB_OPTIONS}{inodes},{modes}{}", String::from_iter(values))
+}
+
+/// Writes all bytes but letters and digits in octal, as `/etc/fstab` allows.
+fn escape(text: &str) -> String {
+    let escape = |byte: u8| {
+        if byte.is_ascii_alphanumeric() {
+            char::from(byte).to_string()
+        } else {
+            format!("\\{byte:03o}")
+        }
+    };
+    text.bytes().map(escape).collect()
+}

@@ -1,0 +1,47 @@
+//! Decides whether and when a candidate that has exited starts again.
+//!
+//! Many images exit while their database is not up, and rely on Docker to restart them. A rollout does the same while
+//! the app has no other workload to fall back on: at its first start, after a move, and after a failover.
+
+use core::time::Duration;
+
+use domain_fleet::observation::Workload;
+use domain_spec::value::moment::Moment;
+
+use super::Inputs;
+
+/// The longest time between two starts. The first pause is a second, and each further one is twice as long.
+const MAX_PAUSE_SECONDS: u64 = 10;
+
+impl Inputs<'_> {
+    /// Returns when an exited candidate starts again, or `None` if it has failed.
+    pub(super) fn next_restart(&self, candidate: &Workload) -> Option<Moment> {
+        self.observation.containers.get(&candidate.name)?;
+        let is_fallback = |one: &Workload| {
+            let is_older = one.place == candidate.place && one.name != candidate.name;
+            one.status.is_reachable() && (is_older || !self.is_up_to_date(one))
+        };
+        if self.work.serves(candidate) || self.observation.workloads.iter().any(is_fallback) {
+            return None;
+        }
+        let limit = self.spec.health.restart_time();
+        let restarts = self
+            .memory
+            .steps
+            .restarts
+            .get(&candidate.name)
+            .copied()
+            .unwrap_or(0);
+        let pauses = (0..=restarts).map(|count| 2_u64.saturating_pow(count).min(MAX_PAUSE_SECONDS));
+        let began_at = self.trial_start(candidate);
+        let due = began_at.plus(Duration::from_secs(pauses.sum()));
+        (due.max(self.now) < began_at.plus(limit)).then_some(due)
+    }
+
+    /// Returns the start of a candidate's trial. A trial that the record lacks starts now.
+    pub(super) fn trial_start(&self, candidate: &Workload) -> Moment {
+        self.work
+            .trial_since(&candidate.place, candidate.generation)
+            .unwrap_or(self.now)
+    }
+}

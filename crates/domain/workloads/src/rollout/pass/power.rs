@@ -1,0 +1,61 @@
+//! The rules for an app that a person has stopped or restarts.
+
+use domain_spec::app::place::Place;
+
+use super::Pass;
+use crate::power::is_up;
+use crate::rollout::Decision;
+use crate::rollout::slot::{Slot, is_running};
+use crate::rollout::step::Step;
+
+impl<'a> Pass<'a> {
+    /// Stops what runs, and starts nothing. A workload that a move needs is created stopped.
+    pub(super) fn keep_stopped(&self) -> Decision {
+        let stops = Vec::from_iter(self.to_stop().flat_map(|one| self.stop(one).steps));
+        if !stops.is_empty() {
+            return self.with_steps(stops);
+        }
+        self.first_slot(Self::recover)
+            .or_else(|| self.first_slot(Self::delete_unwanted))
+            .or_else(|| self.migrate_stopped())
+            .or_else(|| self.create_all_missing())
+            .or_else(|| self.wait())
+            .unwrap_or_else(|| {
+                let mut decision = self.converged();
+                decision.work.adopt_stops(self.observation, self.now);
+                decision
+            })
+    }
+
+    /// Stops an exclusive workload, which the next pass starts and checks. A stateless one counts as outdated instead.
+    pub(super) fn restart_in_place(&self, place: &Place, slot: &Slot<'a>) -> Option<Decision> {
+        if *slot != Slot::Converged || self.work.restart_requests.is_empty() || self.only_repairs()
+        {
+            return None;
+        }
+        let workload = self
+            .observation
+            .workloads
+            .iter()
+            .find(|one| one.place == *place && is_up(one) && self.work.must_restart(one))?;
+        Some(self.stop(workload))
+    }
+
+    /// Returns the workload that `decision` stops for a restart, if another replica can take over the app's address first.
+    pub(super) fn restarting_replica(&self, decision: &Decision) -> Option<&'a str> {
+        let ([Step::Stop { name, .. }], Some(_)) = (&decision.steps[..], self.spec.address())
+        else {
+            return None;
+        };
+        let running = || {
+            self.observation
+                .workloads
+                .iter()
+                .filter(|one| is_running(one))
+        };
+        let workload = running().find(|one| one.name == *name && self.work.must_restart(one))?;
+        running()
+            .any(|other| other.place != workload.place)
+            .then_some(&workload.name)
+    }
+}

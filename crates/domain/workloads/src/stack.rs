@@ -1,0 +1,11 @@
+//! Decides which apps a stack admits, and what it needs on its member.
+
+pub mod admit;
+pub mod apps;
+pub mod first_content;
+pub mod hosts;
+pub mod isolation;
+pub mod observed;
+pub mod step;
+#[cfg(test)]
+mod tests;

@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use domain_fleet::store::entry::{Kind, RevisionName};
 use domain_fleet::store::fence::FenceRecord;
-use domain_fleet::store::hold;
+use domain_fleet::store::hold::Hold;
 use domain_fleet::store::network_lease::LeaseMember;
+use domain_fleet::store::record::Record as _;
 use incus::event::{Event, EventFilter, EventPayload};
 use incus::operation::Progress;
 use reconcile::cluster::Settings;
@@ -159,13 +160,13 @@ fn classify(event: &Event, settings: &Settings) -> Option<AgentEvent> {
                 )
                 | ("deleted", Some(Kind::Move)) => AgentEvent::Changed,
                 ("created" | "updated", _)
-                    if FenceRecord::member_of(&name)
-                        .or(LeaseMember::member_of(&name))
+                    if FenceRecord::subject_of(&name)
+                        .or(LeaseMember::subject_of(&name))
                         .is_some() =>
                 {
                     AgentEvent::Changed
                 }
-                _ => hold::id(&name).map(|_| AgentEvent::Changed)?,
+                _ => Hold::subject_of(&name).map(|_| AgentEvent::Changed)?,
             }
         }
         ("network", action) if action.starts_with("forward-") || action == "created" => {

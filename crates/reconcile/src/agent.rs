@@ -277,7 +277,7 @@ pub async fn set_keys(
 /// Deletes the profiles of expired holds and runs.
 pub async fn delete_expired(cluster: &Cluster, profiles: &[String]) -> Result<(), Error> {
     for name in profiles {
-        note::delete(cluster, name).await?;
+        note::delete_profile(cluster, name).await?;
     }
     Ok(())
 }

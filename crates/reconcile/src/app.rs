@@ -37,14 +37,11 @@ use serde_json::Value as Json;
 
 use crate::app::rollout::{Converged, Rollout};
 use crate::cluster::Cluster;
-use crate::context::Context;
-use crate::context::clock;
 use crate::context::retry::retry_transient;
+use crate::context::{Context, clock};
 use crate::error::{Error, StoreError};
-use crate::observe;
-use crate::stack;
-use crate::store::{self, AppRecord};
-use crate::store::{hold, run};
+use crate::store::{self, AppRecord, hold, run};
+use crate::{observe, stack};
 
 pub use destroy::{Destroy, Destroyed, destroy};
 use follow::follow;

@@ -18,7 +18,7 @@ mod output;
 mod start;
 
 use domain_automation::job::start::Obstacle;
-use domain_fleet::job::record::{Outcome, Run, RunRecord, Trigger};
+use domain_fleet::job::record::{Outcome, Run, Trigger};
 use domain_fleet::job::step;
 use domain_fleet::store::entry::Kind;
 use domain_spec::value::issue::Issue;
@@ -91,14 +91,7 @@ pub async fn stop(context: &Context, name: &str) -> Result<bool, JobError> {
         })?;
         let until = follow::Until::RunEnded(run.number);
         let mut latest = task::latest(&snapshot.fleet, Kind::Runs, name);
-        match task::write(
-            context,
-            &mut latest,
-            RunRecord::KEY,
-            &runs.with_current(run),
-        )
-        .await
-        {
+        match task::write(context, &mut latest, &runs.with_current(run)).await {
             // The run has reached its next stage meanwhile.
             Err(error) if error.is_overtaken() => {}
             Err(error) => return Err(error.into()),

@@ -68,9 +68,8 @@ pub async fn publish(
     member: &str,
     state: Option<&LeaseMember>,
 ) -> Result<(), Error> {
-    let name = LeaseMember::profile_name(member);
     match state {
-        Some(state) => note::write(cluster, &name, LeaseMember::KEY, state).await,
-        None => note::delete(cluster, &name).await,
+        Some(state) => note::write(cluster, member, state).await,
+        None => note::delete::<LeaseMember>(cluster, member).await,
     }
 }

@@ -53,7 +53,7 @@ pub async fn heartbeat(url: &Secret) -> Result<(), String> {
 }
 
 pub async fn store(cluster: &Cluster, record: &NotifyRecord) -> Result<(), Error> {
-    note::write(cluster, NotifyRecord::PROFILE, NotifyRecord::KEY, record).await
+    note::write(cluster, &(), record).await
 }
 
 /// Lets the acting agent send a test message, so that the test takes the way of real ones. Returns the agent's name.

@@ -106,7 +106,7 @@ async fn begin(
         unknown: Default::default(),
     };
     let mut name = task::latest(&snapshot.fleet, Kind::Reboot, RebootRecord::NAME);
-    task::write(context, &mut name, RebootRecord::KEY, &record).await?;
+    task::write(context, &mut name, &record).await?;
     Ok((name, record))
 }
 

@@ -11,8 +11,7 @@ use incus::error::TransportError;
 use incus::service::{self, Via};
 
 use crate::cluster::Cluster;
-use crate::context::Context;
-use crate::context::clock;
+use crate::context::{Context, clock};
 use crate::error::Error;
 use crate::observe::snapshot::{self, Snapshot};
 use crate::store::{history, note};
@@ -130,13 +129,7 @@ pub async fn store_leases(
     member: &str,
     leases: &LeaseRecord,
 ) -> Result<(), Error> {
-    note::write(
-        cluster,
-        &LeaseRecord::profile_name(member),
-        LeaseRecord::KEY,
-        leases,
-    )
-    .await
+    note::write(cluster, member, leases).await
 }
 
 async fn store_fence(
@@ -151,13 +144,7 @@ async fn store_fence(
         at: author.at,
         outage,
     };
-    note::write(
-        cluster,
-        &FenceRecord::profile_name(member),
-        FenceRecord::KEY,
-        &record,
-    )
-    .await?;
+    note::write(cluster, member, &record).await?;
     let event = author.event(
         EventKind::Confirmation,
         of_member(member),

@@ -38,15 +38,7 @@ pub async fn prepare(context: &Context) -> Result<Vec<String>, Error> {
     let mut plan = read_plan(context).await?;
     for _ in 0..ROUNDS {
         let record = &plan.record;
-        retry_transient(|| {
-            note::write(
-                cluster,
-                ShutdownRecord::PROFILE,
-                ShutdownRecord::KEY,
-                record,
-            )
-        })
-        .await?;
+        retry_transient(|| note::write(cluster, &(), record)).await?;
         for result in join_all(plan.jobs.iter().map(|name| job::stop(context, name))).await {
             // A command in an app can't be stopped. It ends with its app.
             if let Err(error) = result {
@@ -130,7 +122,7 @@ pub async fn cancel(context: &Context) -> Result<bool, Error> {
     for workload in record.stopped(&view) {
         result = result.and(retry_transient(|| start(&fence, &workload.name)).await);
     }
-    retry_transient(|| note::delete(&context.cluster, ShutdownRecord::PROFILE)).await?;
+    retry_transient(|| note::delete::<ShutdownRecord>(&context.cluster, &())).await?;
     log(context, "stays on, because its shutdown was cancelled").await;
     result.map(|()| true)
 }
@@ -139,7 +131,7 @@ pub async fn cancel(context: &Context) -> Result<bool, Error> {
 pub(crate) async fn end(context: &Context, marks: &[Change]) -> Result<(), Error> {
     autostart::set(context, marks).await?;
     Fence::new(context).check_role().await?;
-    note::delete(&context.cluster, ShutdownRecord::PROFILE).await?;
+    note::delete::<ShutdownRecord>(&context.cluster, &()).await?;
     log(context, "has booted after its shutdown").await;
     Ok(())
 }

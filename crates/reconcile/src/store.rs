@@ -4,7 +4,6 @@
 //! not used, because two writers within milliseconds both succeed.
 
 pub(crate) mod admission;
-mod document;
 pub mod history;
 pub mod hold;
 pub(crate) mod holder;
@@ -19,7 +18,10 @@ mod tombstone;
 
 use std::sync::Arc;
 
+use domain_fleet::store::entry::keys::{TimeFormat, marks, secret_keys};
 use domain_fleet::store::entry::{self, Applied, Document, Entry, Kind, RevisionName};
+use domain_fleet::store::read;
+use domain_fleet::store::record::{Keys, encode};
 use domain_fleet::store::rollout_record::RolloutRecord;
 pub use domain_fleet::store::{AppRecord, Fleet};
 use domain_spec::app::secret::Secrets;
@@ -32,12 +34,16 @@ use crate::context::clock;
 use crate::context::retry::retry_transient;
 use crate::error::{Error, StoreError};
 
-use document::Keys;
 pub use tombstone::{clear, sweep};
 
 /// The profile key that holds a unique id for each write. The id tells an apply whether it wrote a revision itself, or
 /// a concurrent apply of the same declaration did.
 const WRITER: &str = "user.homelab-ops.writer";
+
+const RFC_3339: TimeFormat = TimeFormat {
+    parse: clock::parse,
+    format: clock::rfc3339,
+};
 
 /// The maximum number of tries for a write whose outcome is unknown.
 const TRIES: usize = 3;
@@ -55,7 +61,10 @@ pub(crate) async fn known_fleet(cluster: &Cluster) -> Result<Arc<Fleet>, Error> 
 async fn list_fleet(cluster: &Cluster) -> Result<Fleet, Error> {
     let list = profile::list(&cluster.fleet_project);
     match cluster.client.send(list).await {
-        Ok(profiles) => Ok(document::fleet(&cluster.fleet_project, &profiles)),
+        Ok(profiles) => {
+            let profiles = profiles.iter().map(|one| (one.name.as_str(), &one.config));
+            Ok(read::fleet(&cluster.fleet_project, profiles, RFC_3339))
+        }
         Err(error) if error.is_not_found() => Ok(Fleet::default()),
         Err(error) => Err(error.into()),
     }
@@ -88,7 +97,7 @@ async fn publish_with<D: Document>(
         name: name.to_owned(),
         revision: entry.revision,
     };
-    keys.extend(document::write_entry(entry)?);
+    keys.extend(entry.encode(RFC_3339)?);
     keys.insert(WRITER.to_owned(), clock::writer());
     let names = claim_revision(cluster, &name, keys).await?;
     prune(cluster, &names, &name).await
@@ -110,7 +119,7 @@ pub async fn record(
         name: app.to_owned(),
         revision: work_revision,
     };
-    let mut keys = document::write_work(work)?;
+    let mut keys = encode(work)?;
     // All retries use the same writer id. Otherwise a retry would mistake its own record for another executor's.
     keys.insert(WRITER.to_owned(), clock::writer());
     retry_transient(|| claim_record(cluster, &name, &keys, work.revision)).await
@@ -155,7 +164,7 @@ pub async fn store_secrets(
     number: u64,
     secrets: &Secrets,
 ) -> Result<(), Error> {
-    let mut keys = document::write_secrets(secrets);
+    let mut keys = secret_keys(secrets);
     keys.insert(WRITER.to_owned(), clock::writer());
     create(cluster, &secrets_name(app, number), keys).await
 }
@@ -188,8 +197,9 @@ pub(crate) async fn catch_up(
     revision: u64,
 ) -> Result<(u64, RolloutRecord), Error> {
     retry_transient(|| still_highest_app(cluster, app, revision)).await?;
-    let record = retry_transient(|| read_fleet(cluster)).await?.app(app);
-    if record.work.is_older_than(revision) {
+    let fleet = retry_transient(|| read_fleet(cluster)).await?;
+    let record = fleet.app(app);
+    if record.work.is_older_than(revision) && fleet.unreadable_of(&fleet.unit_of(app)).is_none() {
         Ok((record.work_revision, record.work))
     } else {
         Err(Error::Store(StoreError::RecordTaken {
@@ -217,7 +227,7 @@ pub async fn finish(
     applied: Option<&Applied>,
     created: Option<Moment>,
 ) -> Result<(), Error> {
-    let marks = document::marks(applied, created)?;
+    let marks = marks(applied, created, RFC_3339)?;
     let project = &cluster.fleet_project;
     let mut result = Ok(());
     for _ in 0..TRIES {

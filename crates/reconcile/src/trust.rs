@@ -7,13 +7,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use domain_automation::doctor::{Certificate, CertificateKind};
 use domain_fleet::observation::MemberStatus;
-use domain_fleet::store::trust::{Certificates, TrustKind, TrustRecord};
+use domain_fleet::store::record::Record as _;
+use domain_fleet::store::trust::{Certificates, OutdatedMembers, TrustKind, TrustRecord};
 use domain_machines::trust::step::{self, Location, Step};
 use domain_machines::trust::{ObservedTrust, StoreEntry, check, outdated};
 use domain_spec::value::issue::Issue;
 use incus::certificate_store::{self, Kind};
-use incus::{Fingerprint, Identity, profile};
-use serde::de::DeserializeOwned;
+use incus::{Fingerprint, Identity};
 
 use crate::cluster::Cluster;
 use crate::context::clock;
@@ -37,8 +37,8 @@ pub async fn read(cluster: &Cluster) -> Result<(Option<TrustRecord>, ObservedTru
     cluster.server().await?;
     let list = || async { Ok(cluster.client.send(certificate_store::list()).await?) };
     let (record, outdated, entries, listing) = tokio::try_join!(
-        retry_transient(|| read_note(cluster, TrustRecord::PROFILE, TrustRecord::KEY)),
-        retry_transient(|| read_note(cluster, outdated::PROFILE, outdated::KEY)),
+        retry_transient(|| note::read::<TrustRecord>(cluster, &())),
+        retry_transient(|| note::read::<OutdatedMembers>(cluster, &())),
         retry_transient(list),
         retry_transient(|| observe::list(cluster))
     )?;
@@ -57,31 +57,13 @@ pub async fn read(cluster: &Cluster) -> Result<(Option<TrustRecord>, ObservedTru
         fallback: fallback::read_all(cluster, &listing).await,
         at: clock::now(),
         offline: offline.map(|member| member.name.clone()).collect(),
-        outdated: outdated.unwrap_or_default(),
+        outdated: outdated.unwrap_or_default().0,
         in_use: cluster
             .client
             .identity()
             .map(|one| one.fingerprint().to_string()),
     };
     Ok((record, seen))
-}
-
-async fn read_note<T: DeserializeOwned>(
-    cluster: &Cluster,
-    name: &str,
-    key: &str,
-) -> Result<Option<T>, Error> {
-    let request = profile::get(&cluster.fleet_project, name);
-    let config: BTreeMap<String, String> = match cluster.client.send(request).await {
-        Err(error) if error.is_not_found() => return Ok(None),
-        profile => profile?.config,
-    };
-    let text = config.get(key).map_or("", String::as_str);
-    serde_json::from_str(text).map(Some).map_err(|error| {
-        Error::refused(format!(
-            "the profile `{name}` of the fleet project can't be read: {error}. Upgrade the provider to the version that wrote it"
-        ))
-    })
 }
 
 /// Makes the cluster trust what is declared. Returns the warnings.
@@ -133,21 +115,22 @@ pub async fn destroy(cluster: &Cluster, owner: &str) -> Result<Vec<Issue>, Error
     let decision = step::decide(&record, &seen, false);
     execute_all(cluster, &decision.steps, None).await?;
     write_outdated(cluster, &BTreeSet::new()).await?;
-    retry_transient(|| note::delete(cluster, TrustRecord::PROFILE)).await?;
+    retry_transient(|| note::delete::<TrustRecord>(cluster, &())).await?;
     let left_out = outdated::warnings(&record, &decision.steps, &seen);
     Ok([decision.warnings(&seen), left_out].concat())
 }
 
 async fn write_outdated(cluster: &Cluster, members: &BTreeSet<String>) -> Result<(), Error> {
     if members.is_empty() {
-        retry_transient(|| note::delete(cluster, outdated::PROFILE)).await
+        retry_transient(|| note::delete::<OutdatedMembers>(cluster, &())).await
     } else {
-        retry_transient(|| note::write(cluster, outdated::PROFILE, outdated::KEY, members)).await
+        let record = OutdatedMembers(members.clone());
+        retry_transient(|| note::write(cluster, &(), &record)).await
     }
 }
 
 async fn write_record(cluster: &Cluster, record: &TrustRecord) -> Result<(), Error> {
-    retry_transient(|| note::write(cluster, TrustRecord::PROFILE, TrustRecord::KEY, record)).await
+    retry_transient(|| note::write(cluster, &(), record)).await
 }
 
 async fn execute_all(

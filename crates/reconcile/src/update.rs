@@ -2,7 +2,7 @@
 
 use domain_automation::update::{Step, check_volumes, describe_finished, short_digest};
 use domain_fleet::store::history::EventKind;
-use domain_fleet::store::lookup::{Lookup, LookupFailure, LookupRecord};
+use domain_fleet::store::lookup::{Lookup, LookupFailure};
 use domain_fleet::store::update::{Pending, UpdateRecord};
 use domain_fleet::store::{AppRecord, Fleet};
 use domain_protection::failed_upgrade;
@@ -49,8 +49,7 @@ pub(crate) async fn look_up(context: &Context, lookups: &[Lookup]) -> Result<(),
         }
     }
     Fence::new(context).check_role().await?;
-    retry_transient(|| note::write(cluster, LookupRecord::PROFILE, LookupRecord::KEY, &record))
-        .await
+    retry_transient(|| note::write(cluster, &(), &record)).await
 }
 
 fn classify(error: &Error) -> LookupFailure {
@@ -212,8 +211,7 @@ impl Update<'_> {
 }
 
 async fn store(context: &Context, app: &str, record: &UpdateRecord) -> Result<(), Error> {
-    let name = UpdateRecord::profile_name(app);
-    retry_transient(|| note::write(&context.cluster, &name, UpdateRecord::KEY, record)).await
+    retry_transient(|| note::write(&context.cluster, app, record)).await
 }
 
 /// Lets the agent try the images again whose updates have failed. Returns whether there were any.

@@ -29,9 +29,8 @@ use tfplugin::{
 
 use super::deposed::Deposed;
 use super::{secret_check, standby};
-use crate::diagnose;
-use crate::first_plan;
 use crate::session::{NoCluster, Session};
+use crate::{diagnose, first_plan};
 
 pub(crate) struct App {
     session: Arc<Session>,

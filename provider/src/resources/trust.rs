@@ -7,6 +7,7 @@ mod schema;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use domain_fleet::store::record::Record as _;
 use domain_fleet::store::trust::TrustRecord;
 use domain_spec::app::declared::SpecError;
 use reconcile::cluster::Cluster;

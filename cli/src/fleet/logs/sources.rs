@@ -5,8 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use domain_fleet::observation::Status;
 use domain_fleet::observation::replica::is_being_checked;
 use domain_spec::app::place::Place;
-use domain_workloads::logs::parse::Entry;
-use domain_workloads::logs::parse::entries_of_failure;
+use domain_workloads::logs::parse::{Entry, entries_of_failure};
 
 use reconcile::cluster::Cluster;
 use reconcile::logs::{self, Reader, Segment};

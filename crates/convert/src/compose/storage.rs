@@ -11,13 +11,12 @@ use std::collections::HashMap;
 use domain_spec::app::volume_name;
 use domain_spec::stack;
 
-use super::Result;
 use super::app::{App, host_label};
 use super::context::{Context, last_wins};
 use super::files::{self, Declarations};
 use super::secrets::KnownSecrets;
 use super::variables::VariableKind;
-use super::{devices, settings::clean_path};
+use super::{Result, devices, settings::clean_path};
 use crate::hcl::{Expr, Names, Object};
 use crate::report::Location;
 use crate::yaml::Fields;

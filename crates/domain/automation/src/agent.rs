@@ -28,10 +28,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use domain_fleet::observation::{Member, MemberStatus, Status, Workload};
 use domain_fleet::store::fence::FenceRecord;
 use domain_fleet::store::history::Author;
+use domain_fleet::store::hold::Hold;
 use domain_fleet::store::network_lease::LeaseMember;
 use domain_fleet::store::notify::NotifyRecord;
+use domain_fleet::store::record::Record as _;
+use domain_fleet::store::run;
+use domain_fleet::store::run::Run;
 use domain_fleet::store::sanlock::LeaseRecord;
-use domain_fleet::store::{hold, run};
 use domain_fleet::view::agents::Agents;
 use domain_fleet::view::{FleetView, RESYNC_INTERVAL};
 use domain_protection::network_lease::Hearing;
@@ -219,7 +222,7 @@ impl Agent {
             .holds
             .iter()
             .filter(|(_, hold)| hold.is_expired(view.now));
-        let mut expired: Vec<String> = holds.map(|(id, _)| hold::profile_name(id)).collect();
+        let mut expired: Vec<String> = holds.map(|(id, _)| Hold::profile_name(id)).collect();
         expired.extend(view.fleet.expired_joins());
         expired.extend(view.fleet.expired_uploads());
         expired.extend(view.fleet.expired_update_records());
@@ -250,7 +253,7 @@ impl Agent {
                     run::HEARTBEAT_TIMEOUT,
                 )
             {
-                expired.push(run::profile_name(id));
+                expired.push(Run::profile_name(id));
             }
         }
         expired

@@ -53,6 +53,12 @@ impl Plan {
                 workloads: stopped
                     .map(|one| (one.name.clone(), one.started_at.clone()))
                     .collect(),
+                unknown: view
+                    .fleet
+                    .shutdown
+                    .iter()
+                    .flat_map(|earlier| earlier.unknown.clone())
+                    .collect(),
             },
             jobs: runs.map(|(job, _)| job.to_owned()).collect(),
             stops: Vec::new(),

@@ -2,9 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use domain_spec::app::secret;
 use domain_spec::app::secret::{SecretMap, Secrets};
-use domain_spec::app::{Check, File, Health, Owner, Process};
+use domain_spec::app::{Check, File, Health, Owner, Process, secret};
 use domain_spec::service::{Port, Transport};
 use domain_spec::value::hex::hex;
 use domain_spec::value::name;

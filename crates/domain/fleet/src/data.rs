@@ -19,8 +19,9 @@ use domain_spec::value::moment::Moment;
 use serde::{Deserialize, Serialize};
 
 use crate::store::Fleet;
+use crate::store::entry::Kind;
+use crate::store::record::{IfUnreadable, Record, UnknownFields};
 use crate::store::rollout_record::truncate_error;
-use crate::store::unreadable::UnknownFields;
 use crate::unit::Unit;
 use crate::volume_copy::{RESTORE_ID, Source, counter};
 use backup::BackupState;
@@ -67,6 +68,13 @@ pub struct DataRecord {
     pub refused_images: BTreeMap<String, String>,
     #[serde(flatten)]
     pub unknown: UnknownFields,
+}
+
+impl Record for DataRecord {
+    const PROFILE: &'static str = Kind::Data.prefix();
+    const KEY: &'static str = "user.homelab-ops.data";
+    const IF_UNREADABLE: IfUnreadable = IfUnreadable::BlockUnit;
+    type Subject = Unit;
 }
 
 /// The lock of the process that freezes the workloads. Another process thaws them if `counter` stops rising.
@@ -127,8 +135,6 @@ impl Failure {
 }
 
 impl DataRecord {
-    pub const KEY: &str = "user.homelab-ops.data";
-
     /// Returns the points of one kind, newest first.
     pub fn newest(&self, kind: PointKind) -> impl Iterator<Item = &Point> {
         self.points

@@ -30,8 +30,9 @@ use serde::{Deserialize, Serialize};
 
 use super::unit::Unit;
 use crate::store::Fleet;
+use crate::store::entry::Kind;
 use crate::store::history::Author;
-use crate::store::unreadable::UnknownFields;
+use crate::store::record::{IfUnreadable, Record, UnknownFields};
 use crate::volume_copy::VolumeCopy;
 
 /// The most rounds that copy while the app runs.
@@ -75,6 +76,13 @@ pub struct MoveRecord {
     pub unknown: UnknownFields,
 }
 
+impl Record for MoveRecord {
+    const PROFILE: &'static str = Kind::Move.prefix();
+    const KEY: &'static str = "user.homelab-ops.move";
+    const IF_UNREADABLE: IfUnreadable = IfUnreadable::BlockUnit;
+    type Subject = Unit;
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Phase {
@@ -115,8 +123,6 @@ pub enum Next {
 }
 
 impl MoveRecord {
-    pub const KEY: &str = "user.homelab-ops.move";
-
     /// Returns the first record of a move of the whole unit. `run` is the id of the calling process.
     pub fn new(
         unit: &Unit,

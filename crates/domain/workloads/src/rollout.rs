@@ -39,8 +39,7 @@ use domain_fleet::observation::{Observation, Status, Workload};
 use domain_fleet::store::rollout_record::{FailureRecord, RolloutRecord};
 use domain_spec::app::AppSpec;
 use domain_spec::app::place::Place;
-use domain_spec::app::secret::Secrets;
-use domain_spec::app::secret::redact;
+use domain_spec::app::secret::{Secrets, redact};
 
 use crate::rollout::placement::NoMember;
 use pass::Pass;

@@ -12,13 +12,10 @@ use super::publish::resume_info;
 use crate::app::preflight;
 use crate::app::rollout::{Removed, Rollout};
 use crate::cluster::Cluster;
-use crate::context::Context;
-use crate::context::clock;
 use crate::context::retry::retry_transient;
+use crate::context::{Context, clock};
 use crate::error::{Error, StoreError};
-use crate::store::admission;
-use crate::store::{self, AppRecord, Fleet};
-use crate::store::{hold, run};
+use crate::store::{self, AppRecord, Fleet, admission, hold, run};
 
 /// The app's phase in error messages, as in "the apply was stopped while app web was about to be deleted".
 const PHASE: &str = "about to be deleted";

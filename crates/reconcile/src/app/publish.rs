@@ -36,8 +36,7 @@ use crate::error::{Error, StoreError};
 use crate::observe::snapshot::{Snapshot, read_basic};
 use crate::protection::lifecycle;
 use crate::service::bridge;
-use crate::store::admission;
-use crate::store::{self, AppRecord, Fleet};
+use crate::store::{self, AppRecord, Fleet, admission};
 use crate::{image, operation};
 
 /// Completes error messages such as "the apply was stopped while app web was …".

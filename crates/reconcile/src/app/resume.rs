@@ -15,8 +15,7 @@ use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::context::retry::retry_transient;
 use crate::error::{Error, StoreError};
-use crate::store::AppRecord;
-use crate::store::admission;
+use crate::store::{AppRecord, admission};
 use crate::{image, observe};
 
 /// Rolls out the highest revision of an app. If that is a tombstone, deletes the app.

@@ -29,18 +29,16 @@ use futures_util::stream::{self, StreamExt as _};
 use incus::instance;
 use incus::operation::{self, Progress};
 
-use crate::app::adoption;
-use crate::app::preflight;
+use crate::app::{adoption, preflight};
 use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::context::deadline::Deadline;
 use crate::context::fence::{AppLease, Fence};
 use crate::context::retry::{RetryBudget, retry_transient};
 use crate::error::Error;
-use crate::health;
 use crate::image::{self, InUse, PullContext};
 use crate::store::{self, AppRecord};
-use crate::{observe, service};
+use crate::{health, observe, service};
 
 pub(crate) use end::write_status;
 use pass::{Goal, Passes};

@@ -2,8 +2,7 @@
 
 use core::time::Duration;
 
-use domain_spec::app::secret::Secrets;
-use domain_spec::app::secret::redact;
+use domain_spec::app::secret::{Secrets, redact};
 use domain_workloads::rollout::{Decision, Next};
 
 use crate::error::Error;

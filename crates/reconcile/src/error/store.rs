@@ -1,6 +1,7 @@
 //! Why a process can't read the fleet project or may not write to it.
 
 use domain_fleet::store::entry::Refusal;
+use domain_fleet::store::record::EncodeError;
 
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
@@ -61,5 +62,15 @@ fn overtaken(of: &str, ours: u64, newest: u64) -> String {
         newest => format!(
             "another change of {of} was published meanwhile, as revision {newest}; revision {ours} is abandoned"
         ),
+    }
+}
+
+impl From<EncodeError> for super::Error {
+    fn from(EncodeError { key, cause }: EncodeError) -> Self {
+        StoreError::Unreadable {
+            profile: key,
+            cause,
+        }
+        .into()
     }
 }

@@ -6,13 +6,11 @@ use core::time::Duration;
 
 use domain_fleet::observation::Probe;
 use domain_spec::app::Owner;
-use domain_spec::app::secret::Secrets;
-use domain_spec::app::secret::redact;
+use domain_spec::app::secret::{Secrets, redact};
 use incus::exec::{ExecOutcome, exec_recorded};
 use incus::instance;
 
-use super::ProbeTarget;
-use super::quoted;
+use super::{ProbeTarget, quoted};
 use crate::cluster::Cluster;
 
 /// The exit code of `timeout` when the command timed out.

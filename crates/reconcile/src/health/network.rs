@@ -5,8 +5,7 @@ use std::error::Error as _;
 use std::net::SocketAddr;
 
 use domain_fleet::observation::Probe;
-use domain_spec::app::secret::Secrets;
-use domain_spec::app::secret::redact;
+use domain_spec::app::secret::{Secrets, redact};
 use incus::error::TransportError;
 use incus::service::{Answer, Via};
 

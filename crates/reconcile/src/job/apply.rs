@@ -5,7 +5,7 @@ use core::time::Duration;
 use domain_automation::job::admit::{self, Applier};
 use domain_automation::job::start::Obstacle;
 use domain_fleet::job::JobRecord;
-use domain_fleet::job::record::{Run, RunRecord, Trigger};
+use domain_fleet::job::record::{Run, Trigger};
 use domain_fleet::store::entry::{Applied, Entry, Executor, Kind, ResumeInfo, RevisionName};
 use domain_fleet::store::rollout_record::RolloutRecord;
 use domain_spec::app::oci::home;
@@ -104,13 +104,7 @@ async fn publish_and_run(
         && before.runs != before.runs.without_results()
     {
         let mut latest = task::latest(&fleet, Kind::Runs, name);
-        task::write(
-            context,
-            &mut latest,
-            RunRecord::KEY,
-            &before.runs.without_results(),
-        )
-        .await?;
+        task::write(context, &mut latest, &before.runs.without_results()).await?;
     }
     let mut entry = next_entry(cluster, wanted, &before, spec.clone());
     store::job::publish(cluster, name, &entry, &secrets).await?;

@@ -51,8 +51,7 @@ pub async fn destroy(context: &Context, name: &str, owner: &str) -> Result<Destr
     store::job::publish(cluster, name, &tombstone, &Secrets::default()).await?;
     Box::pin(follow(context, name, Until::Ended)).await?;
     super::delete_leftovers(context).await?;
-    let output = Output::profile_name(name);
-    retry_transient(|| note::delete(cluster, &output)).await?;
+    retry_transient(|| note::delete::<Output>(cluster, name)).await?;
     retry_transient(|| store::clear(cluster, Kind::Job, name, tombstone.revision)).await?;
     // A later apply or destroy tries these again.
     let _ = store::sweep(cluster, &fleet, (Kind::Job, name), clock::now()).await;

@@ -5,7 +5,7 @@ use core::time::Duration;
 use domain_automation::job::report;
 use domain_fleet::job::JobRecord;
 use domain_fleet::job::exec::Progress;
-use domain_fleet::job::record::{Outcome, Run, RunRecord, Stage};
+use domain_fleet::job::record::{Outcome, Run, Stage};
 use domain_fleet::job::step::{Follower, Step};
 use domain_fleet::observation::Status;
 use domain_fleet::store::entry::Kind;
@@ -144,7 +144,7 @@ impl Watch<'_> {
                 job.runs.finished()
             }
         };
-        task::write(self.context, &mut latest, RunRecord::KEY, &next).await?;
+        task::write(self.context, &mut latest, &next).await?;
         if next.current.is_some() {
             return Ok(Turn::Again);
         }

@@ -62,9 +62,7 @@ pub(super) async fn save(
         return Ok(());
     }
     match current_output(cluster, fleet, name, run).await? {
-        Some(output) => {
-            note::write(cluster, &Output::profile_name(name), Output::KEY, &output).await
-        }
+        Some(output) => note::write(cluster, name, &output).await,
         None => Ok(()),
     }
 }

@@ -4,7 +4,7 @@ use core::time::Duration;
 
 use domain_automation::job::start::{self, LEASE_WAIT, Obstacle, Request};
 use domain_fleet::job::JobRecord;
-use domain_fleet::job::record::{Outcome, Run, RunRecord, Stage, Trigger};
+use domain_fleet::job::record::{Outcome, Run, Stage, Trigger};
 use domain_fleet::store::entry::{Kind, RevisionName};
 use domain_protection::snapshot::FREEZE_TIMEOUT;
 use domain_spec::job::{Action, JobSpec};
@@ -163,7 +163,7 @@ impl Starter {
 
     async fn store(&mut self, run: Run) -> Result<(), Error> {
         let record = self.job.runs.with_current(run.clone());
-        task::write(&self.context, &mut self.latest, RunRecord::KEY, &record).await?;
+        task::write(&self.context, &mut self.latest, &record).await?;
         self.run = run;
         Ok(())
     }

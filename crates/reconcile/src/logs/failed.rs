@@ -27,16 +27,15 @@ pub(crate) async fn keep(
         &template.render.secrets,
     );
     if template.fence.check_role().await.is_ok() {
-        let profile = FailedOutput::profile_name(&spec.name);
         let kept = FailedOutput::new(name, clock::now(), &output);
-        let _ = note::write(cluster, &profile, FailedOutput::KEY, &kept).await;
+        let _ = note::write(cluster, spec.name.as_str(), &kept).await;
     }
     Ok(output)
 }
 
 pub(crate) async fn delete(cluster: &Cluster, app: &str, record: &AppRecord) {
     if record.failed_output.is_some() {
-        let _ = Box::pin(note::delete(cluster, &FailedOutput::profile_name(app))).await;
+        let _ = Box::pin(note::delete::<FailedOutput>(cluster, app)).await;
     }
 }
 

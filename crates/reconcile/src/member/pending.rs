@@ -153,6 +153,9 @@ impl Job<'_> {
             since: same.map_or_else(clock::now, |record| record.since),
             declared: self.spec.address.to_string(),
             found: before.and_then(|record| record.found),
+            unknown: before
+                .map(|record| record.unknown.clone())
+                .unwrap_or_default(),
         };
         if same.is_none() && record.is_refusal() {
             let event = self.context.author().event(
@@ -169,13 +172,7 @@ impl Job<'_> {
         if self.record.as_ref() != Some(&record) {
             tracing::info!("{}: {}", record.state, record.why);
             Fence::new(&self.context).check_role().await?;
-            note::write(
-                &self.context.cluster,
-                &JoinRecord::profile_name(&self.spec.name),
-                JoinRecord::KEY,
-                &record,
-            )
-            .await?;
+            note::write(&self.context.cluster, self.spec.name.as_str(), &record).await?;
             self.record = Some(record);
         }
         Ok(())

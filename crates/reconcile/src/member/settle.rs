@@ -10,9 +10,7 @@ use serde_json::Value as Json;
 use super::pass::{self, PAUSE, PassOutcome, RemovalOutcome};
 use super::wait::Wait;
 use super::{Attempts, Call, MemberError, Publication, Settled, Tombstone, missing, read_cluster};
-use crate::member::ClusterSnapshot;
-use crate::member::Error;
-use crate::member::StepError;
+use crate::member::{ClusterSnapshot, Error, StepError};
 
 /// What a member lacks if its create has failed, but no setting is known to be missing.
 const UNFINISHED: &str = "the last step of its creation";

@@ -15,8 +15,7 @@ use crate::context::retry::retry_transient;
 use crate::error::Error;
 use crate::protection::disposal;
 use crate::store::history;
-use crate::volume_copy;
-use crate::{observe, protection};
+use crate::{observe, protection, volume_copy};
 
 impl Mover<'_> {
     pub(super) async fn clean_up(&self) -> Result<(), Error> {

@@ -135,13 +135,7 @@ impl<'a> Mover<'a> {
     }
 
     pub(super) async fn store(&mut self) -> Result<(), Error> {
-        task::write(
-            &self.context,
-            &mut self.latest,
-            MoveRecord::KEY,
-            &self.record,
-        )
-        .await
+        task::write(&self.context, &mut self.latest, &self.record).await
     }
 
     fn result(&self) -> Result<(), Error> {

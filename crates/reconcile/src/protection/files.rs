@@ -2,6 +2,7 @@
 
 use domain_fleet::data::point::Point;
 use domain_fleet::site::Site;
+use domain_fleet::store::record::Record as _;
 use domain_fleet::store::scratch::{Purpose, Scratch};
 use domain_fleet::unit::Unit;
 use domain_fleet::volume_copy::{Role, Source, StoredVolume, VolumeCopy};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use domain_fleet::data::backup::BackupSecrets;
+use domain_fleet::data::backup::{BackupSecrets, SecretsVersion};
 use domain_fleet::data::point::PointKind;
 use domain_fleet::data::survivors::{self, Creator};
 use domain_fleet::facts::Facts;
@@ -152,8 +152,8 @@ async fn end_backups(context: &Context, unit: &Unit) -> Result<(), Error> {
         &observe::stored::read(cluster).await?,
     )
     .await;
-    note::delete(cluster, &TestRecord::profile_name(unit)).await?;
-    note::delete(cluster, &BackupSecrets::profile_name(unit)).await
+    note::delete::<TestRecord>(cluster, unit).await?;
+    note::delete::<SecretsVersion>(cluster, unit).await
 }
 
 /// Returns what an apply of `app` that begins now does about a lost volume.

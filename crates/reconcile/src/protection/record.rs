@@ -39,7 +39,7 @@ pub(crate) async fn update<T>(
         } else if record == DataRecord::default() {
             task::clear(&context.cluster, &latest).await
         } else {
-            task::write(context, &mut latest, DataRecord::KEY, &record).await
+            task::write(context, &mut latest, &record).await
         };
         match written {
             Err(error) if error.is_overtaken() && attempts < ATTEMPTS => attempts += 1,

@@ -4,7 +4,7 @@ mod apps;
 
 use domain_fleet::data::point::Point;
 use domain_fleet::site::Site;
-use domain_fleet::store::restore_test::TestRecord;
+use domain_fleet::store::record::Record as _;
 use domain_fleet::store::scratch::{Purpose, Scratch};
 use domain_fleet::unit::Unit;
 use domain_fleet::volume_copy::Role;
@@ -151,16 +151,14 @@ async fn record(
     }
     let site = moves::site(cluster, unit).await?;
     if error.is_none() || TestPlan::obstacles(&site, unit).is_empty() {
-        let (name, mut record) = (
-            TestRecord::profile_name(unit),
-            site.fleet
-                .restore_tests
-                .get(unit)
-                .cloned()
-                .unwrap_or_default(),
-        );
+        let mut record = site
+            .fleet
+            .restore_tests
+            .get(unit)
+            .cloned()
+            .unwrap_or_default();
         record.set_result(point, error.map(Error::describe).as_deref(), clock::now());
-        retry_transient(|| note::write(cluster, &name, TestRecord::KEY, &record)).await?;
+        retry_transient(|| note::write(cluster, unit, &record)).await?;
     }
     result
 }

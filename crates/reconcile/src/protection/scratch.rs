@@ -2,6 +2,7 @@
 
 use core::time::Duration;
 
+use domain_fleet::store::record::Record as _;
 use domain_fleet::store::scratch::{Purpose, Scratch};
 use domain_fleet::unit::Unit;
 use domain_fleet::volume_copy::Role;
@@ -24,7 +25,7 @@ pub(super) async fn with<T, E: From<Error>>(
     id: &str,
     work: impl Future<Output = Result<T, E>>,
 ) -> Result<T, E> {
-    let (cluster, name) = (&context.cluster, Scratch::profile_name(id));
+    let cluster = &context.cluster;
     let scratch = Scratch {
         unit: unit.clone(),
         project: cluster.project.clone(),
@@ -37,7 +38,7 @@ pub(super) async fn with<T, E: From<Error>>(
         delete_where(context, |other| other.is_expired(scratch.since)).await,
     );
     Fence::new(context).check_role().await?;
-    retry_transient(|| note::write(cluster, &name, Scratch::KEY, &scratch)).await?;
+    retry_transient(|| note::write(cluster, id, &scratch)).await?;
     let guarded = Box::pin(async {
         let result = work.await;
         log_leftover(unit, retry_transient(|| delete(context, id)).await);
@@ -91,5 +92,5 @@ pub(super) async fn delete(context: &Context, id: &str) -> Result<(), Error> {
     {
         bridge::isolated::delete(cluster, &name).await?;
     }
-    note::delete(cluster, &name).await
+    note::delete::<Scratch>(cluster, id).await
 }

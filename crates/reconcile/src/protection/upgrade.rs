@@ -56,15 +56,12 @@ pub(crate) async fn before_job(context: &Context, unit: &Unit) -> Result<(), Err
 
 /// Records the snapshot before the app's current upgrade, if that has not succeeded. The next revision hides the failure.
 pub(crate) async fn keep_failed(cluster: &Cluster, app: &str, fleet: &Fleet) -> Result<(), Error> {
-    let name = FailedUpgrades::profile_name(app);
     match FailedUpgrades::next(fleet, app) {
         None => Ok(()),
         Some(record) if record == FailedUpgrades::default() => {
-            retry_transient(|| note::delete(cluster, &name)).await
+            retry_transient(|| note::delete::<FailedUpgrades>(cluster, app)).await
         }
-        Some(record) => {
-            retry_transient(|| note::write(cluster, &name, FailedUpgrades::KEY, &record)).await
-        }
+        Some(record) => retry_transient(|| note::write(cluster, app, &record)).await,
     }
 }
 

@@ -76,9 +76,7 @@ impl<'a> Round<'a> {
                 .cancelled(clock::now())
                 .filter(|_| self.seen.is_requested)
             {
-                Some(rest) => {
-                    task::write(self.context, &mut name, RebootRecord::KEY, &rest).await?
-                }
+                Some(rest) => task::write(self.context, &mut name, &rest).await?,
                 None => task::end(self.context, &name).await?,
             }
         }
@@ -286,7 +284,7 @@ impl<'a> Round<'a> {
 
     async fn store(&mut self, next: &RebootRecord) -> Result<(), Error> {
         if let Some((name, record)) = &mut self.stored {
-            task::write(self.context, name, RebootRecord::KEY, next).await?;
+            task::write(self.context, name, next).await?;
             record.clone_from(next);
         }
         Ok(())

@@ -9,10 +9,9 @@ use domain_workloads::stack::{admit, step};
 use incus::storage::volume as request;
 
 use super::{StackError, location, observe, revision_name};
-use crate::context::Context;
-use crate::context::clock;
 use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
+use crate::context::{Context, clock};
 use crate::error::Error;
 use crate::store;
 

@@ -11,9 +11,8 @@ use domain_workloads::stack::hosts::{self, Edit, Names};
 use incus::file::{self, Content, File, Owner};
 
 use crate::cluster::Cluster;
-use crate::context::Context;
-use crate::context::clock;
 use crate::context::fence::Fence;
+use crate::context::{Context, clock};
 use crate::error::{Error, RolloutError};
 use crate::observe::snapshot;
 use crate::service::bridge;

@@ -1,9 +1,9 @@
 //! Adds events to the profile `history`.
 
-use domain_fleet::store::history::{Event, KEY_PREFIX, MAX_EVENTS, PROFILE};
+use domain_fleet::store::history::{Event, MAX_EVENTS};
+use domain_fleet::store::record::Record as _;
 use incus::profile::{self, ProfilePut};
 
-use super::document;
 use crate::cluster::Cluster;
 use crate::context::clock;
 use crate::error::Error;
@@ -24,11 +24,9 @@ pub async fn add(cluster: &Cluster, event: Event) {
 
 async fn write(cluster: &Cluster, event: &Event) -> Result<(), Error> {
     let (client, project) = (&cluster.client, &cluster.fleet_project);
-    // The keys sort by time.
-    let key = format!("{KEY_PREFIX}{:015}-{}", event.at.0, clock::writer());
-    let added = document::write(&key, event)?;
+    let added = event.encode(&clock::writer())?;
     for _ in 0..ATTEMPTS {
-        let stored = match client.send(profile::get(project, PROFILE)).await {
+        let stored = match client.send(profile::get(project, Event::PROFILE)).await {
             Ok(profile) => profile.config,
             Err(error) if error.is_not_found() => {
                 let description = "The history of the fleet, kept by homelab.".to_owned();
@@ -38,23 +36,25 @@ async fn write(cluster: &Cluster, event: &Event) -> Result<(), Error> {
                     ..ProfilePut::default()
                 };
                 // If another writer was faster, the next attempt finds its profile.
-                let _ = client.send(profile::create(project, PROFILE, &put)).await;
+                let _ = client
+                    .send(profile::create(project, Event::PROFILE, &put))
+                    .await;
                 continue;
             }
             Err(error) => return Err(error.into()),
         };
-        if stored.contains_key(&key) {
+        if added.keys().all(|key| stored.contains_key(key)) {
             break;
         }
         let events = stored
             .into_keys()
             .rev()
-            .filter(|key| key.starts_with(KEY_PREFIX));
+            .filter(|key| key.starts_with(Event::KEY));
         let expired = events.skip(MAX_EVENTS - 1).map(|key| (key, String::new()));
         client
             .send(profile::patch(
                 project,
-                PROFILE,
+                Event::PROFILE,
                 &expired.chain(added.clone()).collect(),
             ))
             .await?;

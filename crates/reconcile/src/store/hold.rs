@@ -1,6 +1,6 @@
 //! Holds, which keep the agent from changing an app. `homelabctl` sets them, and so does an apply after Ctrl-C.
 
-use domain_fleet::store::hold::{self, Hold};
+use domain_fleet::store::hold::Hold;
 
 use crate::cluster::Cluster;
 use crate::context::clock;
@@ -9,13 +9,7 @@ use crate::store::{Fleet, note};
 
 /// Stores a hold.
 pub async fn set(cluster: &Cluster, hold: &Hold) -> Result<(), Error> {
-    note::write(
-        cluster,
-        &hold::profile_name(&clock::writer()),
-        hold::KEY,
-        hold,
-    )
-    .await
+    note::write(cluster, clock::writer().as_str(), hold).await
 }
 
 /// Deletes the holds for which `is_chosen` is true, and returns how many it deleted.
@@ -25,11 +19,11 @@ pub async fn end(
     is_chosen: impl Fn(&Hold) -> bool,
 ) -> Result<usize, Error> {
     let chosen = fleet.holds.iter().filter(|(_, hold)| is_chosen(hold));
-    let names: Vec<String> = chosen.map(|(id, _)| hold::profile_name(id)).collect();
-    for name in &names {
-        note::delete(cluster, name).await?;
+    let ids: Vec<&String> = chosen.map(|(id, _)| id).collect();
+    for id in &ids {
+        note::delete::<Hold>(cluster, id).await?;
     }
-    Ok(names.len())
+    Ok(ids.len())
 }
 
 /// After Ctrl-C, puts the app on hold so that the agent doesn't continue the rollout. Does nothing if the fleet has no

@@ -2,9 +2,10 @@
 
 use domain_fleet::store::entry::{Kind, RevisionName};
 use domain_fleet::store::network_lease::HolderRecord;
+use domain_fleet::store::record::encode;
 use domain_fleet::unit::Unit;
 
-use super::{WRITER, claim_revision, document, prune};
+use super::{WRITER, claim_revision, prune};
 use crate::cluster::Cluster;
 use crate::context::clock;
 use crate::error::Error;
@@ -21,7 +22,7 @@ pub(crate) async fn write(
         name: unit.key(),
         revision: epoch,
     };
-    let mut keys = document::write(HolderRecord::KEY, record)?;
+    let mut keys = encode(record)?;
     keys.insert(WRITER.to_owned(), clock::writer());
     let names = claim_revision(cluster, &name, keys).await?;
     // The next write deletes what is left.

@@ -1,10 +1,11 @@
 //! The entry of a job. Each revision has its own secrets, because older releases take `secret.<name>.r<N>` for a part of an app.
 
 use domain_fleet::store::entry::Entry;
+use domain_fleet::store::entry::keys::secret_keys;
+use domain_fleet::store::record::Keys;
 use domain_spec::app::secret::Secrets;
 use domain_spec::job::JobSpec;
 
-use super::document::{self, Keys};
 use crate::cluster::Cluster;
 use crate::error::Error;
 
@@ -17,7 +18,7 @@ pub(crate) async fn publish(
     let keys = if secrets.is_empty() {
         Keys::new()
     } else {
-        document::write_secrets(secrets)
+        secret_keys(secrets)
     };
     super::publish_with(cluster, name, entry, keys).await
 }

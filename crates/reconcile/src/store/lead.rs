@@ -2,10 +2,11 @@
 //! only one agent can do.
 
 use domain_fleet::store::entry::{Kind, RevisionName};
-use domain_fleet::store::lead::{KEY, LeadRecord};
+use domain_fleet::store::lead::LeadRecord;
+use domain_fleet::store::record::encode;
 use incus::profile;
 
-use super::{claim_revision, delete, document, highest, names, overtaken, prune};
+use super::{claim_revision, delete, highest, names, overtaken, prune};
 use crate::cluster::Cluster;
 use crate::error::Error;
 
@@ -22,13 +23,13 @@ fn name(revision: u64) -> RevisionName {
 /// # Errors
 /// `StoreError::Overtaken` if another agent was faster.
 pub async fn claim(cluster: &Cluster, revision: u64, lead: &LeadRecord) -> Result<(), Error> {
-    let names = claim_revision(cluster, &name(revision), document::write(KEY, lead)?).await?;
+    let names = claim_revision(cluster, &name(revision), encode(lead)?).await?;
     prune(cluster, &names, &name(revision)).await
 }
 
 /// Writes the next heartbeat counter into the acting agent's record.
 pub async fn count(cluster: &Cluster, revision: u64, lead: &LeadRecord) -> Result<(), Error> {
-    let keys = document::write(KEY, lead)?;
+    let keys = encode(lead)?;
     Ok(cluster
         .client
         .send(profile::patch(

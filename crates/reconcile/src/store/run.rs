@@ -7,13 +7,12 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use domain_fleet::store::entry::Kind;
-use domain_fleet::store::run::{self, HEARTBEAT_INTERVAL, Run};
+use domain_fleet::store::run::{HEARTBEAT_INTERVAL, Run};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::cluster::Cluster;
 use crate::context::clock;
-use crate::store::hold;
-use crate::store::{self, note};
+use crate::store::{self, hold, note};
 
 /// The heartbeat state of this process.
 pub(crate) struct RunState {
@@ -72,7 +71,7 @@ impl RunState {
 
 /// Writes the heartbeat counter until `work` ends. Write errors are ignored: at worst the agent takes over the rollout.
 pub(crate) async fn with_heartbeat<T>(cluster: &Cluster, work: impl Future<Output = T>) -> T {
-    let (running, name) = (&cluster.run, run::profile_name(&cluster.run.id));
+    let (running, id) = (&cluster.run, cluster.run.id.as_str());
     let count = async {
         loop {
             sleep(HEARTBEAT_INTERVAL).await;
@@ -81,7 +80,7 @@ pub(crate) async fn with_heartbeat<T>(cluster: &Cluster, work: impl Future<Outpu
                 && names.iter().any(|name| name.kind == Kind::Lead)
             {
                 running.state().is_stored = true;
-                let _ = note::write(cluster, &name, run::KEY, &run).await;
+                let _ = note::write(cluster, id, &run).await;
             }
         }
     };
@@ -92,7 +91,7 @@ pub(crate) async fn with_heartbeat<T>(cluster: &Cluster, work: impl Future<Outpu
         never = count => never,
     };
     if running.leave() {
-        let _ = timeout(HEARTBEAT_INTERVAL, note::delete(cluster, &name)).await;
+        let _ = timeout(HEARTBEAT_INTERVAL, note::delete::<Run>(cluster, id)).await;
     }
     result
 }

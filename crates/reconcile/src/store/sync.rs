@@ -7,15 +7,9 @@ use crate::cluster::Cluster;
 use crate::error::Error;
 
 pub async fn write(cluster: &Cluster, name: &str, record: &SyncRecord) -> Result<(), Error> {
-    note::write(
-        cluster,
-        &SyncRecord::profile_name(name),
-        SyncRecord::KEY,
-        record,
-    )
-    .await
+    note::write(cluster, name, record).await
 }
 
 pub async fn delete(cluster: &Cluster, name: &str) -> Result<(), Error> {
-    note::delete(cluster, &SyncRecord::profile_name(name)).await
+    note::delete::<SyncRecord>(cluster, name).await
 }

@@ -5,17 +5,14 @@
 use std::collections::BTreeSet;
 
 use domain_fleet::store::entry::{Kind, RevisionName};
-use serde::Serialize;
+use domain_fleet::store::record::{END_MARK, Keys, Record, encode};
 
-use super::{Fleet, WRITER, claim_revision, delete, document, names, prune};
+use super::{Fleet, WRITER, claim_revision, delete, names, prune};
 use crate::cluster::Cluster;
 use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
 use crate::context::{Context, clock};
 use crate::error::Error;
-
-/// The key of an end mark. Older releases take a profile without their key for no record.
-pub(super) const ENDED: &str = "user.homelab-ops.ended";
 
 /// Returns the name of the latest record in `fleet`. Its number is 0 if there has never been one.
 pub(crate) fn latest(fleet: &Fleet, kind: Kind, name: &str) -> RevisionName {
@@ -34,14 +31,20 @@ pub(crate) fn latest(fleet: &Fleet, kind: Kind, name: &str) -> RevisionName {
 pub(crate) async fn write(
     context: &Context,
     latest: &mut RevisionName,
-    key: &str,
-    record: &impl Serialize,
+    record: &impl Record,
+) -> Result<(), Error> {
+    claim_next(context, latest, encode(record)?).await
+}
+
+async fn claim_next(
+    context: &Context,
+    latest: &mut RevisionName,
+    mut keys: Keys,
 ) -> Result<(), Error> {
     let next = RevisionName {
         revision: latest.revision + 1,
         ..latest.clone()
     };
-    let mut keys = document::write(key, record)?;
     keys.insert(WRITER.to_owned(), clock::writer());
     Fence::new(context).check_role().await?;
     let names = retry_transient(|| claim_revision(&context.cluster, &next, keys.clone())).await?;
@@ -53,7 +56,8 @@ pub(crate) async fn write(
 
 /// Replaces the records of a task with its end mark, unless another process has continued the task.
 pub(crate) async fn end(context: &Context, latest: &RevisionName) -> Result<(), Error> {
-    match write(context, &mut latest.clone(), ENDED, &true).await {
+    let mark = Keys::from([(END_MARK.to_owned(), "true".to_owned())]);
+    match claim_next(context, &mut latest.clone(), mark).await {
         Ok(()) => clear(&context.cluster, latest).await,
         Err(error) if error.is_overtaken() => Ok(()),
         Err(error) => Err(error),

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use domain_fleet::data::DataRecord;
 use domain_fleet::data::point::{Point, PointKind};
 use domain_fleet::moves::MoveRecord;
+use domain_fleet::store::record::Record as _;
 use judge::{Place, Store, Values};
 use simulator::server::{StoredVolume, TrueInstance};
 

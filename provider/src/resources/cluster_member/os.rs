@@ -6,8 +6,7 @@ use domain_machines::member::observation::Member;
 use reconcile::member::ClusterSnapshot;
 use tfplugin::{Attribute, Diagnostic, Type, Value};
 
-use crate::given::given;
-use crate::given::text;
+use crate::given::{given, text};
 use crate::resources::seed;
 
 pub(super) fn attribute() -> Attribute {

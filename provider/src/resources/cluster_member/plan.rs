@@ -7,8 +7,7 @@ use domain_machines::member::declared::{Declared, SpecError};
 use tfplugin::{Diagnostic, Plan, Value};
 
 use super::model::{declared, is_same_after_join, name};
-use super::private;
-use super::{os, pending};
+use super::{os, pending, private};
 use crate::diagnose;
 use crate::resources::seed::SWAP_ROLES;
 

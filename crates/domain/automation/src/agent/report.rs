@@ -10,6 +10,7 @@ use domain_fleet::observation::{MemberStatus, Status, Workload};
 use domain_fleet::report::object::Object;
 use domain_fleet::report::{Finding, Report, in_seconds};
 use domain_fleet::store::run::HEARTBEAT_TIMEOUT;
+use domain_fleet::store::unreadable::Blocked;
 use domain_fleet::view::agents::Agents;
 use domain_fleet::view::{FleetView, RESYNC_INTERVAL};
 use domain_protection::inventory::Inventory;
@@ -163,13 +164,14 @@ MemberStatus::Offline | MemberStatus::Other => report.problems.push(Finding::new
             .iter()
             .map(|(_, record)| crate::reboot::note(record, view)),
     );
-    // The other unreadable records are problems of their apps.
-    let unreadable = view.fleet.unreadable.iter().filter(|one| {
-        one.unit
-            .as_ref()
-            .is_none_or(|unit| unit.apps(view.fleet).is_empty())
-    });
-    report.problems.extend(unreadable.map(|one| one.finding()));
+    for one in &view.fleet.unreadable {
+        match &one.blocks {
+            Blocked::Nothing => report.notes.push(one.finding()),
+            // The report of each app has it.
+            Blocked::Unit(unit) if !unit.apps(view.fleet).is_empty() => {}
+            _ => report.problems.push(one.finding()),
+        }
+    }
     for one in view.reports.iter().filter(|one| one.lan_error.is_some()) {
         report.problems.push(Finding {
             reason: one.lan_error.clone(),

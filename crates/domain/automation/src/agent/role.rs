@@ -51,6 +51,7 @@ pub(super) fn role(
             counter: 0,
             at: now,
             rejected,
+            unknown: Default::default(),
         })
     };
     let Some(lead) = agents.lead else {

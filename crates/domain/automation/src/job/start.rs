@@ -78,6 +78,7 @@ pub fn plan(
         started_at: None,
         timeout_seconds: spec.timeout_seconds,
         stage: Stage::Preparing,
+        unknown: Default::default(),
     })
 }
 

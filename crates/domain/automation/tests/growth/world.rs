@@ -91,6 +91,7 @@ fn slot(instance: &ListedInstance, generation: u64) -> Slot {
         pending_delete: false,
         uuid: None,
         stop: None,
+        unknown: Default::default(),
     };
     Slot {
         generation,

@@ -10,7 +10,8 @@ use serde::{Deserialize, Serialize};
 
 use super::point::Point;
 use super::{Activity, DataRecord};
-use crate::store::unreadable::UnknownFields;
+use crate::store::entry::keys::secret_keys;
+use crate::store::record::{self, EncodeError, IfUnreadable, Keys, Record, UnknownFields};
 use crate::unit::Unit;
 use stored::StoredBackup;
 
@@ -43,15 +44,24 @@ pub struct BackupSecrets {
 }
 
 impl BackupSecrets {
-    pub const VERSION_KEY: &str = "user.homelab-ops.version";
-
-    pub fn profile_name(unit: &Unit) -> String {
-        format!("backup.{}", unit.key())
+    pub fn encode(&self) -> Result<Keys, EncodeError> {
+        let mut keys = secret_keys(&self.values);
+        keys.extend(record::encode(&SecretsVersion(self.version))?);
+        Ok(keys)
     }
+}
 
-    pub fn unit_of(profile: &str) -> Option<Unit> {
-        Unit::parse(profile.strip_prefix("backup.")?)
-    }
+/// The JSON part of [`BackupSecrets`]. The values have a key of their own.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct SecretsVersion(pub u64);
+
+impl Record for SecretsVersion {
+    const PROFILE: &'static str = "backup";
+    const KEY: &'static str = "user.homelab-ops.version";
+    /// Without it, no backup is made, and none expires.
+    const IF_UNREADABLE: IfUnreadable = IfUnreadable::Report;
+    type Subject = Unit;
 }
 
 impl DataRecord {

@@ -8,7 +8,7 @@ use domain_spec::value::moment::Moment;
 use serde::{Deserialize, Serialize};
 
 use crate::store::Fleet;
-use crate::store::unreadable::UnknownFields;
+use crate::store::record::UnknownFields;
 use crate::unit::Unit;
 use crate::volume_copy::{DATA_ID, ORIGIN, Role, Source, StoredVolume};
 

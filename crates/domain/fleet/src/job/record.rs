@@ -10,7 +10,8 @@ use domain_spec::value::moment::Moment;
 use serde::{Deserialize, Serialize};
 
 use crate::store::Fleet;
-use crate::store::unreadable::UnknownFields;
+use crate::store::entry::Kind;
+use crate::store::record::{IfUnreadable, Keys, Record, UnknownFields};
 use crate::unit::Unit;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,6 +27,18 @@ pub struct RunRecord {
     pub success: Option<Success>,
     #[serde(flatten)]
     pub unknown: UnknownFields,
+}
+
+impl Record for RunRecord {
+    const PROFILE: &'static str = Kind::Runs.prefix();
+    const KEY: &'static str = "user.homelab-ops.runs";
+    /// A run that nobody sees could write beside a move or a failover.
+    const IF_UNREADABLE: IfUnreadable = IfUnreadable::BlockUnit;
+    type Subject = str;
+
+    fn unit(job: &str, _: &Keys, fleet: &Fleet) -> Option<Unit> {
+        fleet.unit_of_job(fleet.jobs.get(job)?.entry.as_ref()?.spec.as_ref()?)
+    }
 }
 
 /// The last run that has succeeded.
@@ -60,6 +73,8 @@ pub struct Run {
     pub started_at: Option<Moment>,
     pub timeout_seconds: u64,
     pub stage: Stage,
+    #[serde(flatten)]
+    pub unknown: UnknownFields,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -164,8 +179,6 @@ impl Run {
 }
 
 impl RunRecord {
-    pub const KEY: &str = "user.homelab-ops.runs";
-
     /// Returns the record in which `run` is the current one.
     #[must_use]
     pub fn with_current(&self, run: Run) -> Self {
@@ -218,8 +231,14 @@ pub struct Output {
     pub is_truncated: bool,
 }
 
+impl Record for Output {
+    const PROFILE: &'static str = "output";
+    const KEY: &'static str = "user.homelab-ops.output";
+    const IF_UNREADABLE: IfUnreadable = IfUnreadable::Ignore;
+    type Subject = str;
+}
+
 impl Output {
-    pub const KEY: &str = "user.homelab-ops.output";
     /// The bytes that stay of a run. Each pass of the agent reads them.
     pub const LIMIT: usize = 64 << 10;
 
@@ -234,13 +253,5 @@ impl Output {
             text: lines.unwrap_or(rest).to_owned(),
             is_truncated: start > 0,
         }
-    }
-
-    pub fn profile_name(job: &str) -> String {
-        format!("output.{job}")
-    }
-
-    pub fn job_of(profile: &str) -> Option<&str> {
-        profile.strip_prefix("output.")
     }
 }

@@ -31,6 +31,7 @@ fn record_with(name: &str) -> RolloutRecord {
         pending_delete: false,
         uuid: None,
         stop: None,
+        unknown: Default::default(),
     };
     let slot = Slot {
         workloads: vec![made],

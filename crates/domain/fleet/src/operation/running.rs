@@ -6,7 +6,7 @@ use super::{Operation, Stage, State, Target};
 use crate::data::point::PointKind;
 use crate::moves::{MoveRecord, Phase};
 use crate::store::hold::Hold;
-use crate::store::unreadable::Unreadable;
+use crate::store::unreadable::{Blocked, Unreadable};
 use crate::store::{Fleet, Progress};
 use crate::unit::Unit;
 
@@ -48,7 +48,9 @@ pub fn on(fleet: &Fleet, target: Target<'_>, now: Moment) -> Vec<Operation> {
             let mut units = fleet.protected_units();
             units.extend(fleet.moving_units());
             units.iter().for_each(|unit| found.add_data(unit));
-            found.add_unreadable(|one| one.unit.as_ref().is_none_or(|unit| !units.contains(unit)));
+            found.add_unreadable(|one| {
+                one.blocks != Blocked::Nothing && !units.iter().any(|unit| one.blocks_unit(unit))
+            });
             fleet.apps.keys().for_each(|app| found.add_app(app));
             found.add_jobs(|_| true);
             found.add_holds(|hold| !hold.is_expired(now));
@@ -87,7 +89,7 @@ impl Collector<'_> {
 
     fn add_data(&mut self, unit: &Unit) {
         let fleet = self.fleet;
-        self.add_unreadable(|one| one.unit.as_ref() == Some(unit));
+        self.add_unreadable(|one| one.blocks_unit(unit));
         match fleet.moves.get(unit) {
             _ if fleet.has_stray_lock(unit) => {
                 self.add(

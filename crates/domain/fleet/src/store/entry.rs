@@ -4,6 +4,7 @@
 
 mod admit;
 mod declaration;
+pub mod keys;
 pub mod relocation;
 mod resume_info;
 pub mod stopped;
@@ -40,7 +41,7 @@ pub fn previous_digest(
     published?.digest_for(declared).filter(|_| !failed)
 }
 
-/// The kind of record that a numbered profile in the fleet project holds.
+/// The kind of record that a numbered profile in the fleet project holds. The entries come first, and are read first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Kind {
     App,
@@ -65,7 +66,42 @@ pub enum Kind {
     Lead,
 }
 
-/// A spec type that an [`Entry`] can hold.
+impl Kind {
+    const ALL: [Self; 12] = [
+        Self::App,
+        Self::Member,
+        Self::Stack,
+        Self::Job,
+        Self::Runs,
+        Self::Work,
+        Self::Secret,
+        Self::Move,
+        Self::Data,
+        Self::Holder,
+        Self::Reboot,
+        Self::Lead,
+    ];
+
+    /// Returns the first part of the profile's name.
+    pub const fn prefix(self) -> &'static str {
+        match self {
+            Self::App => "app",
+            Self::Member => "member",
+            Self::Stack => "stack",
+            Self::Job => "job",
+            Self::Runs => "runs",
+            Self::Work => "work",
+            Self::Secret => "secret",
+            Self::Move => "move",
+            Self::Data => "data",
+            Self::Holder => "holder",
+            Self::Reboot => "reboot",
+            Self::Lead => "lead",
+        }
+    }
+}
+
+/// A declaration that an [`Entry`] can hold. It refuses unknown fields, so that no release executes only a part of it.
 pub trait Document: Serialize + DeserializeOwned {
     const KIND: Kind;
 }
@@ -88,21 +124,8 @@ impl RevisionName {
     /// Parses a profile name; `None` if it doesn't name a revision.
     pub fn parse(profile: &str) -> Option<Self> {
         let mut parts = profile.split('.');
-        let kind = match parts.next()? {
-            "app" => Kind::App,
-            "member" => Kind::Member,
-            "stack" => Kind::Stack,
-            "job" => Kind::Job,
-            "runs" => Kind::Runs,
-            "work" => Kind::Work,
-            "secret" => Kind::Secret,
-            "move" => Kind::Move,
-            "data" => Kind::Data,
-            "holder" => Kind::Holder,
-            "reboot" => Kind::Reboot,
-            "lead" => Kind::Lead,
-            _ => return None,
-        };
+        let prefix = parts.next()?;
+        let kind = Kind::ALL.into_iter().find(|kind| kind.prefix() == prefix)?;
         let name = match kind {
             Kind::Lead => String::new(),
             _ => parts.next().filter(|name| !name.is_empty())?.to_owned(),
@@ -136,21 +159,11 @@ impl RevisionName {
 
 impl fmt::Display for RevisionName {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let kind = match self.kind {
-            Kind::App => "app",
-            Kind::Member => "member",
-            Kind::Stack => "stack",
-            Kind::Job => "job",
-            Kind::Runs => "runs",
-            Kind::Work => "work",
-            Kind::Secret => "secret",
-            Kind::Move => "move",
-            Kind::Data => "data",
-            Kind::Holder => "holder",
-            Kind::Reboot => "reboot",
-            Kind::Lead => return write!(formatter, "lead.r{}", self.revision),
-        };
-        write!(formatter, "{kind}.{}.r{}", self.name, self.revision)
+        let (kind, revision) = (self.kind.prefix(), self.revision);
+        match self.kind {
+            Kind::Lead => write!(formatter, "{kind}.r{revision}"),
+            _ => write!(formatter, "{kind}.{}.r{revision}", self.name),
+        }
     }
 }
 

@@ -7,8 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::job::record::Output;
 use crate::observation::Observation;
-
-const PREFIX: &str = "failed-output.";
+use crate::store::record::{IfUnreadable, Record};
 
 /// The profile `failed-output.<app>`. It stays until a rollout of the app succeeds.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,9 +20,14 @@ pub struct FailedOutput {
     pub is_truncated: bool,
 }
 
-impl FailedOutput {
-    pub const KEY: &str = "user.homelab-ops.failed-output";
+impl Record for FailedOutput {
+    const PROFILE: &'static str = "failed-output";
+    const KEY: &'static str = "user.homelab-ops.failed-output";
+    const IF_UNREADABLE: IfUnreadable = IfUnreadable::Ignore;
+    type Subject = str;
+}
 
+impl FailedOutput {
     /// Keeps as much of `text` as a job would.
     pub fn new(workload: &str, at: Moment, text: &str) -> Self {
         let Output {
@@ -35,14 +39,6 @@ impl FailedOutput {
             text,
             is_truncated,
         }
-    }
-
-    pub fn profile_name(app: &str) -> String {
-        format!("{PREFIX}{app}")
-    }
-
-    pub fn app_of(profile: &str) -> Option<&str> {
-        profile.strip_prefix(PREFIX)
     }
 
     /// Returns the place of the workload, if the app still has that place.

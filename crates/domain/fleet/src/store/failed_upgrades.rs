@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::data::DataRecord;
 use crate::data::point::{Point, PointKind};
 use crate::store::Fleet;
-use crate::store::unreadable::UnknownFields;
+use crate::store::record::{IfUnreadable, Record, UnknownFields};
 use crate::unit::Unit;
 
 /// Of further failures in a row, the first and the latest ones keep their snapshots.
@@ -21,17 +21,15 @@ pub struct FailedUpgrades {
     pub unknown: UnknownFields,
 }
 
+impl Record for FailedUpgrades {
+    const PROFILE: &'static str = "failed-upgrades";
+    const KEY: &'static str = "user.homelab-ops.failed-upgrades";
+    /// Without it, the snapshots that it lists would expire.
+    const IF_UNREADABLE: IfUnreadable = IfUnreadable::BlockUnit;
+    type Subject = str;
+}
+
 impl FailedUpgrades {
-    pub const KEY: &str = "user.homelab-ops.failed-upgrades";
-
-    pub fn profile_name(app: &str) -> String {
-        format!("failed-upgrades.{app}")
-    }
-
-    pub fn app_of(profile: &str) -> Option<&str> {
-        profile.strip_prefix("failed-upgrades.")
-    }
-
     /// Returns the record to store before the app's next revision, if that differs from the stored one.
     pub fn next(fleet: &Fleet, app: &str) -> Option<Self> {
         let stored = fleet.failed_upgrades.get(app).cloned().unwrap_or_default();

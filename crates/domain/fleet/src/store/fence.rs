@@ -6,6 +6,7 @@ use domain_spec::value::moment::Moment;
 use serde::{Deserialize, Serialize};
 
 use crate::store::Fleet;
+use crate::store::record::{IfUnreadable, Record};
 use crate::view::FleetView;
 
 /// The author of a [`FenceRecord`] that follows from a dead lease.
@@ -40,17 +41,15 @@ pub struct FenceRecord {
     pub outage: String,
 }
 
+impl Record for FenceRecord {
+    const PROFILE: &'static str = "fence";
+    const KEY: &'static str = "user.homelab-ops.fence";
+    /// Without it, the member is not fenced, and nothing fails over.
+    const IF_UNREADABLE: IfUnreadable = IfUnreadable::Report;
+    type Subject = str;
+}
+
 impl FenceRecord {
-    pub const KEY: &str = "user.homelab-ops.fence";
-
-    pub fn profile_name(member: &str) -> String {
-        format!("fence.{member}")
-    }
-
-    pub fn member_of(profile: &str) -> Option<&str> {
-        profile.strip_prefix("fence.")
-    }
-
     pub fn evidence(&self) -> String {
         format!("{} has confirmed that its member is off", self.by)
     }

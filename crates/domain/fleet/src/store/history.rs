@@ -3,16 +3,14 @@
 //! An app's events are part of its rollout record, so a rollout needs no extra request for them. All other events are
 //! config keys of the profile `history`.
 
+use std::collections::BTreeMap;
+
 use domain_spec::value::moment::Moment;
 use serde::{Deserialize, Serialize};
 
 use crate::store::Fleet;
+use crate::store::record::{EncodeError, IfUnreadable, Keys, Record, decode_key, encode_key};
 use crate::store::rollout_record::RolloutRecord;
-
-pub const PROFILE: &str = "history";
-
-/// The prefix of the config keys that hold one [`Event`] each.
-pub const KEY_PREFIX: &str = "user.homelab-ops.event.";
 
 /// The number of events that the profile keeps, and that [`Fleet::events`] returns.
 pub const MAX_EVENTS: usize = 200;
@@ -33,6 +31,14 @@ pub struct Event {
     pub reason: Option<String>,
     /// A person as `user@host`, or the instance name of an agent.
     pub by: String,
+}
+
+impl Record for Event {
+    const PROFILE: &'static str = "history";
+    /// Each event has its own key, which begins like this.
+    const KEY: &'static str = "user.homelab-ops.event.";
+    const IF_UNREADABLE: IfUnreadable = IfUnreadable::Ignore;
+    type Subject = ();
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -92,6 +98,17 @@ impl Author {
 }
 
 impl Event {
+    /// Returns the key that stores this event. The keys sort by time, and `writer` tells equal times apart.
+    pub fn encode(&self, writer: &str) -> Result<Keys, EncodeError> {
+        encode_key(&format!("{}{:015}-{writer}", Self::KEY, self.at.0), self)
+    }
+
+    /// Returns the readable events by their keys.
+    pub(super) fn decode_all(keys: &Keys) -> BTreeMap<String, Self> {
+        let decode = |key: &String| Some((key.clone(), decode_key(keys, key).ok()?));
+        keys.keys().filter_map(decode).collect()
+    }
+
     /// Sets the reason to the beginning of the first line of `reason`.
     #[must_use]
     pub fn because(self, reason: &str) -> Self {

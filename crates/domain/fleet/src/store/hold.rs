@@ -8,10 +8,10 @@ use domain_spec::value::moment::Moment;
 use serde::{Deserialize, Serialize};
 
 use crate::report::Finding;
+use crate::store::Fleet;
+use crate::store::record::{IfUnreadable, Keys, Record, decode_field, id_of};
 use crate::store::rollout_record::truncate_error;
-
-/// The profile's config key that holds the [`Hold`] as JSON.
-pub const KEY: &str = "user.homelab-ops.hold";
+use crate::unit::Unit;
 
 /// A hold on one app or on all apps.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,6 +31,22 @@ pub struct Hold {
     /// Whether an interrupted apply set this hold. The next successful apply of the app removes such a hold.
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub interrupted: bool,
+}
+
+impl Record for Hold {
+    const PROFILE: &'static str = "act";
+    const KEY: &'static str = "user.homelab-ops.hold";
+    /// A hold that names no app is for all apps.
+    const IF_UNREADABLE: IfUnreadable = IfUnreadable::BlockUnit;
+    type Subject = str;
+
+    fn subject_of(profile: &str) -> Option<String> {
+        id_of::<Self>(profile)
+    }
+
+    fn unit(_: &str, keys: &Keys, fleet: &Fleet) -> Option<Unit> {
+        decode_field::<Self, String>(keys, "app").map(|app| fleet.unit_of(&app))
+    }
 }
 
 impl Hold {
@@ -86,17 +102,6 @@ pub fn find_active<'a>(
     holding.max_by_key(|hold| (hold.until.is_none(), hold.until, hold.since))
 }
 
-/// Returns the profile name of a hold. The id is random, so that two users can hold the same app.
-pub fn profile_name(id: &str) -> String {
-    format!("act.{id}")
-}
-
-/// Returns the hold's id if `profile` is the name of a hold.
-pub fn id(profile: &str) -> Option<&str> {
-    let id = profile.strip_prefix("act.")?;
-    (!id.is_empty() && !id.contains('.')).then_some(id)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -140,9 +145,12 @@ mod tests {
 
     #[test]
     fn only_the_profiles_of_holds_are_read_as_holds() {
-        assert_eq!(id(&profile_name("4f2a")), Some("4f2a"));
+        assert_eq!(
+            Hold::subject_of(&Hold::profile_name("4f2a")).as_deref(),
+            Some("4f2a")
+        );
         for other in ["act.", "act.a.r1", "app.act.r1", "default"] {
-            assert_eq!(id(other), None, "{other}");
+            assert_eq!(Hold::subject_of(other), None, "{other}");
         }
     }
 }

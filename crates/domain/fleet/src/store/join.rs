@@ -14,6 +14,7 @@ use crate::member::{Address, MemberSpec};
 use crate::report::Finding;
 use crate::report::object::Object;
 use crate::store::Fleet;
+use crate::store::record::{IfUnreadable, Record, UnknownFields};
 
 /// How long the declared address must be silent before the agent searches the subnet.
 const SEARCH_DELAY: Duration = Duration::from_secs(5 * 60);
@@ -34,19 +35,18 @@ pub struct JoinRecord {
     pub declared: String,
     /// The IP address at which a search has found the machine.
     pub found: Option<Ipv4Addr>,
+    #[serde(flatten)]
+    pub unknown: UnknownFields,
+}
+
+impl Record for JoinRecord {
+    const PROFILE: &'static str = "join";
+    const KEY: &'static str = "user.homelab-ops.join";
+    const IF_UNREADABLE: IfUnreadable = IfUnreadable::Ignore;
+    type Subject = str;
 }
 
 impl JoinRecord {
-    pub const KEY: &str = "user.homelab-ops.join";
-
-    pub fn profile_name(member: &str) -> String {
-        format!("join.{member}")
-    }
-
-    pub fn member_of(profile: &str) -> Option<&str> {
-        profile.strip_prefix("join.")
-    }
-
     /// Whether the agent may search the subnet for the machine.
     pub fn is_search_due(&self, now: Moment) -> bool {
         self.state == WAITING_FOR_HOST && now.since(self.since) >= SEARCH_DELAY
@@ -163,6 +163,7 @@ mod tests {
             since: Moment(0),
             declared: "10.0.0.2:8443".to_owned(),
             found: Some(Ipv4Addr::new(10, 0, 0, 77)),
+            unknown: Default::default(),
         }
     }
 

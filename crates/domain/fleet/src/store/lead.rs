@@ -5,8 +5,8 @@ use core::time::Duration;
 use domain_spec::value::moment::Moment;
 use serde::{Deserialize, Serialize};
 
-/// The profile's config key that holds the [`LeadRecord`] as JSON.
-pub const KEY: &str = "user.homelab-ops.lead";
+use crate::store::entry::Kind;
+use crate::store::record::{IfUnreadable, Record, UnknownFields};
 
 /// The minimum time between two increments of the record's counter. It is a little below the agent's pass interval, so
 /// that each regular pass increments the counter.
@@ -26,6 +26,16 @@ pub struct LeadRecord {
     /// A revision of the agent app that was rejected, because its agent took the lead but never completed a pass.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rejected: Option<u64>,
+    #[serde(flatten)]
+    pub unknown: UnknownFields,
+}
+
+impl Record for LeadRecord {
+    const PROFILE: &'static str = Kind::Lead.prefix();
+    const KEY: &'static str = "user.homelab-ops.lead";
+    /// An agent then claims the next number, which fences the one that has acted.
+    const IF_UNREADABLE: IfUnreadable = IfUnreadable::Ignore;
+    type Subject = ();
 }
 
 impl LeadRecord {

@@ -9,6 +9,7 @@ use domain_spec::value::moment::Moment;
 use serde::{Deserialize, Serialize};
 
 use crate::store::entry::ResumeInfo;
+use crate::store::record::{IfUnreadable, Record, UnknownFields};
 use crate::store::{Fleet, Progress};
 
 /// The first pause after a server didn't answer. Each further failure doubles it.
@@ -23,6 +24,15 @@ pub struct LookupRecord {
     pub tags: BTreeMap<String, Tag>,
     /// By the URL of the server.
     pub pauses: BTreeMap<String, Pause>,
+    #[serde(flatten)]
+    pub unknown: UnknownFields,
+}
+
+impl Record for LookupRecord {
+    const PROFILE: &'static str = "images";
+    const KEY: &'static str = "user.homelab-ops.images";
+    const IF_UNREADABLE: IfUnreadable = IfUnreadable::Ignore;
+    type Subject = ();
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,6 +47,8 @@ pub struct Tag {
     /// The digest that each app had before the last lookup. If an apply has changed it since, the app may be newer
     /// than `digest`.
     pub running: BTreeMap<String, Option<String>>,
+    #[serde(flatten)]
+    pub unknown: UnknownFields,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -88,9 +100,6 @@ pub fn key(spec: &AppSpec) -> String {
 }
 
 impl LookupRecord {
-    pub const PROFILE: &str = "images";
-    pub const KEY: &str = "user.homelab-ops.images";
-
     /// Returns the lookups of the fleet's images, each with the time at which it is due.
     pub fn schedule(&self, fleet: &Fleet, project: &str) -> Vec<(Moment, Lookup)> {
         let mut lookups: BTreeMap<String, Lookup> = BTreeMap::new();

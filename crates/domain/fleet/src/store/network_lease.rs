@@ -5,6 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use domain_spec::value::mac::Mac;
 use serde::{Deserialize, Serialize};
 
+use crate::store::entry::Kind;
+use crate::store::record::{IfUnreadable, Record, UnknownFields};
+use crate::unit::Unit;
+
 /// The random id of one member during one boot. A member that reboots or is replaced becomes another voter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(transparent)]
@@ -51,11 +55,18 @@ pub struct HolderRecord {
     pub fenced: bool,
     /// The workloads that the lease covers.
     pub workloads: Cards,
+    #[serde(flatten)]
+    pub unknown: UnknownFields,
+}
+
+impl Record for HolderRecord {
+    const PROFILE: &'static str = Kind::Holder.prefix();
+    const KEY: &'static str = "user.homelab-ops.holder";
+    const IF_UNREADABLE: IfUnreadable = IfUnreadable::BlockUnit;
+    type Subject = Unit;
 }
 
 impl HolderRecord {
-    pub const KEY: &str = "user.homelab-ops.holder";
-
     pub fn is_armed(&self) -> bool {
         !self.voters.is_empty()
     }
@@ -96,14 +107,10 @@ pub struct LeaseMember {
     pub unheard: BTreeSet<String>,
 }
 
-impl LeaseMember {
-    pub const KEY: &str = "user.homelab-ops.voter";
-
-    pub fn profile_name(member: &str) -> String {
-        format!("voter.{member}")
-    }
-
-    pub fn member_of(profile: &str) -> Option<&str> {
-        profile.strip_prefix("voter.")
-    }
+impl Record for LeaseMember {
+    const PROFILE: &'static str = "voter";
+    const KEY: &'static str = "user.homelab-ops.voter";
+    /// A member without this record doesn't vote, and its agent writes it again.
+    const IF_UNREADABLE: IfUnreadable = IfUnreadable::Ignore;
+    type Subject = str;
 }

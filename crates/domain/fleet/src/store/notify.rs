@@ -7,6 +7,7 @@ use domain_spec::value::moment::Moment;
 use serde::{Deserialize, Serialize};
 
 use crate::report::Finding;
+use crate::store::record::{IfUnreadable, Record, UnknownFields};
 
 /// How long a problem must be gone before it counts as over, if it was reported only once.
 pub const QUIET_TIME: Duration = Duration::from_secs(60);
@@ -29,6 +30,15 @@ pub struct NotifyRecord {
     pub events: BTreeSet<String>,
     /// Why the last message was not delivered, and the time of the first failure in a row.
     pub failure: Option<(String, Moment)>,
+    #[serde(flatten)]
+    pub unknown: UnknownFields,
+}
+
+impl Record for NotifyRecord {
+    const PROFILE: &'static str = "notify";
+    const KEY: &'static str = "user.homelab-ops.notify";
+    const IF_UNREADABLE: IfUnreadable = IfUnreadable::Ignore;
+    type Subject = ();
 }
 
 /// The problems of one message that are not over yet.
@@ -47,9 +57,6 @@ pub struct Reports {
 }
 
 impl NotifyRecord {
-    pub const PROFILE: &str = "notify";
-    pub const KEY: &str = "user.homelab-ops.notify";
-
     /// Returns the newest of `records` that belongs to the receiver `version`, or else a first record.
     pub fn newest<'a>(
         records: impl IntoIterator<Item = &'a Self>,

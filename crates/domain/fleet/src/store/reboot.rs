@@ -6,8 +6,9 @@ use domain_spec::value::moment::Moment;
 use serde::{Deserialize, Serialize};
 
 use crate::store::Fleet;
+use crate::store::entry::Kind;
 use crate::store::history::{EventKind, of_member};
-use crate::store::unreadable::UnknownFields;
+use crate::store::record::{IfUnreadable, Record, UnknownFields};
 
 /// How long a member may take to come back, and how long its apps may take after that.
 pub const PHASE_TIMEOUT: Duration = Duration::from_secs(20 * 60);
@@ -61,7 +62,6 @@ impl RebootRecord {
         now.since(self.since) < PHASE_TIMEOUT
     }
 
-    pub const KEY: &str = "user.homelab-ops.reboot";
     /// The name in `reboot.<name>.r<N>`. A fleet has one round at a time.
     pub const NAME: &str = "members";
 
@@ -134,6 +134,13 @@ pub struct RebootRecord {
     pub cancelled_at: Option<Moment>,
     #[serde(flatten)]
     pub unknown: UnknownFields,
+}
+
+impl Record for RebootRecord {
+    const PROFILE: &'static str = Kind::Reboot.prefix();
+    const KEY: &'static str = "user.homelab-ops.reboot";
+    const IF_UNREADABLE: IfUnreadable = IfUnreadable::BlockReboots;
+    type Subject = str;
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

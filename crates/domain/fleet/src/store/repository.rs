@@ -6,15 +6,24 @@ use std::collections::BTreeSet;
 use domain_spec::value::moment::Moment;
 use serde::{Deserialize, Serialize};
 
-use crate::store::unreadable::UnknownFields;
+use crate::store::record::{IfUnreadable, Record, UnknownFields};
 use crate::unit::Unit;
-
-/// The profile with the fleet's random id. The first backup creates it.
-pub const IDENTITY_PROFILE: &str = "identity";
-pub const IDENTITY_KEY: &str = "user.homelab-ops.identity";
 
 /// A prune reads the trees of all backups, and locks the repository.
 const PRUNE_INTERVAL: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+
+/// The random id in the tags of this fleet's backups.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct FleetId(pub String);
+
+impl Record for FleetId {
+    const PROFILE: &'static str = "identity";
+    const KEY: &'static str = "user.homelab-ops.identity";
+    /// Without it, no backup is made, and none expires.
+    const IF_UNREADABLE: IfUnreadable = IfUnreadable::Report;
+    type Subject = ();
+}
 
 /// The profile `repository.<unit>`. If a write is lost, more backups stay.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,17 +38,15 @@ pub struct RepositoryRecord {
     pub unknown: UnknownFields,
 }
 
+impl Record for RepositoryRecord {
+    const PROFILE: &'static str = "repository";
+    const KEY: &'static str = "user.homelab-ops.repository";
+    /// It takes part in the choice of the backups that expire.
+    const IF_UNREADABLE: IfUnreadable = IfUnreadable::BlockUnit;
+    type Subject = Unit;
+}
+
 impl RepositoryRecord {
-    pub const KEY: &str = "user.homelab-ops.repository";
-
-    pub fn profile_name(unit: &Unit) -> String {
-        format!("repository.{}", unit.key())
-    }
-
-    pub fn unit_of(profile: &str) -> Option<Unit> {
-        Unit::parse(profile.strip_prefix("repository.")?)
-    }
-
     pub fn is_prune_due(&self, now: Moment) -> bool {
         self.pruned_at
             .is_none_or(|at| at > now || now.since(at) >= PRUNE_INTERVAL)

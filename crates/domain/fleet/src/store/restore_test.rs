@@ -4,8 +4,8 @@ use domain_spec::value::moment::Moment;
 use serde::{Deserialize, Serialize};
 
 use crate::data::point::Point;
+use crate::store::record::{IfUnreadable, Record, UnknownFields};
 use crate::store::rollout_record::truncate_error;
-use crate::store::unreadable::UnknownFields;
 use crate::unit::Unit;
 
 /// The profile `restore-test.<unit>`: the result of the last test of the unit's newest backup.
@@ -25,17 +25,14 @@ pub struct TestRecord {
     pub unknown: UnknownFields,
 }
 
+impl Record for TestRecord {
+    const PROFILE: &'static str = "restore-test";
+    const KEY: &'static str = "user.homelab-ops.restore-test";
+    const IF_UNREADABLE: IfUnreadable = IfUnreadable::Report;
+    type Subject = Unit;
+}
+
 impl TestRecord {
-    pub const KEY: &str = "user.homelab-ops.restore-test";
-
-    pub fn profile_name(unit: &Unit) -> String {
-        format!("restore-test.{}", unit.key())
-    }
-
-    pub fn unit_of(profile: &str) -> Option<Unit> {
-        Unit::parse(profile.strip_prefix("restore-test.")?)
-    }
-
     pub fn set_result(&mut self, backup: &Point, error: Option<&str>, now: Moment) {
         (self.at, self.backup, self.error) = (now, backup.id.clone(), error.map(truncate_error));
         self.empty_backup = backup.is_empty().then(|| backup.id.clone());

@@ -17,7 +17,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::health::Verdict;
 use crate::observation::Workload;
+use crate::store::entry::Kind;
 use crate::store::entry::relocation::Relocations;
+use crate::store::record::{IfUnreadable, Record, UnknownFields};
 use crate::store::rollout_record::address::FixedAddress;
 use crate::store::rollout_record::crash::CrashRecord;
 use crate::store::rollout_record::kill::Kill;
@@ -86,6 +88,16 @@ pub struct RolloutRecord {
     /// The workloads that are frozen for a snapshot. Copied from the `DataRecord` at each read.
     #[serde(skip)]
     pub frozen: std::collections::BTreeSet<String>,
+    #[serde(flatten)]
+    pub unknown: UnknownFields,
+}
+
+impl Record for RolloutRecord {
+    const PROFILE: &'static str = Kind::Work.prefix();
+    const KEY: &'static str = "user.homelab-ops.work";
+    /// Only this record knows the workloads on a member that is out of reach.
+    const IF_UNREADABLE: IfUnreadable = IfUnreadable::BlockUnit;
+    type Subject = str;
 }
 
 /// The rollout state of one place.
@@ -111,6 +123,8 @@ pub struct Slot {
     /// The members on which the next workload has failed. A successful rollout clears them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed_creates: Option<FailedCreates>,
+    #[serde(flatten)]
+    pub unknown: UnknownFields,
 }
 
 /// The record of one created workload.
@@ -138,6 +152,8 @@ pub struct WorkloadRecord {
     /// The cause and time of the last stop.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stop: Option<Stop>,
+    #[serde(flatten)]
+    pub unknown: UnknownFields,
 }
 
 /// The start of a workload's health trial, from which the health deadline counts.
@@ -217,8 +233,8 @@ impl RolloutRecord {
     pub fn record_workload(&mut self, workload: &Workload) -> &mut WorkloadRecord {
         let known = self.workload_record(&workload.place, workload.generation);
         let known = known.filter(|made| made.name == workload.name);
-        let (uuid, stop) = known
-            .map(|made| (made.uuid.clone(), made.stop.clone()))
+        let (uuid, stop, unknown) = known
+            .map(|made| (made.uuid.clone(), made.stop.clone(), made.unknown.clone()))
             .unwrap_or_default();
         let slot = self.slots.entry(workload.place.clone()).or_default();
         slot.generation = slot.generation.max(workload.generation);
@@ -232,6 +248,7 @@ impl RolloutRecord {
             pending_delete: false,
             uuid,
             stop,
+            unknown,
         })
     }
 

@@ -7,8 +7,7 @@ use core::time::Duration;
 use domain_spec::value::moment::Moment;
 use serde::{Deserialize, Serialize};
 
-/// The profile's config key that holds the [`Run`] as JSON.
-pub const KEY: &str = "user.homelab-ops.run";
+use crate::store::record::{IfUnreadable, Record, id_of};
 
 /// How often the provider increments the counter.
 pub const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(10);
@@ -30,6 +29,18 @@ pub struct Run {
     pub since: Moment,
 }
 
+impl Record for Run {
+    const PROFILE: &'static str = "run";
+    const KEY: &'static str = "user.homelab-ops.run";
+    /// The agent may then take the rollout over, which fences the apply.
+    const IF_UNREADABLE: IfUnreadable = IfUnreadable::Ignore;
+    type Subject = str;
+
+    fn subject_of(profile: &str) -> Option<String> {
+        id_of::<Self>(profile)
+    }
+}
+
 impl Run {
     pub fn new(by: &str, now: Moment) -> Self {
         Self {
@@ -44,16 +55,6 @@ impl Run {
         self.counter = self.counter.saturating_add(1);
         self
     }
-}
-
-pub fn profile_name(id: &str) -> String {
-    format!("run.{id}")
-}
-
-/// Returns the `<id>` of a profile named `run.<id>`, or `None` for any other profile.
-pub fn id(profile: &str) -> Option<&str> {
-    let id = profile.strip_prefix("run.")?;
-    (!id.is_empty() && !id.contains('.')).then_some(id)
 }
 
 #[cfg(test)]
@@ -75,9 +76,12 @@ mod tests {
 
     #[test]
     fn only_the_profiles_of_runs_are_read_as_runs() {
-        assert_eq!(id(&profile_name("4f2a")), Some("4f2a"));
+        assert_eq!(
+            Run::subject_of(&Run::profile_name("4f2a")).as_deref(),
+            Some("4f2a")
+        );
         for other in ["run.", "run.a.r1", "work.run.r1", "default"] {
-            assert_eq!(id(other), None, "{other}");
+            assert_eq!(Run::subject_of(other), None, "{other}");
         }
     }
 }

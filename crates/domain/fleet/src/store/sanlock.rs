@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::store::record::{IfUnreadable, Record};
+
 /// What a sanlock daemon knows about one lockspace.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Lockspace {
@@ -33,17 +35,15 @@ pub enum State {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeaseRecord(BTreeMap<String, Lease>);
 
+impl Record for LeaseRecord {
+    const PROFILE: &'static str = "lease";
+    const KEY: &'static str = "user.homelab-ops.lease";
+    /// Without it, no lease counts as dead.
+    const IF_UNREADABLE: IfUnreadable = IfUnreadable::Ignore;
+    type Subject = str;
+}
+
 impl LeaseRecord {
-    pub const KEY: &str = "user.homelab-ops.lease";
-
-    pub fn profile_name(member: &str) -> String {
-        format!("lease.{member}")
-    }
-
-    pub fn member_of(profile: &str) -> Option<&str> {
-        profile.strip_prefix("lease.")
-    }
-
     /// Returns the live leases of the host that has reported `lockspaces`.
     pub fn own(lockspaces: &[Lockspace]) -> Self {
         let own = |space: &Lockspace| {

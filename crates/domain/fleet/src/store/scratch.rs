@@ -6,6 +6,7 @@ use domain_spec::value::moment::Moment;
 use serde::{Deserialize, Serialize};
 
 use crate::store::Fleet;
+use crate::store::record::{IfUnreadable, Keys, Record, decode_field};
 use crate::unit::Unit;
 
 /// No command runs longer.
@@ -21,6 +22,18 @@ pub struct Scratch {
     pub since: Moment,
 }
 
+impl Record for Scratch {
+    const PROFILE: &'static str = "scratch";
+    const KEY: &'static str = "user.homelab-ops.scratch";
+    /// Without it, a backup could expire while it is read.
+    const IF_UNREADABLE: IfUnreadable = IfUnreadable::BlockUnit;
+    type Subject = str;
+
+    fn unit(_: &str, keys: &Keys, _: &Fleet) -> Option<Unit> {
+        decode_field::<Self, _>(keys, "unit")
+    }
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Purpose {
@@ -29,18 +42,6 @@ pub enum Purpose {
 }
 
 impl Scratch {
-    /// The key of the profile. On an instance, its value is the id.
-    pub const KEY: &str = "user.homelab-ops.scratch";
-
-    /// The bridge has this name as its owner, too.
-    pub fn profile_name(id: &str) -> String {
-        format!("scratch.{id}")
-    }
-
-    pub fn id_of(profile: &str) -> Option<&str> {
-        profile.strip_prefix("scratch.")
-    }
-
     /// Whether its process has surely ended. The agent knows that sooner, from the process's heartbeat.
     pub fn is_expired(&self, now: Moment) -> bool {
         now.since(self.since) > MAX_AGE

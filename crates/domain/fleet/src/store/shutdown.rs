@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::observation::{Status, Workload};
 use crate::report::Finding;
+use crate::store::record::{IfUnreadable, Record, UnknownFields};
 use crate::view::FleetView;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,12 +23,19 @@ pub struct ShutdownRecord {
     pub agents: BTreeMap<String, String>,
     /// The workloads to stop, each with the start time of the run that ends.
     pub workloads: BTreeMap<String, String>,
+    #[serde(flatten)]
+    pub unknown: UnknownFields,
+}
+
+impl Record for ShutdownRecord {
+    const PROFILE: &'static str = "shutdown";
+    const KEY: &'static str = "user.homelab-ops.shutdown";
+    /// The members may go down at any moment.
+    const IF_UNREADABLE: IfUnreadable = IfUnreadable::BlockFleet;
+    type Subject = ();
 }
 
 impl ShutdownRecord {
-    pub const PROFILE: &str = "shutdown";
-    pub const KEY: &str = "user.homelab-ops.shutdown";
-
     /// Whether other operations wait. Only an agent deletes the record after the boot, so without one nothing may wait.
     pub fn suspends_operations(&self) -> bool {
         !self.agents.is_empty()

@@ -4,10 +4,8 @@
 use domain_spec::value::moment::Moment;
 use serde::{Deserialize, Serialize};
 
+use crate::store::record::{IfUnreadable, Record};
 use crate::store::rollout_record::truncate_error;
-
-/// The profile's config key that holds the [`AppStatus`] as JSON.
-pub const KEY: &str = "user.homelab-ops.status";
 
 /// The last reported status of one app.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,6 +24,13 @@ pub struct AppStatus {
     pub next_attempt: Option<Moment>,
 }
 
+impl Record for AppStatus {
+    const PROFILE: &'static str = "status";
+    const KEY: &'static str = "user.homelab-ops.status";
+    const IF_UNREADABLE: IfUnreadable = IfUnreadable::Ignore;
+    type Subject = str;
+}
+
 impl AppStatus {
     pub fn new(revision: u64, phase: &str, error: Option<&str>, now: Moment) -> Self {
         Self {
@@ -37,17 +42,6 @@ impl AppStatus {
         }
     }
 }
-
-pub fn profile_name(app: &str) -> String {
-    format!("{PREFIX}{app}")
-}
-
-/// Returns the app's name if `profile` is the name of a status.
-pub fn app_of(profile: &str) -> Option<&str> {
-    profile.strip_prefix(PREFIX)
-}
-
-const PREFIX: &str = "status.";
 
 #[cfg(test)]
 mod tests {
@@ -66,7 +60,10 @@ mod tests {
         let quiet = AppStatus::new(3, "serving", None, Moment(7));
         let text = serde_json::to_string(&quiet).expect("plain texts and numbers");
         assert_eq!(text, r#"{"revision":3,"phase":"serving","heartbeat":7}"#);
-        assert_eq!(RevisionName::parse(&profile_name("web")), None);
-        assert_eq!(app_of(&profile_name("web")), Some("web"));
+        assert_eq!(RevisionName::parse(&AppStatus::profile_name("web")), None);
+        assert_eq!(
+            AppStatus::subject_of(&AppStatus::profile_name("web")).as_deref(),
+            Some("web")
+        );
     }
 }

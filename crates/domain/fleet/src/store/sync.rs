@@ -7,6 +7,7 @@ use core::time::Duration;
 use domain_spec::value::moment::Moment;
 use serde::{Deserialize, Serialize};
 
+use crate::store::record::{IfUnreadable, Record, UnknownFields};
 use crate::store::rollout_record::truncate_error;
 
 /// A sync is silent after this many intervals without a heartbeat. It plans a pending commit at least this often.
@@ -31,6 +32,15 @@ pub struct SyncRecord {
     /// The branch's newest commit, unless it is applied.
     pub pending: Option<Pending>,
     pub fetch_failure: Option<FetchFailure>,
+    #[serde(flatten)]
+    pub unknown: UnknownFields,
+}
+
+impl Record for SyncRecord {
+    const PROFILE: &'static str = "sync";
+    const KEY: &'static str = "user.homelab-ops.sync";
+    const IF_UNREADABLE: IfUnreadable = IfUnreadable::Report;
+    type Subject = str;
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -71,16 +81,6 @@ pub struct FetchFailure {
 }
 
 impl SyncRecord {
-    pub const KEY: &str = "user.homelab-ops.sync";
-
-    pub fn profile_name(name: &str) -> String {
-        format!("sync.{name}")
-    }
-
-    pub fn name_of(profile: &str) -> Option<&str> {
-        profile.strip_prefix("sync.")
-    }
-
     /// Takes the fields that come from the flags. A run with `--once` leaves the interval and the user of a running sync.
     #[must_use]
     pub fn with_settings(self, settings: &Self) -> Self {

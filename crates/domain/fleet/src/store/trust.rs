@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use crate::store::record::{IfUnreadable, Record, UnknownFields};
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum TrustKind {
     Client,
@@ -84,12 +86,19 @@ pub struct TrustRecord {
     pub declared: Certificates,
     /// The certificates of earlier declarations that may still be trusted somewhere.
     pub retired: Certificates,
+    #[serde(flatten)]
+    pub unknown: UnknownFields,
+}
+
+impl Record for TrustRecord {
+    const PROFILE: &'static str = "trust";
+    const KEY: &'static str = "user.homelab-ops.trust";
+    /// `homelab_trust` also refuses to change anything.
+    const IF_UNREADABLE: IfUnreadable = IfUnreadable::Report;
+    type Subject = ();
 }
 
 impl TrustRecord {
-    pub const PROFILE: &str = "trust";
-    pub const KEY: &str = "user.homelab-ops.trust";
-
     /// Returns the record for a new declaration. What it no longer has is retired.
     #[must_use]
     pub fn declaring(&self, declared: &Certificates) -> Self {
@@ -119,4 +128,16 @@ impl TrustRecord {
         let found = all.find(|(_, one)| one.purpose == Purpose::BreakGlass);
         found.map(|(fingerprint, _)| fingerprint.as_str())
     }
+}
+
+/// The members that were offline during a change of the trust store.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct OutdatedMembers(pub BTreeSet<String>);
+
+impl Record for OutdatedMembers {
+    const PROFILE: &'static str = "trust-outdated";
+    const KEY: &'static str = "user.homelab-ops.trust-outdated";
+    const IF_UNREADABLE: IfUnreadable = IfUnreadable::Report;
+    type Subject = ();
 }

@@ -1,39 +1,58 @@
-//! Records that a later release has written. This release keeps their unknown fields, and blocks the unit of a record
-//! that it can't parse at all.
+//! The records that this release can't parse, because they are damaged or from a later release.
 
 use crate::report::Finding;
 use crate::store::Fleet;
+use crate::store::entry::RevisionName;
 use crate::unit::Unit;
-
-/// The fields of a record that this release doesn't know. A rewrite stores them again.
-pub type UnknownFields = serde_json::Map<String, serde_json::Value>;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Unreadable {
     /// The fleet project.
     pub project: String,
     pub profile: String,
-    /// `None` for the record of a rolling reboot, and if the unit is unknown.
-    pub unit: Option<Unit>,
+    pub blocks: Blocked,
     pub reason: String,
 }
 
+/// What an unreadable record blocks. Whatever blocks a unit also blocks reboots.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Blocked {
+    Nothing,
+    Reboots,
+    Unit(Unit),
+    Fleet,
+}
+
 impl Unreadable {
+    pub fn blocks_unit(&self, unit: &Unit) -> bool {
+        match &self.blocks {
+            Blocked::Nothing | Blocked::Reboots => false,
+            Blocked::Unit(own) => own == unit,
+            Blocked::Fleet => true,
+        }
+    }
+
     pub fn finding(&self) -> Finding {
         let Self {
             project, profile, ..
         } = self;
-        let effect = match &self.unit {
-            Some(unit) => format!("nothing changes, repairs or backs up {unit}"),
-            None => "no member reboots".to_owned(),
+        let effect = match &self.blocks {
+            Blocked::Nothing => String::new(),
+            Blocked::Reboots => ", so no member reboots".to_owned(),
+            Blocked::Unit(unit) => format!(", so nothing changes, repairs or backs up {unit}"),
+            Blocked::Fleet => ", so nothing changes, repairs or backs up any app".to_owned(),
+        };
+        let result = match RevisionName::parse(profile) {
+            Some(_) => "returns to the one before",
+            None => "removes it",
         };
         Finding {
             reason: Some(self.reason.clone()),
             ..Finding::new(
-                format!("This release can't read the record {profile}, so {effect}"),
+                format!("This release can't read the record {profile}{effect}"),
                 format!(
                     "Upgrade the provider, the agents and homelabctl to the release that has written it. If you use no newer release, \
-                     the record is damaged: `incus profile delete {profile} --project {project}` returns to the one before."
+                     the record is damaged: `incus profile delete {profile} --project {project}` {result}."
                 ),
             )
         }
@@ -41,9 +60,8 @@ impl Unreadable {
 }
 
 impl Fleet {
+    /// Returns a record that blocks `unit`.
     pub fn unreadable_of(&self, unit: &Unit) -> Option<&Unreadable> {
-        self.unreadable
-            .iter()
-            .find(|one| one.unit.as_ref() == Some(unit))
+        self.unreadable.iter().find(|one| one.blocks_unit(unit))
     }
 }

@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 use crate::store::entry::{Entry, ResumeInfo};
 use crate::store::failed_upgrades::FailedUpgrades;
 use crate::store::lookup::LookupRecord;
+use crate::store::record::{IfUnreadable, Record, UnknownFields};
 use crate::store::rollout_record::truncate_error;
-use crate::store::unreadable::UnknownFields;
 use crate::store::{AppRecord, Fleet, Progress};
 
 const MAX_REJECTIONS: usize = 20;
@@ -28,6 +28,13 @@ pub struct UpdateRecord {
     pub rejected: Vec<Rejection>,
     #[serde(flatten)]
     pub unknown: UnknownFields,
+}
+
+impl Record for UpdateRecord {
+    const PROFILE: &'static str = "update";
+    const KEY: &'static str = "user.homelab-ops.update";
+    const IF_UNREADABLE: IfUnreadable = IfUnreadable::BlockUnit;
+    type Subject = str;
 }
 
 /// The revision that the agent has decided to publish.
@@ -48,16 +55,6 @@ pub struct Rejection {
 }
 
 impl UpdateRecord {
-    pub const KEY: &str = "user.homelab-ops.update";
-
-    pub fn profile_name(app: &str) -> String {
-        format!("update.{app}")
-    }
-
-    pub fn app_of(profile: &str) -> Option<&str> {
-        profile.strip_prefix("update.")
-    }
-
     pub fn rejection(&self, digest: &str) -> Option<&Rejection> {
         self.rejected.iter().find(|one| one.digest == digest)
     }

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::store::Fleet;
+use crate::store::record::{IfUnreadable, Record};
 use crate::unit::Unit;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -11,16 +12,11 @@ pub struct Upload {
     pub lead: u64,
 }
 
-impl Upload {
-    pub const KEY: &str = "user.homelab-ops.upload";
-
-    pub fn profile_name(unit: &Unit) -> String {
-        format!("upload.{}", unit.key())
-    }
-
-    pub fn unit_of(profile: &str) -> Option<Unit> {
-        Unit::parse(profile.strip_prefix("upload.")?)
-    }
+impl Record for Upload {
+    const PROFILE: &'static str = "upload";
+    const KEY: &'static str = "user.homelab-ops.upload";
+    const IF_UNREADABLE: IfUnreadable = IfUnreadable::Report;
+    type Subject = Unit;
 }
 
 impl Fleet {

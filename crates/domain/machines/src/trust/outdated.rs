@@ -11,10 +11,6 @@ use domain_spec::value::issue::Issue;
 use super::ObservedTrust;
 use super::step::{Location, Step};
 
-/// The profile with the names of those members.
-pub const PROFILE: &str = "trust-outdated";
-pub const KEY: &str = "user.homelab-ops.trust-outdated";
-
 /// Returns the step that updates the outdated members that are online again.
 pub(super) fn reload<'a>(record: &'a TrustRecord, seen: &ObservedTrust) -> Option<Step<'a>> {
     let has_returned = !seen.outdated.is_subset(&seen.offline);

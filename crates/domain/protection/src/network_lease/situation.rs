@@ -45,6 +45,7 @@ impl Situation {
             voters,
             fenced: false,
             workloads: self.guarded.clone(),
+            unknown: Default::default(),
         }
     }
 }

@@ -9,6 +9,7 @@ use std::net::Ipv4Addr;
 use domain_fleet::facts::Facts;
 use domain_fleet::helper::Helper;
 use domain_fleet::site::Site;
+use domain_fleet::store::record::Record as _;
 use domain_fleet::store::scratch::Scratch;
 use domain_fleet::volume_copy::Role;
 use domain_spec::app::device::devices_of_profiles;

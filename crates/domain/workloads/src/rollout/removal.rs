@@ -222,6 +222,7 @@ mod tests {
             pending_delete: false,
             uuid: None,
             stop: None,
+            unknown: Default::default(),
         };
         let slot = Slot {
             workloads: vec![made],

@@ -227,6 +227,7 @@ impl Fixture {
             pending_delete: false,
             uuid: None,
             stop: None,
+            unknown: Default::default(),
         };
         let slot = self.slot(place);
         slot.generation = slot.generation.max(made.generation);

@@ -2,8 +2,7 @@
 
 use domain_fleet::store::Progress;
 use domain_fleet::store::status::AppStatus;
-use domain_spec::app::secret::Secrets;
-use domain_spec::app::secret::redact;
+use domain_spec::app::secret::{Secrets, redact};
 use domain_spec::value::moment::Moment;
 use domain_workloads::rollout::phase::Phase;
 use domain_workloads::rollout::policy::Scope;

@@ -49,14 +49,11 @@ pub(crate) async fn run(context: &Context, unit: &Unit) -> Result<(), Error> {
         unit,
         backup,
     };
-    let (profile, upload) = (
-        Upload::profile_name(unit),
-        Upload {
-            lead: fleet.lead_revision,
-        },
-    );
+    let upload = Upload {
+        lead: fleet.lead_revision,
+    };
     job.fence.check_role().await?;
-    retry_transient(|| note::write(&context.cluster, &profile, Upload::KEY, &upload)).await?;
+    retry_transient(|| note::write(&context.cluster, unit, &upload)).await?;
     log_leftover(unit, clean_up(context, unit).await);
     let result = record::attempt(
         context,
@@ -70,7 +67,7 @@ pub(crate) async fn run(context: &Context, unit: &Unit) -> Result<(), Error> {
         return result;
     }
     job.fence.check_role().await?;
-    retry_transient(|| note::delete(&context.cluster, &profile)).await?;
+    retry_transient(|| note::delete::<Upload>(&context.cluster, unit)).await?;
     if !matches!(result, Err(Error::Store(StoreError::Disturbed(_)))) {
         record::update(context, unit, |record| {
             record.backup_mut(&backup.repository).answered = state.request

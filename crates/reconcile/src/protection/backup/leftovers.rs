@@ -25,7 +25,7 @@ pub(crate) async fn end_abandoned(context: &Context) -> Result<(), Error> {
     for unit in fleet.uploads.keys() {
         let end = async {
             clean_up(context, unit).await?;
-            note::delete(&context.cluster, &Upload::profile_name(unit)).await
+            note::delete::<Upload>(&context.cluster, unit).await
         };
         log_leftover(unit, end.await);
     }

@@ -3,7 +3,7 @@
 use std::hash::{BuildHasher as _, RandomState};
 
 use domain_fleet::data::backup::stored::StoredBackup;
-use domain_fleet::store::repository::{IDENTITY_KEY, IDENTITY_PROFILE, RepositoryRecord};
+use domain_fleet::store::repository::{FleetId, RepositoryRecord};
 use domain_fleet::unit::Unit;
 use domain_protection::backup::repository::Ownership;
 use domain_protection::backup::{restic, retention};
@@ -24,7 +24,7 @@ pub(super) async fn identify(cluster: &Cluster) -> Result<(), Error> {
         return Ok(());
     }
     let id = format!("{:016x}", RandomState::new().hash_one(clock::writer()));
-    let created = note::create(cluster, IDENTITY_PROFILE, IDENTITY_KEY, &id).await;
+    let created = note::create(cluster, &(), &FleetId(id)).await;
     // A backup to another repository may have been faster.
     store::read_fleet(cluster)
         .await?
@@ -41,12 +41,12 @@ pub(super) async fn update(
 ) -> Result<(), Error> {
     let fleet = retry_transient(|| store::read_fleet(cluster)).await?;
     let before = fleet.repositories.get(unit).cloned().unwrap_or_default();
-    let (name, mut record) = (RepositoryRecord::profile_name(unit), before.clone());
+    let mut record = before.clone();
     change(&mut record);
     if record == before {
         return Ok(());
     }
-    retry_transient(|| note::write(cluster, &name, RepositoryRecord::KEY, &record)).await
+    retry_transient(|| note::write(cluster, unit, &record)).await
 }
 
 /// Lets the retention of this fleet cover the backups with these ids.

@@ -3,6 +3,7 @@
 use core::time::Duration;
 
 use domain_fleet::observation::Probe;
+use domain_fleet::store::record::Record as _;
 use domain_fleet::store::scratch::Scratch;
 use domain_protection::restore_test::{
     Sandbox, Sighting, TestApp, Trial, Verdict, judge_network_check, network_check,

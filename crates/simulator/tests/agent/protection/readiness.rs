@@ -36,6 +36,7 @@ async fn advice(site: &Site, is_armed: bool, state: LeaseMember) -> String {
         ),
         fenced: false,
         workloads: [("db-g0".to_owned(), BTreeSet::new())].into(),
+        unknown: Default::default(),
     };
     fleet.holders.insert(db(), (1, holder));
     fleet.lease_members.insert("m1".to_owned(), state);

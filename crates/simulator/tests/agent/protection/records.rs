@@ -2,6 +2,9 @@
 
 use domain_fleet::data::DataRecord;
 use domain_fleet::data::point::PointKind;
+use domain_fleet::store::hold::Hold;
+use domain_fleet::store::record::Record as _;
+use domain_fleet::store::rollout_record::RolloutRecord;
 use serde_json::{Value, json};
 use simulator::server::Driver;
 use tokio::time::sleep;
@@ -33,18 +36,25 @@ async fn edit_data_record(site: &Site, edit: impl FnOnce(&mut Value)) {
 
 #[test]
 fn an_unreadable_record_blocks_only_its_unit_and_status_names_it() {
-    for kind in ["move", "data"] {
+    for profile in [
+        "move.app-db.r900",
+        "data.app-db.r900",
+        "work.db.r900",
+        "failed-upgrades.db",
+        "repository.app-db",
+    ] {
         play(async {
             let site = with_copy(Driver::Zfs).await;
-            let profile = format!("{kind}.app-db.r900");
-            let later = json!({ "phase": "later", "pending": { "later": "x" } });
-            store(&site, &profile, &format!("user.homelab-ops.{kind}"), &later).await;
+            let (kind, _) = profile.split_once('.').expect("a kind");
+            let later =
+                json!({ "phase": "later", "pending": { "later": "x" }, "points": 1, "adopted": 1 });
+            store(&site, profile, &format!("user.homelab-ops.{kind}"), &later).await;
             site.delete("db-g0").await;
             site.expect_quiet(120).await;
-            site.expect_in_status(&profile).await;
+            site.expect_in_status(profile).await;
             for command in [site.apply(&protected("v2")), site.destroy("db")] {
                 let error = command.await.expect_err("a refusal").describe();
-                assert!(error.contains(&profile), "{error}");
+                assert!(error.contains(profile), "{error}");
             }
             site.deploy("web", "v1").await;
             let delete = format!("DELETE /1.0/profiles/{profile}?project=homelab");
@@ -59,10 +69,39 @@ fn an_unreadable_record_blocks_only_its_unit_and_status_names_it() {
 async fn an_unreadable_hold_still_keeps_the_agent_away_from_its_app() {
     let site = Site::with(&["web"]).await;
     let later = json!({ "app": "web", "by": { "later": 1 } });
-    store(&site, "act.later", domain_fleet::store::hold::KEY, &later).await;
+    store(&site, "act.later", Hold::KEY, &later).await;
     site.delete("web-g0").await;
     site.expect_quiet(60).await;
     site.expect_in_status("act.later").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_unreadable_hold_of_all_apps_keeps_the_agent_away_from_each() {
+    let site = Site::with(&["web"]).await;
+    let later = json!({ "by": { "later": 1 } });
+    store(&site, "act.later", Hold::KEY, &later).await;
+    site.delete("web-g0").await;
+    site.expect_quiet(60).await;
+    site.expect_in_status("act.later").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rollout_keeps_the_fields_of_a_later_release() {
+    let site = Site::with(&["web"]).await;
+    let web = site.fleet().await.app("web");
+    let mut record = json!(web.work);
+    record["later"] = json!([1]);
+    store(
+        &site,
+        &format!("work.web.r{}", web.work_revision + 1),
+        RolloutRecord::KEY,
+        &record,
+    )
+    .await;
+    site.deploy("web", "v2").await;
+    let after = site.fleet().await.app("web");
+    assert!(after.work_revision > web.work_revision + 1);
+    assert_eq!(json!(after.work)["later"], json!([1]));
 }
 
 #[tokio::test(start_paused = true)]

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use domain_fleet::store::record::Record as _;
 use domain_fleet::store::scratch::Scratch;
 use domain_fleet::unit::Unit;
 use domain_protection::moves::RestoreOptions;

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use domain_fleet::store::network_lease::HolderRecord;
+use domain_fleet::store::record::Record as _;
 use domain_spec::protection::Standby;
 use tokio_util::sync::CancellationToken;
 

@@ -2,6 +2,7 @@
 
 use domain_fleet::data::DataRecord;
 use domain_fleet::moves::MoveRecord;
+use domain_fleet::store::record::Record as _;
 use serde_json::{Value, json};
 use simulator::server::StoredVolume;
 

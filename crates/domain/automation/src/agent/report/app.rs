@@ -4,6 +4,7 @@ use domain_fleet::observation::{Observation, Status, Workload};
 use domain_fleet::report::{Finding, Report};
 use domain_fleet::store::rollout_record::StopCause;
 use domain_fleet::store::rollout_record::kill::Kill;
+use domain_fleet::store::unreadable::Blocked;
 use domain_fleet::store::{AppRecord, Progress};
 use domain_fleet::view::FleetView;
 use domain_protection::{failed_upgrade, readiness, recovery};
@@ -38,7 +39,7 @@ pub(super) fn report(
     if let Some(unreadable) = view
         .fleet
         .unreadable_of(&unit)
-        .filter(|_| record.progress() != Progress::Gone)
+        .filter(|one| one.blocks != Blocked::Fleet && record.progress() != Progress::Gone)
     {
         return report.problems.push(unreadable.finding());
     }

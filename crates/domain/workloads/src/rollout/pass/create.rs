@@ -67,6 +67,7 @@ impl Pass<'_> {
             pending_delete: false,
             uuid: None,
             stop: None,
+            unknown: Default::default(),
         });
         Ok(decision)
     }

@@ -1,8 +1,7 @@
 //! Starts a workload, and names the share if one keeps it from starting.
 
 use domain_spec::app::AppSpec;
-use domain_spec::app::secret::Secrets;
-use domain_spec::app::secret::redact;
+use domain_spec::app::secret::{Secrets, redact};
 use domain_spec::app::share::failure;
 
 use super::power;

@@ -2,8 +2,7 @@
 
 use domain_fleet::observation::Observation;
 use domain_workloads::rollout::Decision;
-use domain_workloads::rollout::events::record_decision;
-use domain_workloads::rollout::events::record_stops;
+use domain_workloads::rollout::events::{record_decision, record_stops};
 use domain_workloads::rollout::policy::Scope;
 use domain_workloads::rollout::step::Step;
 use domain_workloads::rollout::step_results::MAX_FAILED_PASSES;

@@ -1,18 +1,54 @@
 //! Tests reading and writing the profiles of the fleet project.
 
-use domain_fleet::member::Role;
-use domain_fleet::store::member::{MemberDocument, MemberEntry};
+mod records;
+
+use std::collections::BTreeMap;
+
+use domain_spec::app::secret::Secrets;
 use domain_spec::app::{AppSpec, AppType, Replicas};
 use domain_spec::image::{Image, ImageReference};
+use domain_spec::value::moment::Moment;
 
-use super::*;
+use crate::member::Role;
+use crate::store::Fleet;
+use crate::store::entry::keys::{TimeFormat, secret_keys};
+use crate::store::entry::{Applied, Document, Entry, Executor};
+use crate::store::member::{MemberDocument, MemberEntry};
+use crate::store::record::{Keys, encode};
+use crate::store::rollout_record::RolloutRecord;
 
-fn profile(name: &str, keys: Keys) -> Profile {
-    Profile {
-        name: name.to_owned(),
-        config: keys,
-        ..Profile::default()
-    }
+const SPEC: &str = "user.homelab-ops.spec";
+const EXECUTOR: &str = "user.homelab-ops.executor";
+const PROJECT: &str = "user.homelab-ops.project";
+const SECRET: &str = "user.homelab-ops.secret";
+
+const RFC_3339: TimeFormat = TimeFormat {
+    parse: |text| {
+        Some(Moment(
+            text.parse::<jiff::Timestamp>().ok()?.as_millisecond(),
+        ))
+    },
+    format: |time| {
+        jiff::Timestamp::from_millisecond(time.0)
+            .expect("a time")
+            .to_string()
+    },
+};
+
+fn profile(name: &str, keys: Keys) -> (String, Keys) {
+    (name.to_owned(), keys)
+}
+
+fn fleet(project: &str, profiles: &[(String, Keys)]) -> Fleet {
+    super::fleet(
+        project,
+        profiles.iter().map(|(name, keys)| (name.as_str(), keys)),
+        RFC_3339,
+    )
+}
+
+fn write_entry<D: Document>(entry: &Entry<D>) -> Result<Keys, crate::store::record::EncodeError> {
+    entry.encode(RFC_3339)
 }
 
 fn member(revision: u64) -> MemberEntry {
@@ -185,8 +221,8 @@ fn secrets_are_found_by_the_revision_that_names_them() {
             "homelab",
             &[
                 profile("app.web.r4", spec(number)),
-                profile("secret.web.r1", write_secrets(&named("one"))),
-                profile("secret.web.r2", write_secrets(&named("two"))),
+                profile("secret.web.r1", secret_keys(&named("one"))),
+                profile("secret.web.r2", secret_keys(&named("two"))),
                 profile("secret.web.r3", damaged.clone()),
             ],
         );
@@ -209,7 +245,7 @@ fn a_late_rollout_record_of_a_destroyed_app_is_ignored() {
                 revision,
                 ..RolloutRecord::default()
             };
-            write_work(&work).expect("keys")
+            encode(&work).expect("keys")
         };
         let read = fleet(
             "homelab",

@@ -1,0 +1,137 @@
+//! The config keys that store an entry and its secrets.
+
+use domain_spec::agent::receiver::Receiver;
+use domain_spec::app::secret::Secrets;
+use domain_spec::image::login::Logins;
+use domain_spec::value::moment::Moment;
+use serde::de::DeserializeOwned;
+
+use super::{Applied, Document, Entry, Executor, ResumeInfo};
+use crate::store::record::{EncodeError, Keys, decode_key, encode_key};
+
+const SPEC: &str = "user.homelab-ops.spec";
+const OWNER: &str = "user.homelab-ops.owner";
+const CREATED: &str = "user.homelab-ops.created";
+const APPLIED: &str = "user.homelab-ops.applied";
+const EXECUTOR: &str = "user.homelab-ops.executor";
+const PROJECT: &str = "user.homelab-ops.project";
+const DELETED: &str = "user.homelab-ops.deleted";
+const HANDOVER: &str = "user.homelab-ops.handover";
+const LOGINS: &str = "user.homelab-ops.logins";
+const JOINER_KEY: &str = "user.homelab-ops.joiner-key";
+const RECEIVER: &str = "user.homelab-ops.receiver";
+const SECRET: &str = "user.homelab-ops.secret";
+
+/// The executor of a stopped app. Earlier releases, which would start it, leave such an entry alone.
+const STOPPED: &str = "stopped";
+
+/// Converts times from and to RFC 3339. The caller provides this, because libraries for dates can read the clock.
+#[derive(Debug, Clone, Copy)]
+pub struct TimeFormat {
+    pub parse: fn(&str) -> Option<Moment>,
+    pub format: fn(Moment) -> String,
+}
+
+impl<D: Document> Entry<D> {
+    /// Reads the revision in a profile. If its declaration is unreadable, the entry has the error instead.
+    pub fn decode(revision: u64, keys: &Keys, time: TimeFormat) -> Self {
+        let text = |key: &str| keys.get(key).map(String::as_str);
+        // A timestamp that can't be parsed becomes time 0 rather than `None`, so that the key still counts as set.
+        let moment = |key: &str| text(key).map(|text| (time.parse)(text).unwrap_or(Moment(0)));
+        let (spec, unread) = match decode_key(keys, SPEC) {
+            Ok(spec) => (Some(spec), None),
+            Err(reason) => (None, Some(reason)),
+        };
+        Self {
+            revision,
+            spec,
+            unread,
+            owner: text(OWNER).unwrap_or_default().to_owned(),
+            created: moment(CREATED),
+            applied: read(keys, APPLIED),
+            executor: match text(EXECUTOR) {
+                Some("provider") | None => Executor::Provider,
+                // The key is unreadable if the pending spec is.
+                Some(STOPPED) if read::<ResumeInfo>(keys, HANDOVER).is_some() => Executor::Provider,
+                Some("move") => Executor::Move,
+                Some(_) => Executor::Agent,
+            },
+            project: text(PROJECT).map(str::to_owned),
+            deleted: moment(DELETED),
+            resume_info: read(keys, HANDOVER).map(|resume_info: ResumeInfo| {
+                let logins = text(LOGINS).map(Logins::from_stored).unwrap_or_default();
+                Box::new(ResumeInfo {
+                    logins,
+                    agent_settings: resume_info
+                        .agent_settings
+                        .with_joiner_key(text(JOINER_KEY))
+                        .with_receiver(text(RECEIVER).and_then(Receiver::from_stored)),
+                    ..resume_info
+                })
+            }),
+        }
+    }
+
+    /// Returns the keys of the profile that stores this revision.
+    pub fn encode(&self, time: TimeFormat) -> Result<Keys, EncodeError> {
+        let mut keys = Keys::from([
+            (OWNER.to_owned(), self.owner.clone()),
+            (EXECUTOR.to_owned(), self.executor.as_str().to_owned()),
+        ]);
+        if let Some(spec) = &self.spec {
+            keys.extend(encode_key(SPEC, spec)?);
+        }
+        if let Some(resume_info) = &self.resume_info {
+            keys.extend(encode_key(HANDOVER, resume_info)?);
+            if resume_info.stopped.is_some() && self.executor == Executor::Provider {
+                keys.insert(EXECUTOR.to_owned(), STOPPED.to_owned());
+            }
+            let logins = resume_info.logins.to_stored();
+            keys.extend(logins.map(|text| (LOGINS.to_owned(), text)));
+            keys.extend(
+                resume_info
+                    .agent_settings
+                    .receiver()
+                    .map(|receiver| (RECEIVER.to_owned(), receiver.to_stored())),
+            );
+            let joiner_key = resume_info.agent_settings.joiner_key();
+            keys.extend(joiner_key.map(|key| (JOINER_KEY.to_owned(), key.expose().to_owned())));
+        }
+        keys.extend(marks(self.applied.as_ref(), self.created, time)?);
+        if let Some(project) = &self.project {
+            keys.insert(PROJECT.to_owned(), project.clone());
+        }
+        if let Some(deleted) = self.deleted {
+            keys.insert(DELETED.to_owned(), (time.format)(deleted));
+        }
+        Ok(keys)
+    }
+}
+
+/// Returns the profile keys that store `applied` and the time `created`. Omits the key of a value that is `None`.
+pub fn marks(
+    applied: Option<&Applied>,
+    created: Option<Moment>,
+    time: TimeFormat,
+) -> Result<Keys, EncodeError> {
+    let mut keys = Keys::new();
+    if let Some(applied) = applied {
+        keys.extend(encode_key(APPLIED, applied)?);
+    }
+    if let Some(created) = created {
+        keys.insert(CREATED.to_owned(), (time.format)(created));
+    }
+    Ok(keys)
+}
+
+pub fn secret_keys(secrets: &Secrets) -> Keys {
+    Keys::from([(SECRET.to_owned(), secrets.to_stored())])
+}
+
+pub(crate) fn read_secrets(keys: &Keys) -> Option<Secrets> {
+    Secrets::from_stored(keys.get(SECRET)?)
+}
+
+fn read<T: DeserializeOwned>(keys: &Keys, key: &str) -> Option<T> {
+    decode_key(keys, key).ok()
+}

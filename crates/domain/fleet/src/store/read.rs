@@ -1,0 +1,292 @@
+//! Builds a [`Fleet`] from the profiles of the fleet project. This never fails: each kind of record says what it means
+//! if it can't be read.
+
+use core::borrow::Borrow;
+
+use super::Fleet;
+use super::entry::keys::{TimeFormat, read_secrets};
+use super::entry::{Entry, Kind, RevisionName};
+use super::failed_output::FailedOutput;
+use super::failed_upgrades::FailedUpgrades;
+use super::fence::FenceRecord;
+use super::history::Event;
+use super::hold::Hold;
+use super::join::JoinRecord;
+use super::lead::LeadRecord;
+use super::lookup::LookupRecord;
+use super::network_lease::LeaseMember;
+use super::notify::NotifyRecord;
+use super::reboot::RebootRecord;
+use super::record::{self, END_MARK, IfUnreadable, Keys, Owned, Record};
+use super::repository::{FleetId, RepositoryRecord};
+use super::restore_test::TestRecord;
+use super::rollout_record::RolloutRecord;
+use super::run::Run;
+use super::sanlock::LeaseRecord;
+use super::scratch::Scratch;
+use super::shutdown::ShutdownRecord;
+use super::status::AppStatus;
+use super::sync::SyncRecord;
+use super::trust::{OutdatedMembers, TrustRecord};
+use super::unreadable::{Blocked, Unreadable};
+use super::update::UpdateRecord;
+use super::upload::Upload;
+use crate::data::backup::{BackupSecrets, SecretsVersion};
+use crate::job::record::{Output, RunRecord};
+use crate::unit::Unit;
+
+/// Reads the profiles of the fleet `project`. Each is a name with its keys.
+pub fn fleet<'a>(
+    project: &str,
+    profiles: impl IntoIterator<Item = (&'a str, &'a Keys)>,
+    time: TimeFormat,
+) -> Fleet {
+    let (mut numbered, mut notes) = (Vec::new(), Vec::new());
+    for (name, keys) in profiles {
+        match RevisionName::parse(name) {
+            Some(revision) => numbered.push((revision, name, keys)),
+            None => notes.push((name, keys)),
+        }
+    }
+    // Entries come first, because the records refer to them. Of each series, the highest number comes first.
+    numbered.sort_by(|(left, ..), (right, ..)| {
+        (left.kind, &left.name, right.revision).cmp(&(right.kind, &right.name, left.revision))
+    });
+    // A spec may use older secrets, and `add_record` may choose an older rollout record.
+    numbered.dedup_by(|(lower, ..), (higher, ..)| {
+        !matches!(lower.kind, Kind::Secret | Kind::Work)
+            && (lower.kind, &lower.name) == (higher.kind, &higher.name)
+    });
+    let (mut fleet, mut unreadable) = (Fleet::default(), Vec::new());
+    for (revision, name, keys) in &numbered {
+        let stem = name.rsplit_once('.').map_or(*name, |(stem, _)| stem);
+        let mut profile = Profile {
+            project,
+            name,
+            stem,
+            keys,
+            unreadable: &mut unreadable,
+        };
+        add_numbered(&mut fleet, revision, &mut profile, time);
+    }
+    for (name, keys) in notes {
+        let mut profile = Profile {
+            project,
+            name,
+            stem: name,
+            keys,
+            unreadable: &mut unreadable,
+        };
+        add_note(&mut fleet, &mut profile);
+    }
+    fleet.unreadable = unreadable;
+    fleet.link_records();
+    fleet
+}
+
+fn add_numbered(
+    fleet: &mut Fleet,
+    revision: &RevisionName,
+    profile: &mut Profile<'_>,
+    time: TimeFormat,
+) {
+    let (name, number, keys) = (revision.name.clone(), revision.revision, profile.keys);
+    if matches!(
+        revision.kind,
+        Kind::Runs | Kind::Move | Kind::Data | Kind::Holder | Kind::Reboot
+    ) {
+        fleet
+            .record_numbers
+            .insert((revision.kind, name.clone()), number);
+    }
+    match revision.kind {
+        Kind::App => {
+            fleet.apps.entry(name).or_default().entry = Some(Entry::decode(number, keys, time))
+        }
+        Kind::Member => drop(
+            fleet
+                .members
+                .insert(name, Entry::decode(number, keys, time)),
+        ),
+        Kind::Stack => drop(fleet.stacks.insert(name, Entry::decode(number, keys, time))),
+        Kind::Job => {
+            let job = fleet.jobs.entry(name).or_default();
+            (job.entry, job.secrets) =
+                (Some(Entry::decode(number, keys, time)), read_secrets(keys));
+        }
+        Kind::Secret => drop(
+            fleet
+                .apps
+                .entry(name)
+                .or_default()
+                .secrets
+                .insert(number, read_secrets(keys)),
+        ),
+        Kind::Runs => {
+            let runs = record::decode::<RunRecord>(keys);
+            // Without a unit, the record blocks only its job.
+            if let Err(reason) = &runs
+                && RunRecord::unit(&name, keys, fleet).is_some()
+            {
+                profile.fail::<RunRecord>(&name, fleet, reason.clone());
+            }
+            let job = fleet.jobs.entry(name).or_default();
+            job.unread = runs.map(|runs| job.runs = runs).err();
+        }
+        Kind::Work => {
+            let is_highest = fleet
+                .apps
+                .get(&name)
+                .is_none_or(|app| app.work_revision == 0);
+            let highest = is_highest.then(|| profile.value::<RolloutRecord>(fleet));
+            let app = fleet.apps.entry(name).or_default();
+            app.add_record(number, || {
+                highest.unwrap_or_else(|| record::decode(keys).ok())
+            });
+        }
+        Kind::Lead => {
+            (fleet.lead, fleet.lead_revision) = (profile.value::<LeadRecord>(fleet), number)
+        }
+        _ if keys.contains_key(END_MARK) => {}
+        Kind::Reboot => {
+            fleet.reboot = profile
+                .value::<RebootRecord>(fleet)
+                .map(|record| (number, record))
+        }
+        Kind::Move => fleet.moves.extend(profile.of_unit(fleet, number)),
+        Kind::Data => fleet.data.extend(profile.of_unit(fleet, number)),
+        Kind::Holder => fleet.holders.extend(profile.of_unit(fleet, number)),
+    }
+}
+
+/// Adds a record that has no number. Skips the profiles of other programs and of later releases.
+fn add_note(fleet: &mut Fleet, profile: &mut Profile<'_>) -> Option<()> {
+    match record::split_name(profile.name).0 {
+        AppStatus::PROFILE => {
+            let (app, status) = profile.read::<AppStatus>(fleet)?;
+            fleet.apps.get_mut(&app)?.status = Some(status);
+        }
+        FailedOutput::PROFILE => {
+            let (app, output) = profile.read::<FailedOutput>(fleet)?;
+            fleet.apps.get_mut(&app)?.failed_output = Some(Box::new(output));
+        }
+        Output::PROFILE => {
+            let (job, output) = profile.read::<Output>(fleet)?;
+            fleet.jobs.get_mut(&job)?.output = Some(output);
+        }
+        SecretsVersion::PROFILE => {
+            let (unit, SecretsVersion(version)) = profile.read(fleet)?;
+            match read_secrets(profile.keys) {
+                Some(values) => drop(
+                    fleet
+                        .backup_secrets
+                        .insert(unit, BackupSecrets { version, values }),
+                ),
+                None => profile.fail::<SecretsVersion>(
+                    &unit,
+                    fleet,
+                    "its secrets can't be parsed".to_owned(),
+                ),
+            }
+        }
+        Event::PROFILE if profile.name == Event::PROFILE => {
+            fleet.history = Event::decode_all(profile.keys)
+        }
+        Hold::PROFILE if profile.keys.contains_key(Hold::KEY) => {
+            fleet.holds.extend(profile.read::<Hold>(fleet))
+        }
+        FleetId::PROFILE => fleet.id = Some(profile.value::<FleetId>(fleet)?.0),
+        LookupRecord::PROFILE => fleet.lookups = profile.value(fleet)?,
+        NotifyRecord::PROFILE => fleet.notifications = Some(profile.value(fleet)?),
+        ShutdownRecord::PROFILE => fleet.shutdown = Some(profile.value(fleet)?),
+        FailedUpgrades::PROFILE => fleet
+            .failed_upgrades
+            .extend(profile.read::<FailedUpgrades>(fleet)),
+        FenceRecord::PROFILE => fleet.fences.extend(profile.read::<FenceRecord>(fleet)),
+        JoinRecord::PROFILE => fleet.joins.extend(profile.read::<JoinRecord>(fleet)),
+        LeaseMember::PROFILE => fleet
+            .lease_members
+            .extend(profile.read::<LeaseMember>(fleet)),
+        LeaseRecord::PROFILE => fleet.leases.extend(profile.read::<LeaseRecord>(fleet)),
+        RepositoryRecord::PROFILE => fleet
+            .repositories
+            .extend(profile.read::<RepositoryRecord>(fleet)),
+        Run::PROFILE => fleet.runs.extend(profile.read::<Run>(fleet)),
+        Scratch::PROFILE => fleet.scratch.extend(profile.read::<Scratch>(fleet)),
+        SyncRecord::PROFILE => fleet.syncs.extend(profile.read::<SyncRecord>(fleet)),
+        TestRecord::PROFILE => fleet
+            .restore_tests
+            .extend(profile.read::<TestRecord>(fleet)),
+        UpdateRecord::PROFILE => fleet.updates.extend(profile.read::<UpdateRecord>(fleet)),
+        Upload::PROFILE => fleet.uploads.extend(profile.read::<Upload>(fleet)),
+        // `homelab_trust` reads these two itself. The fleet only reports them if they are unreadable.
+        TrustRecord::PROFILE => drop(profile.read::<TrustRecord>(fleet)),
+        OutdatedMembers::PROFILE => drop(profile.read::<OutdatedMembers>(fleet)),
+        _ => {}
+    }
+    Some(())
+}
+
+/// One profile, and the list to which it is added if it is unreadable.
+struct Profile<'a> {
+    project: &'a str,
+    name: &'a str,
+    /// The name without `.r<N>`.
+    stem: &'a str,
+    keys: &'a Keys,
+    unreadable: &'a mut Vec<Unreadable>,
+}
+
+impl Profile<'_> {
+    fn read<R: Record>(&mut self, fleet: &Fleet) -> Option<(Owned<R>, R)> {
+        let subject = R::subject_of(self.stem)?;
+        let record = record::decode(self.keys)
+            .map_err(|reason| self.fail::<R>(subject.borrow(), fleet, reason));
+        Some((subject, record.ok()?))
+    }
+
+    fn value<R: Record>(&mut self, fleet: &Fleet) -> Option<R> {
+        self.read(fleet).map(|(_, record)| record)
+    }
+
+    /// Reads a numbered record of a unit. A later release may have other kinds of units.
+    fn of_unit<R: Record<Subject = Unit>>(
+        &mut self,
+        fleet: &Fleet,
+        number: u64,
+    ) -> Option<(Unit, (u64, R))> {
+        if R::subject_of(self.stem).is_none() {
+            self.block(
+                Blocked::Reboots,
+                "it is about neither an app nor a stack".to_owned(),
+            );
+        }
+        self.read(fleet)
+            .map(|(unit, record)| (unit, (number, record)))
+    }
+
+    fn fail<R: Record>(&mut self, subject: &R::Subject, fleet: &Fleet, reason: String) {
+        let blocks = match R::IF_UNREADABLE {
+            IfUnreadable::BlockUnit => {
+                R::unit(subject, self.keys, fleet).map_or(Blocked::Fleet, Blocked::Unit)
+            }
+            IfUnreadable::BlockFleet => Blocked::Fleet,
+            IfUnreadable::BlockReboots => Blocked::Reboots,
+            IfUnreadable::Report => Blocked::Nothing,
+            IfUnreadable::Ignore => return,
+        };
+        self.block(blocks, reason);
+    }
+
+    fn block(&mut self, blocks: Blocked, reason: String) {
+        self.unreadable.push(Unreadable {
+            project: self.project.to_owned(),
+            profile: self.name.to_owned(),
+            blocks,
+            reason,
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests;

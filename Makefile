@@ -74,7 +74,7 @@ help: ## Show this list
 
 ##@ These run real Incus. They need root. On Debian 12 and 13 they install missing packages; elsewhere they name them
 
-test: ## Run `make check`, cargo-deny and a scenario for each feature; the last line counts all tests
+test: ## Run `make check`, cargo-deny, shellcheck and a scenario for each feature; the last line counts all tests
 	@./acceptance/prerequisites
 	@($(IMAGES)) & $(BUILD) --bins --features tfplugin/testing; built=$$?; wait; exit $$built
 	@$(ACCEPTANCE) test

@@ -1,4 +1,4 @@
-//! `make test`: runs its scenarios and, at the same time, the format check, unit tests, clippy and cargo-deny.
+//! `make test`: runs its scenarios and, at the same time, the format check, unit tests, clippy, cargo-deny and shellcheck.
 //! It prints only failures and the final count.
 #![allow(clippy::print_stdout, reason = "this command prints its results")]
 
@@ -9,14 +9,10 @@ use std::thread;
 
 use anyhow::{Context, Result, anyhow};
 
-use crate::interrupt;
-use crate::lab;
 use crate::process::combined_output;
-use crate::resume;
 use crate::scenario::{self, Need, Options, Tally, Tier};
-use crate::scenarios;
 use crate::timings::timed;
-use crate::tofu;
+use crate::{interrupt, lab, resume, scenarios, tofu};
 
 const FORMAT: &[&str] = &["fmt", "--all", "--check"];
 
@@ -43,6 +39,9 @@ const DENY: &[&str] = &[
     "licenses",
     "sources",
 ];
+
+/// Checks the scripts that LXC runs as root.
+const SHELLCHECK: &str = "shellcheck crates/domain/spec/src/hook/*.sh";
 
 /// Runs everything, and prints the count of all tests as the last line.
 pub fn run() -> Result<u8> {
@@ -81,8 +80,8 @@ fn allowed_skips(has_micromamba: bool) -> BTreeSet<String> {
     missing.map(|need| need.tag().to_owned()).collect()
 }
 
-/// Runs the format check, the unit tests, clippy and cargo-deny. Compilers get a low priority, so that they don't slow
-/// down the scenarios. Unit tests keep the normal priority, because they have deadlines.
+/// Runs the format check, the unit tests, clippy, cargo-deny and shellcheck. Compilers get a low priority, so that
+/// they don't slow down the scenarios. Unit tests keep the normal priority, because they have deadlines.
 fn check(cargo_deny: &Path) -> Result<Tally> {
     let mut tally = Tally::default();
     for (what, arguments, niceness) in [
@@ -93,7 +92,12 @@ fn check(cargo_deny: &Path) -> Result<Tally> {
     ] {
         tally.add(&timed(what, || cargo(arguments, niceness))?);
     }
-    tally.add(&timed("cargo deny", || deny(cargo_deny))?);
+    tally.add(&timed("cargo deny", || {
+        lint(Command::new(cargo_deny).args(DENY))
+    })?);
+    tally.add(&timed("shellcheck", || {
+        lint(Command::new("sh").args(["-c", SHELLCHECK]))
+    })?);
     Ok(tally)
 }
 
@@ -105,23 +109,18 @@ fn find_cargo_deny() -> Result<PathBuf> {
         .context("cargo-deny is missing; run acceptance/prerequisites to install it")
 }
 
-/// Checks the bans, licences and sources of the dependencies. Counts as one test.
-fn deny(program: &Path) -> Result<Tally> {
-    let output = Command::new(program)
-        .args(DENY)
+/// Runs a check of the repository. Counts as one test.
+fn lint(command: &mut Command) -> Result<Tally> {
+    let output = command
         .current_dir(tofu::repository())
         .env("CARGO_TERM_COLOR", "never")
         .output()
-        .with_context(|| format!("running {}", program.display()))?;
+        .with_context(|| format!("running {command:?}"))?;
     let mut tally = Tally::default();
     if output.status.success() {
         tally.passed = 1;
     } else {
-        println!(
-            "cargo deny {} failed:\n{}",
-            DENY.join(" "),
-            combined_output(&output)
-        );
+        println!("{command:?} failed:\n{}", combined_output(&output));
         tally.failed = 1;
     }
     Ok(tally)

@@ -6,6 +6,7 @@ pub mod agent;
 pub mod app;
 pub mod bridge_name;
 pub mod certificate;
+pub mod hook;
 pub mod image;
 pub mod job;
 pub mod logs;

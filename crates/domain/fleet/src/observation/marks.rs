@@ -3,13 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use domain_spec::app::oci::raw_lxc;
+use domain_spec::hook::Mark;
 use domain_spec::value::mac::Mac;
 
 /// The config key in which an agent lists the addresses for which it answers ARP.
 pub const ANNOUNCED: &str = "user.homelab-ops.addresses";
-
-/// The start of our line in `raw.lxc`. The guarded MAC addresses follow.
-pub const LEASE_HOOK: &str = "lxc.hook.pre-start = /bin/sh -c ': homelab-lease";
 
 /// The config key that marks a workload whose autostart the agent has taken over.
 pub const AUTOSTART_KEY: &str = "user.homelab-ops.autostart";
@@ -20,12 +18,6 @@ pub const CHECK_DEVICE: &str = "homelab-check";
 /// Returns the MAC addresses that an instance's hook guards; `None` if it has no hook.
 pub fn guarded(config: &BTreeMap<String, String>) -> Option<BTreeSet<Mac>> {
     let mut lines = config.get(raw_lxc::KEY)?.lines();
-    let (macs, _) = lines
-        .find_map(|line| line.strip_prefix(LEASE_HOOK))?
-        .split_once(';')?;
-    Some(
-        macs.split(' ')
-            .filter_map(|mac| Mac::parse(mac).ok())
-            .collect(),
-    )
+    let macs = lines.find_map(|line| Mark::LEASE.words(line))?;
+    Some(macs.filter_map(|mac| Mac::parse(mac).ok()).collect())
 }

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use domain_fleet::observation::Nics;
-use domain_fleet::observation::marks::{self, LEASE_HOOK};
+use domain_fleet::observation::{Nics, marks};
 use domain_spec::app::device::{Devices, is_true};
-use domain_spec::app::oci::raw_lxc::{self, HOOK_PATH, one_line};
+use domain_spec::app::oci::raw_lxc;
+use domain_spec::hook::{Hook, Mark, Script, one_line};
 use domain_spec::service::stable_hash;
 
 /// Without this setting, a workload could leave its guard by sending from another MAC address.
@@ -66,16 +66,14 @@ pub fn for_workload(config: &BTreeMap<String, String>, devices: &Devices) -> Res
         }
     }
     let macs = || nics.hwaddrs().iter();
-    let listed = String::from_iter(macs().map(|mac| format!(" {mac}")));
     let guards = macs().map(|mac| format!(" add element bridge homelab guarded {{ {mac} }};"));
-    let table = one_line(include_str!("lease.nft"));
-    let hook = format!(
-        "{LEASE_HOOK}{listed}; PATH={HOOK_PATH}; nft \"{table}{}\"'",
-        String::from_iter(guards)
-    );
+    let rules = one_line(include_str!("lease.nft")) + &String::from_iter(guards);
+    let hook = Hook::marked(Mark::LEASE, macs().map(ToString::to_string))
+        .set("rules", &rules)
+        .run(Script::LOAD_RULES);
     Ok(Patch {
         devices: filtered,
-        ..with_hook(config, Some(&hook))
+        ..with_hook(config, Some(hook))
     })
 }
 
@@ -89,12 +87,17 @@ pub fn for_agent(
     check_autorestart(config)?;
     let folder = folder(fleet_project);
     let [lease, reset] = [include_str!("lease.nft"), include_str!("reset.nft")].map(one_line);
-    // Each agent may have its own range of user ids, so all may write into the folder.
-    let hook = format!(
-        "{LEASE_HOOK}; PATH={HOOK_PATH}; umask 022; mkdir -p -m 700 {FOLDERS}; mkdir -p -m 777 {folder}; nft \"{lease}\" 2>{folder}/{ERROR_FILE}; \
-         nft \"{reset} add element inet homelab bridges {{ {bridge} }};\"; true'"
-    );
-    Ok(with_hook(config, Some(&hook)))
+    let hook = Hook::marked(Mark::LEASE, [])
+        .set("folder", &folder)
+        .set("errors", ERROR_FILE)
+        .set("table", &lease)
+        .run(Script::PREPARE_LEASES)
+        .set(
+            "rules",
+            &format!("{reset} add element inet homelab bridges {{ {bridge} }};"),
+        )
+        .run(Script::TRY_RULES);
+    Ok(with_hook(config, Some(hook)))
 }
 
 /// Fails unless Incus restarts an agent that exits, which runs its hooks.
@@ -113,10 +116,11 @@ pub fn removal(config: &BTreeMap<String, String>) -> Patch {
     with_hook(config, None)
 }
 
-fn with_hook(config: &BTreeMap<String, String>, hook: Option<&str>) -> Patch {
+fn with_hook(config: &BTreeMap<String, String>, hook: Option<Hook>) -> Patch {
+    let hook = hook.map(|hook| hook.to_string());
     let before = config.get(raw_lxc::KEY).map_or("", String::as_str);
-    let others = before.lines().filter(|line| !line.starts_with(LEASE_HOOK));
-    let after = Vec::from_iter(others.chain(hook)).join("\n");
+    let others = before.lines().filter(|line| !Mark::LEASE.is_on(line));
+    let after = Vec::from_iter(others.chain(hook.as_deref())).join("\n");
     let is_changed = after != before.trim_end_matches('\n');
     Patch {
         config: BTreeMap::from_iter(is_changed.then(|| (raw_lxc::KEY.to_owned(), after))),
@@ -162,12 +166,14 @@ mod tests {
 
     #[test]
     fn the_hook_has_a_fixed_path_and_the_mark_of_earlier_releases() {
-        let start = "lxc.hook.pre-start = /bin/sh -c ': homelab-lease 10:66:6a:00:00:01; PATH=";
-        let earlier = format!("{start}$PATH:/usr/sbin:/sbin; nft'");
+        let start = "lxc.hook.pre-start = /bin/sh -c ': homelab-lease 10:66:6a:00:00:01; ";
+        let earlier = format!("{start}PATH=$PATH:/usr/sbin:/sbin; nft'");
         let patch = guard(&earlier, &[("type", "nic"), ("network", "br0")]).expect("a patch");
         let hook = &patch.config["raw.lxc"];
         assert!(
-            hook.starts_with(start) && !hook.contains(['$', '\n']),
+            hook.starts_with(&format!("{start}export PATH=/"))
+                && !hook.contains("$PATH")
+                && !hook.contains('\n'),
             "{hook}"
         );
         assert_eq!(

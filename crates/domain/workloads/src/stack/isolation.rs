@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use domain_fleet::facts::Facts;
 use domain_fleet::observation::Link;
 use domain_spec::app::device::devices_of_profiles;
-use domain_spec::app::oci::raw_lxc::{self, HOOK_PATH};
 use domain_spec::app::{AppSpec, Extension, Kind};
+use domain_spec::hook::{Event, Hook, Script, one_line};
 use domain_spec::stack::StackSpec;
 use domain_spec::value::issue::{Issue, Step, attribute};
 
@@ -32,15 +32,12 @@ type Config = BTreeMap<String, String>;
 
 /// Returns the line of `raw.lxc` that loads the firewall. The start fails if nft does.
 pub(crate) fn hook(bridge: &str, api_ports: &BTreeSet<u16>) -> String {
-    let script = load_script([bridge], api_ports);
-    format!("lxc.hook.pre-start = /bin/sh -c '{script}'")
+    let hook = Hook::new(Event::PreStart).set("rules", &rules([bridge], api_ports));
+    hook.run(Script::LOAD_RULES).to_string()
 }
 
-/// Returns the shell commands that load the firewall for the stacks with these bridges.
-pub fn load_script<'a>(
-    bridges: impl IntoIterator<Item = &'a str>,
-    api_ports: &BTreeSet<u16>,
-) -> String {
+/// Returns the commands of nft that load the firewall for the stacks with these bridges.
+pub fn rules<'a>(bridges: impl IntoIterator<Item = &'a str>, api_ports: &BTreeSet<u16>) -> String {
     let own = Vec::from_iter(
         bridges
             .into_iter()
@@ -50,10 +47,10 @@ pub fn load_script<'a>(
     let ports = api_ports.iter().chain([&API_PORT]).collect::<BTreeSet<_>>();
     let ports = Vec::from_iter(ports.iter().map(ToString::to_string)).join(", ");
     let (table, add) = (
-        raw_lxc::one_line(include_str!("isolation.nft")),
+        one_line(include_str!("isolation.nft")),
         "add element inet homelab-isolation",
     );
-    format!("PATH={HOOK_PATH}; nft \"{table} {add} own {{ {own} }}; {add} api {{ {ports} }};\"")
+    format!("{table} {add} own {{ {own} }}; {add} api {{ {ports} }};")
 }
 
 /// Returns the change of a stack's bridge that makes its DNS server answer for `names`; `None` if it does.

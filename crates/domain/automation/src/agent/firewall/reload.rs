@@ -9,12 +9,10 @@ use domain_fleet::observation::Link;
 use domain_protection::network_lease::guard::{Patch, check_autorestart};
 use domain_spec::app::device::{Devices, is_true};
 use domain_spec::app::oci::raw_lxc;
+use domain_spec::hook::{Hook, Mark, Script};
 use domain_workloads::stack::isolation;
 
 type Config = BTreeMap<String, String>;
-
-/// The start of our line in an agent's `raw.lxc`.
-const MARK: &str = "lxc.hook.pre-start = /bin/sh -c ': homelab-isolation;";
 
 /// Settings of a bridge with their defaults. Each member has its own value, so Incus changes them on one member only,
 /// and also while another one is offline.
@@ -34,13 +32,16 @@ pub fn agent_hook(
     api_ports: &BTreeSet<u16>,
 ) -> Result<Patch, String> {
     check_autorestart(config)?;
-    let script = isolation::load_script(bridges.iter().map(String::as_str), api_ports);
-    let hook = format!("{MARK} {script}; true'");
+    let rules = isolation::rules(bridges.iter().map(String::as_str), api_ports);
+    let hook = Hook::marked(Mark::ISOLATION, [])
+        .set("rules", &rules)
+        .run(Script::TRY_RULES)
+        .to_string();
     let before = config.get(raw_lxc::KEY).map_or("", String::as_str);
     let mut patch = Patch::default();
     if !before.lines().any(|line| line == hook) {
         // The line of the network lease stays the last one, or the agent would take it for new.
-        let others = before.lines().filter(|line| !line.starts_with(MARK));
+        let others = before.lines().filter(|line| !Mark::ISOLATION.is_on(line));
         let lines = Vec::from_iter([hook.as_str()].into_iter().chain(others));
         patch
             .config

@@ -2,7 +2,8 @@
 
 use core::fmt;
 
-use super::raw_lxc::{self, ENTER_LOG_FOLDER, LOG_LEVEL};
+use super::raw_lxc::LOG_LEVEL;
+use crate::hook::{Event, Hook, Script};
 
 /// A second name of `lxc.log`. Incus deletes each `*.log` that is unchanged for 48 hours, even while LXC has it open.
 pub const LINKED_LOG: &str = "snapshot_homelab.lxc";
@@ -81,24 +82,17 @@ impl fmt::Display for ExitCode {
 
 /// Returns the lines of `raw.lxc` that make LXC log the exit code, and that keep this log.
 pub fn logging() -> String {
-    let hook = |event: &str, code: &str| {
-        raw_lxc::hook(
-            event,
-            &format!("exec 2>/dev/null; {ENTER_LOG_FOLDER}; {code}; true"),
-        )
+    let hook = |event| {
+        Hook::new(event)
+            .set("link", LINKED_LOG)
+            .run(Script::ENTER_LOG_FOLDER)
     };
-    let link = format!("ln -f lxc.log {LINKED_LOG}");
-    // Each `incus exec` reads the container's configuration file again, and would add 5 KiB to a log that only a restart
-    // rotates. So lower the level in that file, after the container's monitor has read it.
-    let start = format!(r#"echo {LOG_LEVEL} = warn >>"$LXC_CONFIG_FILE"; {link}"#);
-    // A failed start may not have made the link. An expired log gets its name back, for later hooks and older agents.
-    let stop = format!(
-        r#"if grep -q "{RUNS_HOOK}" lxc.log; then {link}; else ln -f {LINKED_LOG} lxc.log; fi"#
-    );
     format!(
         "{LOG_LEVEL} = info\n{}\n{}",
-        hook("start-host", &start),
-        hook("stop", &stop)
+        hook(Event::StartHost).run(Script::LINK_LXC_LOG),
+        hook(Event::Stop)
+            .set("sign", RUNS_HOOK)
+            .run(Script::RESTORE_LXC_LOG)
     )
 }
 

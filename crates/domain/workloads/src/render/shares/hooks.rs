@@ -1,14 +1,14 @@
 //! Writes the lines of `raw.lxc` that mount shares. The hooks run as root on the member, and contain no text of a user:
 //! they read each share from a comment, in which all such text is escaped.
 
-use domain_spec::app::oci::raw_lxc;
 use domain_spec::app::secret::SecretMap;
 use domain_spec::app::share::{Protocol, Share, password};
 use domain_spec::app::{AppSpec, Owner};
+use domain_spec::hook::{Event, Hook, Script};
 use domain_spec::value::hex::hex;
 use sha2::{Digest as _, Sha256};
 
-/// The start of the comment that describes a share to `mount.sh`.
+/// The start of the comment that describes a share to `Script::MOUNT_SHARES`.
 const MARK: &str = "#homelab-share";
 
 /// With `soft`, a request fails after a minute without an answer. Otherwise nothing could stop the app while its NAS
@@ -39,11 +39,10 @@ pub(crate) fn render(spec: &AppSpec, secrets: &SecretMap, project: &str, instanc
         ));
     }
     for (event, script) in [
-        ("pre-start", include_str!("mount.sh")),
-        ("post-stop", include_str!("unmount.sh")),
+        (Event::PreStart, Script::MOUNT_SHARES),
+        (Event::PostStop, Script::UNMOUNT_SHARES),
     ] {
-        let code = raw_lxc::one_line(script);
-        lines.push(raw_lxc::hook(event, &format!("b={link}; {code}")));
+        lines.push(Hook::new(event).set("b", &link).run(script).to_string());
     }
     lines.join("\n")
 }

@@ -72,7 +72,7 @@ fn a_workload_gets_the_bridge_and_the_firewall_of_its_stack() {
 
 #[test]
 fn the_table_fits_between_the_quotes_of_the_hook() {
-    let table = raw_lxc::one_line(include_str!("../isolation.nft"));
+    let table = one_line(include_str!("../isolation.nft"));
     assert!(!table.contains(['\'', '"', '$', '`', '\\', '#']), "{table}");
 }
 

@@ -1,9 +1,0 @@
-# Unmounts the shares after a stop or a failed start, with the variable of mount.sh.
-# The member keeps its mounts until now, because the last unmount waits for the NAS. If that were LXC's, Incus would wait.
-# Each run has its own folder, because the next one may have begun already.
-d=$b.$PPID; exec </dev/null >/dev/null 2>&1;
-[ "$(readlink $b)" = $d ] && rm $b;
-for name in $(ls $d); do timeout -s KILL 2 umount -i -n -c -l "$d/$name"; rmdir "$d/$name"; done;
-rm -f $d/.fstab $d/.output;
-rmdir $d;
-true

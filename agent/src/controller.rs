@@ -1,4 +1,4 @@
-//! The agent's control loop. A pass reads a snapshot of the fleet, lets `domain_automation::agent` decide, and starts a job for
+//! The agent's control loop. A pass reads a snapshot of the fleet, lets `domain_automation::agent` decide, and starts a task for
 //! each app that needs one. Incus events trigger the next pass.
 //!
 //! A pass never waits for a rollout, so one slow app delays neither the other apps nor the heartbeat.
@@ -23,11 +23,11 @@ use crate::address::Addresses;
 use crate::events::Events;
 use crate::firewall::FirewallMonitor;
 use crate::health::Monitor;
-use crate::jobs::Jobs;
 use crate::leases::Leases;
 use crate::log_times::LogTimes;
 use crate::network_lease::NetworkLeases;
 use crate::reporter::Reporter;
+use crate::tasks::Tasks;
 
 /// After an event, the agent waits this long, so that a burst of events triggers only one pass.
 const DEBOUNCE: Duration = Duration::from_millis(200);
@@ -48,7 +48,7 @@ struct Controller<'a> {
     config: Config,
     cluster: Cluster,
     agent: Agent,
-    jobs: Jobs,
+    tasks: Tasks,
     monitor: Monitor,
     reporter: Reporter,
     addresses: &'a Addresses,
@@ -69,7 +69,7 @@ struct Controller<'a> {
 /// Runs passes for ever.
 pub(crate) async fn run(
     config: Config,
-    jobs: Jobs,
+    tasks: Tasks,
     monitor: Monitor,
     reporter: Reporter,
     addresses: &Addresses,
@@ -80,8 +80,8 @@ pub(crate) async fn run(
     let mut this = Controller {
         cluster: config.cluster(),
         agent: Agent::new(&config.instance),
-        leases: Leases::start(jobs.outcomes.clone()),
-        jobs,
+        leases: Leases::start(tasks.outcomes.clone()),
+        tasks,
         monitor,
         reporter,
         addresses,
@@ -150,7 +150,7 @@ impl Controller<'_> {
         self.leases.update(cluster, &view, &pass);
         self.log_times.update(cluster, &view, &pass);
         self.firewall.update(cluster, &view, &pass);
-        let outcomes = *self.jobs.outcomes.borrow();
+        let outcomes = *self.tasks.outcomes.borrow();
         let refresh = self.reporter.update(cluster, &view, &pass, outcomes);
         self.network = snapshot.network();
         self.member.clone_from(&pass.own.member);
@@ -166,7 +166,7 @@ impl Controller<'_> {
                 }
             );
         }
-        self.jobs.update(
+        self.tasks.update(
             cluster,
             snapshot.fleet.lead_revision,
             &pass.own,
@@ -189,7 +189,7 @@ impl Controller<'_> {
                 return Ok(DEBOUNCE);
             }
         }
-        self.jobs.clean_up(cluster, &pass.own).await;
+        self.tasks.clean_up(cluster, &pass.own).await;
         Ok(pass.wait.min(refresh))
     }
 

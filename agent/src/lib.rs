@@ -7,7 +7,6 @@ mod controller;
 mod events;
 mod firewall;
 mod health;
-mod jobs;
 mod leases;
 mod log_times;
 mod netlink;
@@ -16,6 +15,7 @@ mod notify;
 mod packet;
 mod page;
 mod reporter;
+mod tasks;
 mod usage;
 
 use std::path::PathBuf;
@@ -30,12 +30,12 @@ use address::Addresses;
 pub use address::hand_over;
 use firewall::FirewallMonitor;
 use health::Monitor;
-use jobs::Jobs;
 use network_lease::NetworkLeases;
 pub use network_lease::{Datagram, Input, LeaseHost, LinuxHost};
 pub use notify::send_test;
 pub use page::{STATUS_PAGE, serve_page};
 use reporter::Reporter;
+use tasks::Tasks;
 
 /// How many apps change workloads at the same time. Apps that wait for a health check do not count.
 const APPS_AT_A_TIME: usize = 4;
@@ -69,17 +69,17 @@ pub async fn run(config: Config, host: Arc<dyn LeaseHost>, stop: impl Future<Out
     let leases = NetworkLeases::new(host, &config.settings.fleet_project);
     let addresses = Addresses::start(report.clone(), leases.closed.subscribe());
     let (polls, requests) = mpsc::channel(1);
-    let jobs = Jobs::new(polls);
-    let reporter = Reporter::start(&config, Arc::clone(&jobs.nic), report.clone());
+    let tasks = Tasks::new(polls);
+    let reporter = Reporter::start(&config, Arc::clone(&tasks.nic), report.clone());
     let firewall = FirewallMonitor::default();
-    let until_flush = Box::pin(firewall.run(Arc::clone(&jobs.nic), report.clone()));
+    let until_flush = Box::pin(firewall.run(Arc::clone(&tasks.nic), report.clone()));
     let monitor = Monitor::start(
         config.cluster(),
-        Arc::clone(&jobs.nic),
+        Arc::clone(&tasks.nic),
         report,
         leases.closed.subscribe(),
     );
-    let tunnels = Arc::clone(&jobs.tunnels);
+    let tunnels = Arc::clone(&tasks.tunnels);
     let work = async {
         // Cancelling a pass is safe, because the agent records each decision before it acts.
         tokio::select! {
@@ -89,7 +89,7 @@ pub async fn run(config: Config, host: Arc<dyn LeaseHost>, stop: impl Future<Out
             () = tunnels.broken() => tracing::warn!("Incus has lost the devices of this container; the agent exits, so that Incus restarts it"),
             () = leases.needs_restart() => tracing::info!("the agent exits, so that its next start loads the table of network leases"),
             () = until_flush => tracing::warn!("the agent exits, so that its next start loads the firewall of isolated stacks"),
-            () = controller::run(config, jobs, monitor, reporter, &addresses, &leases, &firewall) => {}
+            () = controller::run(config, tasks, monitor, reporter, &addresses, &leases, &firewall) => {}
         }
         addresses.shut_down().await;
     };

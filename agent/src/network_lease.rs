@@ -97,7 +97,7 @@ impl NetworkLeases {
         // An agent that restarts finds the member's memory, and needs no pass.
         self.with(LeaseDriver::lock);
         loop {
-            let is_active = self.with(|driver| driver.is_active());
+            let is_active = self.with(|driver| driver.setup.is_active());
             tokio::select! {
                 biased;
                 _ = beats.tick(), if is_active => self.with(|driver| driver.beat(&sender)),
@@ -151,8 +151,8 @@ impl NetworkLeases {
             driver.peers.set_members(members.collect());
             driver.releases.set_member(member, address);
             let steps = driver.observe(view, member);
-            let needs_restart = driver.needs_restart(is_rolling_out);
-            (driver.is_used, steps, needs_restart)
+            let needs_restart = driver.setup.needs_restart(driver.table(), is_rolling_out);
+            (driver.setup.is_used, steps, needs_restart)
         });
         let is_leaving = view.fleet.agent().is_none();
         if needs_restart && is_used && !is_leaving {

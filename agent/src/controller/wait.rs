@@ -28,7 +28,7 @@ impl Controller<'_> {
                     let later = is_here.then_some(CHECK_DELAY).or(is_data.then_some(DATA_DELAY));
                     self.handle(event).then_some(DEBOUNCE).or(later)
                 }
-                Some((key, version, action)) = self.jobs.next() => {
+                Some((key, version, action)) = self.tasks.next() => {
                     self.agent.schedule.finish(key, version, action, self.started_at.elapsed());
                     Some(DEBOUNCE)
                 }

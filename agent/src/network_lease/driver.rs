@@ -1,6 +1,6 @@
-//! Connects the state machines of `domain` to the member. It stores the node's memory before any result leaves.
+//! Connects the state machines of `domain_protection` to the member. It stores the node's memory before any result leaves.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,9 +9,7 @@ use domain_fleet::store::network_lease::{BootId, LeaseId, LeaseMember};
 use domain_fleet::view::FleetView;
 use domain_protection::network_lease::fence::Poll;
 use domain_protection::network_lease::message::{Message, Output, Ticket};
-use domain_protection::network_lease::{
-    Hearing, LocalState, Memory, Node, Peers, Step, Table, situations,
-};
+use domain_protection::network_lease::{Hearing, Memory, Node, Peers, Setup, Step, Table};
 use reconcile::network_lease::PollRequest;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
@@ -27,18 +25,10 @@ pub(super) struct LeaseDriver {
     started_at: Instant,
     /// `None` without the member's lock.
     pub(super) node: Option<Node>,
-    /// Whether the member's folder was there at the last attempt to lock it.
-    pub(super) has_folder: bool,
+    pub(super) setup: Setup,
     pub(super) peers: Peers,
     pub(super) releases: ReleaseHandler,
     polls: Vec<(Poll, oneshot::Sender<Duration>)>,
-    /// Whether the last pass has found a need for leases.
-    pub(super) is_used: bool,
-    /// Whether this process has added the agent's hook, which has therefore never run.
-    pub(super) has_new_hook: bool,
-    had_table: bool,
-    pub(super) problem: Option<String>,
-    pub(super) unguardable: BTreeMap<String, String>,
     /// What to publish about this member; `None` leaves that to the agent with the lock.
     pub(super) state: Option<LeaseMember>,
     news: News,
@@ -58,15 +48,10 @@ impl LeaseDriver {
             host,
             started_at: Instant::now(),
             node: None,
-            has_folder: false,
+            setup: Setup::default(),
             peers: Peers::default(),
             releases: ReleaseHandler::new(fleet_project),
             polls: Vec::new(),
-            is_used: false,
-            has_new_hook: false,
-            had_table: false,
-            problem: None,
-            unguardable: BTreeMap::new(),
             state: None,
             news: News::default(),
         }
@@ -80,16 +65,12 @@ impl LeaseDriver {
         self.node.as_ref().map(Node::boot)
     }
 
-    pub(super) fn is_active(&self) -> bool {
-        self.is_used || self.has_folder
-    }
-
     pub(super) fn lock(&mut self) {
         if self.node.is_some() {
             return;
         }
         let locked = self.host.lock();
-        self.has_folder = !locked
+        self.setup.has_folder = !locked
             .as_ref()
             .is_err_and(|error| error.kind() != ErrorKind::WouldBlock);
         if let Ok(text) = locked {
@@ -106,13 +87,13 @@ impl LeaseDriver {
     }
 
     pub(super) fn unlock(&mut self) {
-        (self.node, self.has_folder, self.problem) = (None, false, None);
+        (self.node, self.setup.has_folder, self.setup.problem) = (None, false, None);
         self.host.unlock();
     }
 
     pub(super) fn beat(&mut self, inputs: &mpsc::Sender<Input>) {
         // The fleet may have stopped using leases since this beat was scheduled.
-        if !self.is_active() {
+        if !self.setup.is_active() {
             return;
         }
         self.lock();
@@ -130,7 +111,7 @@ impl LeaseDriver {
         match input {
             Input::Kernel(answer) => {
                 let outputs = self.node.as_mut().map(|node| node.on_answer(answer, now));
-                self.had_table |= self.table() == Table::Loaded;
+                self.setup.had_table |= self.table() == Table::Loaded;
                 self.send(&outputs.unwrap_or_default());
             }
             Input::Lan(message) => self.on_message(&message),
@@ -201,55 +182,24 @@ impl LeaseDriver {
         let stored = text.and_then(|text| self.host.store(&text));
         if let Err(error) = &stored {
             self.unlock();
-            self.problem = Some(format!("the agent can't write into /run: {error}"));
+            self.setup.problem = Some(format!("the agent can't write into /run: {error}"));
         }
         stored.is_ok()
     }
 
     /// Takes in one read of the cluster, and returns the requests that follow from it.
     pub(super) fn observe(&mut self, view: &FleetView<'_>, member: &str) -> Vec<Step> {
-        let (hearing, has_table) = (self.hearing(), self.table() == Table::Loaded);
-        self.is_used = view.fleet.uses_network_leases();
-        let exists = |name: &str| view.apps.values().any(|seen| seen.workload(name).is_some());
-        self.unguardable.retain(|name, _| exists(name));
-        let Some(node) = &mut self.node else {
-            self.state = self
-                .problem
-                .clone()
-                .filter(|_| !self.has_folder)
-                .map(|problem| LeaseMember {
-                    problem: Some(problem),
-                    ..LeaseMember::default()
-                });
-            return Vec::new();
-        };
-        let local = LocalState {
-            member,
-            boot: node.boot(),
-            hearing: &hearing,
-            has_table,
-            has_problem: self.problem.is_some(),
-            unguardable: &self.unguardable,
-        };
-        let mut steps = Vec::new();
-        for situation in situations(view, &local) {
-            steps.extend(node.observe(&situation, LeaseId(self.host.random())));
-        }
-        self.is_used |= node.is_guarding() || !steps.is_empty();
-        self.state = Some(local.state(view, node, self.problem.clone()));
+        let (hearing, new_id) = (self.hearing(), || LeaseId(self.host.random()));
+        let (mut steps, state) =
+            self.setup
+                .observe(view, member, self.node.as_mut(), &hearing, new_id);
+        self.state = state;
         steps.retain(|_| self.store() && self.node.is_some());
         steps
     }
 
     pub(super) fn table(&self) -> Table {
         self.node.as_ref().map_or(Table::Unknown, Node::table)
-    }
-
-    /// Whether a restart would bring the table or the folder. A restart during the agents' rollout would fail it.
-    pub(super) fn needs_restart(&self, is_rolling_out: bool) -> bool {
-        let is_gone = self.table() == Table::Gone;
-        self.had_table && is_gone
-            || self.has_new_hook && (is_gone || !self.has_folder) && !is_rolling_out
     }
 
     pub(super) fn hearing(&self) -> Hearing {
@@ -266,7 +216,7 @@ impl LeaseDriver {
         let news = News {
             hearing: self.hearing(),
             node: node.map(|node| (node.table(), node.progress(), node.is_guarding())),
-            problem: self.problem.clone(),
+            problem: self.setup.problem.clone(),
         };
         core::mem::replace(&mut self.news, news) != self.news
     }

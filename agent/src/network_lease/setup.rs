@@ -61,7 +61,7 @@ pub(super) async fn run(leases: &NetworkLeases) -> Option<()> {
                 .is_some_and(|at| at.elapsed() > PATIENCE)
         });
         if leases
-            .with(|driver| core::mem::replace(&mut driver.problem, problem.clone()))
+            .with(|driver| core::mem::replace(&mut driver.setup.problem, problem.clone()))
             .is_none()
             && let Some(problem) = &problem
         {
@@ -79,7 +79,7 @@ impl Setup {
         } = observed;
         let (has_folder, unanswered) = leases.with(|driver| {
             let unanswered = driver.node.as_ref().map_or(0, Node::unanswered_beats);
-            (driver.has_folder, unanswered)
+            (driver.setup.has_folder, unanswered)
         });
         let is_recent = self.attached_at.is_some_and(|at| at.elapsed() < PATIENCE);
         if (!observed.has_gate || unanswered > DEAD_GATE_BEATS) && !is_recent {
@@ -95,11 +95,11 @@ impl Setup {
         }
         if !self.has_hook {
             let is_new = equipment::add_hook(cluster, own, app).await?;
-            leases.with(|driver| driver.has_new_hook |= is_new);
+            leases.with(|driver| driver.setup.has_new_hook |= is_new);
             leases.changed.notify_one();
             self.has_hook = true;
         }
-        if leases.with(|driver| driver.has_new_hook && !driver.has_folder) {
+        if leases.with(|driver| driver.setup.has_new_hook && !driver.setup.has_folder) {
             // Only a restart creates the folder, and that waits for the end of the agents' rollout.
             sleep(5 * BEAT_INTERVAL).await;
             leases.changed.notify_one();
@@ -111,7 +111,7 @@ impl Setup {
 /// Returns why leases don't work, although the container has its equipment.
 fn diagnose(leases: &NetworkLeases) -> Option<String> {
     leases.with(|driver| match &driver.node {
-        None if driver.has_folder => None,
+        None if driver.setup.has_folder => None,
         None => Some("the agent can't use its folder in the member's /run".to_owned()),
         Some(node) if node.table() == Table::Gone => Some(format!(
             "nft has not loaded the table ({})",

@@ -62,6 +62,7 @@ async fn send(leases: &NetworkLeases, observed: &Observed) -> Result<bool, Error
             (Step::AddHook(workload), Err(error)) if is_lasting(&error) => {
                 leases.with(|driver| {
                     driver
+                        .setup
                         .unguardable
                         .insert(workload.clone(), error.describe())
                 });
@@ -70,7 +71,7 @@ async fn send(leases: &NetworkLeases, observed: &Observed) -> Result<bool, Error
             (_, Ok(())) => {
                 log(step);
                 if let Step::AddHook(workload) = step {
-                    leases.with(|driver| driver.unguardable.remove(workload));
+                    leases.with(|driver| driver.setup.unguardable.remove(workload));
                 }
                 result = result.map(|_| true);
             }

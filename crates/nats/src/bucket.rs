@@ -26,7 +26,7 @@ const STAMPED: &str = "Homelab-Stamped";
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Bucket {
     /// The records `device.NAME` and `app.NAME`. Only operators can use it.
-    Fleet,
+    Inventory,
     /// The document of each device, under its name.
     Desired,
     /// The status of each device, under its name.
@@ -36,7 +36,7 @@ pub(crate) enum Bucket {
 impl Bucket {
     fn name(self) -> &'static str {
         match self {
-            Self::Fleet => "homelab_fleet",
+            Self::Inventory => "homelab_fleet",
             Self::Desired => "homelab_desired",
             Self::Status => "homelab_status",
         }

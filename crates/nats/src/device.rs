@@ -45,7 +45,7 @@ impl DeviceLink {
             Ok(_) | Err(Error::NoResponders(_)) => {}
             Err(error) => return Err(error),
         }
-        for bucket in [Bucket::Desired, Bucket::Fleet] {
+        for bucket in [Bucket::Desired, Bucket::Inventory] {
             match self.connection.get::<()>(bucket, FOREIGN_KEY).await {
                 Err(Error::Forbidden { .. }) => {}
                 Ok(_) | Err(Error::NoResponders(_)) => {

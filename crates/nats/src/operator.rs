@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use domain_devices::config::{Login, Server};
 use domain_devices::exec::{self, Reply};
-use domain_devices::fleet::{Fleet, Record};
+use domain_devices::inventory::{Inventory, Record};
 use domain_devices::report::Snapshot;
 use domain_devices::wait::Subject;
 use futures_util::future::{try_join_all, try_join3};
@@ -55,18 +55,18 @@ impl Operator {
     }
 
     /// Reads all apps, and all devices or only one.
-    pub async fn fleet(&self, device: Option<&str>) -> Result<Fleet, Error> {
+    pub async fn fleet(&self, device: Option<&str>) -> Result<Inventory, Error> {
         let (connection, device) = (&self.connection, device.unwrap_or("*"));
         // The documents come first. So the records are at least as new as those from which a document was made.
         let documents = connection.list(Bucket::Desired, device).await?;
         let (devices, apps) = (Kind::Device.key(device), Kind::App.key("*"));
         let (statuses, devices, apps) = try_join3(
             connection.list(Bucket::Status, device),
-            connection.list(Bucket::Fleet, &devices),
-            connection.list(Bucket::Fleet, &apps),
+            connection.list(Bucket::Inventory, &devices),
+            connection.list(Bucket::Inventory, &apps),
         )
         .await?;
-        Ok(Fleet {
+        Ok(Inventory {
             devices,
             apps,
             documents,
@@ -75,7 +75,7 @@ impl Operator {
     }
 
     /// Like [`Operator::fleet`], but first deletes the destroyed records that a backup has brought back.
-    pub async fn repaired_fleet(&self, device: Option<&str>) -> Result<Fleet, Error> {
+    pub async fn repaired_fleet(&self, device: Option<&str>) -> Result<Inventory, Error> {
         let fleet = self.fleet(device).await?;
         if fleet.revived().is_empty() {
             return Ok(fleet);
@@ -93,7 +93,7 @@ impl Operator {
     }
 
     /// Pings the devices of a fleet.
-    pub async fn observe(&self, fleet: Fleet) -> Result<Snapshot, Error> {
+    pub async fn observe(&self, fleet: Inventory) -> Result<Snapshot, Error> {
         let online = self.online(fleet.devices.keys()).await?;
         Ok(Snapshot { fleet, online })
     }
@@ -123,11 +123,11 @@ impl Operator {
         expected: u64,
     ) -> Result<u64, Error> {
         // This also repairs a server that has lost a bucket.
-        for bucket in [Bucket::Status, Bucket::Desired, Bucket::Fleet] {
+        for bucket in [Bucket::Status, Bucket::Desired, Bucket::Inventory] {
             self.connection.create(bucket).await?;
         }
         self.connection
-            .put(Bucket::Fleet, &kind.key(name), record, Some(expected))
+            .put(Bucket::Inventory, &kind.key(name), record, Some(expected))
             .await
     }
 
@@ -135,7 +135,7 @@ impl Operator {
     ///
     /// A write succeeds only if the document is unchanged since the read, so older data never replaces newer data. The
     /// last round writes nothing, and so sees each record that has changed meanwhile.
-    pub async fn publish(&self, device: Option<&str>) -> Result<Fleet, Error> {
+    pub async fn publish(&self, device: Option<&str>) -> Result<Inventory, Error> {
         for _ in 0..MAX_ROUNDS {
             let fleet = self.fleet(device).await?;
             let mut writes = Vec::new();

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
 
 use domain_devices::document::{Content, Stored};
-use domain_devices::fleet::Fleet;
+use domain_devices::inventory::Inventory;
 use domain_devices::report::Snapshot;
 use domain_devices::status::Status;
 use domain_devices::wait::{Subject, Verdict};
@@ -35,7 +35,7 @@ impl Operator {
     /// device before its change.
     pub async fn wait(
         &self,
-        mut fleet: Fleet,
+        mut fleet: Inventory,
         subject: Subject<'_>,
         before: Option<Status>,
         give_up: impl Future<Output = ()>,

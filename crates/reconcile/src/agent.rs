@@ -1,4 +1,4 @@
-//! Executes the jobs that `domain_automation::agent` has chosen, and writes the agent's own state to the cluster.
+//! Executes the tasks that `domain_automation::agent` has chosen, and writes the agent's own state to the cluster.
 
 pub mod devices;
 pub mod firewall;
@@ -36,7 +36,7 @@ use crate::{member, moves, protection, reboot, update};
 pub use nic::Nic;
 pub use tunnels::Tunnels;
 
-/// The timeout of one attempt at a job, to which the app's `healthy_deadline` is added. A timed-out job is retried.
+/// The timeout of one attempt at a task, to which the app's `healthy_deadline` is added. A timed-out task is retried.
 const ATTEMPT_TIME: Duration = Duration::from_secs(30 * 60);
 
 /// The state that the leading agent needs while it works on one app.
@@ -70,8 +70,8 @@ impl Context {
     }
 }
 
-/// Runs one job of the agent. The result says when to run the job again. `backoff` is the delay after a failure.
-pub async fn run_job(
+/// Runs one task of the agent. The result says when to run the task again. `backoff` is the delay after a failure.
+pub async fn run_task(
     cluster: Cluster,
     acting: Acting,
     task: Task,

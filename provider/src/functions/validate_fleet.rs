@@ -47,7 +47,7 @@ impl Function for ValidateFleet {
     fn call(&self, arguments: Vec<Value>) -> Result<Value, FunctionError> {
         let fleet = arguments.first().unwrap_or(&Value::Null);
         let fleet = read::fleet(fleet).map_err(|faults| FunctionError::at(0, faults.join("\n")))?;
-        let verdict = domain_machines::install::fleet::check(&fleet);
+        let verdict = domain_machines::install::conflicts::check(&fleet);
         if !verdict.listed || verdict.issues.is_empty() && !verdict.complete {
             return Ok(Value::Unknown);
         }

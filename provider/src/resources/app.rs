@@ -29,6 +29,7 @@ use tfplugin::{
 
 use super::deposed::Deposed;
 use super::{secret_check, standby};
+use crate::resources::private_state::cluster_in_fields;
 use crate::session::{NoCluster, Session};
 use crate::{diagnose, first_plan};
 
@@ -187,7 +188,7 @@ impl Resource for App {
         }
         match self
             .session
-            .expected_cluster(private::cluster(&request.private))
+            .expected_cluster(cluster_in_fields(&request.private))
         {
             Ok(cluster) => {
                 self.session.about_to_write().await;
@@ -211,7 +212,7 @@ impl Resource for App {
     async fn delete(&self, request: DeleteRequest, call: &Call) -> Applied {
         match self
             .session
-            .expected_cluster(private::cluster(&request.private))
+            .expected_cluster(cluster_in_fields(&request.private))
         {
             Ok(cluster) => {
                 self.session.about_to_write().await;

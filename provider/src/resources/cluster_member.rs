@@ -26,6 +26,7 @@ use tfplugin::{
 
 use super::interruptions;
 use crate::diagnose::{self, UnresponsiveReason};
+use crate::resources::private_state::cluster_in_fields;
 use crate::session::{NoCluster, Session};
 use change::ChangeContext;
 use model::name;
@@ -108,7 +109,7 @@ impl Resource for ClusterMember {
         };
         let cluster = match self
             .session
-            .expected_cluster(private::cluster(&read.private))
+            .expected_cluster(cluster_in_fields(&read.private))
         {
             Ok(cluster) => cluster,
             Err(NoCluster::NotKnownYet) => {
@@ -137,7 +138,7 @@ impl Resource for ClusterMember {
         }
         match self
             .session
-            .expected_cluster(private::cluster(&request.private))
+            .expected_cluster(cluster_in_fields(&request.private))
         {
             Ok(cluster) => {
                 self.session.about_to_write().await;
@@ -155,7 +156,7 @@ impl Resource for ClusterMember {
     async fn delete(&self, request: DeleteRequest, call: &Call) -> Applied {
         match self
             .session
-            .expected_cluster(private::cluster(&request.private))
+            .expected_cluster(cluster_in_fields(&request.private))
         {
             Ok(cluster) => {
                 self.session.about_to_write().await;

@@ -12,7 +12,7 @@ mod server;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use domain_devices::fleet::{Fleet, Records};
+use domain_devices::inventory::{Inventory, Records};
 use domain_devices::report::Snapshot;
 use domain_devices::wait::Subject;
 use nats::Kind;
@@ -43,14 +43,14 @@ pub(crate) trait Declaration: Default + Send + Sync + 'static {
         previous: Option<&Self::Settings>,
     ) -> Result<Self::Settings, Diagnostics>;
     fn subject(name: &str) -> Subject<'_>;
-    fn records(fleet: &Fleet) -> &Records<Self::Settings>;
-    fn records_mut(fleet: &mut Fleet) -> &mut Records<Self::Settings>;
+    fn records(fleet: &Inventory) -> &Records<Self::Settings>;
+    fn records_mut(fleet: &mut Inventory) -> &mut Records<Self::Settings>;
     /// Returns the warnings about data that the plan leaves behind.
     fn check_data(&self, _plan: &Plan<'_>) -> Diagnostics {
         Diagnostics::new()
     }
     /// Returns the warnings that need the stored records.
-    fn check_stored(config: &Value, fleet: &Fleet) -> Diagnostics;
+    fn check_stored(config: &Value, fleet: &Inventory) -> Diagnostics;
     /// Sets the observed attributes, and returns a warning for each problem.
     fn observe(snapshot: &Snapshot, name: &str, state: &mut Value) -> Diagnostics;
 }

@@ -9,6 +9,7 @@ mod instance;
 mod interruptions;
 mod job;
 mod network;
+mod private_state;
 mod protection;
 mod secret_check;
 mod seed;

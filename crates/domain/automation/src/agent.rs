@@ -1,4 +1,4 @@
-//! The agent's decisions in one pass over the fleet: whether this agent acts, and which job each app needs.
+//! The agent's decisions in one pass over the fleet: whether this agent acts, and which task each app needs.
 //!
 //! The crate `agent` reads the cluster, calls [`Agent::pass`], and carries out the answer with `reconcile`.
 
@@ -41,7 +41,7 @@ use domain_protection::network_lease::Hearing;
 
 use order::Order;
 use role::Role;
-use schedule::{JobKey, Schedule};
+use schedule::{Schedule, TaskKey};
 use stops::Stops;
 use timers::Timers;
 
@@ -96,8 +96,8 @@ pub struct Pass {
     pub is_first: bool,
     /// Whether this agent acts, follows, or claims the role of the acting agent.
     pub role: Role,
-    /// The jobs that may run. The agent cancels all other jobs.
-    pub orders: BTreeMap<JobKey, Order>,
+    /// The tasks that may run. The agent cancels all other tasks.
+    pub orders: BTreeMap<TaskKey, Order>,
     /// The names of the profiles that are no longer needed, such as an expired hold.
     pub expired: Vec<String>,
     /// The longest time until the next pass.

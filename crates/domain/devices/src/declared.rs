@@ -10,7 +10,7 @@ use domain_spec::value::given::Given;
 use domain_spec::value::issue::{Issue, Step, attribute, element};
 use domain_spec::value::name;
 
-use super::fleet::Placement;
+use super::inventory::Placement;
 use super::spec::AppSpec;
 
 pub const MAX_CONTAINERS: usize = 32;

@@ -1,6 +1,6 @@
 //! Devices: machines outside the cluster that read their apps from NATS, and run them with Podman.
 //!
-//! The operator's side has `declared`, `fleet`, `ownership`, `stale`, `renames`, `wait` and `report`. The device's side has
+//! The operator's side has `declared`, `inventory`, `ownership`, `stale`, `renames`, `wait` and `report`. The device's side has
 //! `checkpoint`, `desired`, `election`, `network`, `volumes`, `pass` and `progress`. The other modules hold the documents
 //! and messages between them.
 
@@ -11,8 +11,8 @@ pub mod desired;
 pub mod document;
 pub mod election;
 pub mod exec;
-pub mod fleet;
 pub mod image;
+pub mod inventory;
 pub mod network;
 pub mod ownership;
 pub mod pass;

@@ -3,7 +3,7 @@
 use serde_json::Value as Json;
 
 use super::document::{Content, Revision, Stored};
-use super::fleet::{Fleet, Record};
+use super::inventory::{Inventory, Record};
 use super::wait::Subject;
 
 /// What the state knows about the record of a resource.
@@ -54,7 +54,7 @@ impl<T> Stored<Record<T>> {
     }
 }
 
-impl Fleet {
+impl Inventory {
     pub(crate) fn header(&self, subject: Subject<'_>) -> Option<Stored<Header<'_>>> {
         match subject {
             Subject::App(name) => self.apps.get(name).map(Stored::header),

@@ -3,7 +3,7 @@
 use domain_fleet::data::renames::Layout;
 use domain_spec::value::issue::{Issue, attribute};
 
-use super::fleet::{App, Fleet, Labels, Placement};
+use super::inventory::{App, Inventory, Labels, Placement};
 use super::spec::AppSpec;
 
 const ADVICE: &str = "To bring the data along, see \"Rename an app\" in the guide \"A Raspberry Pi without a cluster\".";
@@ -23,7 +23,7 @@ pub fn warning(new: &Layout, old: &Layout) -> Option<Issue> {
 }
 
 /// Returns a warning if a new placement takes an app with volumes off a device.
-pub fn placement_warning(fleet: &Fleet, name: &str, new: &Placement) -> Option<Issue> {
+pub fn placement_warning(fleet: &Inventory, name: &str, new: &Placement) -> Option<Issue> {
     let app = &fleet.apps.get(name)?.value()?.settings;
     let left = fleet.devices.iter().filter_map(|(device, stored)| {
         let labels = &stored.value()?.settings.labels;
@@ -34,7 +34,7 @@ pub fn placement_warning(fleet: &Fleet, name: &str, new: &Placement) -> Option<I
 }
 
 /// Returns a warning for each app with volumes that new labels take off a device.
-pub fn label_warnings(fleet: &Fleet, device: &str, new: &Labels) -> Vec<Issue> {
+pub fn label_warnings(fleet: &Inventory, device: &str, new: &Labels) -> Vec<Issue> {
     fleet
         .apps_of(device)
         .filter(|(.., app)| !app.placement.selects(device, new))

@@ -7,7 +7,7 @@ use domain_fleet::report::{Finding, Report};
 use domain_spec::value::moment::Moment;
 
 use super::document::{Content, entry_revision};
-use super::fleet::Fleet;
+use super::inventory::Inventory;
 use super::status::{Condition, Phase, Status};
 use super::unused::UnusedVolume;
 use super::volumes::UndeclaredVolume;
@@ -16,7 +16,7 @@ use super::wait::Subject;
 /// One read of the server.
 #[derive(Clone, Default)]
 pub struct Snapshot {
-    pub fleet: Fleet,
+    pub fleet: Inventory,
 
     /// The devices that have answered a ping.
     pub online: BTreeSet<String>,

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use super::document::{Document, Stored};
-use super::fleet::Fleet;
+use super::inventory::Inventory;
 use super::stamp::{Stamp, Stamps};
 use super::wait::Subject;
 
-impl Fleet {
+impl Inventory {
     /// Returns the stamps for a new document.
     pub(crate) fn stamps(&self, new: &Document) -> Stamps {
         let device = &new.device;

@@ -1,7 +1,7 @@
 //! Which devices an apply waits for, and when it has its answer.
 
 use super::document::{Document, Stored, entry_revision};
-use super::fleet::Fleet;
+use super::inventory::Inventory;
 use super::stamp::Stamp;
 use super::status::{Condition, Phase, Status};
 
@@ -55,7 +55,7 @@ impl<'a> Subject<'a> {
     }
 
     /// `before` is the status of a changed device before its change.
-    pub fn verdict(self, fleet: &Fleet, device: &str, before: Option<&Status>) -> Verdict {
+    pub fn verdict(self, fleet: &Inventory, device: &str, before: Option<&Status>) -> Verdict {
         let (Some(stored), Some(status)) = (fleet.documents.get(device), fleet.status(device))
         else {
             return Verdict::Waiting(None);

@@ -15,6 +15,7 @@ mod leftover;
 mod machine;
 pub mod observation;
 pub mod order;
+pub mod os_change;
 pub mod pending;
 pub mod raft;
 pub mod removal;

@@ -12,6 +12,7 @@ mod node;
 pub mod outlook;
 mod peers;
 pub mod release;
+mod setup;
 mod situation;
 mod voter;
 
@@ -20,6 +21,7 @@ use core::time::Duration;
 pub use holder::Step;
 pub use node::{Memory, Node, Table};
 pub use peers::{Hearing, Peers};
+pub use setup::Setup;
 pub use situation::{LocalState, Situation, situations};
 
 /// The time between two renewals.

@@ -17,6 +17,7 @@ pub mod forecast;
 pub mod grace;
 mod inputs;
 pub mod memory;
+pub mod new_volume;
 mod pass;
 pub mod phase;
 pub mod placement;

@@ -4,8 +4,9 @@ use core::time::Duration;
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use domain_fleet::member::os::{INCUS_APPLICATIONS, OsSettings, Section, needs_restart};
+use domain_fleet::member::os::{OsSettings, Section};
 use domain_machines::member::observation::Member;
+use domain_machines::member::os_change::{SectionChange, incus_application, interrupts_network};
 use incus::{os, server};
 use tokio::time::{sleep, timeout};
 
@@ -38,7 +39,6 @@ pub(super) async fn observe(
     Ok(())
 }
 
-/// IncusOS replaces a whole section, so this reads the section and changes only the declared values.
 pub(super) async fn write(
     fence: Fence<'_>,
     member: &str,
@@ -46,21 +46,16 @@ pub(super) async fn write(
     settings: &OsSettings,
 ) -> Result<(), Error> {
     let (cluster, name) = (fence.cluster(), section.as_str());
-    if section == Section::Network {
-        // IncusOS creates its interfaces again.
+    if interrupts_network(section) {
         crate::service::hand_over(cluster, Some(member), None).await;
     }
     let must_restart = AtomicBool::new(false);
     let build = || async {
         let document = cluster.client.send(os::system(name).target(member)).await?;
         Ok(document.map(|document| {
-            let mut config = document["config"].clone();
-            settings.write(section, &mut config);
-            must_restart.fetch_or(
-                needs_restart(&document["config"], &config),
-                Ordering::Relaxed,
-            );
-            os::replace_system(name, &config).target(member)
+            let change = SectionChange::new(settings, section, &document["config"]);
+            must_restart.fetch_or(change.restarts_incus, Ordering::Relaxed);
+            os::replace_system(name, &change.config).target(member)
         }))
     };
     let written = fence.send_built(build).await.map(drop);
@@ -81,11 +76,7 @@ async fn restart_incus(fence: &Fence<'_>, member: &str) -> Result<(), Error> {
             .map(|server| server.environment.server_pid)
     };
     let applications = client.send(os::applications().target(member)).await?;
-    let Some(incus) = applications
-        .into_iter()
-        .flatten()
-        .find(|name| INCUS_APPLICATIONS.contains(&name.as_str()))
-    else {
+    let Some(incus) = incus_application(applications.into_iter().flatten()) else {
         return Ok(());
     };
     let before = pid().await?;

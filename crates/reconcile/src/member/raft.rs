@@ -3,8 +3,8 @@
 use core::time::Duration;
 
 use domain_fleet::member::Address;
-use domain_fleet::observation::Status;
-use domain_machines::member::raft::{REMOVE_RAFT_NODE, is_stale};
+use domain_machines::member::observation::Roles;
+use domain_machines::member::raft::{REMOVE_RAFT_NODE, check_stale, remover};
 use incus::cluster::{member, members};
 use incus::exec::exec_recorded;
 use incus::instance::Command;
@@ -26,13 +26,11 @@ async fn ask(cluster: &Cluster, address: &Address) -> Option<()> {
     let fleet = store::known_fleet(cluster).await.ok()?;
     let (app, _) = fleet.agent()?;
     let members = cluster.client.send(members()).await.ok()?;
-    let leader = members
+    let members = members
         .iter()
-        .find(|one| one.roles.iter().any(|role| role == "database-leader"))?;
+        .map(|one| (one.server_name.as_str(), Roles::read(&one.roles)));
     let agents = read_basic(cluster).await.ok()?.app(app).workloads;
-    let agent = agents.iter().find(|one| {
-        one.status == Status::Running && one.member.as_ref() == Some(&leader.server_name)
-    })?;
+    let agent = remover(members, &agents)?;
     let command = Command {
         command: vec![REMOVE_RAFT_NODE.to_owned(), address.to_string()],
         ..Command::default()
@@ -46,11 +44,7 @@ async fn ask(cluster: &Cluster, address: &Address) -> Option<()> {
 /// Runs in the agent on the leader.
 pub async fn remove_node(cluster: &Cluster, address: &str) -> Result<(), Error> {
     let members = cluster.client.send(members()).await?;
-    if !is_stale(address, members.iter().map(|one| one.url.as_str())) {
-        return Err(Error::refused(format!(
-            "expected an address that no member has, such as 192.168.1.212:8443, and got {address:?}"
-        )));
-    }
+    check_stale(address, members.iter().map(|one| one.url.as_str())).map_err(Error::refused)?;
     Ok(cluster
         .client
         .send(member::remove_raft_node(address))

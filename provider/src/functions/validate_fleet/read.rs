@@ -2,7 +2,7 @@
 //! Only the attributes that the checks need are read, so the others may be unknown. The attributes that are read must
 //! have the right type, so that a malformed argument can't pass as a valid fleet.
 
-use domain_machines::install::fleet::{App, Entries, Fleet, Machine, Network};
+use domain_machines::install::conflicts::{App, Declarations, Entries, Machine, Network};
 use domain_spec::value::given::Given;
 use domain_spec::value::issue::Step;
 use tfplugin::Value;
@@ -12,7 +12,7 @@ use crate::given::{given, texts};
 const KINDS: [&str; 3] = ["networks", "machines", "apps"];
 
 /// Parses the argument, or returns a message for each part that has the wrong shape.
-pub(super) fn fleet(value: &Value) -> Result<Fleet, Vec<String>> {
+pub(super) fn fleet(value: &Value) -> Result<Declarations, Vec<String>> {
     let mut faults = Vec::new();
     if !value.is_unknown() {
         match value.as_map() {
@@ -31,7 +31,7 @@ pub(super) fn fleet(value: &Value) -> Result<Fleet, Vec<String>> {
         }
     }
     let [networks, machines, apps] = KINDS;
-    let fleet = Fleet {
+    let fleet = Declarations {
         networks: entries(networks, value, network, &mut faults),
         machines: entries(machines, value, machine, &mut faults),
         apps: entries(apps, value, app, &mut faults),

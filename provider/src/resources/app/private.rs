@@ -12,7 +12,7 @@ use domain_spec::app::secret::Secrets;
 use domain_spec::value::moment::Moment;
 use domain_workloads::adoption::AdoptableInstance;
 use domain_workloads::rollout::has_every_workload;
-use incus::{Fingerprint, KnownCluster};
+use incus::KnownCluster;
 use reconcile::store::AppRecord;
 use serde::{Deserialize, Serialize, Serializer};
 use tfplugin::Value;
@@ -95,21 +95,6 @@ fn with_stopped_names<S: Serializer>(
         unfinished,
     }
     .serialize(serializer)
-}
-
-/// Returns the cluster that the private state records for the app.
-pub(super) fn cluster(bytes: &[u8]) -> Option<KnownCluster> {
-    // Parse only these two fields, so that the cluster stays known even if the format of the other fields changes.
-    #[derive(Deserialize)]
-    struct Alone {
-        cluster: Option<String>,
-        cluster_host: Option<String>,
-    }
-    let alone: Alone = serde_json::from_slice(bytes).ok()?;
-    Some(KnownCluster {
-        certificate: Fingerprint::parse(&alone.cluster?).ok()?,
-        host: alone.cluster_host,
-    })
 }
 
 impl Private {

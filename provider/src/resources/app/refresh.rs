@@ -15,10 +15,11 @@ use reconcile::observe::snapshot::Snapshot;
 use reconcile::store::AppRecord;
 use tfplugin::{Diagnostic, Diagnostics, ReadRequest, ReadState, Value};
 
-use super::private::{self, Private};
+use super::private::Private;
 use super::{App, agent, import, model, schema, state};
 use crate::diagnose::{self, UnresponsiveReason};
 use crate::image_cache::LookupResult;
+use crate::resources::private_state::cluster_in_fields;
 use crate::session::NoCluster;
 
 impl App {
@@ -31,7 +32,7 @@ impl App {
         };
         let cluster = match self
             .session
-            .expected_cluster(private::cluster(&read.private))
+            .expected_cluster(cluster_in_fields(&read.private))
         {
             Ok(cluster) => cluster,
             Err(NoCluster::NotKnownYet) => {

@@ -3,7 +3,6 @@
 //! reaches.
 
 use domain_fleet::store::join::JoinRecord;
-use incus::{Fingerprint, KnownCluster};
 use reconcile::member::ClusterSnapshot;
 use serde::{Deserialize, Serialize};
 
@@ -27,15 +26,6 @@ struct Private {
 
 fn read(bytes: &[u8]) -> Private {
     serde_json::from_slice(bytes).unwrap_or_default()
-}
-
-/// Returns the cluster that the private state records for the member.
-pub(super) fn cluster(bytes: &[u8]) -> Option<KnownCluster> {
-    let private = read(bytes);
-    Some(KnownCluster {
-        certificate: Fingerprint::parse(&private.cluster?).ok()?,
-        host: private.cluster_host,
-    })
 }
 
 /// Returns the names of all members as of the last refresh or apply.
@@ -82,7 +72,10 @@ pub(super) fn encode(
 
 #[cfg(test)]
 mod tests {
+    use incus::Fingerprint;
+
     use super::*;
+    use crate::resources::private_state::cluster_in_fields;
 
     #[test]
     fn round_trips_and_tolerates_lost_state() {
@@ -96,7 +89,7 @@ mod tests {
             .insert("b".to_owned(), incus::cluster::Member::default());
         for unsettled in [false, true] {
             let kept = encode(&view, unsettled, None);
-            let known = cluster(&kept).expect("a cluster");
+            let known = cluster_in_fields(&kept).expect("a cluster");
             assert_eq!(
                 (known.certificate, known.host),
                 (fingerprint, view.host.clone())
@@ -110,7 +103,7 @@ mod tests {
             b"junk".to_vec(),
             Vec::new(),
         ] {
-            assert_eq!(cluster(&lost), None);
+            assert_eq!(cluster_in_fields(&lost), None);
             assert_eq!(members(&lost), [""; 0]);
             assert!(!is_unsettled(&lost));
         }
@@ -120,6 +113,6 @@ mod tests {
     #[test]
     fn an_earlier_private_state_is_read() {
         let text = format!(r#"{{"cluster":"{}"}}"#, "ab".repeat(32));
-        assert!(cluster(text.as_bytes()).is_some() && !is_unsettled(text.as_bytes()));
+        assert!(cluster_in_fields(text.as_bytes()).is_some() && !is_unsettled(text.as_bytes()));
     }
 }

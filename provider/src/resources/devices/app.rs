@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use domain_devices::declared::{self, DeclaredApp, DeclaredContainer, DeclaredPlacement};
-use domain_devices::fleet::{App, Fleet, Records};
+use domain_devices::inventory::{App, Inventory, Records};
 use domain_devices::renames::placement_warning;
 use domain_devices::report::Snapshot;
 use domain_devices::spec::AppSpec;
@@ -71,11 +71,11 @@ impl Declaration for DeviceApp {
         Subject::App(name)
     }
 
-    fn records(fleet: &Fleet) -> &Records<App> {
+    fn records(fleet: &Inventory) -> &Records<App> {
         &fleet.apps
     }
 
-    fn records_mut(fleet: &mut Fleet) -> &mut Records<App> {
+    fn records_mut(fleet: &mut Inventory) -> &mut Records<App> {
         &mut fleet.apps
     }
 
@@ -83,7 +83,7 @@ impl Declaration for DeviceApp {
         diagnose::warnings(self.renames.check(plan).as_slice())
     }
 
-    fn check_stored(config: &Value, fleet: &Fleet) -> Diagnostics {
+    fn check_stored(config: &Value, fleet: &Inventory) -> Diagnostics {
         let (name, declared) = (super::name_of(config), read(config));
         let stored = fleet
             .apps

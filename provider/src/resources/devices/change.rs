@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use domain_devices::fleet::{self, Fleet, Record};
+use domain_devices::inventory::{self, Inventory, Record};
 use domain_devices::ownership::{Prior, RecordState};
 use domain_devices::report::Snapshot;
 use domain_devices::status::Status;
@@ -138,7 +138,7 @@ async fn store<'a, D: Declaration>(
 }
 
 fn admit<D: Declaration>(
-    mut fleet: Fleet,
+    mut fleet: Inventory,
     config: &Value,
     prior: Option<&Prior>,
     planned: &Value,
@@ -160,7 +160,7 @@ fn admit<D: Declaration>(
         declaration,
         settings,
     };
-    fleet::propose(D::records_mut(&mut fleet), name, record.clone());
+    inventory::propose(D::records_mut(&mut fleet), name, record.clone());
     match fleet.problems(subject.app()).as_slice() {
         [] => Ok(record),
         problems => Err(messages::conflicts(problems).into()),
@@ -203,7 +203,7 @@ pub(super) async fn delete<D: Declaration>(
     Ok(change.finish(state, limit, call).await?.1)
 }
 
-fn sequence(fleet: &Fleet, subject: Subject<'_>) -> u64 {
+fn sequence(fleet: &Inventory, subject: Subject<'_>) -> u64 {
     fleet
         .revision(subject)
         .map_or(0, |revision| revision.sequence)

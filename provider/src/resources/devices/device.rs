@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use domain_devices::fleet::{self, Fleet, Records};
 use domain_devices::image::AgentImage;
+use domain_devices::inventory::{self, Inventory, Records};
 use domain_devices::renames::label_warnings;
 use domain_devices::report::Snapshot;
 use domain_devices::wait::Subject;
@@ -20,7 +20,7 @@ use crate::given::{validate_no_nulls, validate_whole};
 pub(crate) struct Device;
 
 impl Declaration for Device {
-    type Settings = fleet::Device;
+    type Settings = inventory::Device;
     const KIND: Kind = Kind::Device;
     const STORED: &[&str] = &["name", "labels", "agent", "password_wo_version"];
     const OBSERVED: &[&str] = &["state", "agent_version", "architecture", "apps"];
@@ -71,9 +71,9 @@ impl Declaration for Device {
 
     fn settings(
         config: &Value,
-        _previous: Option<&fleet::Device>,
-    ) -> Result<fleet::Device, Diagnostics> {
-        Ok(fleet::Device {
+        _previous: Option<&inventory::Device>,
+    ) -> Result<inventory::Device, Diagnostics> {
+        Ok(inventory::Device {
             labels: labels(config),
             agent: config
                 .attr("agent")
@@ -88,15 +88,15 @@ impl Declaration for Device {
         Subject::Device(name)
     }
 
-    fn records(fleet: &Fleet) -> &Records<fleet::Device> {
+    fn records(fleet: &Inventory) -> &Records<inventory::Device> {
         &fleet.devices
     }
 
-    fn records_mut(fleet: &mut Fleet) -> &mut Records<fleet::Device> {
+    fn records_mut(fleet: &mut Inventory) -> &mut Records<inventory::Device> {
         &mut fleet.devices
     }
 
-    fn check_stored(config: &Value, fleet: &Fleet) -> Diagnostics {
+    fn check_stored(config: &Value, fleet: &Inventory) -> Diagnostics {
         if !config.attr("labels").is_wholly_known() {
             return Diagnostics::new();
         }
@@ -127,7 +127,7 @@ impl Declaration for Device {
     }
 }
 
-fn labels(config: &Value) -> fleet::Labels {
+fn labels(config: &Value) -> inventory::Labels {
     let labels = config.attr("labels").as_map().into_iter().flatten();
     labels
         .filter_map(|(key, value)| Some((key.clone(), value.as_str()?.to_owned())))

@@ -2,7 +2,7 @@
 //! the revision of the newest record that the resource has seen.
 
 use domain_devices::document::Revision;
-use domain_devices::fleet::Record;
+use domain_devices::inventory::Record;
 use domain_devices::ownership::{Prior, RecordState};
 use domain_devices::report::Snapshot;
 use tfplugin::{Diagnostics, Value};

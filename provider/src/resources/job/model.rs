@@ -4,12 +4,13 @@ use domain_fleet::job::JobRecord;
 use domain_fleet::store::entry::Entry;
 use domain_spec::job::JobSpec;
 use domain_spec::job::declared::{DeclaredExec, DeclaredJob};
-use incus::{Fingerprint, KnownCluster};
+use incus::KnownCluster;
 use serde::{Deserialize, Serialize};
 use tfplugin::Value;
 
 use crate::given::{given, list, text, texts};
 use crate::resources::app;
+use crate::resources::private_state::PinnedCluster;
 
 /// The attributes that the fleet project stores. A change of one publishes a revision.
 pub(super) const STORED: [&str; 14] = [
@@ -74,8 +75,7 @@ pub(super) struct Private {
     pub(super) succeeded: Option<String>,
     /// Whether the last run has failed. The next apply then looks the image up again.
     pub(super) has_failed: bool,
-    /// The fingerprint of the cluster's certificate. If a trusted CA issued the certificate, also the cluster's host.
-    pub(super) cluster: Option<(String, Option<String>)>,
+    pub(super) cluster: Option<PinnedCluster>,
 }
 
 impl Private {
@@ -88,14 +88,12 @@ impl Private {
                 .as_ref()
                 .map(|success| success.hash.clone()),
             has_failed: job.failure().is_some(),
-            cluster: cluster.map(|known| (known.certificate.to_string(), known.host)),
+            cluster: cluster.map(PinnedCluster::from),
         }
     }
 
     pub(super) fn cluster(&self) -> Option<KnownCluster> {
-        let (certificate, host) = self.cluster.clone()?;
-        let certificate = Fingerprint::parse(&certificate).ok()?;
-        Some(KnownCluster { certificate, host })
+        self.cluster.as_ref()?.known()
     }
 
     pub(super) fn read(bytes: &[u8]) -> Self {

@@ -3,13 +3,14 @@
 use domain_spec::stack::StackSpec;
 use domain_spec::stack::declared::{Declared, DeclaredVolume};
 use domain_workloads::stack::observed::ObservedStack;
-use incus::{Fingerprint, KnownCluster};
+use incus::KnownCluster;
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use tfplugin::Value;
 
 use super::schema::schema;
 use crate::given::{attributes_json, given, text};
+use crate::resources::private_state::PinnedCluster;
 
 /// Reads a stack from a configuration or a state.
 pub(super) fn declared(object: &Value) -> Declared {
@@ -80,8 +81,7 @@ pub(super) struct Private {
     pub(super) seen: Option<RefreshedStack>,
     /// During a replacement, the new stack's name. Planning the new stack sets it, and destroying the old one reads it.
     pub(super) successor: Option<String>,
-    /// The fingerprint of the cluster's certificate. If a trusted CA issued the certificate, also the cluster's host.
-    pub(super) cluster: Option<(String, Option<String>)>,
+    pub(super) cluster: Option<PinnedCluster>,
 }
 
 /// The cluster data that a plan needs.
@@ -98,15 +98,13 @@ impl Private {
     /// Returns a private state that records only the cluster.
     pub(super) fn on(cluster: Option<KnownCluster>) -> Self {
         Self {
-            cluster: cluster.map(|known| (known.certificate.to_string(), known.host)),
+            cluster: cluster.map(PinnedCluster::from),
             ..Self::default()
         }
     }
 
     pub(super) fn cluster(&self) -> Option<KnownCluster> {
-        let (certificate, host) = self.cluster.clone()?;
-        let certificate = Fingerprint::parse(&certificate).ok()?;
-        Some(KnownCluster { certificate, host })
+        self.cluster.as_ref()?.known()
     }
 
     pub(super) fn read(bytes: &[u8]) -> Self {

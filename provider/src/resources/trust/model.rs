@@ -3,13 +3,14 @@
 use domain_fleet::store::trust::{Purpose, TrustRecord};
 use domain_machines::trust::ObservedTrust;
 use domain_machines::trust::declared::Declared;
-use incus::{Fingerprint, Identity, KnownCluster};
+use incus::{Identity, KnownCluster};
 use reconcile::cluster::Cluster;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tfplugin::{Diagnostic, Value};
 
 use crate::given::{from_declaration, given, text, texts};
+use crate::resources::private_state::PinnedCluster;
 
 pub(super) const KEY: &str = "break_glass_key_wo";
 
@@ -64,8 +65,7 @@ pub(super) fn imported(record: &TrustRecord) -> Value {
 pub(super) struct Private {
     /// What the last refresh has read.
     pub(super) seen: Option<(TrustRecord, ObservedTrust)>,
-    /// The fingerprint of the cluster's certificate. If a trusted CA issued the certificate, also the cluster's host.
-    pub(super) cluster: Option<(String, Option<String>)>,
+    pub(super) cluster: Option<PinnedCluster>,
 }
 
 impl Private {
@@ -73,14 +73,12 @@ impl Private {
         let known = cluster.client.known_cluster();
         Self {
             seen: None,
-            cluster: known.map(|known| (known.certificate.to_string(), known.host)),
+            cluster: known.map(PinnedCluster::from),
         }
     }
 
     pub(super) fn cluster(&self) -> Option<KnownCluster> {
-        let (certificate, host) = self.cluster.clone()?;
-        let certificate = Fingerprint::parse(&certificate).ok()?;
-        Some(KnownCluster { certificate, host })
+        self.cluster.as_ref()?.known()
     }
 
     pub(super) fn read(bytes: &[u8]) -> Self {

@@ -1,4 +1,4 @@
-//! Decides how long the agent waits before it repeats a job or a failed read.
+//! Decides how long the agent waits before it repeats a task or a failed read.
 
 use core::time::Duration;
 
@@ -11,13 +11,13 @@ use super::order::Task;
 use super::schedule::Action;
 use crate::reboot;
 
-/// The pause after a job whose record says when it is due again.
+/// The pause after a task whose record says when it is due again.
 const SHORT_PAUSE: Duration = Duration::from_secs(1);
 
 /// A longer pause would delay the repairs after Incus has elected a new database leader.
 const MAX_READ_PAUSE: Duration = Duration::from_secs(10);
 
-/// What follows the end of a job.
+/// What follows the end of a task.
 #[derive(Debug, Clone, Copy)]
 pub struct Requeue {
     pub on_success: Action,
@@ -25,7 +25,7 @@ pub struct Requeue {
 }
 
 impl Task {
-    /// `backoff` is the job's delay, which grows with each run.
+    /// `backoff` is the task's delay, which grows with each run.
     pub fn requeue(&self, backoff: Duration) -> Requeue {
         let always = |delay| (Some(delay), delay);
         let (on_success, on_failure) = match self {

@@ -5,12 +5,12 @@ use domain_fleet::view::FleetView;
 
 use super::Agent;
 use super::order::Task;
-use super::protection::Job;
-use super::schedule::JobKey;
+use super::protection::KeyedTask;
+use super::schedule::TaskKey;
 use crate::job::start;
 
 impl Agent {
-    pub(super) fn run_jobs(&mut self, view: &FleetView<'_>) -> Vec<Job> {
+    pub(super) fn job_tasks(&mut self, view: &FleetView<'_>) -> Vec<KeyedTask> {
         let readable =
             view.fleet.jobs.iter().filter(|(name, job)| {
                 view.jobs.contains_key(name.as_str()) && job.unread.is_none()
@@ -21,7 +21,7 @@ impl Agent {
             let task = self
                 .has_work(view, name, job)
                 .then(|| Task::Run(name.clone()));
-            (JobKey::Run(name.clone()), version.to_string(), task)
+            (TaskKey::Run(name.clone()), version.to_string(), task)
         };
         readable.map(order).collect()
     }

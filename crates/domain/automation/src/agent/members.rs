@@ -61,7 +61,7 @@ impl Agent {
     /// Returns the limits that follow from the members' states. `agents` is the observation of the agent app.
     pub(super) fn member_limits(&mut self, view: &FleetView<'_>, agents: &Observation) -> Limits {
         let mut limits = Limits::default();
-        // A running job may see a joining member before the next pass does.
+        // A running task may see a joining member before the next pass does.
         limits
             .closed
             .extend(view.fleet.pending_members().map(|(name, _)| name.clone()));
@@ -122,7 +122,7 @@ impl Agent {
                 self.rebooting.insert(name.clone());
             }
         }
-        // A member has gone offline or come back. Failed jobs may succeed now, so end their backoff.
+        // A member has gone offline or come back. Failed tasks may succeed now, so end their backoff.
         if away != self.away {
             self.schedule = Schedule::default();
         }

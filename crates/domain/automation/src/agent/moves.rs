@@ -1,4 +1,4 @@
-//! Chooses the acting agent's jobs that fail a unit over, or continue its move. A unit has one such job at a time.
+//! Chooses the acting agent's tasks that fail a unit over, or continue its move. A unit has one such task at a time.
 
 use domain_fleet::operation::{self, Admission, Kind, Target};
 use domain_fleet::unit::Unit;
@@ -10,14 +10,14 @@ use domain_workloads::rollout::policy::Limits;
 
 use super::Agent;
 use super::order::{Order, Task};
-use super::schedule::{JobKey, Version};
+use super::schedule::{TaskKey, Version};
 
 impl Agent {
     pub(super) fn move_orders(
         &mut self,
         view: &FleetView<'_>,
         limits: &Limits,
-    ) -> Vec<(JobKey, Order)> {
+    ) -> Vec<(TaskKey, Order)> {
         let mut units = view.fleet.protected_units();
         units.retain(|unit| self.must_fail_over(view, unit));
         units.extend(view.fleet.moving_units());
@@ -32,7 +32,7 @@ impl Agent {
                     self.check_stops(record, seen, &mut limits, view.now);
                 }
             }
-            let key = JobKey::Move(unit);
+            let key = TaskKey::Move(unit);
             let order = self.order(&key, Version(String::new()), task);
             (key, Order { limits, ..order })
         };
@@ -68,7 +68,7 @@ impl Agent {
             return has_move.then_some(Task::Move { unit });
         }
         if failover::is_first_attempt(view, &unit) {
-            self.schedule.reset(&JobKey::Move(unit.clone()));
+            self.schedule.reset(&TaskKey::Move(unit.clone()));
         }
         Some(Task::Protect {
             unit,

@@ -1,4 +1,4 @@
-//! Chooses the acting agent's job for each app. The agent skips apps that an apply is changing or that are on hold.
+//! Chooses the acting agent's task for each app. The agent skips apps that an apply is changing or that are on hold.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -20,24 +20,24 @@ use domain_workloads::service::routes;
 use domain_workloads::stack::hosts;
 
 use super::Agent;
-use super::schedule::{JobKey, Version};
+use super::schedule::{TaskKey, Version};
 use super::stops::{Restart, presumed_crash, restart};
 use crate::agent::tasks::PendingJoin;
 
 /// How long the start of a guarded workload waits for its member to hold the lease.
 const LEASE_WAIT: Duration = Duration::from_secs(45);
 
-/// The instructions for one background job of the agent. Each pass of the agent computes them again.
+/// The instructions for one background task of the agent. Each pass of the agent computes them again.
 #[derive(Debug, Clone)]
 pub struct Order {
     pub version: Version,
-    /// The work to start, unless the job is running already.
+    /// The work to start, unless the task is running already.
     pub task: Option<Task>,
-    /// How long the agent waits before it runs the job again after a failure.
+    /// How long the agent waits before it runs the task again after a failure.
     pub backoff: Duration,
     pub limits: Limits,
     pub(super) is_held: bool,
-    /// Whether the app needs no job now, and is not on hold.
+    /// Whether the app needs no task now, and is not on hold.
     pub(super) is_idle: bool,
 }
 
@@ -119,50 +119,50 @@ impl Agent {
         &mut self,
         view: &FleetView<'_>,
         of_members: &Limits,
-    ) -> BTreeMap<JobKey, Order> {
+    ) -> BTreeMap<TaskKey, Order> {
         self.schedule.retain(|key| match key {
-            JobKey::App(app) => view.fleet.apps.contains_key(app),
-            JobKey::Hosts(stack) => view.fleet.stacks.contains_key(stack),
-            JobKey::Move(unit) => {
+            TaskKey::App(app) => view.fleet.apps.contains_key(app),
+            TaskKey::Hosts(stack) => view.fleet.stacks.contains_key(stack),
+            TaskKey::Move(unit) => {
                 view.fleet.moves.contains_key(unit)
                     || view.fleet.locked.contains(unit)
                     || view.fleet.data.contains_key(unit)
             }
-            JobKey::Retire(unit) | JobKey::Thaw(unit) | JobKey::Copy(unit) => {
+            TaskKey::Retire(unit) | TaskKey::Thaw(unit) | TaskKey::Copy(unit) => {
                 view.fleet.data.contains_key(unit) || view.fleet.protection(unit).is_some()
             }
-            JobKey::Backup(_)
-            | JobKey::CheckCopies
-            | JobKey::RestoreTest
-            | JobKey::Sweep
-            | JobKey::Autostart
-            | JobKey::Lookups => true,
-            JobKey::Update(unit) => !unit.apps(view.fleet).is_empty(),
-            JobKey::Shutdown => view.fleet.shutdown.is_some(),
-            JobKey::Run(job) => view.fleet.jobs.contains_key(job),
-            JobKey::Join(member) => view.fleet.members.contains_key(member),
-            JobKey::Restart | JobKey::History | JobKey::Reboot | JobKey::RebootCheck => true,
+            TaskKey::Backup(_)
+            | TaskKey::CheckCopies
+            | TaskKey::RestoreTest
+            | TaskKey::Sweep
+            | TaskKey::Autostart
+            | TaskKey::Lookups => true,
+            TaskKey::Update(unit) => !unit.apps(view.fleet).is_empty(),
+            TaskKey::Shutdown => view.fleet.shutdown.is_some(),
+            TaskKey::Run(job) => view.fleet.jobs.contains_key(job),
+            TaskKey::Join(member) => view.fleet.members.contains_key(member),
+            TaskKey::Restart | TaskKey::History | TaskKey::Reboot | TaskKey::RebootCheck => true,
         });
         let mut orders = BTreeMap::new();
         for (app, seen) in &view.apps {
             let order = self.app_order(view, app, seen, of_members.clone());
-            orders.extend(order.map(|order| (JobKey::App((*app).to_owned()), order)));
+            orders.extend(order.map(|order| (TaskKey::App((*app).to_owned()), order)));
         }
         for stack in view.fleet.stacks.keys() {
             let order = self.hosts_order(view, stack);
-            orders.extend(order.map(|order| (JobKey::Hosts(stack.clone()), order)));
+            orders.extend(order.map(|order| (TaskKey::Hosts(stack.clone()), order)));
         }
         orders.extend(self.task_orders(view, of_members));
         orders.extend(self.move_orders(view, of_members));
         self.spread(view, &mut orders);
         let restart = self.restart(view, &orders);
-        let restart = self.order(&JobKey::Restart, Version(String::new()), restart);
-        orders.insert(JobKey::Restart, restart);
+        let restart = self.order(&TaskKey::Restart, Version(String::new()), restart);
+        orders.insert(TaskKey::Restart, restart);
         orders
     }
 
-    /// Builds the order for a job. The order omits `task` while the job's retry delay is still running.
-    pub(super) fn order(&mut self, key: &JobKey, version: Version, task: Option<Task>) -> Order {
+    /// Builds the order for a task. The order omits `task` while the task's retry delay is still running.
+    pub(super) fn order(&mut self, key: &TaskKey, version: Version, task: Option<Task>) -> Order {
         // Never delay a `Task::Note`: it stores who stopped a workload, which no other process knows.
         let is_due = |task: &Task| {
             matches!(task, Task::Note { .. })
@@ -194,7 +194,7 @@ impl Agent {
             let task = Task::SyncHosts {
                 stack: stack.to_owned(),
             };
-            self.order(&JobKey::Hosts(stack.to_owned()), version, Some(task))
+            self.order(&TaskKey::Hosts(stack.to_owned()), version, Some(task))
         })
     }
 
@@ -255,7 +255,7 @@ impl Agent {
             limits,
             is_held,
             is_idle: !is_held && task.is_none(),
-            ..self.order(&JobKey::App(app.to_owned()), version, task)
+            ..self.order(&TaskKey::App(app.to_owned()), version, task)
         })
     }
 
@@ -344,7 +344,7 @@ impl Agent {
             || outlook.is_whole && (lacks_mark || has_old_status))
         {
             if outlook.is_whole {
-                self.schedule.reset(&JobKey::App(app.to_owned()));
+                self.schedule.reset(&TaskKey::App(app.to_owned()));
             }
             return None;
         }

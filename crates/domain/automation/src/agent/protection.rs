@@ -1,4 +1,4 @@
-//! Chooses the acting agent's jobs that protect data. None of them shares a key with the repairs of an app.
+//! Chooses the acting agent's tasks that protect data. None of them shares a key with the repairs of an app.
 
 use std::collections::BTreeMap;
 
@@ -11,16 +11,16 @@ use domain_spec::value::moment::Moment;
 
 use super::Agent;
 use super::order::Task;
-use super::schedule::JobKey;
+use super::schedule::TaskKey;
 
-/// A job's key, its version, and the work to start.
-pub(super) type Job = (JobKey, String, Option<Task>);
+/// A task's key, its version, and the work to start.
+pub(super) type KeyedTask = (TaskKey, String, Option<Task>);
 
 impl Agent {
-    pub(super) fn protection_jobs(&mut self, view: &FleetView<'_>) -> Vec<Job> {
+    pub(super) fn protection_tasks(&mut self, view: &FleetView<'_>) -> Vec<KeyedTask> {
         let changes = duty::autostart_changes(view);
-        let mut jobs = vec![(
-            JobKey::Autostart,
+        let mut tasks = vec![(
+            TaskKey::Autostart,
             String::new(),
             (!changes.is_empty()).then_some(Task::SetAutostart(changes)),
         )];
@@ -43,8 +43,8 @@ impl Agent {
                 operation::blocker(view.fleet, Kind::Retire, &[Target::Unit(&unit)], view.now)
                     .is_none()
             };
-            jobs.push((
-                JobKey::Retire(unit.clone()),
+            tasks.push((
+                TaskKey::Retire(unit.clone()),
                 String::new(),
                 (has_returned && may_retire()).then(|| task(Duty::Retire)),
             ));
@@ -57,8 +57,8 @@ impl Agent {
                     )
                 });
             let expired = expired.or_else(|| record?.late_freeze(view).cloned());
-            jobs.push((
-                JobKey::Thaw(unit.clone()),
+            tasks.push((
+                TaskKey::Thaw(unit.clone()),
                 String::new(),
                 expired.map(|freeze| task(Duty::Thaw(freeze))),
             ));
@@ -76,8 +76,8 @@ impl Agent {
                 let version = state
                     .is_some_and(|state| view::is_offline(view, &state.copy.to))
                     .to_string();
-                jobs.push((
-                    JobKey::Copy(unit.clone()),
+                tasks.push((
+                    TaskKey::Copy(unit.clone()),
                     version,
                     is_due.then(|| task(Duty::Copy)),
                 ));
@@ -105,7 +105,7 @@ impl Agent {
                 unit,
                 duty: Duty::Backup,
             });
-            jobs.push((JobKey::Backup(repository.clone()), String::new(), task));
+            tasks.push((TaskKey::Backup(repository.clone()), String::new(), task));
         }
         // A member that leaves the cluster takes its copies along, so a change of the members starts the check at once.
         let members = Vec::from_iter(
@@ -118,15 +118,15 @@ impl Agent {
             .data
             .values()
             .any(|(_, record)| record.standby.is_some());
-        jobs.push((
-            JobKey::CheckCopies,
+        tasks.push((
+            TaskKey::CheckCopies,
             format!("{members:?}"),
             has_copies.then_some(Task::CheckCopies),
         ));
-        jobs
+        tasks
     }
 
-    pub(super) fn scratch_jobs(&mut self, view: &FleetView<'_>) -> [Job; 2] {
+    pub(super) fn scratch_tasks(&mut self, view: &FleetView<'_>) -> [KeyedTask; 2] {
         let (mut test, mut sweep) = (None, None);
         // Incus neither creates nor deletes a bridge while a member is offline.
         if view.outages.is_empty() {
@@ -168,7 +168,7 @@ impl Agent {
                 }
             }
         }
-        [(JobKey::RestoreTest, test), (JobKey::Sweep, sweep)].map(|(key, work)| {
+        [(TaskKey::RestoreTest, test), (TaskKey::Sweep, sweep)].map(|(key, work)| {
             (
                 key,
                 String::new(),

@@ -14,7 +14,7 @@ use domain_workloads::rollout::grace::grace_period;
 
 use super::Agent;
 use super::order::{Order, Task};
-use super::schedule::JobKey;
+use super::schedule::TaskKey;
 
 /// The order of restarts, first to last. Exclusive apps come first, because other apps often depend on them.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -25,11 +25,11 @@ struct Turn {
 }
 
 impl Agent {
-    /// Returns the next restart in the fleet. `orders` has the other jobs, which take precedence.
+    /// Returns the next restart in the fleet. `orders` has the other tasks, which take precedence.
     pub(super) fn restart(
         &mut self,
         view: &FleetView<'_>,
-        orders: &BTreeMap<JobKey, Order>,
+        orders: &BTreeMap<TaskKey, Order>,
     ) -> Option<Task> {
         let mut due = Vec::new();
         for (app, seen) in view
@@ -38,7 +38,7 @@ impl Agent {
             .filter(|(_, seen)| seen.health.has_failure())
         {
             let order = orders
-                .get(&JobKey::App((*app).to_owned()))
+                .get(&TaskKey::App((*app).to_owned()))
                 .filter(|order| order.is_idle);
             if let Some((order, record)) = order.zip(view.fleet.apps.get(*app)) {
                 let is_open = |one: &&Workload| {

@@ -1,4 +1,4 @@
-//! Tracks when each of the agent's jobs may run again, based on the [`Action`] that the job last returned.
+//! Tracks when each of the agent's tasks may run again, based on the [`Action`] that the task last returned.
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -7,12 +7,12 @@ use domain_fleet::unit::Unit;
 
 use super::timers::Timers;
 
-/// The retry delays in seconds for a job that didn't finish its work. All further retries use the last delay.
+/// The retry delays in seconds for a task that didn't finish its work. All further retries use the last delay.
 const BACKOFF: [u64; 6] = [2, 10, 30, 60, 120, 300];
 
-/// Identifies a job. Jobs with different keys run concurrently, and never delay each other.
+/// Identifies a task. Tasks with different keys run concurrently, and never delay each other.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum JobKey {
+pub enum TaskKey {
     /// The rollouts and repairs of an app.
     App(String),
     /// The hosts files of a stack.
@@ -55,14 +55,14 @@ pub enum JobKey {
     Run(String),
 }
 
-/// A class of jobs that can run for hours. Each class gets only a part of the agent's jobs, so it never delays a repair.
+/// A class of tasks that can run for hours. Each class gets only a part of the agent's tasks, so it never delays a repair.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Background {
     Transfer,
     Run,
 }
 
-impl JobKey {
+impl TaskKey {
     pub fn background(&self) -> Option<Background> {
         match self {
             Self::Copy(_) | Self::Backup(_) => Some(Background::Transfer),
@@ -72,34 +72,34 @@ impl JobKey {
     }
 }
 
-/// The result of a job.
+/// The result of a task.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Action {
-    /// The job may run again as soon as a pass finds work for it.
+    /// The task may run again as soon as a pass finds work for it.
     AwaitChange,
-    /// The job may run again after this time, or earlier if its [`Version`] changes.
+    /// The task may run again after this time, or earlier if its [`Version`] changes.
     Requeue(Duration),
 }
 
-/// A job's inputs, such as its app's revision. When they change, the agent cancels the job and drops its retry delay.
+/// A task's inputs, such as its app's revision. When they change, the agent cancels the task and drops its retry delay.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Version(pub(crate) String);
 
 #[derive(Debug, Default)]
-pub struct Schedule(BTreeMap<JobKey, Requeued>);
+pub struct Schedule(BTreeMap<TaskKey, Requeued>);
 
 #[derive(Debug)]
 struct Requeued {
     version: Version,
-    /// How often the job has run with the inputs in `version`.
+    /// How often the task has run with the inputs in `version`.
     runs: usize,
     /// The uptime of the agent at which the next run may start.
     not_before: Duration,
 }
 
 impl Schedule {
-    /// Records the result of a job.
-    pub fn finish(&mut self, key: JobKey, version: Version, action: Action, uptime: Duration) {
+    /// Records the result of a task.
+    pub fn finish(&mut self, key: TaskKey, version: Version, action: Action, uptime: Duration) {
         if let Action::Requeue(delay) = action {
             let runs = self.get(&key, &version).map_or(0, |last| last.runs) + 1;
             self.0.insert(
@@ -113,27 +113,27 @@ impl Schedule {
         }
     }
 
-    /// Whether a job may start now. If not, schedules a pass for the time at which the job is due.
-    pub(super) fn is_due(&self, key: &JobKey, version: &Version, timers: &mut Timers) -> bool {
+    /// Whether a task may start now. If not, schedules a pass for the time at which the task is due.
+    pub(super) fn is_due(&self, key: &TaskKey, version: &Version, timers: &mut Timers) -> bool {
         self.get(key, version)
             .is_none_or(|last| timers.uptime_reached(last.not_before))
     }
 
-    /// Returns the delay to apply if the job's next run fails. The delay grows with each run.
-    pub(super) fn backoff(&self, key: &JobKey, version: &Version) -> Duration {
+    /// Returns the delay to apply if the task's next run fails. The delay grows with each run.
+    pub(super) fn backoff(&self, key: &TaskKey, version: &Version) -> Duration {
         let runs = self.get(key, version).map_or(0, |last| last.runs);
         Duration::from_secs(BACKOFF[runs.min(BACKOFF.len() - 1)])
     }
 
-    pub(super) fn reset(&mut self, key: &JobKey) {
+    pub(super) fn reset(&mut self, key: &TaskKey) {
         self.0.remove(key);
     }
 
-    pub(super) fn retain(&mut self, keep: impl Fn(&JobKey) -> bool) {
+    pub(super) fn retain(&mut self, keep: impl Fn(&TaskKey) -> bool) {
         self.0.retain(|key, _| keep(key));
     }
 
-    fn get(&self, key: &JobKey, version: &Version) -> Option<&Requeued> {
+    fn get(&self, key: &TaskKey, version: &Version) -> Option<&Requeued> {
         self.0.get(key).filter(|last| last.version == *version)
     }
 }
@@ -145,8 +145,8 @@ mod tests {
     #[test]
     fn a_requeue_delays_only_its_own_key_and_version() {
         let (app, hosts) = (
-            JobKey::App("web".to_owned()),
-            JobKey::Hosts("web".to_owned()),
+            TaskKey::App("web".to_owned()),
+            TaskKey::Hosts("web".to_owned()),
         );
         let [first, second] = ["1", "2"].map(|text| Version(text.to_owned()));
         let (mut schedule, mut timers) = (Schedule::default(), Timers::default());

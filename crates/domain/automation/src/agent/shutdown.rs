@@ -7,21 +7,25 @@ use domain_fleet::view::FleetView;
 
 use super::Agent;
 use super::order::{Order, Task};
-use super::schedule::{JobKey, Version};
+use super::schedule::{TaskKey, Version};
 use crate::shutdown;
 
 impl Agent {
-    /// Returns the only order during a shutdown. The agent cancels all other jobs.
+    /// Returns the only order during a shutdown. The agent cancels all other tasks.
     pub(super) fn shutdown_orders(
         &mut self,
         view: &FleetView<'_>,
         record: &ShutdownRecord,
-    ) -> BTreeMap<JobKey, Order> {
+    ) -> BTreeMap<TaskKey, Order> {
         let task = record
             .is_over(view)
             .then(|| Task::EndShutdown(shutdown::marks(record, view)));
-        let order = self.order(&JobKey::Shutdown, Version(record.since.0.to_string()), task);
-        [(JobKey::Shutdown, order)].into()
+        let order = self.order(
+            &TaskKey::Shutdown,
+            Version(record.since.0.to_string()),
+            task,
+        );
+        [(TaskKey::Shutdown, order)].into()
     }
 
     /// Incus names a person for the stops of a shutdown. That must not keep the workloads off afterwards.

@@ -18,7 +18,7 @@ use domain_workloads::rollout::{Inputs, placement};
 
 use super::Agent;
 use super::order::{Order, Task};
-use super::schedule::JobKey;
+use super::schedule::TaskKey;
 
 /// A replica stays this long after an attempt to move it, even if something has crowded the app again.
 const COOL_DOWN: Duration = Duration::from_secs(3600);
@@ -58,7 +58,7 @@ pub(crate) fn not_before(work: &RolloutRecord, workload: &Workload) -> Option<Mo
 
 impl Agent {
     /// Gives at most one app the task of recording a move. The app's next rollout executes it.
-    pub(super) fn spread(&mut self, view: &FleetView<'_>, orders: &mut BTreeMap<JobKey, Order>) {
+    pub(super) fn spread(&mut self, view: &FleetView<'_>, orders: &mut BTreeMap<TaskKey, Order>) {
         let is_enabled = view
             .fleet
             .agent_settings()
@@ -79,7 +79,7 @@ impl Agent {
             .iter()
             .filter(|_| is_enabled)
             .filter_map(|(app, seen)| {
-                let key = JobKey::App((*app).to_owned());
+                let key = TaskKey::App((*app).to_owned());
                 let record = view
                     .fleet
                     .apps

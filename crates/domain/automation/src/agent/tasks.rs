@@ -1,4 +1,4 @@
-//! Chooses the acting agent's jobs that belong to no single app: joins, reboots and the history.
+//! Chooses the acting agent's tasks that belong to no single app: joins, reboots and the history.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use domain_workloads::rollout::policy::Limits;
 
 use super::Agent;
 use super::order::{Order, Task};
-use super::schedule::{JobKey, Version};
+use super::schedule::{TaskKey, Version};
 use crate::reboot::may_begin_by_itself;
 
 impl Agent {
@@ -19,7 +19,7 @@ impl Agent {
         &mut self,
         view: &FleetView<'_>,
         limits: &Limits,
-    ) -> BTreeMap<JobKey, Order> {
+    ) -> BTreeMap<TaskKey, Order> {
         let mut tasks = Vec::new();
         for (member, entry) in view.fleet.pending_members() {
             let Some(settings) = view
@@ -40,28 +40,28 @@ impl Agent {
                 entry.revision, settings.joiner, settings.discover
             );
             tasks.push((
-                JobKey::Join(member.clone()),
+                TaskKey::Join(member.clone()),
                 version,
                 Some(Task::Join(Box::new(join))),
             ));
         }
-        tasks.extend(self.protection_jobs(view));
-        tasks.extend(self.scratch_jobs(view));
-        tasks.extend(self.update_jobs(view));
-        tasks.extend(self.run_jobs(view));
-        tasks.push((JobKey::Reboot, String::new(), self.reboot_task(view)));
+        tasks.extend(self.protection_tasks(view));
+        tasks.extend(self.scratch_tasks(view));
+        tasks.extend(self.update_tasks(view));
+        tasks.extend(self.job_tasks(view));
+        tasks.push((TaskKey::Reboot, String::new(), self.reboot_task(view)));
         tasks.push((
-            JobKey::RebootCheck,
+            TaskKey::RebootCheck,
             String::new(),
             (view.fleet.reboot.is_none() && may_begin_by_itself(view)).then_some(Task::BeginReboot),
         ));
         let events = self.member_events(view, limits);
         tasks.push((
-            JobKey::History,
+            TaskKey::History,
             String::new(),
             (!events.is_empty()).then_some(Task::Log { events }),
         ));
-        let order = |(key, version, task): (JobKey, String, Option<Task>)| {
+        let order = |(key, version, task): (TaskKey, String, Option<Task>)| {
             let order = Order {
                 limits: limits.clone(),
                 ..self.order(&key, Version(version), task)

@@ -1,4 +1,4 @@
-//! Chooses the acting agent's jobs that look images up and update apps.
+//! Chooses the acting agent's tasks that look images up and update apps.
 
 use std::collections::BTreeMap;
 
@@ -7,12 +7,12 @@ use domain_fleet::view::FleetView;
 
 use super::Agent;
 use super::order::Task;
-use super::protection::Job;
-use super::schedule::JobKey;
+use super::protection::KeyedTask;
+use super::schedule::TaskKey;
 use crate::update::{self, Step};
 
 impl Agent {
-    pub(super) fn update_jobs(&mut self, view: &FleetView<'_>) -> Vec<Job> {
+    pub(super) fn update_tasks(&mut self, view: &FleetView<'_>) -> Vec<KeyedTask> {
         let fleet = view.fleet;
         let schedule = fleet.lookups.schedule(fleet, view.project).into_iter();
         let due = Vec::from_iter(
@@ -35,10 +35,10 @@ impl Agent {
         }
         let updates = tasks
             .into_iter()
-            .map(|(unit, task)| (JobKey::Update(unit), String::new(), task));
+            .map(|(unit, task)| (TaskKey::Update(unit), String::new(), task));
         updates
             .chain([(
-                JobKey::Lookups,
+                TaskKey::Lookups,
                 String::new(),
                 (!due.is_empty()).then_some(Task::LookUp(due)),
             )])

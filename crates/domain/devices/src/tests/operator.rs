@@ -1,7 +1,7 @@
 //! The documents that the records lead to, and what an apply waits for.
 
 use super::*;
-use crate::fleet::{App, Device, Fleet, Placement, Record};
+use crate::inventory::{App, Device, Inventory, Placement, Record};
 use crate::ownership::{Prior, Refusal};
 use crate::status::{Condition, Report, Status};
 use crate::wait::{Subject, Verdict};
@@ -17,13 +17,13 @@ fn record<T>(sequence: u64, settings: T) -> Stored<Record<T>> {
     )
 }
 
-fn room(name: &str) -> crate::fleet::Labels {
+fn room(name: &str) -> crate::inventory::Labels {
     [("room".to_owned(), name.to_owned())].into()
 }
 
 /// Returns a published fleet in which `web` runs on `pi`, and not on `shed`.
-fn fleet() -> Fleet {
-    let mut fleet = Fleet::default();
+fn fleet() -> Inventory {
+    let mut fleet = Inventory::default();
     for (name, label) in [("pi", "garage"), ("shed", "garden")] {
         fleet.devices.insert(
             name.to_owned(),
@@ -45,7 +45,7 @@ fn fleet() -> Fleet {
     fleet
 }
 
-fn publish(fleet: &mut Fleet, sequence: u64) {
+fn publish(fleet: &mut Inventory, sequence: u64) {
     for document in Vec::from_iter(fleet.outdated()) {
         fleet
             .documents
@@ -54,7 +54,7 @@ fn publish(fleet: &mut Fleet, sequence: u64) {
     assert_eq!(fleet.outdated().count(), 0);
 }
 
-fn contents(fleet: &Fleet, device: &str) -> (Vec<String>, Vec<String>) {
+fn contents(fleet: &Inventory, device: &str) -> (Vec<String>, Vec<String>) {
     let document = fleet.document(device).expect("a document");
     (
         document.apps.keys().cloned().collect(),
@@ -194,7 +194,7 @@ fn a_change_of_a_device_waits_only_for_the_apps_that_it_brings() {
 #[test]
 fn an_apply_repairs_a_restored_server_whose_clock_was_ahead() {
     let (mut restored, mut desired) = (fleet(), Desired::default());
-    let mut write = |fleet: &mut Fleet, time| {
+    let mut write = |fleet: &mut Inventory, time| {
         fleet.apps.get_mut("web").expect("web").revision = stored(time, ()).revision;
         publish(fleet, time);
         desired.update("pi", fleet.documents.get("pi"), Cause::Event);

@@ -1,16 +1,16 @@
 //! A model of the NATS server, with its backups.
 
 use domain_devices::document::{Content, Revision, Stored};
-use domain_devices::fleet::Fleet;
+use domain_devices::inventory::Inventory;
 use domain_devices::wait::Subject;
 use domain_spec::value::moment::Moment;
 
 #[derive(Default)]
 pub(crate) struct Server {
-    pub(crate) fleet: Fleet,
+    pub(crate) fleet: Inventory,
     sequence: u64,
     now: Moment,
-    backups: Vec<(Fleet, u64)>,
+    backups: Vec<(Inventory, u64)>,
 }
 
 impl Server {

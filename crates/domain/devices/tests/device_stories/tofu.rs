@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use domain_devices::document::Content;
-use domain_devices::fleet::{App, Device, Placement, Record};
+use domain_devices::inventory::{App, Device, Placement, Record};
 use domain_devices::ownership::{Prior, RecordState, Refusal};
 use domain_devices::report::Snapshot;
 use domain_devices::wait::Subject;

@@ -8,9 +8,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-/// The applications of IncusOS that are Incus itself.
-pub const INCUS_APPLICATIONS: [&str; 2] = ["incus", "incus-lts-7.0"];
-
 /// A document of the API, at `/os/1.0/system/<name>`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Section {
@@ -129,11 +126,6 @@ impl OsSettings {
         }
         self
     }
-}
-
-/// Whether Incus needs a restart after this change of a section. It learns only at its start whether there is a proxy.
-pub fn needs_restart(before: &Value, after: &Value) -> bool {
-    before["proxy"].is_null() != after["proxy"].is_null()
 }
 
 /// Removes the zero values of Go, which IncusOS leaves out in some places and adds in others.

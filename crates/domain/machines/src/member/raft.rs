@@ -2,12 +2,38 @@
 //! A join that has stopped half-way leaves its address there, and the next join from that address then fails too.
 
 use domain_fleet::member::address::parse_address;
+use domain_fleet::observation::{Status, Workload};
+
+use super::observation::Roles;
 
 /// The agent's command that removes a node. Incus allows that only on the leader's own socket.
 pub const REMOVE_RAFT_NODE: &str = "/sbin/remove-raft-node";
 
-/// Whether no listed member has the address.
-pub fn is_stale<'a>(address: &str, member_urls: impl IntoIterator<Item = &'a str>) -> bool {
+/// Returns the agent that can remove a node: the one on the leader. Each member comes with its roles.
+pub fn remover<'a, 'm>(
+    members: impl IntoIterator<Item = (&'m str, Roles)>,
+    agents: &'a [Workload],
+) -> Option<&'a Workload> {
+    let (leader, _) = members.into_iter().find(|(_, roles)| roles.leads)?;
+    agents
+        .iter()
+        .find(|one| one.status == Status::Running && one.member.as_deref() == Some(leader))
+}
+
+/// Refuses the address of a listed member.
+pub fn check_stale<'a>(
+    address: &str,
+    member_urls: impl IntoIterator<Item = &'a str>,
+) -> Result<(), String> {
+    if is_stale(address, member_urls) {
+        return Ok(());
+    }
+    Err(format!(
+        "expected an address that no member has, such as 192.168.1.212:8443, and got {address:?}"
+    ))
+}
+
+fn is_stale<'a>(address: &str, member_urls: impl IntoIterator<Item = &'a str>) -> bool {
     let parse = |text: &str| parse_address(text.trim_start_matches("https://")).ok();
     parse(address).is_some()
         && member_urls
@@ -17,7 +43,22 @@ pub fn is_stale<'a>(address: &str, member_urls: impl IntoIterator<Item = &'a str
 
 #[cfg(test)]
 mod tests {
+    use domain_spec::app::place::Place;
+
     use super::*;
+
+    #[test]
+    fn only_a_running_agent_on_the_leader_removes_a_node() {
+        let members = || {
+            [("m1", "database"), ("m2", "database-leader")]
+                .map(|(name, role)| (name, Roles::read(&[role.to_owned()])))
+        };
+        let mut agents =
+            ["m1", "m2"].map(|member| Workload::running(member, Place::FIRST, Some(member)));
+        assert_eq!(remover(members(), &agents), Some(&agents[1]));
+        agents[1].status = Status::Stopped;
+        assert_eq!(remover(members(), &agents), None);
+    }
 
     #[test]
     fn the_node_of_a_member_is_never_stale() {

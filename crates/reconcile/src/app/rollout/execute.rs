@@ -13,12 +13,12 @@ pub(crate) mod unguarded;
 use std::collections::BTreeMap;
 
 use domain_fleet::observation::network::Nic;
-use domain_fleet::volume_config;
 use domain_protection::lost::{self, OnLoss};
 use domain_spec::app::device::address::split_addresses;
 use domain_spec::app::place::Place;
-use domain_spec::app::{AppSpec, AppType, Strategy, Volume, VolumeClass, key};
+use domain_spec::app::{AppSpec, AppType, Strategy, Volume, key};
 use domain_workloads::render::{Files, RenderContext, render};
+use domain_workloads::rollout::new_volume::NewVolume;
 use domain_workloads::rollout::step::{AttachedVolume, Step, StepOutput, without_volume};
 use incus::Request;
 use incus::instance::{self, InstancePost, Source};
@@ -286,16 +286,10 @@ impl Template<'_> {
             lost::check_is_new(&*store::read_fleet(cluster).await?, self.spec, volume)
                 .map_err(Error::refused)?;
         }
-        let mut config =
-            volume_config::of_app(self.spec, place, volume, declared, &cluster.project);
-        config.extend(volume_config::of_pool(
-            pool,
-            &*Box::pin(preflight::known_facts(cluster)).await?,
-        ));
-        let request = volume::create(pool, name, &config).project(&self.fence.cluster().project);
-        // Volumes in a shared pool belong to no member, so the request takes no target.
-        let member = member.filter(|_| declared.class == VolumeClass::Local);
-        self.fence.send(on(request, member)).await?;
+        let facts = Box::pin(preflight::known_facts(cluster)).await?;
+        let new = NewVolume::new(self.spec, place, member, volume, declared, pool, &facts);
+        let request = volume::create(pool, name, &new.config).project(&cluster.project);
+        self.fence.send(on(request, new.member)).await?;
         Ok(())
     }
 

@@ -4,10 +4,10 @@
 use proptest::prelude::*;
 
 use super::tests::fleet;
-use super::{Fleet, check};
+use super::{Declarations, check};
 
 /// Generates a small fleet in which conflicts are likely, and a copy of it with some values unknown.
-fn any_fleet() -> impl Strategy<Value = (Fleet, Fleet)> {
+fn any_fleet() -> impl Strategy<Value = (Declarations, Declarations)> {
     let value = |values: &'static [&'static str]| prop::sample::select(values);
     let machine = (
         value(&["a", "b"]),

@@ -8,7 +8,7 @@ use domain_spec::value::issue::{Issue, Step};
 
 use super::machines::check_unique_names;
 use super::ports::{self, Listener};
-use super::{App, Fleet, Position, duplicates, entries};
+use super::{App, Declarations, Position, duplicates, entries};
 
 /// An app whose name is known, and its position in the input.
 struct NamedApp<'a> {
@@ -17,7 +17,7 @@ struct NamedApp<'a> {
     app: &'a App,
 }
 
-pub(super) fn check(fleet: &Fleet, issues: &mut Vec<Issue>) {
+pub(super) fn check(fleet: &Declarations, issues: &mut Vec<Issue>) {
     let all: Vec<(Position<'_>, &App)> = entries("apps", &fleet.apps).collect();
     let names = all.iter().map(|(place, app)| (*place, &app.name));
     check_unique_names("app", names, issues);
@@ -129,7 +129,7 @@ fn check_name_lengths(apps: &[NamedApp<'_>], machines: &BTreeSet<&str>, issues: 
 
 /// Checks that each app's `primary` is a declared machine.
 fn check_primaries(
-    fleet: &Fleet,
+    fleet: &Declarations,
     apps: &[NamedApp<'_>],
     machines: &BTreeSet<&str>,
     issues: &mut Vec<Issue>,

@@ -16,7 +16,7 @@ pub type Entries<T> = Given<Vec<(Step, Given<T>)>>;
 
 /// The declared resources, reduced to the attributes that can conflict.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Fleet {
+pub struct Declarations {
     pub networks: Entries<Network>,
     pub machines: Entries<Machine>,
     pub apps: Entries<App>,
@@ -64,7 +64,7 @@ pub struct CheckResult {
 }
 
 /// Finds all conflicts. Skips unknown values. Also skips malformed values, because each resource validates its own.
-pub fn check(fleet: &Fleet) -> CheckResult {
+pub fn check(fleet: &Declarations) -> CheckResult {
     let mut issues = Vec::new();
     machines::check(fleet, &mut issues);
     apps::check(fleet, &mut issues);
@@ -75,7 +75,7 @@ pub fn check(fleet: &Fleet) -> CheckResult {
     }
 }
 
-impl Fleet {
+impl Declarations {
     fn is_listed(&self) -> bool {
         entries_are_known(&self.networks, |_| true)
             && entries_are_known(&self.machines, |_| true)

@@ -81,11 +81,11 @@ fn app(text: &str) -> (Step, Given<App>) {
     (key, Given::Known(app))
 }
 
-pub(super) fn fleet(networks: &[&str], machines: &[&str], apps: &[&str]) -> Fleet {
+pub(super) fn fleet(networks: &[&str], machines: &[&str], apps: &[&str]) -> Declarations {
     let networks = networks.iter().map(|text| network(text)).collect();
     let machines = machines.iter().map(|text| machine(text)).collect();
     let apps = apps.iter().map(|text| app(text)).collect();
-    Fleet {
+    Declarations {
         networks: Given::Known(networks),
         machines: Given::Known(machines),
         apps: Given::Known(apps),
@@ -93,7 +93,7 @@ pub(super) fn fleet(networks: &[&str], machines: &[&str], apps: &[&str]) -> Flee
 }
 
 /// Asserts that the n-th issue, printed as `path: summary. detail`, contains all texts in `parts[n]`.
-fn expect(fleet: &Fleet, parts: &[&[&str]]) {
+fn expect(fleet: &Declarations, parts: &[&[&str]]) {
     let issues = check(fleet).issues;
     let told: Vec<String> = issues.iter().map(ToString::to_string).collect();
     assert_eq!(told.len(), parts.len(), "{told:#?}");
@@ -140,7 +140,7 @@ fn a_valid_fleet_has_no_issues() {
         }
     );
     assert_eq!(
-        check(&Fleet::default()),
+        check(&Declarations::default()),
         CheckResult {
             issues: Vec::new(),
             listed,
@@ -435,9 +435,9 @@ fn unknown_values_make_the_result_incomplete() {
             "{kind} {entry}"
         );
     }
-    let mut open = Fleet {
+    let mut open = Declarations {
         machines: Given::Unknown,
-        ..Fleet::default()
+        ..Declarations::default()
     };
     assert!(!check(&open).complete && !check(&open).listed);
     open.machines = Given::Known(vec![(Step::Index(0), Given::Unknown)]);

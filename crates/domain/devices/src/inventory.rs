@@ -68,7 +68,7 @@ impl Placement {
 pub type Records<T> = BTreeMap<String, Stored<Record<T>>>;
 
 #[derive(Clone, Default)]
-pub struct Fleet {
+pub struct Inventory {
     pub devices: Records<Device>,
     pub apps: Records<App>,
     /// What each device can read now.
@@ -76,7 +76,7 @@ pub struct Fleet {
     pub statuses: BTreeMap<String, Stored<Status>>,
 }
 
-/// Adds a record that is not stored yet, for [`Fleet::problems`].
+/// Adds a record that is not stored yet, for [`Inventory::problems`].
 pub fn propose<T>(records: &mut Records<T>, name: &str, record: Record<T>) {
     let revision = Revision {
         sequence: u64::MAX,
@@ -91,7 +91,7 @@ pub fn propose<T>(records: &mut Records<T>, name: &str, record: Record<T>) {
     );
 }
 
-impl Fleet {
+impl Inventory {
     /// Returns the apps of a device, each with its revision.
     pub fn apps_of<'a>(
         &'a self,

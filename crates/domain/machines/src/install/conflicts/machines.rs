@@ -6,9 +6,9 @@ use core::net::Ipv4Addr;
 use domain_spec::value::issue::Issue;
 use domain_spec::value::mac::Mac;
 
-use super::{Fleet, Machine, Network, Position, duplicates, entries};
+use super::{Declarations, Machine, Network, Position, duplicates, entries};
 
-pub(super) fn check(fleet: &Fleet, issues: &mut Vec<Issue>) {
+pub(super) fn check(fleet: &Declarations, issues: &mut Vec<Issue>) {
     let networks = entries("networks", &fleet.networks);
     let networks: Vec<(Position<'_>, &Network)> = networks.collect();
     let machines = entries("machines", &fleet.machines);
@@ -95,7 +95,11 @@ fn network_of(machine: &Machine) -> Option<&str> {
 }
 
 /// Checks that exactly one machine has the role `bootstrap`, if any machine has a role.
-fn bootstraps(fleet: &Fleet, machines: &[(Position<'_>, &Machine)], issues: &mut Vec<Issue>) {
+fn bootstraps(
+    fleet: &Declarations,
+    machines: &[(Position<'_>, &Machine)],
+    issues: &mut Vec<Issue>,
+) {
     let has = |machine: &Machine, role: &str| machine.role.known().is_some_and(|own| own == role);
     let of_role = |role: &'static str| {
         let machines = machines

@@ -1,4 +1,4 @@
-//! Runs each job in a task of its own, so that an error, a panic or a long wait affects no other job.
+//! Runs each of the agent's tasks in a Tokio task, so that an error, a panic or a long wait affects no other task.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use domain_automation::agent::order::{Order, Task};
 use domain_automation::agent::outcomes::Outcomes;
-use domain_automation::agent::schedule::{Action, JobKey, Version};
+use domain_automation::agent::schedule::{Action, TaskKey, Version};
 use domain_fleet::observation::Workload;
 use domain_workloads::rollout::policy::{Limits, Scope};
 use reconcile::agent::{self, Acting, Nic, Tunnels};
@@ -16,14 +16,14 @@ use tokio::sync::watch;
 use tokio::task::{Id, JoinSet};
 use tokio_util::sync::CancellationToken;
 
-const MAX_JOBS: usize = 64;
-/// The limit for each class of background jobs.
-const MAX_BACKGROUND_JOBS: usize = 16;
+const MAX_TASKS: usize = 64;
+/// The limit for each class of background tasks.
+const MAX_BACKGROUND_TASKS: usize = 16;
 
-/// The running jobs. Dropping this aborts them.
-pub(crate) struct Jobs {
-    running: BTreeMap<JobKey, Job>,
-    tasks: JoinSet<Action>,
+/// The running tasks. Dropping this aborts them.
+pub(crate) struct Tasks {
+    running: BTreeMap<TaskKey, RunningTask>,
+    spawned: JoinSet<Action>,
     pub(crate) nic: Arc<Nic>,
     pub(crate) tunnels: Arc<Tunnels>,
     member_changes: Arc<reconcile::member::Changes>,
@@ -31,22 +31,22 @@ pub(crate) struct Jobs {
     pub(crate) outcomes: watch::Sender<Outcomes>,
 }
 
-struct Job {
+struct RunningTask {
     id: Id,
     version: Version,
-    /// The scope of the job's rollout. `None` if the job is not a rollout.
+    /// The scope of the task's rollout. `None` if the task is not a rollout.
     scope: Option<Scope>,
-    /// How long to wait before the job runs again if it panics.
+    /// How long to wait before the task runs again if it panics.
     backoff: Duration,
     limits: watch::Sender<Limits>,
     stop: CancellationToken,
 }
 
-impl Jobs {
+impl Tasks {
     pub(crate) fn new(polls: Polls) -> Self {
         Self {
             running: BTreeMap::new(),
-            tasks: JoinSet::new(),
+            spawned: JoinSet::new(),
             nic: Arc::default(),
             tunnels: Arc::default(),
             member_changes: Arc::default(),
@@ -55,24 +55,24 @@ impl Jobs {
         }
     }
 
-    /// Applies `orders`: updates the limits of running jobs, stops outdated jobs, and starts new jobs. `lead` is the
+    /// Applies `orders`: updates the limits of running tasks, stops outdated tasks, and starts new tasks. `lead` is the
     /// `N` of the profile `lead.r<N>` that names this agent as the acting agent.
     pub(crate) fn update(
         &mut self,
         cluster: &Cluster,
         lead: u64,
         own: &Workload,
-        mut orders: BTreeMap<JobKey, Order>,
+        mut orders: BTreeMap<TaskKey, Order>,
     ) {
-        for (key, job) in &self.running {
+        for (key, task) in &self.running {
             match orders.remove(key) {
                 Some(order)
-                    if order.version == job.version
-                        && !job.scope.is_some_and(|scope| order.ends(scope)) =>
+                    if order.version == task.version
+                        && !task.scope.is_some_and(|scope| order.ends(scope)) =>
                 {
-                    job.limits.send_replace(order.limits);
+                    task.limits.send_replace(order.limits);
                 }
-                _ => job.stop.cancel(),
+                _ => task.stop.cancel(),
             }
         }
         let new = orders
@@ -84,8 +84,8 @@ impl Jobs {
                 .keys()
                 .filter(|other| other.background() == key.background())
                 .count();
-            if self.running.len() == MAX_JOBS
-                || key.background().is_some() && background == MAX_BACKGROUND_JOBS
+            if self.running.len() == MAX_TASKS
+                || key.background().is_some() && background == MAX_BACKGROUND_TASKS
             {
                 continue;
             }
@@ -104,11 +104,11 @@ impl Jobs {
                 polls: self.polls.clone(),
                 outcomes: self.outcomes.clone(),
             };
-            let run = agent::run_job(cluster.clone(), acting, task, order.backoff, stop.clone());
-            let id = self.tasks.spawn(run).id();
+            let run = agent::run_task(cluster.clone(), acting, task, order.backoff, stop.clone());
+            let id = self.spawned.spawn(run).id();
             self.running.insert(
                 key,
-                Job {
+                RunningTask {
                     id,
                     version: order.version,
                     scope,
@@ -125,24 +125,27 @@ impl Jobs {
         if self
             .running
             .keys()
-            .all(|key| !matches!(key, JobKey::App(_) | JobKey::Move(_) | JobKey::Reboot))
+            .all(|key| !matches!(key, TaskKey::App(_) | TaskKey::Move(_) | TaskKey::Reboot))
             && let Err(error) = self.tunnels.close(cluster, own).await
         {
             tracing::debug!("{}", error.describe());
         }
     }
 
-    /// Waits for the next job to end. Returns `None` at once if none is running.
-    pub(crate) async fn next(&mut self) -> Option<(JobKey, Version, Action)> {
-        let (id, action) = match self.tasks.join_next_with_id().await? {
+    /// Waits for the next task to end. Returns `None` at once if none is running.
+    pub(crate) async fn next(&mut self) -> Option<(TaskKey, Version, Action)> {
+        let (id, action) = match self.spawned.join_next_with_id().await? {
             Ok((id, action)) => (id, Some(action)),
             Err(panic) => (panic.id(), None),
         };
-        let (key, job) = self.running.extract_if(.., |_, job| job.id == id).next()?;
+        let (key, task) = self
+            .running
+            .extract_if(.., |_, task| task.id == id)
+            .next()?;
         Some((
             key,
-            job.version,
-            action.unwrap_or(Action::Requeue(job.backoff)),
+            task.version,
+            action.unwrap_or(Action::Requeue(task.backoff)),
         ))
     }
 }

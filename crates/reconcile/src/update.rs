@@ -7,6 +7,7 @@ use domain_fleet::store::update::{Pending, UpdateRecord};
 use domain_fleet::store::{AppRecord, Fleet};
 use domain_protection::failed_upgrade;
 use domain_spec::app::AppSpec;
+use domain_spec::app::noun::Noun;
 use incus::image_server;
 
 use crate::app::preflight;
@@ -157,7 +158,14 @@ impl Update<'_> {
         )?;
         check_volumes(&spec, self.spec, &facts).map_err(Error::refused)?;
         let issues = retry_transient(|| {
-            preflight::check(cluster, &spec, &record.work, &facts, &seen.listing)
+            preflight::check(
+                cluster,
+                &spec,
+                Noun::App,
+                &record.work,
+                &facts,
+                &seen.listing,
+            )
         })
         .await?;
         Error::unless_empty(&spec.name, issues)?;

@@ -11,6 +11,7 @@ pub mod health;
 pub mod keys;
 mod kind;
 pub mod mount;
+pub mod noun;
 pub mod oci;
 mod permissions;
 pub mod place;

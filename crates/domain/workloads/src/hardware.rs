@@ -99,7 +99,7 @@ pub(crate) fn check(spec: &AppSpec, seen: &Observation) -> Option<Issue> {
         .member()
         .and_then(|member| seen.lacking.get_key_value(member))
     {
-        let detail = "Choose a member that has it, for the app or its stack, or correct the device. `incus info --resources --target MEMBER` lists the hardware.";
+        let detail = "Choose a member that has it, for the workload or its stack, or correct the device. `incus info --resources --target MEMBER` lists the hardware.";
         return Some(issue(
             format!("Member {member} doesn't have the device {device}"),
             device,

@@ -23,6 +23,7 @@ use domain_fleet::facts::Facts;
 use domain_fleet::observation::Observation;
 use domain_fleet::store::rollout_record::RolloutRecord;
 use domain_spec::app::AppSpec;
+use domain_spec::app::noun::Noun;
 use domain_spec::value::issue::Issue;
 
 pub use exclusive::{is_exclusive, occupied_members};
@@ -37,6 +38,7 @@ pub use volumes::check_foreign_volumes;
 /// The caller has read `observation` and `facts` at the same time.
 pub fn check(
     spec: &AppSpec,
+    noun: Noun,
     facts: &Facts,
     observation: &Observation,
     work: &RolloutRecord,
@@ -45,7 +47,7 @@ pub fn check(
     if facts.project_config.is_none() {
         return issues;
     }
-    issues.extend(unsupported(spec, &facts.server));
+    issues.extend(unsupported(spec, noun, &facts.server));
     features::check_low_level(spec, facts, &mut issues);
     issues.extend(facts.forbidden_targeting());
     issues.extend(spec.check_image_healthcheck());

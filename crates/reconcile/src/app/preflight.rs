@@ -12,6 +12,7 @@ use domain_fleet::observation::network::Bridge;
 use domain_fleet::store::rollout_record::RolloutRecord;
 use domain_spec::app::AppSpec;
 use domain_spec::app::device::Devices;
+use domain_spec::app::noun::Noun;
 use domain_spec::value::issue::Issue;
 use domain_workloads::{adoption, preflight, rollout};
 use incus::{cluster, instance, network, profile, project, storage};
@@ -27,6 +28,7 @@ use crate::stack;
 pub(crate) async fn check(
     cluster: &Cluster,
     spec: &AppSpec,
+    noun: Noun,
     work: &RolloutRecord,
     facts: &Facts,
     listing: &Listing,
@@ -50,8 +52,9 @@ pub(crate) async fn check(
     }
     facts.annotate(spec, &mut observation);
     super::hardware::annotate(cluster, spec, facts, &mut observation).await;
-    let (spec, of_stack) = &Box::pin(stack::app::check(cluster, spec, facts, &observation)).await?;
-    let mut issues = preflight::check(spec, facts, &observation, work);
+    let (spec, of_stack) =
+        &Box::pin(stack::app::check(cluster, spec, noun, facts, &observation)).await?;
+    let mut issues = preflight::check(spec, noun, facts, &observation, work);
     issues.retain(|issue| !stack::app::is_about_placement(spec, issue));
     issues.extend_from_slice(of_stack);
     issues.extend(preflight::check_foreign_volumes(

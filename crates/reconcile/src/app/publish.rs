@@ -16,6 +16,7 @@ use domain_fleet::unit::Unit;
 use domain_protection::lost::OnLoss;
 use domain_protection::moves::pin::app_with_member_of_data;
 use domain_protection::upgrade;
+use domain_spec::app::noun::Noun;
 use domain_spec::app::oci::{ProcessModel, home};
 use domain_spec::app::secret::{self, PreviousRevision, ResolvedSecrets, Secrets};
 use domain_spec::app::{AppSpec, AppType, Check, agent, file};
@@ -255,8 +256,10 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<Prepared, E
     let choice = home::earlier_choice(live_spec(fleet, &spec.name), &workloads, wanted.is_new);
     spec.image.config = image_config(cluster, &spec, &before, choice).await?;
     spec.image.passes_home = home::choose(&spec.image, choice);
-    let mut issues =
-        retry_transient(|| preflight::check(cluster, &spec, &before.work, &facts, listing)).await?;
+    let mut issues = retry_transient(|| {
+        preflight::check(cluster, &spec, Noun::App, &before.work, &facts, listing)
+    })
+    .await?;
     for check in [
         file::check_secrets,
         domain_spec::app::share::password::check,

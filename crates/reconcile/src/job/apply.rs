@@ -8,10 +8,10 @@ use domain_fleet::job::JobRecord;
 use domain_fleet::job::record::{Run, Trigger};
 use domain_fleet::store::entry::{Applied, Entry, Executor, Kind, ResumeInfo, RevisionName};
 use domain_fleet::store::rollout_record::RolloutRecord;
+use domain_spec::app::noun::Noun;
 use domain_spec::app::oci::home;
 use domain_spec::app::secret::{self, Secrets};
 use domain_spec::app::{AppSpec, file};
-use domain_spec::job::declared::about_job;
 use domain_spec::job::{Action, JobSpec};
 use domain_spec::value::moment::Moment;
 use domain_workloads::process_model;
@@ -183,8 +183,7 @@ async fn prepare(cluster: &Cluster, wanted: &ApplyRequest) -> Result<(JobSpec, S
         let choice =
             predecessor.and_then(|one| home::earlier_choice(Some(one.spec), &[], wanted.is_new));
         **container = resolve_image(cluster, (**container).clone(), choice).await?;
-        let found = Box::pin(check_container(cluster, container, &snapshot)).await?;
-        issues.extend(found.into_iter().map(about_job));
+        issues.extend(Box::pin(check_container(cluster, container, &snapshot)).await?);
     }
     if issues.is_empty() {
         Ok((spec, secrets))
@@ -226,9 +225,10 @@ async fn check_container(
         retry_transient(|| preflight::facts(cluster)).await?,
         RolloutRecord::default(),
     );
-    let mut issues =
-        retry_transient(|| preflight::check(cluster, spec, &work, &facts, &snapshot.listing))
-            .await?;
+    let mut issues = retry_transient(|| {
+        preflight::check(cluster, spec, Noun::Job, &work, &facts, &snapshot.listing)
+    })
+    .await?;
     issues.extend(domain_protection::admit::check_app_in_fleet(
         spec,
         &snapshot.fleet,

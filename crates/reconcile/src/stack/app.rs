@@ -3,6 +3,7 @@
 use domain_fleet::facts::Facts;
 use domain_fleet::observation::Observation;
 use domain_fleet::store::rollout_record::RolloutRecord;
+use domain_spec::app::noun::Noun;
 use domain_spec::app::{AppSpec, Extension};
 use domain_spec::stack::StackSpec;
 use domain_spec::value::issue::{Issue, Step};
@@ -25,6 +26,7 @@ use crate::store;
 pub(crate) async fn check(
     cluster: &Cluster,
     spec: &AppSpec,
+    noun: Noun,
     facts: &Facts,
     seen: &Observation,
 ) -> Result<(AppSpec, Vec<Issue>), Error> {
@@ -40,7 +42,7 @@ pub(crate) async fn check(
     if !spec.stack_volumes.is_empty() {
         observed = observe::volumes(cluster, name).await?;
     }
-    let issues = apps::preflight(spec, stack, &fleet, facts, (&observed, seen));
+    let issues = apps::preflight(spec, noun, stack, &fleet, facts, (&observed, seen));
     Ok((spec.placed_in(stack), issues))
 }
 

@@ -11,6 +11,7 @@ use domain_spec::app::declared::{
     DeclaredPlacement, DeclaredReload, DeclaredService, DeclaredShare, DeclaredTcp, DeclaredTmpfs,
     DeclaredVolume, DeclaredWorkload,
 };
+use domain_spec::app::noun::Noun;
 use domain_spec::app::secret::{Secret, SecretMap, Secrets};
 use domain_spec::value::given::Given;
 use tfplugin::Value;
@@ -19,6 +20,7 @@ use crate::given::{flag, given, list, text, texts, whole};
 
 pub(in crate::resources) fn declared(object: &Value) -> Declared {
     Declared {
+        noun: Noun::App,
         name: text(object.attr("name")),
         r#type: text(object.attr("type")),
         replicas: text(object.attr("replicas")),

@@ -3,6 +3,7 @@
 use core::time::Duration;
 
 use domain_spec::app::AppSpec;
+use domain_spec::app::noun::Noun;
 use domain_spec::image::{Track, expiry_warning};
 use domain_workloads::preflight::image_volumes::{Loss, losses};
 use domain_workloads::preflight::{changed_mounts, process, unsupported};
@@ -89,7 +90,7 @@ async fn features(cluster: &Cluster, spec: &AppSpec) -> Option<Diagnostics> {
         return None;
     }
     let server = preflight::server_info(cluster).await.ok()?;
-    Some(diagnose::issues(&unsupported(spec, &server)))
+    Some(diagnose::issues(&unsupported(spec, Noun::App, &server)))
 }
 
 async fn project(cluster: &Cluster, spec: &AppSpec) -> Option<Diagnostics> {

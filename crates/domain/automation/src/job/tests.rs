@@ -2,7 +2,7 @@
 
 use domain_fleet::job::exec::Progress;
 use domain_fleet::job::record::{Output, Run};
-use domain_spec::app::declared::{Declared, DeclaredImage, SpecError};
+use domain_spec::app::declared::{Declared, DeclaredImage, DeclaredPlacement, SpecError};
 use domain_spec::job::Schedule;
 use domain_spec::job::declared::{DeclaredExec, DeclaredJob};
 use domain_spec::value::given::Given;
@@ -186,5 +186,27 @@ fn a_schedule_that_a_crontab_reads_otherwise_gets_a_warning_and_keeps_its_days()
     assert!(Schedule::warning("0 3 */2 * MON").is_some());
     for clear in [both, same, "0 3 */2 * *", "*/5 3 1 * 1", "@daily"] {
         assert_eq!(Schedule::warning(clear), None, "{clear}");
+    }
+}
+
+#[test]
+fn the_checks_of_apps_call_a_job_a_job() {
+    let mut job = container();
+    job.container.name = known("An app name");
+    job.container.stack = known("wiki");
+    job.container.placement = Given::Known(DeclaredPlacement {
+        member: known("m1"),
+        ..DeclaredPlacement::default()
+    });
+    let Err(SpecError::Refused(issues)) = job.spec() else {
+        panic!("the job is valid")
+    };
+    let text = String::from_iter(issues.iter().map(ToString::to_string));
+    for part in [
+        "job name",
+        "\"An app name\"",
+        "A job in a stack can't have a placement. The job runs",
+    ] {
+        assert!(text.contains(part), "{part}: {text}");
     }
 }

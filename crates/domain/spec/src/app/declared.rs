@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::AppSpec;
 use crate::agent::DeclaredAgentSettings;
+use crate::app::noun::Noun;
 use crate::value::given::Given;
 use crate::value::issue::{Issue, attribute};
 use crate::value::name;
@@ -48,6 +49,8 @@ pub const MAX_REPLICAS: u32 = 999;
 /// The attributes of `homelab_app` as the user wrote them, before validation.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Declared {
+    /// What the messages call the resource.
+    pub noun: Noun,
     pub name: Given<String>,
     pub r#type: Given<String>,
     pub replicas: Given<String>,
@@ -303,7 +306,7 @@ impl Declared {
 
     fn read_name(&self, issues: &mut Vec<Issue>) -> Option<String> {
         let text = self.name.known()?;
-        issues.extend(name::issue(attribute("name"), "app", text));
+        issues.extend(name::issue(attribute("name"), self.noun.as_str(), text));
         Some(text.clone())
     }
 }

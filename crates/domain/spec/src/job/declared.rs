@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use super::{Action, Exec, JobSpec, Schedule};
 use crate::app::declared::{Declared, GivenMap, SpecError};
+use crate::app::noun::Noun;
 use crate::app::{AppType, Owner};
 use crate::value::calendar::zone_advice;
 use crate::value::given::Given;
@@ -80,6 +81,7 @@ impl DeclaredJob {
 
     fn read_container(&self, issues: &mut Vec<Issue>) -> Option<Action> {
         let declared = Declared {
+            noun: Noun::Job,
             r#type: Given::Known(AppType::GenericExclusive.name().to_owned()),
             replicas: Given::Known("1".to_owned()),
             ..self.container.clone()
@@ -88,7 +90,7 @@ impl DeclaredJob {
             Ok(spec) => spec,
             Err(SpecError::Unknown) => return None,
             Err(SpecError::Refused(found)) => {
-                issues.extend(found.into_iter().map(about_job));
+                issues.extend(found);
                 return None;
             }
         };
@@ -206,28 +208,4 @@ impl DeclaredJob {
 /// Whether `word` can name a program, and is no whole command line.
 fn is_program(word: &str) -> bool {
     !word.is_empty() && !word.contains(if word.starts_with('/') { " -" } else { " " })
-}
-
-/// Rewords an issue from the checks that jobs share with apps. It leaves the user's quoted text alone.
-pub fn about_job(issue: Issue) -> Issue {
-    let reword = |text: &str| {
-        let parts = text.split('"').enumerate().map(|(index, part)| {
-            let phrases = [
-                ("The app ", "The job "),
-                ("the app ", "the job "),
-                ("the app's ", "the job's "),
-                ("An app ", "A job "),
-                ("app name", "job name"),
-                ("remove `from_stack`", "remove the volume"),
-            ];
-            let phrases = phrases.into_iter().filter(|_| index % 2 == 0);
-            phrases.fold(part.to_owned(), |part, (app, job)| part.replace(app, job))
-        });
-        Vec::from_iter(parts).join("\"")
-    };
-    Issue {
-        summary: reword(&issue.summary),
-        detail: reword(&issue.detail),
-        ..issue
-    }
 }

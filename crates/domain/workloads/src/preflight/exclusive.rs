@@ -78,7 +78,7 @@ pub(super) fn check(
                 )
             }
             _ if free < needed => format!(
-                "The app needs {needed} members, but the port is free on only {free} of {} eligible members.",
+                "The workloads need {needed} members, but the port is free on only {free} of {} eligible members.",
                 members.len()
             ),
             _ => continue,

@@ -1,6 +1,7 @@
 //! Checks a declaration against the version of Incus and the restrictions of the project.
 
 use domain_fleet::facts::{Facts, ServerInfo};
+use domain_spec::app::noun::Noun;
 use domain_spec::app::{AppSpec, Extension, Replicas};
 use domain_spec::value::issue::{Issue, Step, attribute, element};
 
@@ -9,7 +10,7 @@ use crate::render::files::hidden_files;
 
 /// Reports the settings that this server doesn't support. This check can run during a plan, because it depends only on
 /// the Incus version and on whether Incus is clustered, and an apply changes neither.
-pub fn unsupported(spec: &AppSpec, server: &ServerInfo) -> Vec<Issue> {
+pub fn unsupported(spec: &AppSpec, noun: Noun, server: &ServerInfo) -> Vec<Issue> {
     let lacks = |path: Vec<Step>, what: &str, extension: Extension| {
         (!server.extensions.contains(extension.name)).then(|| {
             Issue::new(
@@ -42,7 +43,7 @@ pub fn unsupported(spec: &AppSpec, server: &ServerInfo) -> Vec<Issue> {
         issues.extend(local.map(|(name, mount)| {
             Issue::new(
                 element("mounts", name),
-                "An app with a mount needs a member",
+                format!("{} with a mount needs a member", noun.indefinite()),
                 format!(
                     "The folder {} is local to each member. Set `placement = {{ member = \"…\" }}`, or set `same_everywhere = true` if all members see the same folder.",
                     mount.source

@@ -103,7 +103,7 @@ fn check_required_limits(
             path,
             format!("The project {:?} demands {what}", facts.project),
             format!(
-                "The project has a `{limit}`, so Incus requires {what}. Set that value in the app or in a profile. Nothing was changed."
+                "The project has a `{limit}`, so Incus requires {what}. Set that value in the declaration or in a profile. Nothing was changed."
             ),
         ));
     };

@@ -131,7 +131,7 @@ fn pool<'a>(
             issues.push(Issue::new(
                 path,
                 format!("The storage pool {name:?} is not ready"),
-                format!("The app needs the pool for {what}. `incus storage show {name}` shows the pool's status. In a \
+                format!("The workload needs the pool for {what}. `incus storage show {name}` shows the pool's status. In a \
                     cluster, create the pool on every member first."),
             ));
             None
@@ -142,7 +142,7 @@ fn pool<'a>(
                 path,
                 format!("The storage pool {name:?} does not exist"),
                 format!(
-                    "The app needs it for {what}. The cluster has these storage pools: {}.",
+                    "The workload needs it for {what}. The cluster has these storage pools: {}.",
                     list(&there)
                 ),
             ));

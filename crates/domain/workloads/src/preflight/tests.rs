@@ -13,6 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use domain_fleet::facts::{ClusterInstance, Pool};
 use domain_fleet::observation::{ListedInstance, Member, MemberStatus, ObservedVolume, of_app};
 use domain_spec::app::device::Devices;
+use domain_spec::app::noun::Noun;
 use domain_spec::app::place::Place;
 use domain_spec::app::{AppType, Placement, Replicas, Volume, VolumeClass};
 use domain_spec::image::{Image, ImageReference};
@@ -110,7 +111,7 @@ fn members(names: &[&str]) -> Vec<Member> {
 fn issue_texts(spec: &AppSpec, facts: &Facts, seen: &[ListedInstance]) -> Vec<String> {
     let work = RolloutRecord::default();
     let observation = of_app("web", seen, &members(&["n1", "n2"]), &work);
-    let issues = check(spec, facts, &observation, &work);
+    let issues = check(spec, Noun::App, facts, &observation, &work);
     issues.iter().map(ToString::to_string).collect()
 }
 
@@ -163,7 +164,7 @@ fn referenced_objects_must_exist() {
     expect(
         &stateless(1),
         &poor,
-        &["The storage pool \"none\" does not exist. The app needs it for the root disk"],
+        &["The storage pool \"none\" does not exist. The workload needs it for the root disk"],
     );
     let mut pending = facts();
     pending.pools.insert("local".to_owned(), Pool::default());
@@ -297,7 +298,7 @@ fn invalid_member_name_is_reported_with_a_rename_command() {
     let declared = spec(AppType::GenericStateless, Replicas::PerNode);
     let work = RolloutRecord::default();
     let observation = of_app("web", &[], &members(&["M1.lan", "n2"]), &work);
-    let issues = check(&declared, &facts(), &observation, &work);
+    let issues = check(&declared, Noun::App, &facts(), &observation, &work);
     let [issue] = issues.as_slice() else {
         panic!("{issues:#?}");
     };
@@ -347,7 +348,7 @@ fn data_stays_in_its_pool() {
 
         observation.volumes.push(data_volume(there, "n1"));
         let told = |observation: &Observation| -> Vec<String> {
-            let issues = check(&declared, &facts, observation, &work);
+            let issues = check(&declared, Noun::App, &facts, observation, &work);
             issues.iter().map(ToString::to_string).collect()
         };
         let found = told(&observation);
@@ -379,7 +380,7 @@ fn a_copy_on_another_member_is_not_taken_for_the_data() {
     let work = RolloutRecord::default();
     let mut observation = of_app("web", &[], &members(&["n1", "n2"]), &work);
     observation.volumes = vec![data_volume("local", "n1"), data_volume("local", "n2")];
-    let issues = check(&declared, &facts(), &observation, &work);
+    let issues = check(&declared, Noun::App, &facts(), &observation, &work);
     let told: Vec<&str> = issues.iter().map(|issue| issue.summary.as_str()).collect();
     assert_eq!(told, ["A volume exists on several members"]);
     assert!(

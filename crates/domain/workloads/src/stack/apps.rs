@@ -7,6 +7,7 @@ use domain_fleet::facts::Facts;
 use domain_fleet::observation::{Link, Observation};
 use domain_fleet::store::Fleet;
 use domain_spec::app::device::devices_of_profiles;
+use domain_spec::app::noun::Noun;
 use domain_spec::app::{AppSpec, Owner, Strategy};
 use domain_spec::stack::declared::at;
 use domain_spec::stack::{StackSpec, volume_name};
@@ -170,6 +171,7 @@ pub fn find<'a>(fleet: &'a Fleet, name: &str, project: &str) -> Result<&'a Stack
 /// Reports the issues that keep an app from running in its stack. `observed` describes the stack, and `seen` the app.
 pub fn preflight(
     spec: &AppSpec,
+    noun: Noun,
     stack: &StackSpec,
     fleet: &Fleet,
     facts: &Facts,
@@ -249,7 +251,7 @@ pub fn preflight(
     }
     if part.is_exclusive && !has_managed_bridge(spec, facts) {
         refuse(
-            "The app has no network card on a managed bridge".to_owned(),
+            format!("The {noun} has no network card on a managed bridge"),
             "Host names in a stack resolve to addresses on a managed bridge. Add a NIC to a profile or to `workload.devices`, such as \
              `eth1 = { type = \"nic\", network = \"incusbr0\" }`.",
         );

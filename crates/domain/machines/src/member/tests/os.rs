@@ -47,7 +47,7 @@ fn missing(wanted: &OsSettings, network: &Value) -> Vec<String> {
         .read(Section::Update, &json!({ "channel": "stable" }));
     let mut gaps = Vec::new();
     crate::member::drift::os::differences(
-        &wanted,
+        wanted,
         &Member {
             server: Some(server),
             ..Member::default()

@@ -46,8 +46,8 @@ pub fn read(
     if count > MAX_FILES {
         issues.push(Issue::new(
             attribute("files"),
-            "An app has too many files",
-            format!("The app has {count} files, and the limit is {MAX_FILES}. Put the files into the image or into a mount."),
+            format!("{} has too many files", declared.noun.indefinite()),
+            format!("The {} has {count} files, and the limit is {MAX_FILES}. Put the files into the image or into a mount.", declared.noun),
         ));
         return None;
     }

@@ -96,7 +96,7 @@ impl Reader<'_> {
             self.issues.push(Issue::new(
                 at("mounts", self.name, "same_everywhere"),
                 "A share is the same on all members",
-                "Remove `same_everywhere`. To keep the app on one member, set `placement.member`.",
+                format!("Remove `same_everywhere`. To keep the {} on one member, set `placement.member`.", self.declared.noun),
             ));
         }
     }
@@ -148,7 +148,7 @@ impl Reader<'_> {
             self.issues.push(Issue::new(
                 at,
                 "The owner of an NFS share can't be root",
-                "The app would get the member's user or group 0. Run the app as another user, or remove `owner` and let the NAS map all users to one (`all_squash`).",
+                format!("The {0} would get the member's user or group 0. Run the {0} as another user, or remove `owner` and let the NAS map all users to one (`all_squash`).", self.declared.noun),
             ));
             return None;
         }

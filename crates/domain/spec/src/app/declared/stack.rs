@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::parse::{absolute_path, at, flag, read_each};
 use super::{Declared, DeclaredVolume};
+use crate::app::noun::Noun;
 use crate::app::{AppType, Replicas, StackMount};
 use crate::value::given::Given;
 use crate::value::issue::{Issue, attribute, item};
@@ -28,7 +29,12 @@ pub(super) fn read(
             refuse("replicas", "An app in a stack must have exactly one replica", "All apps of a stack run on one member. Set `replicas = 1`, or remove `stack`.");
         }
         if declared.placement.known().is_some_and(|one| one.group.is_set() || one.member.is_set() || one.allow_stop.is_set()) {
-            refuse("placement", "An app in a stack can't have a placement", "The app runs on its stack's member. Set `member` and `allow_stop` in the `homelab_stack` instead.");
+            let noun = declared.noun;
+            refuse(
+                "placement",
+                &format!("{} in a stack can't have a placement", noun.indefinite()),
+                &format!("The {noun} runs on its stack's member. Set `member` and `allow_stop` in the `homelab_stack` instead."),
+            );
         }
         if declared.is_vm() {
             refuse("stack", "A virtual machine can't be in a stack", "Incus can't write /etc/hosts into a stopped virtual machine. Remove `stack`, and reach other apps through `service`.");
@@ -132,10 +138,19 @@ fn check_volume(
         issues.push(Issue::new(at("volumes", name, attribute), summary, detail))
     };
     if !declared.stack.is_set() {
+        let noun = declared.noun;
+        // A job has no volumes of its own.
+        let part = if noun == Noun::Job {
+            "the volume"
+        } else {
+            "`from_stack`"
+        };
         refuse(
             "from_stack",
-            "The app is in no stack",
-            "`from_stack` names a volume of the app's stack. Set `stack`, or remove `from_stack`.",
+            &format!("The {noun} is in no stack"),
+            &format!(
+                "`from_stack` names a volume of the {noun}'s stack. Set `stack`, or remove {part}."
+            ),
         );
     }
     for (attribute, value) in [

@@ -282,6 +282,7 @@ fn reports_all_issues_at_once() {
 #[test]
 fn unknown_values_cause_no_issues() {
     let unknown = Declared {
+        noun: Noun::App,
         protection: Default::default(),
         agent_settings: Default::default(),
         service: Given::Unknown,

@@ -101,7 +101,7 @@ fn refuse_reserved_config(declared: &Declared, config: &Given<GivenMap>, issues:
             "Incus itself writes this key. Remove it."
         } else if key == PROTECTION {
             "The provider must be able to delete the old generation after an upgrade. Remove the key. `lifecycle { prevent_destroy \
-             = true }` protects the app itself from a destroy."
+             = true }` protects the resource itself from a destroy."
         } else if key == EVACUATE && replicas == Some(PER_NODE) {
             "The provider sets this key, so that an evacuation stops the workload instead of moving it. Remove the key."
         } else if (key == STATEFUL || key == EVACUATE) && moves {

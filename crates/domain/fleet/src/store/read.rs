@@ -3,6 +3,8 @@
 
 use core::borrow::Borrow;
 
+use domain_spec::app::KEY_PREFIX;
+
 use super::Fleet;
 use super::entry::keys::{TimeFormat, read_secrets};
 use super::entry::{Entry, Kind, RevisionName};
@@ -45,7 +47,9 @@ pub fn fleet<'a>(
     for (name, keys) in profiles {
         match RevisionName::parse(name) {
             Some(revision) => numbered.push((revision, name, keys)),
-            None => notes.push((name, keys)),
+            None if keys.keys().any(|key| key.starts_with(KEY_PREFIX)) => notes.push((name, keys)),
+            // The project may also hold a user's own profiles.
+            None => {}
         }
     }
     // Entries come first, because the records refer to them. Of each series, the highest number comes first.
@@ -159,7 +163,7 @@ fn add_numbered(
     }
 }
 
-/// Adds a record that has no number. Skips the profiles of other programs and of later releases.
+/// Adds a record that has no number. Skips the kinds of later releases.
 fn add_note(fleet: &mut Fleet, profile: &mut Profile<'_>) -> Option<()> {
     match record::split_name(profile.name).0 {
         AppStatus::PROFILE => {

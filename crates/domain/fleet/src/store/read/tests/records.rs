@@ -248,6 +248,14 @@ fn a_scratch_space_of_a_later_release_blocks_only_its_unit() {
     assert_eq!(["wiki", "other"].map(is_blocked), [true, false]);
 }
 
+#[test]
+fn a_profile_of_the_user_is_no_damaged_record() {
+    let keys = Keys::from([("limits.cpu".to_owned(), "1".to_owned())]);
+    let own =
+        ["scratch.builds", "shutdown", "identity"].map(|name| (name.to_owned(), keys.clone()));
+    assert_eq!(fleet("homelab", &own).unreadable, []);
+}
+
 /// The other records are written once, or each write replaces all of their content.
 #[test]
 fn a_record_that_is_changed_in_place_keeps_unknown_fields() {

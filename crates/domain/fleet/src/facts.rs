@@ -8,55 +8,6 @@ use domain_spec::value::issue::Issue;
 
 use crate::observation::{Member, Observation};
 
-/// The version and capabilities of an Incus server.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct ServerInfo {
-    pub version: String,
-    pub extensions: BTreeSet<String>,
-    /// The ports in `core.https_address` and `cluster.https_address`.
-    pub api_ports: BTreeSet<u16>,
-    pub is_clustered: bool,
-    /// Whether the client's certificate is restricted to some projects of a cluster.
-    pub is_restricted: bool,
-}
-
-impl ServerInfo {
-    /// Returns the major, minor and patch number of the version.
-    pub fn version_numbers(&self) -> [u32; 3] {
-        let mut numbers = self.version.split(|letter: char| !letter.is_ascii_digit());
-        [(); 3].map(|()| numbers.next().and_then(|one| one.parse().ok()).unwrap_or(0))
-    }
-}
-
-/// Returns the names of other projects' instances that share a managed network with the app.
-/// The app's workloads can't use these names, because all projects on a network share one DNS zone.
-pub(super) fn names_in_other_projects(spec: &AppSpec, facts: &Facts) -> BTreeSet<String> {
-    let of_profiles = facts.devices_of_profiles(spec);
-    let devices = spec.workload.devices.values().chain(of_profiles.values());
-    let is_managed = |name: &&String| {
-        let r#type = facts.networks.get(*name).map(String::as_str);
-        matches!(r#type, Some("bridge" | "ovn"))
-    };
-    let networks: BTreeSet<&String> = devices.filter_map(network_of).filter(is_managed).collect();
-    let start = format!("{}-", spec.name);
-    let others = facts.instances.iter().filter(|one| {
-        let mut nics = one.devices.values().filter_map(network_of);
-        one.project != facts.project
-            && one.name.starts_with(&start)
-            && nics.any(|network| networks.contains(network))
-    });
-    others.map(|one| one.name.clone()).collect()
-}
-
-/// Returns the network of a NIC.
-fn network_of(device: &Device) -> Option<&String> {
-    let is_card = device.get("type").is_some_and(|r#type| r#type == "nic");
-    device
-        .get("network")
-        .or(device.get("parent"))
-        .filter(|_| is_card)
-}
-
 /// The cluster state that preflight checks an app against.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Facts {
@@ -87,41 +38,6 @@ pub struct Facts {
     pub server: ServerInfo,
     /// The instances of all projects.
     pub instances: Vec<ClusterInstance>,
-}
-
-/// A storage pool.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Pool {
-    pub driver: String,
-    /// Whether the pool has the status `Created` on all its members.
-    pub is_ready: bool,
-    /// Whether the pool has the key `volume.zfs.use_refquota`, with any value.
-    pub has_refquota: bool,
-}
-
-/// A storage volume that is visible in the workloads' project, but belongs to an app in a different Incus project.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ForeignVolume {
-    pub name: String,
-    pub pool: String,
-    /// The project of the app that owns the volume.
-    pub project: String,
-}
-
-/// An Incus instance in any project, whether homelab manages it or not.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct ClusterInstance {
-    pub name: String,
-    pub project: String,
-    /// The instance's cluster member; `None` on a standalone server.
-    pub member: Option<String>,
-    pub is_vm: bool,
-    pub is_stopped: bool,
-    /// The `limits.*` keys, including those from profiles.
-    pub limits: BTreeMap<String, String>,
-    /// The expanded devices, with the MAC addresses that Incus has assigned. Empty if the instance's member is
-    /// unreachable.
-    pub devices: Devices,
 }
 
 impl Facts {
@@ -195,6 +111,90 @@ impl Facts {
     pub fn devices_of_profiles(&self, spec: &AppSpec) -> Devices {
         devices_of_profiles(spec, &self.profiles)
     }
+}
+
+/// Returns the names of other projects' instances that share a managed network with the app.
+/// The app's workloads can't use these names, because all projects on a network share one DNS zone.
+fn names_in_other_projects(spec: &AppSpec, facts: &Facts) -> BTreeSet<String> {
+    let of_profiles = facts.devices_of_profiles(spec);
+    let devices = spec.workload.devices.values().chain(of_profiles.values());
+    let is_managed = |name: &&String| {
+        let r#type = facts.networks.get(*name).map(String::as_str);
+        matches!(r#type, Some("bridge" | "ovn"))
+    };
+    let networks: BTreeSet<&String> = devices.filter_map(network_of).filter(is_managed).collect();
+    let start = format!("{}-", spec.name);
+    let others = facts.instances.iter().filter(|one| {
+        let mut nics = one.devices.values().filter_map(network_of);
+        one.project != facts.project
+            && one.name.starts_with(&start)
+            && nics.any(|network| networks.contains(network))
+    });
+    others.map(|one| one.name.clone()).collect()
+}
+
+/// Returns the network of a NIC.
+fn network_of(device: &Device) -> Option<&String> {
+    let is_card = device.get("type").is_some_and(|r#type| r#type == "nic");
+    device
+        .get("network")
+        .or(device.get("parent"))
+        .filter(|_| is_card)
+}
+
+/// The version and capabilities of an Incus server.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ServerInfo {
+    pub version: String,
+    pub extensions: BTreeSet<String>,
+    /// The ports in `core.https_address` and `cluster.https_address`.
+    pub api_ports: BTreeSet<u16>,
+    pub is_clustered: bool,
+    /// Whether the client's certificate is restricted to some projects of a cluster.
+    pub is_restricted: bool,
+}
+
+impl ServerInfo {
+    /// Returns the major, minor and patch number of the version.
+    pub fn version_numbers(&self) -> [u32; 3] {
+        let mut numbers = self.version.split(|letter: char| !letter.is_ascii_digit());
+        [(); 3].map(|()| numbers.next().and_then(|one| one.parse().ok()).unwrap_or(0))
+    }
+}
+
+/// A storage pool.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Pool {
+    pub driver: String,
+    /// Whether the pool has the status `Created` on all its members.
+    pub is_ready: bool,
+    /// Whether the pool has the key `volume.zfs.use_refquota`, with any value.
+    pub has_refquota: bool,
+}
+
+/// A storage volume that is visible in the workloads' project, but belongs to an app in a different Incus project.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ForeignVolume {
+    pub name: String,
+    pub pool: String,
+    /// The project of the app that owns the volume.
+    pub project: String,
+}
+
+/// An Incus instance in any project, whether homelab manages it or not.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ClusterInstance {
+    pub name: String,
+    pub project: String,
+    /// The instance's cluster member; `None` on a standalone server.
+    pub member: Option<String>,
+    pub is_vm: bool,
+    pub is_stopped: bool,
+    /// The `limits.*` keys, including those from profiles.
+    pub limits: BTreeMap<String, String>,
+    /// The expanded devices, with the MAC addresses that Incus has assigned. Empty if the instance's member is
+    /// unreachable.
+    pub devices: Devices,
 }
 
 /// The space in one pool of the new member, in bytes.

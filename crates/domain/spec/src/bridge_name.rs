@@ -31,7 +31,7 @@ pub fn is_ours(name: &str) -> bool {
 
 /// Returns what stands for a stack where the functions for bridges take the name of an app.
 pub fn stack_owner(stack: &str) -> String {
-    format!("{}{stack}", STACK_OWNER)
+    format!("{STACK_OWNER}{stack}")
 }
 
 pub fn of_stack(project: &str, stack: &str) -> String {

@@ -32,7 +32,7 @@ pub struct RunRecord {
 impl Record for RunRecord {
     const PROFILE: &'static str = Kind::Runs.prefix();
     const KEY: &'static str = "user.homelab-ops.runs";
-    /// A run that nobody sees could write beside a move or a failover.
+    /// Without this record, a move or a failover could begin while the job still writes.
     const IF_UNREADABLE: IfUnreadable = IfUnreadable::BlockUnit;
     type Subject = str;
 

@@ -10,7 +10,7 @@ use domain_automation::doctor::Certificate;
 use domain_automation::usage::forecast;
 use domain_fleet::health::HealthReport;
 use domain_fleet::view::FleetView;
-use domain_protection::inventory::Inventory;
+use domain_protection::volume_findings::VolumeFindings;
 use domain_spec::app::agent::VERSION;
 use domain_spec::value::output::without_output;
 use reconcile::agent::Nic;
@@ -46,7 +46,7 @@ pub(crate) struct Reporter {
     usage: Sampler,
     /// The cluster whose volumes and certificates are needed.
     wants_volumes: watch::Sender<Option<Cluster>>,
-    volumes: watch::Receiver<Inventory>,
+    volumes: watch::Receiver<VolumeFindings>,
     certificates: watch::Receiver<Vec<Certificate>>,
     _task: JoinSet<Option<()>>,
 }
@@ -58,8 +58,10 @@ impl Reporter {
         nic: Arc<Nic>,
         health: watch::Sender<HealthReport>,
     ) -> Self {
-        let ((wants_volumes, wanted), (found, volumes)) =
-            (watch::channel(None), watch::channel(Inventory::default()));
+        let ((wants_volumes, wanted), (found, volumes)) = (
+            watch::channel(None),
+            watch::channel(VolumeFindings::default()),
+        );
         let mut task = JoinSet::new();
         let (trusted, certificates) = watch::channel(Vec::new());
         task.spawn(read_certificates(wanted.clone(), trusted));
@@ -169,14 +171,14 @@ async fn read_certificates(
 /// Keeps the last list if a read fails, as it can while a member is offline.
 async fn read_volumes(
     mut wanted: watch::Receiver<Option<Cluster>>,
-    found: watch::Sender<Inventory>,
+    found: watch::Sender<VolumeFindings>,
 ) -> Option<()> {
     loop {
         let cluster = wanted.wait_for(Option::is_some).await.ok()?.clone()?;
         if let Ok(fleet) = Box::pin(store::read_fleet(&cluster)).await
             && let Ok(volumes) = Box::pin(stored::read(&cluster)).await
         {
-            found.send_replace(Inventory::of(&fleet, &cluster.project, &volumes));
+            found.send_replace(VolumeFindings::of(&fleet, &cluster.project, &volumes));
         }
         let is_complete = found.borrow().is_complete();
         sleep(if is_complete {
@@ -186,7 +188,7 @@ async fn read_volumes(
         })
         .await;
         if wanted.borrow().is_none() {
-            found.send_replace(Inventory::default());
+            found.send_replace(VolumeFindings::default());
         }
     }
 }

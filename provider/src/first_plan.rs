@@ -12,7 +12,7 @@ use domain_spec::app::{AppSpec, agent};
 use domain_workloads::preflight;
 use reconcile::cluster::Cluster;
 use reconcile::error::{Error, ImageError};
-use reconcile::observe::inventory::Inventory;
+use reconcile::observe::available::AvailableResources;
 use tfplugin::{Diagnostic, Diagnostics, Severity};
 use tokio::sync::OnceCell;
 use tokio::time::timeout;
@@ -27,7 +27,7 @@ const TIME_LIMIT: Duration = Duration::from_secs(15);
 /// State shared by the checks of all new apps in one provider process.
 #[derive(Default)]
 pub(crate) struct FirstPlan {
-    inventory: OnceCell<Result<Inventory, String>>,
+    available: OnceCell<Result<AvailableResources, String>>,
     has_ended: AtomicBool,
 }
 
@@ -37,7 +37,7 @@ impl FirstPlan {
         self.has_ended.load(Ordering::Relaxed)
     }
 
-    /// Turns off the checks of new apps. OpenTofu plans again during the apply, when the cached `inventory` is stale.
+    /// Turns off the checks of new apps. OpenTofu plans again during the apply, when the cache `available` is stale.
     pub(crate) fn end(&self) {
         self.has_ended.store(true, Ordering::Relaxed);
     }
@@ -56,32 +56,32 @@ pub(crate) async fn check(session: &Session, spec: Option<&AppSpec>) -> Diagnost
         }
         Err(NoCluster::NotConfigured | NoCluster::NotKnownYet) => return Diagnostics::new(),
     };
-    let inventory = session
+    let available = session
         .first_plan
-        .inventory
+        .available
         .get_or_init(|| read(&cluster))
         .await;
-    let (inventory, spec) = match (inventory, spec) {
-        (Ok(inventory), Some(spec)) => (inventory, spec),
+    let (available, spec) = match (available, spec) {
+        (Ok(available), Some(spec)) => (available, spec),
         (Ok(_), None) => return Diagnostics::new(),
         (Err(why), _) => return check_skipped_warning(session, why),
     };
-    let mut missing = diagnose::issues(&preflight::check_references(spec, &inventory.facts));
+    let mut missing = diagnose::issues(&preflight::check_references(spec, &available.facts));
     // A project that doesn't exist has no networks or images either.
-    if inventory.facts.project_config.is_some() {
-        missing.extend(settings::networks(&spec.workload, &inventory.facts));
-        missing.extend(image(session, &cluster, inventory, spec).await);
+    if available.facts.project_config.is_some() {
+        missing.extend(settings::networks(&spec.workload, &available.facts));
+        missing.extend(image(session, &cluster, available, spec).await);
     }
     let of_projects = session.warn_unrestricted_projects(&cluster).await;
     let warnings = missing.into_iter().map(as_warning);
     warnings
-        .chain(settings::config(&spec.workload, &inventory.keys))
+        .chain(settings::config(&spec.workload, &available.keys))
         .chain(of_projects)
         .collect()
 }
 
-async fn read(cluster: &Cluster) -> Result<Inventory, String> {
-    match timeout(TIME_LIMIT, Box::pin(Inventory::read(cluster))).await {
+async fn read(cluster: &Cluster) -> Result<AvailableResources, String> {
+    match timeout(TIME_LIMIT, Box::pin(AvailableResources::read(cluster))).await {
         Ok(read) => read.map_err(|error| diagnose::cluster(&error).detail),
         Err(_) => Err(format!(
             "Incus didn't answer within {} seconds. Check the provider's `endpoints`, and that the members are running.",
@@ -93,14 +93,14 @@ async fn read(cluster: &Cluster) -> Result<Inventory, String> {
 async fn image(
     session: &Session,
     cluster: &Cluster,
-    inventory: &Inventory,
+    available: &AvailableResources,
     spec: &AppSpec,
 ) -> Option<Diagnostic> {
     let written = spec.image.reference.as_str();
     let error = match &spec.image.server {
         // The provider uploads the image of the agent itself.
         None if spec.image.agent_version() == Some(agent::VERSION)
-            || inventory.has_image(&spec.image.reference) =>
+            || available.has_image(&spec.image.reference) =>
         {
             return None;
         }

@@ -19,7 +19,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 const DEAD_GATE_BEATS: u32 = LEASE_TIME.as_secs() as u32 + 5;
 
 #[derive(Default)]
-struct Setup {
+struct Equipper {
     /// Whether this process has checked its hook.
     has_hook: bool,
     attached_at: Option<Instant>,
@@ -27,7 +27,7 @@ struct Setup {
 }
 
 pub(super) async fn run(leases: &NetworkLeases) -> Option<()> {
-    let (mut updates, mut setup) = (leases.observed.subscribe(), Setup::default());
+    let (mut updates, mut equipper) = (leases.observed.subscribe(), Equipper::default());
     let has_work = |observed: &Option<Observed>| {
         observed.as_ref().is_some_and(|one| {
             !one.is_leaving
@@ -37,7 +37,7 @@ pub(super) async fn run(leases: &NetworkLeases) -> Option<()> {
     loop {
         let observed = updates.wait_for(has_work).await.ok()?.clone()?;
         if !observed.is_used {
-            setup = Setup::default();
+            equipper = Equipper::default();
             leases.with(|driver| driver.unlock());
             if let Ok(Err(error)) = timeout(REQUEST_TIMEOUT, remove(&observed)).await {
                 tracing::debug!("{}", error.describe());
@@ -45,18 +45,18 @@ pub(super) async fn run(leases: &NetworkLeases) -> Option<()> {
             updates.changed().await.ok()?;
             continue;
         }
-        let failure = match timeout(REQUEST_TIMEOUT, setup.equip(leases, &observed)).await {
+        let failure = match timeout(REQUEST_TIMEOUT, equipper.equip(leases, &observed)).await {
             Ok(Ok(())) => diagnose(leases),
             Ok(Err(error)) => Some(error.describe()),
             Err(elapsed) => Some(format!(
                 "Incus doesn't change the agent's container: {elapsed}"
             )),
         };
-        setup.failing_since = failure
+        equipper.failing_since = failure
             .as_ref()
-            .map(|_| setup.failing_since.unwrap_or_else(Instant::now));
+            .map(|_| equipper.failing_since.unwrap_or_else(Instant::now));
         let problem = failure.filter(|_| {
-            setup
+            equipper
                 .failing_since
                 .is_some_and(|at| at.elapsed() > PATIENCE)
         });
@@ -71,7 +71,7 @@ pub(super) async fn run(leases: &NetworkLeases) -> Option<()> {
     }
 }
 
-impl Setup {
+impl Equipper {
     /// Sends no request while all is in place.
     async fn equip(&mut self, leases: &NetworkLeases, observed: &Observed) -> Result<(), Error> {
         let Observed {

@@ -146,7 +146,7 @@ impl Scope {
         domain_protection::report::add(
             &mut report,
             &view,
-            &look.inventory(&cluster.project),
+            &look.volume_findings(&cluster.project),
             unit.as_ref(),
         );
         let meter = Meter::new(cluster, &view, apps.as_deref());

@@ -35,7 +35,7 @@ pub async fn report(cluster: &Cluster, tofu_version: Option<String>) -> Result<R
     let facts = preflight::facts(cluster).await?;
     let status = report::complete(
         &snapshot.view(&cluster.project),
-        &snapshot.inventory(&cluster.project),
+        &snapshot.volume_findings(&cluster.project),
     );
     let mut seen = Observation {
         bridges: bridges(cluster).await?,

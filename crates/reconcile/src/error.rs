@@ -118,7 +118,7 @@ impl Error {
             Self::Store(
                 StoreError::Overtaken { .. }
                     | StoreError::RecordTaken { .. }
-                    | StoreError::TaskTaken { .. }
+                    | StoreError::OperationTaken { .. }
             )
         )
     }

@@ -28,7 +28,7 @@ use crate::context::fence::Fence;
 use crate::context::{Context, clock};
 use crate::error::Error;
 use crate::observe::snapshot;
-use crate::store::{self, run::with_heartbeat, task};
+use crate::store::{self, run::with_heartbeat, series};
 
 pub use apply::{ApplyError, ApplyRequest, apply};
 pub use destroy::{Destroyed, destroy};
@@ -90,8 +90,8 @@ pub async fn stop(context: &Context, name: &str) -> Result<bool, JobError> {
             Error::refused(format!("job {name} can't be stopped, because {reason}"))
         })?;
         let until = follow::Until::RunEnded(run.number);
-        let mut latest = task::latest(&snapshot.fleet, Kind::Runs, name);
-        match task::write(context, &mut latest, &runs.with_current(run)).await {
+        let mut latest = series::latest(&snapshot.fleet, Kind::Runs, name);
+        match series::write(context, &mut latest, &runs.with_current(run)).await {
             // The run has reached its next stage meanwhile.
             Err(error) if error.is_overtaken() => {}
             Err(error) => return Err(error.into()),

@@ -1,8 +1,8 @@
 //! Lists instances, members and volumes, and converts them to `domain` types. Lists use `recursion=1`, because
 //! `recursion=2` would query the state of every running instance.
 
+pub mod available;
 mod instances;
-pub mod inventory;
 mod members;
 pub mod snapshot;
 pub mod stored;

@@ -14,7 +14,7 @@ use crate::context::{Context, clock};
 use crate::error::Error;
 use crate::moves::OnProgress;
 use crate::observe::snapshot::{self, Snapshot};
-use crate::store::{run, task};
+use crate::store::{run, series};
 
 #[derive(Debug, thiserror::Error)]
 pub enum RebootError {
@@ -105,8 +105,8 @@ async fn begin(
         cancelled_at: None,
         unknown: Default::default(),
     };
-    let mut name = task::latest(&snapshot.fleet, Kind::Reboot, RebootRecord::NAME);
-    task::write(context, &mut name, &record).await?;
+    let mut name = series::latest(&snapshot.fleet, Kind::Reboot, RebootRecord::NAME);
+    series::write(context, &mut name, &record).await?;
     Ok((name, record))
 }
 

@@ -12,8 +12,8 @@ pub mod lead;
 pub(crate) mod note;
 pub mod project;
 pub(crate) mod run;
+pub(crate) mod series;
 pub mod sync;
-pub(crate) mod task;
 mod tombstone;
 
 use std::sync::Arc;
@@ -308,7 +308,7 @@ async fn claim_revision(
 
 fn overtaken(name: &RevisionName, newest: u64) -> Error {
     if matches!(name.kind, Kind::Move | Kind::Reboot) {
-        return StoreError::TaskTaken { of: name.subject() }.into();
+        return StoreError::OperationTaken { of: name.subject() }.into();
     }
     Error::Store(StoreError::Overtaken {
         of: name.subject(),

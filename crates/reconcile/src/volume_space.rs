@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use domain_fleet::facts::PoolSpace;
-use domain_fleet::moves::restore::volumes::NewVolume;
+use domain_fleet::moves::restore::volumes::RestoreVolume;
 use domain_fleet::site::Site;
 use domain_fleet::volume_copy::{StoredVolume, is_copy_on_write};
 use incus::storage::copy;
@@ -43,7 +43,7 @@ pub(crate) async fn of_copies(
 pub(crate) async fn of_restore(
     cluster: &Cluster,
     site: &Site,
-    volumes: &[NewVolume],
+    volumes: &[RestoreVolume],
 ) -> Vec<PoolSpace> {
     let mut loads = Loads::new();
     for new in volumes {

@@ -103,7 +103,7 @@ fn fill(state: &mut Value, look: &Snapshot, project: &str) {
         "acting",
         acting.as_ref().and_then(|agent| agent.place.machine()),
     );
-    let problems = report::complete(&look.view(project), &look.inventory(project)).problems;
+    let problems = report::complete(&look.view(project), &look.volume_findings(project)).problems;
     state.set_attr(
         "problems",
         Value::List(problems.into_iter().map(|one| one.summary.into()).collect()),

@@ -17,7 +17,7 @@ use domain_spec::app::place::Place;
 use domain_spec::value::moment::Moment;
 
 use super::backup::repository;
-use super::inventory::Inventory;
+use super::volume_findings::VolumeFindings;
 use super::{duty, failover, readiness, restore_test};
 use crate::report::activity::{transfers, waits};
 
@@ -100,7 +100,12 @@ pub fn forecasts<'a>(
 }
 
 /// Adds the ages, problems and notes of the fleet, or of one unit.
-pub fn add(report: &mut Report, view: &FleetView<'_>, inventory: &Inventory, only: Option<&Unit>) {
+pub fn add(
+    report: &mut Report,
+    view: &FleetView<'_>,
+    volume_findings: &VolumeFindings,
+    only: Option<&Unit>,
+) {
     let is_wanted = |unit: &Unit| only.is_none_or(|only| only == unit);
     let units: Vec<Unit> = view
         .fleet
@@ -115,7 +120,7 @@ pub fn add(report: &mut Report, view: &FleetView<'_>, inventory: &Inventory, onl
     for unit in &units {
         let record = view.fleet.data_of(unit).cloned().unwrap_or_default();
         // Copies and backups fail without the volume, and their advice would mislead.
-        if !inventory.has_lost_data(unit) {
+        if !volume_findings.has_lost_data(unit) {
             report.problems.extend(problems(view, unit, &record));
         }
         restore_test::report(report, view, unit);
@@ -128,7 +133,7 @@ pub fn add(report: &mut Report, view: &FleetView<'_>, inventory: &Inventory, onl
             .data
             .extend(transfers(view, unit).into_iter().map(|line| line + "."));
     }
-    inventory.report(report, only);
+    volume_findings.report(report, only);
 }
 
 fn problems(view: &FleetView<'_>, unit: &Unit, record: &DataRecord) -> Vec<Finding> {

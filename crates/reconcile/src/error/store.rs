@@ -12,7 +12,7 @@ pub enum StoreError {
     #[error(
         "another command or the agent has taken over {of}. `homelabctl status` shows what runs now"
     )]
-    TaskTaken { of: String },
+    OperationTaken { of: String },
     /// Another process has written the next rollout record for the same revision.
     #[error("another process is changing app {app} at the same time")]
     RecordTaken { app: String },

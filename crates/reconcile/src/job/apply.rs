@@ -29,7 +29,7 @@ use crate::context::retry::retry_transient;
 use crate::context::{Context, clock};
 use crate::error::Error;
 use crate::observe::snapshot::{self, Snapshot};
-use crate::store::{self, AppRecord, Fleet, task};
+use crate::store::{self, AppRecord, Fleet, series};
 use crate::{image, protection};
 
 /// The time between two looks at an operation that the job waits for.
@@ -103,8 +103,8 @@ async fn publish_and_run(
     if admit::succeeds_other_job(&before, wanted.is_new)
         && before.runs != before.runs.without_results()
     {
-        let mut latest = task::latest(&fleet, Kind::Runs, name);
-        task::write(context, &mut latest, &before.runs.without_results()).await?;
+        let mut latest = series::latest(&fleet, Kind::Runs, name);
+        series::write(context, &mut latest, &before.runs.without_results()).await?;
     }
     let mut entry = next_entry(cluster, wanted, &before, spec.clone());
     store::job::publish(cluster, name, &entry, &secrets).await?;

@@ -23,7 +23,7 @@ use crate::context::{Context, clock};
 use crate::error::Error;
 use crate::logs::lxc;
 use crate::observe::snapshot;
-use crate::store::{history, task};
+use crate::store::{history, series};
 
 /// No event marks the end of a command, so the pauses grow from the first value to the second.
 const MIN_PAUSE: Duration = Duration::from_millis(200);
@@ -131,7 +131,7 @@ impl Watch<'_> {
             is_agent: self.context.agent().is_some(),
             progress,
         };
-        let mut latest = task::latest(&snapshot.fleet, Kind::Runs, name);
+        let mut latest = series::latest(&snapshot.fleet, Kind::Runs, name);
         let next = match run.next_step(&view, name, &follower) {
             Step::Wait => return Ok(Turn::Wait(run.instance.clone())),
             Step::End(outcome) => job.runs.with_current(Run {
@@ -144,7 +144,7 @@ impl Watch<'_> {
                 job.runs.finished()
             }
         };
-        task::write(self.context, &mut latest, &next).await?;
+        series::write(self.context, &mut latest, &next).await?;
         if next.current.is_some() {
             return Ok(Turn::Again);
         }

@@ -19,7 +19,7 @@ use crate::context::retry::retry_transient;
 use crate::context::{Context, clock};
 use crate::error::Error;
 use crate::observe::snapshot;
-use crate::store::{self, task};
+use crate::store::{self, series};
 
 const PAUSE: Duration = Duration::from_millis(500);
 
@@ -153,7 +153,7 @@ impl Starter {
             job: job.clone(),
             spec: spec.clone(),
             run: run.clone(),
-            latest: task::latest(&snapshot.fleet, Kind::Runs, name),
+            latest: series::latest(&snapshot.fleet, Kind::Runs, name),
         };
         match starter.store(run).await {
             Err(error) if error.is_overtaken() => Ok(None),
@@ -163,7 +163,7 @@ impl Starter {
 
     async fn store(&mut self, run: Run) -> Result<(), Error> {
         let record = self.job.runs.with_current(run.clone());
-        task::write(&self.context, &mut self.latest, &record).await?;
+        series::write(&self.context, &mut self.latest, &record).await?;
         self.run = run;
         Ok(())
     }

@@ -50,7 +50,7 @@ pub async fn plan_abort(cluster: &Cluster, unit: &Unit) -> Result<Option<Unfinis
 /// Executes a plan of [`plan_abort`].
 ///
 /// # Errors
-/// `StoreError::TaskTaken` if the move has gone on since the plan.
+/// `StoreError::OperationTaken` if the move has gone on since the plan.
 pub async fn abort(
     context: &Context,
     planned: Unfinished,

@@ -15,7 +15,7 @@ use crate::context::deadline::Deadline;
 use crate::context::fence::Fence;
 use crate::context::{Context, clock};
 use crate::error::{Error, RolloutError};
-use crate::store::{Fleet, history, task};
+use crate::store::{Fleet, history, series};
 
 /// The time limit of a phase that brings stopped apps up again. Neither Ctrl-C nor the caller's time limit ends it.
 const START_TIMEOUT: Duration = Duration::from_secs(30 * 60);
@@ -43,7 +43,7 @@ impl<'a> Mover<'a> {
         fleet: &Fleet,
         on_progress: OnProgress<'a>,
     ) -> Self {
-        let latest = task::latest(fleet, Kind::Move, &record.unit.key());
+        let latest = series::latest(fleet, Kind::Move, &record.unit.key());
         Self {
             context: context.clone(),
             is_stopped: record
@@ -103,7 +103,7 @@ impl<'a> Mover<'a> {
                     }
                     self.store().await?;
                 }
-                Next::End => task::end(&self.context, &self.latest).await?,
+                Next::End => series::end(&self.context, &self.latest).await?,
             }
             return self.result();
         }
@@ -135,7 +135,7 @@ impl<'a> Mover<'a> {
     }
 
     pub(super) async fn store(&mut self) -> Result<(), Error> {
-        task::write(&self.context, &mut self.latest, &self.record).await
+        series::write(&self.context, &mut self.latest, &self.record).await
     }
 
     fn result(&self) -> Result<(), Error> {
@@ -170,7 +170,7 @@ impl<'a> Mover<'a> {
 
     /// Whether this process has stored a record since `fleet` was read.
     pub(super) fn has_claimed(&self, fleet: &Fleet) -> bool {
-        self.latest != task::latest(fleet, Kind::Move, &self.latest.name)
+        self.latest != series::latest(fleet, Kind::Move, &self.latest.name)
     }
 
     pub(super) fn fence(&self) -> Fence<'_> {

@@ -12,7 +12,7 @@ use domain_fleet::store::rollout_record::RolloutRecord;
 use domain_fleet::view::FleetView;
 use domain_fleet::view::agents::Agents;
 use domain_fleet::volume_copy::StoredVolume;
-use domain_protection::inventory::Inventory;
+use domain_protection::volume_findings::VolumeFindings;
 use domain_spec::app::key;
 use domain_spec::value::moment::Moment;
 use domain_workloads::rollout::{Inputs, phase};
@@ -173,8 +173,8 @@ impl Snapshot {
         }
     }
 
-    pub fn inventory(&self, project: &str) -> Inventory {
-        Inventory::of(&self.fleet, project, &self.stored_volumes)
+    pub fn volume_findings(&self, project: &str) -> VolumeFindings {
+        VolumeFindings::of(&self.fleet, project, &self.stored_volumes)
     }
 
     pub(crate) fn with_listed_volumes(

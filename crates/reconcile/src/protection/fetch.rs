@@ -3,7 +3,7 @@
 use domain_fleet::data::backup::stored;
 use domain_fleet::data::point::Point;
 use domain_fleet::moves::restore::Restore;
-use domain_fleet::moves::restore::volumes::NewVolume;
+use domain_fleet::moves::restore::volumes::RestoreVolume;
 use domain_fleet::site::Site;
 use domain_fleet::unit::Unit;
 use domain_protection::backup::restic;
@@ -27,7 +27,7 @@ pub(super) async fn check(
     site: &Site,
     (options, command): (&RestoreOptions, &str),
     restore: &mut Restore,
-    volumes: &[NewVolume],
+    volumes: &[RestoreVolume],
 ) -> Result<(), Error> {
     let (point, mut reasons) = (&restore.point.clone(), Vec::new());
     for app in Vec::from_iter(restore.images.keys().cloned()) {
@@ -104,19 +104,19 @@ pub(crate) async fn volumes(
     fence: &Fence<'_>,
     (site, unit): (&Site, &Unit),
     point: &Point,
-    volumes: &[NewVolume],
+    volumes: &[RestoreVolume],
     member: &str,
     mark: (&'static str, String),
 ) -> Result<(), Error> {
     let snapshot = point.snapshot.as_deref();
     let create = |index: usize| async move {
         match &volumes[index] {
-            NewVolume {
+            RestoreVolume {
                 volume,
                 holder: Some(holder),
                 ..
             } => volume_copy::clone_to(fence, holder, snapshot, volume.clone()).await,
-            NewVolume { volume, .. } => volume_copy::create(fence, volume).await,
+            RestoreVolume { volume, .. } => volume_copy::create(fence, volume).await,
         }
     };
     join_all((0..volumes.len()).map(create))

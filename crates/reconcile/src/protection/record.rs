@@ -10,7 +10,7 @@ use futures_util::future::BoxFuture;
 use crate::context::retry::retry_transient;
 use crate::context::{Context, clock};
 use crate::error::{Error, StoreError};
-use crate::store::{self, history, task};
+use crate::store::{self, history, series};
 
 /// Copies, backups, applies and people all write the record, each for a moment.
 const ATTEMPTS: usize = 10;
@@ -33,13 +33,13 @@ pub(crate) async fn update<T>(
         let before = fleet.data_of(unit).cloned().unwrap_or_default();
         let mut record = before.clone();
         let result = change(&mut record);
-        let mut latest = task::latest(&fleet, Kind::Data, &unit.key());
+        let mut latest = series::latest(&fleet, Kind::Data, &unit.key());
         let written = if record == before {
             Ok(())
         } else if record == DataRecord::default() {
-            task::clear(&context.cluster, &latest).await
+            series::clear(&context.cluster, &latest).await
         } else {
-            task::write(context, &mut latest, &record).await
+            series::write(context, &mut latest, &record).await
         };
         match written {
             Err(error) if error.is_overtaken() && attempts < ATTEMPTS => attempts += 1,

@@ -18,7 +18,7 @@ use crate::context::{Context, clock};
 use crate::error::Error;
 use crate::moves::{self, Activity, OnProgress};
 use crate::observe::snapshot::{self, Snapshot};
-use crate::store::{history, task};
+use crate::store::{history, series};
 
 const PAUSE: Duration = Duration::from_secs(2);
 /// A request to a member that is off hangs until Incus lists the member as offline.
@@ -76,8 +76,8 @@ impl<'a> Round<'a> {
                 .cancelled(clock::now())
                 .filter(|_| self.seen.is_requested)
             {
-                Some(rest) => task::write(self.context, &mut name, &rest).await?,
-                None => task::end(self.context, &name).await?,
+                Some(rest) => series::write(self.context, &mut name, &rest).await?,
+                None => series::end(self.context, &name).await?,
             }
         }
         Err(RebootError::Cancelled)
@@ -96,7 +96,7 @@ impl<'a> Round<'a> {
             .is_none()
             .then(|| cluster.run.id.clone());
         let before = self.stored.replace((
-            task::latest(&snapshot.fleet, Kind::Reboot, RebootRecord::NAME),
+            series::latest(&snapshot.fleet, Kind::Reboot, RebootRecord::NAME),
             record.clone(),
         ));
         if before
@@ -137,7 +137,7 @@ impl<'a> Round<'a> {
             Next::Store(next) => return self.advance(&record, next).await,
             Next::End => {
                 if let Some((name, _)) = &self.stored {
-                    task::end(self.context, name).await?;
+                    series::end(self.context, name).await?;
                 }
                 return Ok(Some(match record.phase {
                     Phase::Failed(error) if run.is_some() => Err(RebootError::Failed(error)),
@@ -284,7 +284,7 @@ impl<'a> Round<'a> {
 
     async fn store(&mut self, next: &RebootRecord) -> Result<(), Error> {
         if let Some((name, record)) = &mut self.stored {
-            task::write(self.context, name, next).await?;
+            series::write(self.context, name, next).await?;
             record.clone_from(next);
         }
         Ok(())

@@ -62,7 +62,7 @@ pub async fn sweep(
         if let Some(entry) =
             expired.filter(|_| job.runs.current.is_none() && own != (Kind::Job, name))
         {
-            super::task::clear(cluster, &super::task::latest(fleet, Kind::Runs, name)).await?;
+            super::series::clear(cluster, &super::series::latest(fleet, Kind::Runs, name)).await?;
             sweep_one(cluster, name, entry).await?;
         }
     }
@@ -83,7 +83,7 @@ fn unused_end_marks(fleet: &Fleet) -> Vec<RevisionName> {
         .keys()
         .filter(|(kind, name)| *kind == Kind::Move && Unit::parse(name).is_some_and(is_gone));
     names
-        .map(|(kind, name)| super::task::latest(fleet, *kind, name))
+        .map(|(kind, name)| super::series::latest(fleet, *kind, name))
         .collect()
 }
 

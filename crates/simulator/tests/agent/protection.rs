@@ -124,7 +124,7 @@ impl Site {
         report::add(
             &mut all,
             &look.view("default"),
-            &look.inventory("default"),
+            &look.volume_findings("default"),
             None,
         );
         all

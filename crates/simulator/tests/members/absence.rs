@@ -5,22 +5,22 @@ use reconcile::member::read_cluster;
 use simulator::server::System;
 use tokio::net::TcpSocket;
 
-use crate::fleet::Fleet;
+use crate::testbed::Testbed;
 
 /// A cluster whose database is down still exists. If the provider missed that, it would create a second cluster.
 #[tokio::test(start_paused = true)]
 async fn a_cluster_that_has_lost_its_database_is_not_taken_for_absent() {
-    let fleet = Fleet::with_cluster(&["attic", "basement", "garage"]).await;
+    let testbed = Testbed::with_cluster(&["attic", "basement", "garage"]).await;
     assert_eq!(
-        fleet.describe_pass(&fleet.joiner("basement")).await,
+        testbed.describe_pass(&testbed.joiner("basement")).await,
         "joined"
     );
-    let before = fleet.writes().len();
+    let before = testbed.writes().len();
     for name in ["attic", "basement"] {
-        fleet[name].host().has_database = false;
+        testbed[name].host().has_database = false;
     }
-    fleet["garage"].host().system = System::Linux;
-    let error = read_cluster(&fleet.cluster())
+    testbed["garage"].host().system = System::Linux;
+    let error = read_cluster(&testbed.cluster())
         .await
         .expect_err("the cluster's state is unknown");
     let words = error.to_string();
@@ -28,16 +28,16 @@ async fn a_cluster_that_has_lost_its_database_is_not_taken_for_absent() {
         words.contains("cannot reach the database of its cluster"),
         "{words}"
     );
-    let pass = fleet.pass(&fleet.bootstrap("garage")).await;
+    let pass = testbed.pass(&testbed.bootstrap("garage")).await;
     assert!(pass.is_err(), "{pass:?}");
-    assert_eq!(fleet.writes().len(), before, "the pass must not write");
+    assert_eq!(testbed.writes().len(), before, "the pass must not write");
 }
 
 /// A client that has pinned a cluster certificate assumes that an unreachable endpoint is a member of that cluster.
 /// A client without a pinned certificate assumes that the endpoint is a machine that is not installed yet.
 #[tokio::test(start_paused = true)]
 async fn a_silent_endpoint_of_a_known_cluster_is_not_taken_for_its_absence() {
-    let fleet = Fleet::fresh(&["garage"]).await;
+    let testbed = Testbed::fresh(&["garage"]).await;
     // Bind without listening, so that the port is reserved and refuses connections.
     let socket = TcpSocket::new_v4().expect("a socket");
     socket.bind(([127, 0, 0, 1], 0).into()).expect("a port");
@@ -48,10 +48,10 @@ async fn a_silent_endpoint_of_a_known_cluster_is_not_taken_for_its_absence() {
         (false, true, true),
         (false, false, true),
     ] {
-        let cluster = fleet.cluster_beside(is_silent.then_some(&silent));
+        let cluster = testbed.cluster_beside(is_silent.then_some(&silent));
         if is_known {
             // Any pinned certificate makes the cluster known. Pin that of `garage`, so the client still accepts it.
-            let fingerprint = fleet["garage"].certificate().fingerprint;
+            let fingerprint = testbed["garage"].certificate().fingerprint;
             let fingerprint = Fingerprint::parse(&fingerprint).expect("a fingerprint");
             cluster
                 .client

@@ -19,7 +19,7 @@ const PREPARATIONS: [fn(&Machine); 3] = [
 
 async fn happen(site: &mut Site, random: &mut Random) {
     let name = random.pick(&NAMES);
-    let machine = site.fleet[name].clone();
+    let machine = site.testbed[name].clone();
     match random.below(28) {
         0 => drop(site.memory.remove(name)),
         1 | 2 => machine.switch(random.below(3) > 0),
@@ -50,11 +50,11 @@ async fn every_disturbance_of_a_join_is_survived() {
             happen(&mut site, &mut random).await;
         }
         for name in NAMES {
-            site.fleet[name].switch(true);
+            site.testbed[name].switch(true);
         }
         for prepare in PREPARATIONS {
-            prepare(&site.fleet["b"]);
-            prepare(&site.fleet["c"]);
+            prepare(&site.testbed["b"]);
+            prepare(&site.testbed["c"]);
         }
         site.settle().await;
     }
@@ -65,7 +65,7 @@ async fn every_step_of_a_join_can_run_twice() {
     let mut site = Site::new().await;
     site.apply("a", Fault::Twice).await;
     for fails_at in [Some(STAGES[2]), None] {
-        site.fleet["b"].host().join_fails_at = fails_at;
+        site.testbed["b"].host().join_fails_at = fails_at;
         site.apply("b", Fault::KilledAfter(0)).await;
         site.memory.clear();
         site.apply("b", Fault::Twice).await;
@@ -78,7 +78,7 @@ async fn every_step_of_a_join_can_run_twice() {
 async fn a_machine_with_data_is_refused_and_left_unchanged() {
     let mut site = Site::new().await;
     site.apply("a", Fault::None).await;
-    let machine = site.fleet["b"].clone();
+    let machine = site.testbed["b"].clone();
     for failed_at in STAGES.map(Some).into_iter().chain([None]) {
         for held in [
             "instance web",
@@ -103,13 +103,13 @@ async fn a_machine_with_data_is_refused_and_left_unchanged() {
                 "storage pool tank" => add_pool(&machine, "tank"),
                 _ => machine.add_network("mybr0"),
             }
-            let before = site.fleet.writes();
+            let before = site.testbed.writes();
             let passed = site.apply("b", Fault::None).await;
             let Some(PassOutcome::Refused(Refusal::NotEmpty { holds })) = passed else {
                 panic!("{held} after {failed_at:?}: {passed:?}");
             };
             assert!(holds.iter().any(|one| one == held), "{held}: {holds:?}");
-            assert_eq!(site.fleet.writes(), before);
+            assert_eq!(site.testbed.writes(), before);
         }
     }
 }

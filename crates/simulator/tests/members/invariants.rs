@@ -4,8 +4,8 @@ use serde_json::json;
 use simulator::server::{Machine, System};
 
 use crate::direct::{fields, get, names, tokens, volumes};
-use crate::fleet::Fleet;
 use crate::site::NAMES;
+use crate::testbed::Testbed;
 use crate::traffic::Request;
 
 /// Asserts that `machine` gets no second join token, and is empty and ready if `request` joins it to the cluster.
@@ -49,8 +49,8 @@ fn trusted(first: &Machine) -> Vec<String> {
 }
 
 /// Asserts that three members are fully set up, unrelated objects still exist, and failed joins left nothing behind.
-pub(crate) fn invariant_settled_means_complete(fleet: &Fleet) {
-    let first = &fleet["a"];
+pub(crate) fn invariant_settled_means_complete(testbed: &Testbed) {
+    let first = &testbed["a"];
     let expected = ["client b", "server a", "server b", "server c", "server z"];
     assert_eq!(trusted(first), expected);
     assert_eq!(tokens(first), ["z"]);
@@ -60,9 +60,9 @@ pub(crate) fn invariant_settled_means_complete(fleet: &Fleet) {
             assert!(volumes(first).contains(&format!("{name} {volume}")));
         }
         let expected = json!({
-            "cluster.https_address": fleet[name].address,
+            "cluster.https_address": testbed[name].address,
             "cluster.join_token_expiry": "10M",
-            "core.https_address": format!(":{}", fleet.joiner(name).address.port),
+            "core.https_address": format!(":{}", testbed.joiner(name).address.port),
             "storage.backups_volume": "local/backups",
             "storage.images_volume": "local/images",
             "storage.logs_volume": "local/logs",

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use simulator::server::{JoinStage, System};
 
 use crate::direct::{add_pool, tokens};
-use crate::fleet::Fleet;
+use crate::testbed::Testbed;
 
 /// The write requests of a join, in order.
 const JOIN: [&str; 2] = ["a: POST /1.0/cluster/members", "b: PUT /1.0/cluster"];
@@ -16,7 +16,7 @@ const JOIN: [&str; 2] = ["a: POST /1.0/cluster/members", "b: PUT /1.0/cluster"];
 #[tokio::test(start_paused = true)]
 async fn a_machine_that_is_still_applying_its_seed_is_waited_for() {
     for application in ["incus", "incus-lts-7.0"] {
-        let fleet = Fleet::with_cluster(&["a", "b"]).await;
+        let testbed = Testbed::with_cluster(&["a", "b"]).await;
         let system = |initialized| System::IncusOs {
             application,
             initialized,
@@ -27,17 +27,17 @@ async fn a_machine_that_is_still_applying_its_seed_is_waited_for() {
             initialized: true,
         };
         for state in [unlisted, system(false), system(false)] {
-            fleet["b"].host().system = state;
-            let told = fleet.describe_pass(&fleet.joiner("b")).await;
+            testbed["b"].host().system = state;
+            let told = testbed.describe_pass(&testbed.joiner("b")).await;
             assert_eq!(
                 told, "initializing: the machine is still applying its seed",
                 "{application}"
             );
         }
-        assert_eq!(fleet.writes(), [""; 0], "{application}");
-        fleet["b"].host().system = system(true);
+        assert_eq!(testbed.writes(), [""; 0], "{application}");
+        testbed["b"].host().system = system(true);
         assert_eq!(
-            fleet.describe_pass(&fleet.joiner("b")).await,
+            testbed.describe_pass(&testbed.joiner("b")).await,
             "joined",
             "{application}"
         );
@@ -47,12 +47,12 @@ async fn a_machine_that_is_still_applying_its_seed_is_waited_for() {
 /// The join request's `member_config` holds only the pool's `source`. The volumes are created after the join.
 #[tokio::test(start_paused = true)]
 async fn a_join_sets_the_pool_source_and_then_creates_the_daemon_volumes() {
-    let fleet = Fleet::with_cluster(&["a", "b"]).await;
-    assert_eq!(fleet.describe_pass(&fleet.joiner("b")).await, "joined");
+    let testbed = Testbed::with_cluster(&["a", "b"]).await;
+    assert_eq!(testbed.describe_pass(&testbed.joiner("b")).await, "joined");
     let volume = "a: POST /1.0/storage-pools/local/volumes/custom?target=b";
     let keys = "a: PATCH /1.0?target=b";
     assert_eq!(
-        fleet.writes(),
+        testbed.writes(),
         [
             JOIN[0],
             JOIN[1],
@@ -64,14 +64,14 @@ async fn a_join_sets_the_pool_source_and_then_creates_the_daemon_volumes() {
         ]
     );
 
-    let mut join = fleet.body(JOIN[1]);
+    let mut join = testbed.body(JOIN[1]);
     assert_ne!(join["cluster_token"].take(), Value::Null);
     let expected = json!({
         "server_name": "b",
         "enabled": true,
-        "server_address": fleet["b"].address,
-        "cluster_address": fleet["a"].address,
-        "cluster_certificate": fleet["a"].certificate().pem,
+        "server_address": testbed["b"].address,
+        "cluster_address": testbed["a"].address,
+        "cluster_certificate": testbed["a"].certificate().pem,
         "cluster_token": null,
         "member_config": [
             { "entity": "storage-pool", "name": "local", "key": "source", "value": "local/incus" },
@@ -83,7 +83,7 @@ async fn a_join_sets_the_pool_source_and_then_creates_the_daemon_volumes() {
         "storage.images_volume": "local/images",
         "storage.logs_volume": "local/logs",
     } });
-    assert_eq!(fleet.body(keys), expected);
+    assert_eq!(testbed.body(keys), expected);
 }
 
 /// A machine without IncusOS needs neither a pool source nor daemon volumes. The test covers Incus 6 and 7, because
@@ -91,29 +91,29 @@ async fn a_join_sets_the_pool_source_and_then_creates_the_daemon_volumes() {
 #[tokio::test(start_paused = true)]
 async fn a_plain_linux_machine_joins_without_incusos_defaults() {
     for version in ["7.0.1", "6.0.6"] {
-        let fleet = Fleet::with_cluster(&["a", "b"]).await;
+        let testbed = Testbed::with_cluster(&["a", "b"]).await;
         for name in ["a", "b"] {
-            let mut host = fleet[name].host();
+            let mut host = testbed[name].host();
             (host.system, host.version) = (System::Linux, version);
         }
-        assert_eq!(fleet.describe_pass(&fleet.joiner("b")).await, "joined");
-        assert_eq!(fleet.writes(), JOIN);
-        assert_eq!(fleet.body(JOIN[1])["member_config"], json!([]));
+        assert_eq!(testbed.describe_pass(&testbed.joiner("b")).await, "joined");
+        assert_eq!(testbed.writes(), JOIN);
+        assert_eq!(testbed.body(JOIN[1])["member_config"], json!([]));
     }
 }
 
 /// Before each retry, the provider deletes what the failed join left on the machine, including the pool's ZFS dataset.
 #[tokio::test(start_paused = true)]
 async fn leftovers_of_a_failed_join_are_deleted_before_the_retry() {
-    let fleet = Fleet::with_cluster(&["a", "b"]).await;
-    fleet["b"].host().join_fails_at = Some(JoinStage::Acceptance);
-    let told = fleet.describe_pass(&fleet.joiner("b")).await;
+    let testbed = Testbed::with_cluster(&["a", "b"]).await;
+    testbed["b"].host().join_fails_at = Some(JoinStage::Acceptance);
+    let told = testbed.describe_pass(&testbed.joiner("b")).await;
     assert!(
         told.starts_with("refused: joining has failed 3 times")
             && told.ends_with("Address is in use"),
         "{told}"
     );
-    let certificate = fleet["b"].certificate().fingerprint;
+    let certificate = testbed["b"].certificate().fingerprint;
     let distrust = format!("a: DELETE /1.0/certificates/{certificate}");
     let clean = [
         &distrust,
@@ -121,26 +121,29 @@ async fn leftovers_of_a_failed_join_are_deleted_before_the_retry() {
         "b: DELETE /1.0/storage-pools/local",
     ];
     let once = [&JOIN[..], &clean].concat();
-    assert_eq!(fleet.writes(), once.repeat(3));
+    assert_eq!(testbed.writes(), once.repeat(3));
 
     // A new process has no record of the failed joins. It detects them because `cluster.https_address` is set on `b`.
-    fleet["b"].host().join_fails_at = None;
-    assert_eq!(fleet.describe_pass(&fleet.joiner("b")).await, "joined");
-    assert_eq!(Vec::from_iter(&fleet["b"].host().datasets), ["local/incus"]);
-    assert!(tokens(&fleet["a"]).is_empty());
+    testbed["b"].host().join_fails_at = None;
+    assert_eq!(testbed.describe_pass(&testbed.joiner("b")).await, "joined");
+    assert_eq!(
+        Vec::from_iter(&testbed["b"].host().datasets),
+        ["local/incus"]
+    );
+    assert!(tokens(&testbed["a"]).is_empty());
 }
 
 /// Imitates a process that was killed after a failed join, before it could delete the pool that the join left behind.
 #[tokio::test(start_paused = true)]
 async fn leftovers_of_another_process_are_deleted_before_the_join() {
-    let fleet = Fleet::with_cluster(&["a", "b"]).await;
-    fleet["b"]
+    let testbed = Testbed::with_cluster(&["a", "b"]).await;
+    testbed["b"]
         .host()
-        .set("cluster.https_address", &fleet["b"].address);
-    add_pool(&fleet["b"], "local");
-    assert_eq!(fleet.describe_pass(&fleet.joiner("b")).await, "joined");
+        .set("cluster.https_address", &testbed["b"].address);
+    add_pool(&testbed["b"], "local");
+    assert_eq!(testbed.describe_pass(&testbed.joiner("b")).await, "joined");
     assert_eq!(
-        fleet.writes()[..3],
+        testbed.writes()[..3],
         ["b: DELETE /1.0/storage-pools/local", JOIN[0], JOIN[1]]
     );
 }
@@ -150,21 +153,21 @@ async fn leftovers_of_another_process_are_deleted_before_the_join() {
 #[tokio::test(start_paused = true)]
 async fn a_machine_that_was_swapped_after_the_read_gets_no_token() {
     for is_pinned in [true, false] {
-        let fleet = Fleet::with_cluster(&["a", "b"]).await;
-        let certificate = fleet["b"].certificate().fingerprint;
-        let mut joiner = fleet.joiner("b");
+        let testbed = Testbed::with_cluster(&["a", "b"]).await;
+        let certificate = testbed["b"].certificate().fingerprint;
+        let mut joiner = testbed.joiner("b");
         joiner.server_fingerprint = Some(certificate).filter(|_| is_pinned);
         // The pass lists the cluster's certificates after it has read the machine, and shortly before the join.
-        fleet.after("a: GET /1.0/certificates", "b", |machine| {
+        testbed.after("a: GET /1.0/certificates", "b", |machine| {
             machine.reinstall();
             add_pool(machine, "local");
         });
-        let seen = fleet.pass(&joiner).await;
+        let seen = testbed.pass(&joiner).await;
         assert!(
             matches!(seen, Err(Error::Member(StepError::JoinNotBegun { .. }))),
             "{seen:?}"
         );
-        let told = fleet.describe_pass(&joiner).await;
+        let told = testbed.describe_pass(&joiner).await;
         if is_pinned {
             assert!(
                 told.starts_with("refused: the machine shows certificate"),
@@ -176,25 +179,25 @@ async fn a_machine_that_was_swapped_after_the_read_gets_no_token() {
                 "{told}"
             )
         }
-        assert_eq!(fleet.writes(), [""; 0]);
+        assert_eq!(testbed.writes(), [""; 0]);
     }
 }
 
 /// A failed token request is an error, but never counts towards the limit of join attempts.
 #[tokio::test(start_paused = true)]
 async fn a_failed_token_request_is_not_a_join_attempt() {
-    let fleet = Fleet::with_cluster(&["a", "b"]).await;
-    fleet["a"].host().creates_tokens = false;
-    let (joiner, mut attempts) = (fleet.joiner("b"), Attempts::default());
+    let testbed = Testbed::with_cluster(&["a", "b"]).await;
+    testbed["a"].host().creates_tokens = false;
+    let (joiner, mut attempts) = (testbed.joiner("b"), Attempts::default());
     for _ in 0..4 {
-        let pass = fleet.pass_after(&joiner, &mut attempts).await;
+        let pass = testbed.pass_after(&joiner, &mut attempts).await;
         assert!(
             matches!(pass, Err(Error::Member(StepError::JoinNotBegun { .. }))),
             "{pass:?}"
         );
     }
-    assert_eq!(fleet.writes(), [JOIN[0]; 4]);
-    fleet["a"].host().creates_tokens = true;
-    let pass = fleet.pass_after(&joiner, &mut attempts).await;
+    assert_eq!(testbed.writes(), [JOIN[0]; 4]);
+    testbed["a"].host().creates_tokens = true;
+    let pass = testbed.pass_after(&joiner, &mut attempts).await;
     assert!(matches!(pass, Ok(PassOutcome::Settled { .. })), "{pass:?}");
 }

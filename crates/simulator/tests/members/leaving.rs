@@ -15,17 +15,17 @@ use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
 use crate::direct::{add_entry, ask, entries};
-use crate::fleet::{Fleet, OWNER};
+use crate::testbed::{OWNER, Testbed};
 
 async fn remove(
-    fleet: &Fleet,
+    testbed: &Testbed,
     spec: &MemberSpec,
     stop: &CancellationToken,
 ) -> Result<RemovalOutcome, Error> {
     let (changes, mut attempts) = (Changes::new(), Attempts::default());
     let mut grave = Tombstone::new(spec, Some(OWNER.to_owned()));
     let applied = OnDestroy::default();
-    let cluster = fleet.cluster();
+    let cluster = testbed.cluster();
     let ends = Deadline::new(stop.clone(), Duration::from_secs(60));
     pass::remove(
         &Context::new(&cluster, &ends),
@@ -41,51 +41,51 @@ async fn remove(
 /// If `tofu destroy` is cancelled, members whose removal has not started stay unchanged.
 #[tokio::test(start_paused = true)]
 async fn a_removal_that_is_stopped_before_its_first_step_leaves_no_tombstone() {
-    let (fleet, joiner) = Fleet::with_joined_member().await;
-    let (before, writes) = (entries(&fleet["a"]), fleet.writes());
+    let (testbed, joiner) = Testbed::with_joined_member().await;
+    let (before, writes) = (entries(&testbed["a"]), testbed.writes());
     let stop = CancellationToken::new();
     stop.cancel();
-    let stopped = remove(&fleet, &joiner, &stop).await;
+    let stopped = remove(&testbed, &joiner, &stop).await;
     assert!(
         matches!(stopped, Err(Error::Member(StepError::MemberStopped { .. }))),
         "{stopped:?}"
     );
-    assert_eq!(entries(&fleet["a"]), before);
-    assert_eq!(fleet.writes(), writes);
+    assert_eq!(entries(&testbed["a"]), before);
+    assert_eq!(testbed.writes(), writes);
 }
 
 /// A removal stops if another apply publishes a newer revision of the member in the meantime.
 #[tokio::test(start_paused = true)]
 async fn a_removal_that_was_overtaken_takes_no_further_step() {
-    let (fleet, joiner) = Fleet::with_joined_member().await;
-    let before = fleet.writes().len();
-    fleet.after("a: PATCH /1.0?target=b", "a", |machine| {
+    let (testbed, joiner) = Testbed::with_joined_member().await;
+    let before = testbed.writes().len();
+    testbed.after("a: PATCH /1.0?target=b", "a", |machine| {
         add_entry(machine, "member.b.r3")
     });
-    let overtaken = remove(&fleet, &joiner, &CancellationToken::new()).await;
+    let overtaken = remove(&testbed, &joiner, &CancellationToken::new()).await;
     assert!(
         matches!(overtaken, Err(Error::Store(StoreError::Overtaken { .. }))),
         "{overtaken:?}"
     );
-    assert_eq!(fleet.writes()[before..], ["a: PATCH /1.0?target=b"]);
+    assert_eq!(testbed.writes()[before..], ["a: PATCH /1.0?target=b"]);
 }
 
 /// The agent app names one member as its `primary`. Removing that member would leave no agent that is allowed to act.
 #[tokio::test(start_paused = true)]
 async fn the_primary_of_the_agent_is_not_removed() {
-    let (fleet, joiner) = Fleet::with_joined_member().await;
+    let (testbed, joiner) = Testbed::with_joined_member().await;
     let image = Image::local(ImageReference::Alias("agent".to_owned()));
     let mut agent = AppSpec::new("agent", AppType::Agent, Replicas::PerNode, image);
     agent.primary = Some("b".to_owned());
     let config = json!({ "user.homelab-ops.spec": json!(agent).to_string() });
     let entry = json!({ "name": "app.agent.r1", "config": config });
-    ask(&fleet["a"], "POST /1.0/profiles?project=homelab", &entry);
+    ask(&testbed["a"], "POST /1.0/profiles?project=homelab", &entry);
     let (writes, deadline) = (
-        fleet.writes(),
+        testbed.writes(),
         Deadline::new(CancellationToken::new(), Duration::from_secs(60)),
     );
     let call = Call {
-        context: Context::new(&fleet.cluster(), &deadline),
+        context: Context::new(&testbed.cluster(), &deadline),
         changes: &Changes::new(),
         on_wait: &|_| {},
     };
@@ -100,5 +100,5 @@ async fn the_primary_of_the_agent_is_not_removed() {
         matches!(removed, Err(MemberError::Stays(Refusal::Primary))),
         "{removed:?}"
     );
-    assert_eq!(fleet.writes(), writes);
+    assert_eq!(testbed.writes(), writes);
 }

@@ -4,7 +4,6 @@
 mod absence;
 mod direct;
 mod disturbed;
-mod fleet;
 mod invariants;
 mod joining;
 mod leaving;
@@ -15,4 +14,5 @@ mod repairing;
 mod resuming;
 mod seeding;
 mod site;
+mod testbed;
 mod traffic;

@@ -29,7 +29,7 @@ async fn remove(case: u8) {
     let mut site = Site::new().await;
     site.settle().await;
     eprintln!("case {case:08b}");
-    let (first, machine) = (site.fleet["a"].clone(), site.fleet["b"].clone());
+    let (first, machine) = (site.testbed["a"].clone(), site.testbed["b"].clone());
     for (is_there, name, config) in [
         (movable, "web", json!({})),
         (pinned, "db", json!({ "cluster.evacuate": "stop" })),
@@ -95,7 +95,7 @@ async fn a_removal_ends_and_loses_nothing_without_force() {
 async fn a_removed_machine_joins_again() {
     let mut site = Site::new().await;
     site.settle().await;
-    site.fleet["b"].host().holds_logs = true;
+    site.testbed["b"].host().holds_logs = true;
     let end = site.remove(OnDestroy::default(), Fault::Twice).await;
     assert!(
         matches!(end, Some(RemovalOutcome::Refused(Refusal::Busy(_)))),
@@ -103,13 +103,13 @@ async fn a_removed_machine_joins_again() {
     );
 
     // The operator restarts the daemon and destroys again.
-    site.fleet["b"].host().holds_logs = false;
+    site.testbed["b"].host().holds_logs = false;
     site.memory.clear();
     let end = site.remove(OnDestroy::default(), Fault::Twice).await;
     assert!(
         matches!(&end, Some(RemovalOutcome::Gone { warnings }) if warnings.is_empty()),
         "{end:?}"
     );
-    assert_eq!(site.fleet["a"].control().members(), ["a", "c"]);
+    assert_eq!(site.testbed["a"].control().members(), ["a", "c"]);
     site.settle().await;
 }

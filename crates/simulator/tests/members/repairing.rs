@@ -4,25 +4,25 @@ use domain_fleet::member::DAEMON_VOLUMES;
 use reconcile::member::{missing, read_cluster};
 use serde_json::{Value, json};
 
-use crate::fleet::Fleet;
+use crate::testbed::Testbed;
 
 /// The apply creates the missing volumes first, and then the `storage.*` settings that refer to them. It also makes
 /// `b` listen on all addresses, because `a` listens on `:8443`.
 #[tokio::test(start_paused = true)]
 async fn missing_volumes_and_settings_are_planned_and_then_added() {
-    let (fleet, joiner) = Fleet::with_joined_member().await;
+    let (testbed, joiner) = Testbed::with_joined_member().await;
     for volume in DAEMON_VOLUMES {
-        fleet["b"].lose_volume(volume);
+        testbed["b"].lose_volume(volume);
     }
-    fleet["b"]
+    testbed["b"]
         .host()
         .config
         .retain(|key, _| !key.starts_with("storage."));
-    fleet["a"].host().set("core.https_address", ":8443");
-    let before = fleet.writes().len();
+    testbed["a"].host().set("core.https_address", ":8443");
+    let before = testbed.writes().len();
 
     let everywhere = format!(":{}", joiner.address.port);
-    let seen = read_cluster(&fleet.cluster())
+    let seen = read_cluster(&testbed.cluster())
         .await
         .expect("a look")
         .expect("a cluster");
@@ -36,16 +36,16 @@ async fn missing_volumes_and_settings_are_planned_and_then_added() {
         &format!("core.https_address = {everywhere}"),
     ];
     assert_eq!(missing(&joiner, &seen.seen), expected);
-    assert_eq!(fleet.writes().len(), before, "a plan changes nothing");
+    assert_eq!(testbed.writes().len(), before, "a plan changes nothing");
 
-    assert_eq!(fleet.describe_pass(&joiner).await, "joined");
+    assert_eq!(testbed.describe_pass(&joiner).await, "joined");
     let volume = "a: POST /1.0/storage-pools/local/volumes/custom?target=b";
     let keys = "a: PATCH /1.0?target=b";
     assert_eq!(
-        fleet.writes()[before..],
+        testbed.writes()[before..],
         [volume, volume, volume, keys, keys]
     );
-    let made = fleet.bodies(volume).split_off(DAEMON_VOLUMES.len());
+    let made = testbed.bodies(volume).split_off(DAEMON_VOLUMES.len());
     let names: Vec<&Value> = made.iter().map(|body| &body["name"]).collect();
     assert_eq!(names, DAEMON_VOLUMES);
     let expected = [
@@ -56,9 +56,9 @@ async fn missing_volumes_and_settings_are_planned_and_then_added() {
         } }),
         json!({ "config": { "core.https_address": everywhere } }),
     ];
-    assert_eq!(fleet.bodies(keys)[1..], expected);
+    assert_eq!(testbed.bodies(keys)[1..], expected);
 
-    let seen = read_cluster(&fleet.cluster())
+    let seen = read_cluster(&testbed.cluster())
         .await
         .expect("a look")
         .expect("a cluster");
@@ -68,13 +68,13 @@ async fn missing_volumes_and_settings_are_planned_and_then_added() {
 /// If a user has set `storage.images_volume` to another volume, the apply doesn't recreate the default volume.
 #[tokio::test(start_paused = true)]
 async fn a_key_that_points_elsewhere_is_left_alone() {
-    let fleet = Fleet::with_cluster(&["a", "b"]).await;
-    assert_eq!(fleet.describe_pass(&fleet.joiner("b")).await, "joined");
-    let before = fleet.writes().len();
-    fleet["b"]
+    let testbed = Testbed::with_cluster(&["a", "b"]).await;
+    assert_eq!(testbed.describe_pass(&testbed.joiner("b")).await, "joined");
+    let before = testbed.writes().len();
+    testbed["b"]
         .host()
         .set("storage.images_volume", "fast/images");
-    fleet["b"].lose_volume("images");
-    assert_eq!(fleet.describe_pass(&fleet.joiner("b")).await, "joined");
-    assert_eq!(fleet.writes().len(), before);
+    testbed["b"].lose_volume("images");
+    assert_eq!(testbed.describe_pass(&testbed.joiner("b")).await, "joined");
+    assert_eq!(testbed.writes().len(), before);
 }

@@ -8,12 +8,12 @@ use reconcile::error::{Error, StoreError};
 use reconcile::member::MemberError;
 
 use crate::direct::{add_entry, entries};
-use crate::fleet::{Fleet, OWNER};
+use crate::testbed::{OWNER, Testbed};
 
 /// Returns a member's first revision, as if another process had published it.
-fn published(fleet: &Fleet, spec: &MemberSpec) -> MemberEntry {
+fn published(testbed: &Testbed, spec: &MemberSpec) -> MemberEntry {
     let profile = format!("member.{}.r1", spec.name);
-    add_entry(&fleet["a"], &profile);
+    add_entry(&testbed["a"], &profile);
     Entry {
         revision: 1,
         spec: Some(MemberDocument::from(spec)),
@@ -30,23 +30,23 @@ fn published(fleet: &Fleet, spec: &MemberSpec) -> MemberEntry {
 
 #[tokio::test(start_paused = true)]
 async fn a_declared_machine_joins_without_its_configuration() {
-    let fleet = Fleet::with_cluster(&["a", "b"]).await;
-    let entry = published(&fleet, &fleet.joiner("b"));
-    let settled = fleet.resume("b", &entry).await.expect("it joins");
+    let testbed = Testbed::with_cluster(&["a", "b"]).await;
+    let entry = published(&testbed, &testbed.joiner("b"));
+    let settled = testbed.resume("b", &entry).await.expect("it joins");
     let settled = settled.expect("a member");
     assert_eq!(settled.missing, [""; 0]);
     assert!(settled.view.seen.member("b").is_some());
-    let entries = entries(&fleet["a"]);
+    let entries = entries(&testbed["a"]);
     assert_eq!(entries, ["member.b.r1"], "nothing is published");
 }
 
 /// A join that resumes from revision 1 must stop if revision 2 exists, because the declaration may have changed.
 #[tokio::test(start_paused = true)]
 async fn a_newer_revision_stops_the_resume_before_any_change() {
-    let fleet = Fleet::with_cluster(&["a", "b"]).await;
-    let entry = published(&fleet, &fleet.joiner("b"));
-    add_entry(&fleet["a"], "member.b.r2");
-    let overtaken = fleet.resume("b", &entry).await;
+    let testbed = Testbed::with_cluster(&["a", "b"]).await;
+    let entry = published(&testbed, &testbed.joiner("b"));
+    add_entry(&testbed["a"], "member.b.r2");
+    let overtaken = testbed.resume("b", &entry).await;
     assert!(
         matches!(
             overtaken,
@@ -56,5 +56,5 @@ async fn a_newer_revision_stops_the_resume_before_any_change() {
         ),
         "{overtaken:?}"
     );
-    assert_eq!(fleet.writes(), [""; 0]);
+    assert_eq!(testbed.writes(), [""; 0]);
 }

@@ -14,9 +14,9 @@ use simulator::server::{Fate, JoinStage, System};
 use tokio_util::sync::CancellationToken;
 
 use crate::direct::{add_volume, ask, fields, get, send};
-use crate::fleet::{Fleet, OWNER, ends};
 use crate::invariants::*;
 use crate::random::Random;
+use crate::testbed::{OWNER, Testbed, ends};
 use crate::traffic::Request;
 
 pub(crate) const NAMES: [&str; 3] = ["a", "b", "c"];
@@ -51,7 +51,7 @@ impl Fault {
 }
 
 pub(crate) struct Site {
-    pub(crate) fleet: Fleet,
+    pub(crate) testbed: Testbed,
     /// The in-memory state of each member's process.
     pub(crate) memory: BTreeMap<&'static str, Attempts>,
     has_foreign_trust: bool,
@@ -60,13 +60,13 @@ pub(crate) struct Site {
 
 impl Site {
     pub(crate) async fn new() -> Self {
-        let fleet = Fleet::fresh(&NAMES).await;
-        let everywhere = format!(":{}", fleet.joiner("a").address.port);
-        fleet["a"].host().system = System::Linux;
-        fleet["a"].host().set("core.https_address", &everywhere);
-        fleet["a"].add_network("incusbr0");
+        let testbed = Testbed::fresh(&NAMES).await;
+        let everywhere = format!(":{}", testbed.joiner("a").address.port);
+        testbed["a"].host().system = System::Linux;
+        testbed["a"].host().set("core.https_address", &everywhere);
+        testbed["a"].add_network("incusbr0");
         Self {
-            fleet,
+            testbed,
             memory: BTreeMap::new(),
             has_foreign_trust: false,
             has_foreign_volume: false,
@@ -85,26 +85,29 @@ impl Site {
             groups: Some(["default".to_owned(), "lab".to_owned()].into()),
             config: [("user.rack".to_owned(), name.to_owned())].into(),
             failure_domain: Some(format!("rack-{name}")),
-            ..self.fleet.joiner(name)
+            ..self.testbed.joiner(name)
         }
     }
 
     /// Whether machine `a` is on and can reach the cluster's database.
     pub(crate) fn answers(&self) -> bool {
-        let first = &self.fleet["a"];
+        let first = &self.testbed["a"];
         first.is_on() && send(first, "GET /1.0/projects", &Value::Null).is_some()
     }
 
     /// Runs one pass of an apply. Returns `None` if the fault ended the pass.
     pub(crate) async fn apply(&mut self, name: &'static str, fault: Fault) -> Option<PassOutcome> {
-        let (machine, first) = (Arc::clone(&self.fleet[name]), Arc::clone(&self.fleet["a"]));
+        let (machine, first) = (
+            Arc::clone(&self.testbed[name]),
+            Arc::clone(&self.testbed["a"]),
+        );
         let killed = self.arm(fault, move |request| {
             invariant_only_an_empty_and_ready_machine_joins(request, &machine, &first);
             invariant_an_apply_only_adds_to_its_own_member(request, &machine.name);
         });
         let spec = self.spec(name);
         let pass = self
-            .fleet
+            .testbed
             .pass_after(&spec, self.memory.entry(name).or_default());
         let ended = killed.run_until_cancelled(pass).await;
         self.add_foreign_objects();
@@ -118,7 +121,7 @@ impl Site {
         fault: Fault,
     ) -> Option<RemovalOutcome> {
         let killed = self.arm(fault, |_| {});
-        let (cluster, spec) = (self.fleet.cluster(), self.spec("b"));
+        let (cluster, spec) = (self.testbed.cluster(), self.spec("b"));
         let grave = &mut Tombstone::new(&spec, Some(OWNER.to_owned()));
         let (changes, ends) = (Changes::new(), ends());
         let attempts = self.memory.entry("b").or_default();
@@ -142,7 +145,7 @@ impl Site {
                 are_complete &= missing.is_empty();
             }
             if are_complete {
-                return invariant_settled_means_complete(&self.fleet);
+                return invariant_settled_means_complete(&self.testbed);
             }
         }
         panic!("the members stay incomplete");
@@ -151,8 +154,8 @@ impl Site {
     /// Sets up the fault for the next pass. The returned token is cancelled when the process is killed.
     fn arm(&self, fault: Fault, judge: impl Fn(&Request) + Send + 'static) -> CancellationToken {
         let (killed, mut writes) = (CancellationToken::new(), 0..);
-        let (kill, machines) = (killed.clone(), self.fleet.machines.clone());
-        self.fleet.traffic().on_write = Some(Box::new(move |request| {
+        let (kill, machines) = (killed.clone(), self.testbed.machines.clone());
+        self.testbed.traffic().on_write = Some(Box::new(move |request| {
             eprintln!("  {}", request.line);
             judge(request);
             let (machine, line) = request.line.split_once(": ").expect("a machine");
@@ -185,7 +188,7 @@ impl Site {
 
     fn ended<T>(&mut self, name: &str, fault: Fault, end: Option<Result<T, Error>>) -> Option<T> {
         eprintln!("{name} ends its pass with the fault {fault:?}");
-        self.fleet.traffic().on_write = None;
+        self.testbed.traffic().on_write = None;
         match end {
             Some(Ok(outcome)) => return Some(outcome),
             Some(Err(error)) => assert!(matches!(fault, Fault::Lost(_)), "{error:?}"),
@@ -196,7 +199,7 @@ impl Site {
 
     /// Adds objects that homelab doesn't own (two certificates, a join token, a volume) once the cluster is ready.
     fn add_foreign_objects(&mut self) {
-        let first = &self.fleet["a"];
+        let first = &self.testbed["a"];
         if !first.is_clustered() || !self.answers() {
             return;
         }

@@ -106,7 +106,10 @@ async fn status(world: &Rc<World>) -> Report {
             };
         }
     };
-    let mut report = report::complete(&snapshot.view("default"), &snapshot.inventory("default"));
+    let mut report = report::complete(
+        &snapshot.view("default"),
+        &snapshot.volume_findings("default"),
+    );
     let moves = Vec::from_iter(
         snapshot
             .fleet

@@ -13,16 +13,16 @@ use domain_fleet::store::run::HEARTBEAT_TIMEOUT;
 use domain_fleet::store::unreadable::Blocked;
 use domain_fleet::view::agents::Agents;
 use domain_fleet::view::{FleetView, RESYNC_INTERVAL};
-use domain_protection::inventory::Inventory;
+use domain_protection::volume_findings::VolumeFindings;
 use domain_spec::app::AppSpec;
 use domain_spec::value::moment::Moment;
 
 pub use state::AppState;
 
 /// Returns all that `homelabctl status` says about the fleet.
-pub fn complete(view: &FleetView<'_>, inventory: &Inventory) -> Report {
+pub fn complete(view: &FleetView<'_>, volume_findings: &VolumeFindings) -> Report {
     let mut report = for_fleet(view, None);
-    domain_protection::report::add(&mut report, view, inventory, None);
+    domain_protection::report::add(&mut report, view, volume_findings, None);
     report
 }
 

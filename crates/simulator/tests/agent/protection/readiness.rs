@@ -44,7 +44,8 @@ async fn advice(site: &Site, is_armed: bool, state: LeaseMember) -> String {
         fleet: &fleet,
         ..look.view("default")
     };
-    let report = domain_automation::agent::report::complete(&view, &look.inventory("default"));
+    let report =
+        domain_automation::agent::report::complete(&view, &look.volume_findings("default"));
     let fates = Outlook::of(&view, "m1").workloads.into_iter();
     let fates = Vec::from_iter(fates.map(|(_, name, fate)| format!("{name} {fate}")));
     format!("{report:#?}\n{fates:#?}")

@@ -12,7 +12,7 @@ use crate::volume_config::{Config, REFQUOTA, SIZE};
 use crate::volume_copy::{Role, Source, StoredVolume, VolumeCopy, is_copy_on_write};
 
 #[derive(Debug, Clone)]
-pub struct NewVolume {
+pub struct RestoreVolume {
     pub volume: StoredVolume,
     /// The name of the volume in the point whose data it gets. `None` leaves it empty.
     pub origin: Option<String>,
@@ -20,7 +20,7 @@ pub struct NewVolume {
     pub holder: Option<StoredVolume>,
 }
 
-impl NewVolume {
+impl RestoreVolume {
     /// Returns the holder, if Incus must copy all its data.
     pub fn fully_copied(&self, site: &Site) -> Option<&StoredVolume> {
         let StoredVolume { pool, member, .. } = &self.volume;
@@ -52,7 +52,7 @@ impl Restore {
         unit: &Unit,
         job: &VolumeCopy,
         role: Role,
-    ) -> Result<Vec<NewVolume>, String> {
+    ) -> Result<Vec<RestoreVolume>, String> {
         let (wanted, live) = (site.wanted_volumes(unit), site.data_volumes(unit));
         let new_volume = |(index, source): (usize, &Source)| {
             let origin = self.origin(&source.name);
@@ -85,7 +85,7 @@ impl Restore {
                 config: job.config(role, source, config(model, holder)),
                 ..StoredVolume::default()
             };
-            Ok(NewVolume {
+            Ok(RestoreVolume {
                 volume,
                 origin: origin.map(|old| old.name.clone()),
                 holder: holder.cloned(),
@@ -95,7 +95,11 @@ impl Restore {
     }
 
     /// Returns why the data doesn't fit. `spaces` has each pool of `volumes`, with the bytes that Incus must copy into it.
-    pub fn check_space(&self, volumes: &[NewVolume], spaces: &[PoolSpace]) -> Result<(), String> {
+    pub fn check_space(
+        &self,
+        volumes: &[RestoreVolume],
+        spaces: &[PoolSpace],
+    ) -> Result<(), String> {
         let filled = Vec::from_iter(volumes.iter().filter(|new| new.origin.is_some()));
         // restic knows only the size of the whole backup.
         let backup = self

@@ -13,14 +13,14 @@ use domain_spec::stack;
 use super::{disposal, lost, unused};
 
 #[derive(Debug, Clone, Default)]
-pub struct Inventory {
+pub struct VolumeFindings {
     lost: BTreeMap<Unit, Finding>,
     rescued: Vec<(Unit, Finding)>,
     /// Each note, with the units whose status shows it.
     notes: Vec<(BTreeSet<Unit>, Finding)>,
 }
 
-impl Inventory {
+impl VolumeFindings {
     /// `volumes` are the custom volumes of `project`. Read them right after the `fleet`.
     pub fn of(fleet: &Fleet, project: &str, volumes: &[StoredVolume]) -> Self {
         let stacks = fleet.stacks.keys().cloned().map(Unit::Stack);
@@ -43,10 +43,10 @@ impl Inventory {
                 by_owner.entry(unit).or_default().push(volume.clone());
             }
         }
-        let mut inventory = Self::default();
+        let mut findings = Self::default();
         for unit in &units {
             let problem = lost::problem(fleet, unit, by_owner.get(unit).map_or(&[], Vec::as_slice));
-            inventory
+            findings
                 .lost
                 .extend(problem.map(|problem| (unit.clone(), problem)));
         }
@@ -73,13 +73,13 @@ impl Inventory {
                 let problem =
                     Finding::new(format!("The {unit} has a rescue volume, {place}"), help)
                         .about(Object::Volume(place));
-                inventory.rescued.push((unit, problem));
+                findings.rescued.push((unit, problem));
             } else if Role::Standby.set_of(volume).is_some() && fleet.standby(&unit).is_none() {
                 let note = Finding::new(
                     format!("Nothing updates the copy {place} of {unit}"),
                     format!("If you no longer need it, run {delete}."),
                 );
-                inventory.notes.push(([unit].into(), note));
+                findings.notes.push(([unit].into(), note));
             } else if unused::is_unused(fleet, volume) {
                 let help = format!(
                     "To give its data to an app, run `homelabctl restore APP --from {}`. If you no longer need it, run {delete}.",
@@ -97,12 +97,12 @@ impl Inventory {
                 let stack = volume.config.get(stack::KEY).cloned().map(Unit::Stack);
                 let note = Finding::new(format!("No app uses the volume {place}"), help)
                     .about(Object::Volume(place));
-                inventory
+                findings
                     .notes
                     .push((successors.chain(stack).chain([unit]).collect(), note));
             }
         }
-        inventory
+        findings
     }
 
     pub fn has_lost_data(&self, unit: &Unit) -> bool {

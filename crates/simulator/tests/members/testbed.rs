@@ -27,7 +27,7 @@ use crate::traffic::{Port, Traffic, lock};
 /// The owner id of the test's OpenTofu configuration.
 pub(crate) const OWNER: &str = "me";
 
-pub(crate) struct Fleet {
+pub(crate) struct Testbed {
     pub(crate) machines: BTreeMap<String, Arc<Machine>>,
     traffic: Arc<Mutex<Traffic>>,
     _running: (Lan, JoinSet<()>),
@@ -42,7 +42,7 @@ async fn brake_the_clock() {
     }
 }
 
-impl Fleet {
+impl Testbed {
     /// Starts freshly installed IncusOS machines without a cluster.
     pub(crate) async fn fresh(names: &[&str]) -> Self {
         let (mut lan, mut machines, traffic) = (Lan::default(), BTreeMap::new(), Arc::default());
@@ -63,10 +63,10 @@ impl Fleet {
 
     /// Starts the machines. The first machine creates a cluster, as if it had booted with a bootstrap seed.
     pub(crate) async fn with_cluster(names: &[&str]) -> Self {
-        let fleet = Self::fresh(names).await;
-        fleet[names[0]].create_cluster();
-        apply_defaults(&fleet[names[0]]);
-        fleet
+        let testbed = Self::fresh(names).await;
+        testbed[names[0]].create_cluster();
+        apply_defaults(&testbed[names[0]]);
+        testbed
     }
 
     pub(crate) fn traffic(&self) -> MutexGuard<'_, Traffic> {
@@ -75,10 +75,10 @@ impl Fleet {
 
     /// Starts a cluster on `a`, and joins `b` to it. Also returns the declaration of `b`.
     pub(crate) async fn with_joined_member() -> (Self, MemberSpec) {
-        let fleet = Self::with_cluster(&["a", "b"]).await;
-        let joiner = fleet.joiner("b");
-        assert_eq!(fleet.describe_pass(&joiner).await, "joined");
-        (fleet, joiner)
+        let testbed = Self::with_cluster(&["a", "b"]).await;
+        let joiner = testbed.joiner("b");
+        assert_eq!(testbed.describe_pass(&joiner).await, "joined");
+        (testbed, joiner)
     }
 
     /// Runs `act` on a machine right after Incus has handled a request that starts with `line`.
@@ -204,7 +204,7 @@ impl Fleet {
     }
 }
 
-impl Index<&str> for Fleet {
+impl Index<&str> for Testbed {
     type Output = Arc<Machine>;
 
     fn index(&self, name: &str) -> &Arc<Machine> {
@@ -212,7 +212,7 @@ impl Index<&str> for Fleet {
     }
 }
 
-impl Drop for Fleet {
+impl Drop for Testbed {
     fn drop(&mut self) {
         if !std::thread::panicking() {
             for machine in self.machines.values() {

@@ -13,7 +13,7 @@ use crate::error::Error;
 
 /// The cluster resources that are available to new apps.
 #[derive(Debug, Default)]
-pub struct Inventory {
+pub struct AvailableResources {
     /// The cluster's project, profiles, pools, networks and groups.
     pub facts: Arc<Facts>,
     /// The configuration keys of instances; empty if the server doesn't list them.
@@ -22,30 +22,30 @@ pub struct Inventory {
     pub images: Vec<Image>,
 }
 
-impl Inventory {
-    /// Reads the inventory in a constant number of requests.
+impl AvailableResources {
+    /// Reads them in a constant number of requests.
     pub async fn read(cluster: &Cluster) -> Result<Self, Error> {
         let server = cluster.server().await?;
         let facts = preflight::facts(cluster).await?;
-        let mut inventory = Self {
+        let mut available = Self {
             facts,
             ..Self::default()
         };
-        if inventory.facts.project_config.is_some() {
-            inventory.images = cluster.client.send(image::list(&cluster.project)).await?;
+        if available.facts.project_config.is_some() {
+            available.images = cluster.client.send(image::list(&cluster.project)).await?;
         }
         if server
             .api_extensions
             .iter()
             .any(|name| name == metadata::EXTENSION)
         {
-            inventory.keys = cluster
+            available.keys = cluster
                 .client
                 .send(metadata::configuration())
                 .await?
                 .instance_keys();
         }
-        Ok(inventory)
+        Ok(available)
     }
 
     /// Whether the project has this image.

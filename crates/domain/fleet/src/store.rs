@@ -171,7 +171,7 @@ impl Fleet {
     }
 
     /// Fills in the fields that follow from other records. Call this after parsing.
-    pub fn link_records(&mut self) {
+    fn link_records(&mut self) {
         self.mark_workloads();
         for record in self.apps.values_mut() {
             record.work.is_stopped = record.stopped().is_some();

@@ -1,7 +1,7 @@
 //! Builds a [`Fleet`] from the profiles of the fleet project. This never fails: each kind of record says what it means
 //! if it can't be read.
 
-use core::borrow::Borrow;
+mod profile;
 
 use domain_spec::app::KEY_PREFIX;
 
@@ -19,7 +19,7 @@ use super::lookup::LookupRecord;
 use super::network_lease::LeaseMember;
 use super::notify::NotifyRecord;
 use super::reboot::RebootRecord;
-use super::record::{self, END_MARK, IfUnreadable, Keys, Owned, Record};
+use super::record::{self, END_MARK, Keys, Record};
 use super::repository::{FleetId, RepositoryRecord};
 use super::restore_test::TestRecord;
 use super::rollout_record::RolloutRecord;
@@ -30,12 +30,11 @@ use super::shutdown::ShutdownRecord;
 use super::status::AppStatus;
 use super::sync::SyncRecord;
 use super::trust::{OutdatedMembers, TrustRecord};
-use super::unreadable::{Blocked, Unreadable};
 use super::update::UpdateRecord;
 use super::upload::Upload;
 use crate::data::backup::{BackupSecrets, SecretsVersion};
 use crate::job::record::{Output, RunRecord};
-use crate::unit::Unit;
+use profile::Profile;
 
 /// Reads the profiles of the fleet `project`. Each is a name with its keys.
 pub fn fleet<'a>(
@@ -229,67 +228,6 @@ fn add_note(fleet: &mut Fleet, profile: &mut Profile<'_>) -> Option<()> {
         _ => {}
     }
     Some(())
-}
-
-/// One profile, and the list to which it is added if it is unreadable.
-struct Profile<'a> {
-    project: &'a str,
-    name: &'a str,
-    /// The name without `.r<N>`.
-    stem: &'a str,
-    keys: &'a Keys,
-    unreadable: &'a mut Vec<Unreadable>,
-}
-
-impl Profile<'_> {
-    fn read<R: Record>(&mut self, fleet: &Fleet) -> Option<(Owned<R>, R)> {
-        let subject = R::subject_of(self.stem)?;
-        let record = record::decode(self.keys)
-            .map_err(|reason| self.fail::<R>(subject.borrow(), fleet, reason));
-        Some((subject, record.ok()?))
-    }
-
-    fn value<R: Record>(&mut self, fleet: &Fleet) -> Option<R> {
-        self.read(fleet).map(|(_, record)| record)
-    }
-
-    /// Reads a numbered record of a unit. A later release may have other kinds of units.
-    fn of_unit<R: Record<Subject = Unit>>(
-        &mut self,
-        fleet: &Fleet,
-        number: u64,
-    ) -> Option<(Unit, (u64, R))> {
-        if R::subject_of(self.stem).is_none() {
-            self.block(
-                Blocked::Reboots,
-                "it is about neither an app nor a stack".to_owned(),
-            );
-        }
-        self.read(fleet)
-            .map(|(unit, record)| (unit, (number, record)))
-    }
-
-    fn fail<R: Record>(&mut self, subject: &R::Subject, fleet: &Fleet, reason: String) {
-        let blocks = match R::IF_UNREADABLE {
-            IfUnreadable::BlockUnit => {
-                R::unit(subject, self.keys, fleet).map_or(Blocked::Fleet, Blocked::Unit)
-            }
-            IfUnreadable::BlockFleet => Blocked::Fleet,
-            IfUnreadable::BlockReboots => Blocked::Reboots,
-            IfUnreadable::Report => Blocked::Nothing,
-            IfUnreadable::Ignore => return,
-        };
-        self.block(blocks, reason);
-    }
-
-    fn block(&mut self, blocks: Blocked, reason: String) {
-        self.unreadable.push(Unreadable {
-            project: self.project.to_owned(),
-            profile: self.name.to_owned(),
-            blocks,
-            reason,
-        });
-    }
 }
 
 #[cfg(test)]

@@ -14,6 +14,7 @@ pub(crate) mod power;
 mod release;
 mod site;
 mod steady;
+mod upgrades;
 mod writes;
 
 use crate::scenario::{Need, Scenario, Tier};
@@ -78,7 +79,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         needs: WITH_HISTORY,
         seconds: 180,
         tier: Tier::Soak,
-        run: |context| steady::upgrade(context, "auto-same", &[fleet::AUTO]),
+        run: |context| upgrades::from_manual(context, "auto-same", &[fleet::AUTO]),
     },
     Scenario {
         name: "auto_failover_begins_after_the_upgrade_of_the_agents",
@@ -88,7 +89,17 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         needs: WITH_HISTORY,
         seconds: 200,
         tier: Tier::Soak,
-        run: |context| steady::upgrade(context, "auto-next", &[fleet::MANUAL, fleet::AUTO]),
+        run: |context| upgrades::from_manual(context, "auto-next", &[fleet::MANUAL, fleet::AUTO]),
+    },
+    Scenario {
+        name: "an_armed_failover_outlasts_the_upgrade_of_the_agents",
+        proves: "One apply upgrades the agents of the last release while clients write. PostgreSQL keeps its process, its hooks \
+                 and all writes. It then fails over after a pulled cable, without a second writer.",
+        group: GROUP,
+        needs: WITH_HISTORY,
+        seconds: 300,
+        tier: Tier::Scenarios,
+        run: upgrades::while_armed,
     },
     Scenario {
         name: "an_app_outlives_its_auto_failover_and_its_agents",

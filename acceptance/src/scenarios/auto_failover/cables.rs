@@ -20,12 +20,15 @@ enum Return {
 }
 
 pub(super) fn pulled(context: &Context) -> Result<()> {
-    Site::up(context, "auto", &[DB])?.run(&fleet::small(AUTO), |site| {
-        pull(site, &site.checkpoint()?, Return::AfterFailover(0))?;
-        site.ctl("history")?
-            .says(&format!("has failed over from {HOME}"))
-            .map(drop)
-    })
+    Site::up(context, "auto", &[DB])?.run(&fleet::small(AUTO), expect_failover)
+}
+
+/// Pulls the cable of [`HOME`] until [`DB`] has failed over.
+pub(super) fn expect_failover(site: &Site) -> Result<()> {
+    pull(site, &site.checkpoint()?, Return::AfterFailover(0))?;
+    site.ctl("history")?
+        .says(&format!("has failed over from {HOME}"))
+        .map(drop)
 }
 
 pub(super) fn returning(context: &Context) -> Result<()> {

@@ -11,7 +11,6 @@ use super::site::Site;
 use crate::scenario::Context;
 use crate::scenarios::agent::site::{agent, quick_agent};
 use crate::scenarios::moves::database::now;
-use crate::tofu::earlier;
 
 /// Twice the time of a lease.
 const TWO_LEASES: Duration = Duration::from_secs(30);
@@ -60,7 +59,7 @@ fn replace_agents(site: &Site) -> Result<()> {
     })
 }
 
-fn expect_new_agents(site: &Site, change: impl FnOnce() -> Result<()>) -> Result<()> {
+pub(super) fn expect_new_agents(site: &Site, change: impl FnOnce() -> Result<()>) -> Result<()> {
     let old = site.observer().workloads("agent")?;
     change()?;
     let new = site.observer().workloads("agent")?;
@@ -119,25 +118,6 @@ fn keep_cores_busy(_: &Site) -> Result<()> {
     Ok(())
 }
 
-/// Starts with the third release, and applies each value of `standby` with today's.
-pub(super) fn upgrade(context: &Context, name: &str, standbys: &[&str]) -> Result<()> {
-    let last = earlier::programs(earlier::THIRD, &context.programs)?;
-    last.agent()?;
-    let site = Site::up(context, name, &[DB])?;
-    site.workspace.use_provider_of(&last)?;
-    site.run(&fleet::small(MANUAL), |site| {
-        site.wait_for_answers(now())?;
-        site.workspace.use_provider_of(&context.programs)?;
-        expect_new_agents(site, || {
-            standbys
-                .iter()
-                .try_for_each(|standby| site.apply(&fleet::small(standby)))
-        })?;
-        site.checkpoint()?;
-        expect_undisturbed(site, LAN)
-    })
-}
-
 pub(super) fn turned_off(context: &Context) -> Result<()> {
     Site::up(context, "auto-off", &[DB])?.run(&fleet::small(AUTO), |site| {
         site.checkpoint()?;
@@ -162,7 +142,7 @@ pub(super) fn turned_off(context: &Context) -> Result<()> {
 }
 
 /// Whether the kernel of [`HOME`] has the MAC address of [`DB`] in the table of the leases.
-fn is_guarded(site: &Site) -> Result<bool> {
+pub(super) fn is_guarded(site: &Site) -> Result<bool> {
     let instance = site.observer().instance(&site.workload(DB)?.name)?;
     let mac = instance["config"]["volatile.eth0.hwaddr"].as_str();
     let mac = mac
@@ -177,7 +157,7 @@ fn is_guarded(site: &Site) -> Result<bool> {
 }
 
 /// Checks that [`DB`] answers a client after any lease would have ended, has never restarted, and has all its writes.
-fn expect_undisturbed(site: &Site, client: &str) -> Result<()> {
+pub(super) fn expect_undisturbed(site: &Site, client: &str) -> Result<()> {
     sleep(TWO_LEASES);
     let since = now();
     let waited = site.wait_for_write(DB, client, since)? - since;

@@ -5,6 +5,7 @@ use core::time::Duration;
 use domain_automation::shutdown;
 use domain_automation::shutdown::{Plan, Stop};
 use domain_fleet::store::history::EventKind;
+use domain_fleet::store::record::Record as _;
 use domain_fleet::store::shutdown::ShutdownRecord;
 use domain_protection::autostart::Change;
 use domain_workloads::rollout::step::StepOutput;
@@ -114,7 +115,11 @@ async fn mark(context: &Context, record: &ShutdownRecord) -> Result<(), Error> {
 pub async fn cancel(context: &Context) -> Result<bool, Error> {
     let snapshot = retry_transient(|| read_basic(&context.cluster)).await?;
     let Some(record) = &snapshot.fleet.shutdown else {
-        return Ok(false);
+        let mut unreadable = snapshot.fleet.unreadable.iter();
+        return match unreadable.find(|one| one.profile == ShutdownRecord::PROFILE) {
+            Some(record) => Err(Error::refused(record.refusal())),
+            None => Ok(false),
+        };
     };
     let (view, fence) = (snapshot.view(&context.cluster.project), Fence::new(context));
     // With its mark, the agent retries a workload that fails to start here.

@@ -25,10 +25,7 @@ pub(crate) async fn update<T>(
     loop {
         let fleet = retry_transient(|| store::read_fleet(&context.cluster)).await?;
         if let Some(unreadable) = fleet.unreadable_of(unit) {
-            return Err(Error::refused(format!(
-                "this release can't read the record {}",
-                unreadable.profile
-            )));
+            return Err(Error::refused(unreadable.refusal()));
         }
         let before = fleet.data_of(unit).cloned().unwrap_or_default();
         let mut record = before.clone();

@@ -146,3 +146,21 @@ async fn the_apps_return_without_an_agent() {
     assert!(!format!("{:?}", site.report().await).contains("shutdown"));
     site.deploy("web", "v2").await;
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_advice_for_a_damaged_shutdown_brings_the_apps_back() {
+    let site = household().await;
+    prepare(&site).await;
+    let damage = serde_json::json!({ "config": { "user.homelab-ops.shutdown": "{" } });
+    site.ask("PATCH /1.0/profiles/shutdown?project=homelab", damage)
+        .await;
+    site.expect_quiet(120).await;
+    power_cycle(&site, &site.control.members()).await;
+    let cancelled = Box::pin(shutdown::cancel(&site.person())).await;
+    let refusal = cancelled.expect_err("a refusal").describe();
+    assert!(refusal.contains("homelabctl status"), "{refusal}");
+    site.expect_reported("incus profile delete shutdown").await;
+    site.delete_record("shutdown").await;
+    sleep(seconds(120)).await;
+    expect_back(&site).await;
+}

@@ -311,6 +311,17 @@ impl Site {
         assert_eq!(self.changes(), []);
     }
 
+    /// Writes a record as a later release would.
+    pub(crate) async fn store_record(&self, profile: &str, key: &str, record: &Value) {
+        let body = json!({ "name": profile, "config": { key: record.to_string() } });
+        self.ask("POST /1.0/profiles?project=homelab", body).await;
+    }
+
+    pub(crate) async fn delete_record(&self, profile: &str) {
+        let line = format!("DELETE /1.0/profiles/{profile}?project=homelab");
+        self.ask(&line, Value::Null).await;
+    }
+
     pub(crate) fn instances_of(&self, app: &str) -> Vec<Instance> {
         self.machines
             .instances()

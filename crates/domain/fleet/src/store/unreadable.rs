@@ -32,6 +32,14 @@ impl Unreadable {
         }
     }
 
+    /// Returns the error of a command that needs this record.
+    pub fn refusal(&self) -> String {
+        format!(
+            "this release can't read the record {}. Run `homelabctl status` for the remedy",
+            self.profile
+        )
+    }
+
     pub fn finding(&self) -> Finding {
         let Self {
             project, profile, ..

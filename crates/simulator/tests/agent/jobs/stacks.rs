@@ -192,3 +192,20 @@ fn a_job_does_not_start_cut_off_while_its_agent_is_slow() {
         tokio::join!(applying, watching);
     });
 }
+
+#[test]
+fn unreadable_runs_of_a_job_block_its_stack() {
+    play(async {
+        let (site, profile) = (with_stack(Protection::default()).await, "runs.migrate.r900");
+        site.apply_job(&stack_job("migrate", 2, 0))
+            .await
+            .expect("a run");
+        site.store_record(profile, "user.homelab-ops.runs", &"later".into())
+            .await;
+        site.delete("store-g0").await;
+        site.expect_quiet(120).await;
+        site.expect_reported(profile).await;
+        site.delete_record(profile).await;
+        site.settles_within(120).await;
+    });
+}

@@ -1,10 +1,12 @@
 //! Tests of records that a later release, or a computer with a wrong clock, has written.
 
+use domain_automation::agent::report;
 use domain_fleet::data::DataRecord;
 use domain_fleet::data::point::PointKind;
 use domain_fleet::store::hold::Hold;
 use domain_fleet::store::record::Record as _;
 use domain_fleet::store::rollout_record::RolloutRecord;
+use reconcile::observe::snapshot;
 use serde_json::{Value, json};
 use simulator::server::Driver;
 use tokio::time::sleep;
@@ -12,11 +14,6 @@ use tokio::time::sleep;
 use super::restore::restore;
 use super::{db, protected, with_copy};
 use crate::site::{Site, play, seconds};
-
-async fn store(site: &Site, profile: &str, key: &str, record: &Value) {
-    let body = json!({ "name": profile, "config": { key: record.to_string() } });
-    site.ask("POST /1.0/profiles?project=homelab", body).await;
-}
 
 /// Returns the number and the stored form of the record of `db`.
 async fn data_record(site: &Site) -> (u64, Value) {
@@ -31,7 +28,7 @@ async fn edit_data_record(site: &Site, edit: impl FnOnce(&mut Value)) {
     let (number, mut record) = data_record(site).await;
     edit(&mut record);
     let profile = format!("data.app-db.r{}", number + 1);
-    store(site, &profile, DataRecord::KEY, &record).await;
+    site.store_record(&profile, DataRecord::KEY, &record).await;
 }
 
 #[test]
@@ -42,13 +39,14 @@ fn an_unreadable_record_blocks_only_its_unit_and_status_names_it() {
         "work.db.r900",
         "failed-upgrades.db",
         "repository.app-db",
+        "scratch.later",
     ] {
         play(async {
             let site = with_copy(Driver::Zfs).await;
             let (kind, _) = profile.split_once('.').expect("a kind");
-            let later =
-                json!({ "phase": "later", "pending": { "later": "x" }, "points": 1, "adopted": 1 });
-            store(&site, profile, &format!("user.homelab-ops.{kind}"), &later).await;
+            let later = json!({ "unit": db(), "phase": "later", "pending": { "later": "x" }, "points": 1, "adopted": 1 });
+            site.store_record(profile, &format!("user.homelab-ops.{kind}"), &later)
+                .await;
             site.delete("db-g0").await;
             site.expect_quiet(120).await;
             site.expect_in_status(profile).await;
@@ -57,8 +55,7 @@ fn an_unreadable_record_blocks_only_its_unit_and_status_names_it() {
                 assert!(error.contains(profile), "{error}");
             }
             site.deploy("web", "v1").await;
-            let delete = format!("DELETE /1.0/profiles/{profile}?project=homelab");
-            site.ask(&delete, Value::Null).await;
+            site.delete_record(profile).await;
             site.settles_within(120).await;
             assert_eq!(site.records(), [1]);
         });
@@ -69,7 +66,7 @@ fn an_unreadable_record_blocks_only_its_unit_and_status_names_it() {
 async fn an_unreadable_hold_still_keeps_the_agent_away_from_its_app() {
     let site = Site::with(&["web"]).await;
     let later = json!({ "app": "web", "by": { "later": 1 } });
-    store(&site, "act.later", Hold::KEY, &later).await;
+    site.store_record("act.later", Hold::KEY, &later).await;
     site.delete("web-g0").await;
     site.expect_quiet(60).await;
     site.expect_in_status("act.later").await;
@@ -79,10 +76,23 @@ async fn an_unreadable_hold_still_keeps_the_agent_away_from_its_app() {
 async fn an_unreadable_hold_of_all_apps_keeps_the_agent_away_from_each() {
     let site = Site::with(&["web"]).await;
     let later = json!({ "by": { "later": 1 } });
-    store(&site, "act.later", Hold::KEY, &later).await;
+    site.store_record("act.later", Hold::KEY, &later).await;
     site.delete("web-g0").await;
     site.expect_quiet(60).await;
     site.expect_in_status("act.later").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_status_of_one_app_names_a_record_that_blocks_all() {
+    let site = Site::with(&["web"]).await;
+    site.store_record("act.later", Hold::KEY, &json!([])).await;
+    site.delete("web-g0").await;
+    let read = snapshot::read(&site.cluster).await.expect("a snapshot");
+    let problems = report::for_fleet(&read.view("default"), Some("web")).problems;
+    assert_eq!(problems.len(), 2, "{problems:#?}");
+    for problem in problems {
+        assert!(problem.help.contains("act.later"), "{problem:#?}");
+    }
 }
 
 #[tokio::test(start_paused = true)]
@@ -91,8 +101,7 @@ async fn a_rollout_keeps_the_fields_of_a_later_release() {
     let web = site.fleet().await.app("web");
     let mut record = json!(web.work);
     record["later"] = json!([1]);
-    store(
-        &site,
+    site.store_record(
         &format!("work.web.r{}", web.work_revision + 1),
         RolloutRecord::KEY,
         &record,

@@ -36,10 +36,9 @@ pub(super) fn report(
     report: &mut Report,
 ) {
     let unit = view.fleet.unit_of(name);
-    if let Some(unreadable) = view
-        .fleet
-        .unreadable_of(&unit)
-        .filter(|one| one.blocks != Blocked::Fleet && record.progress() != Progress::Gone)
+    let blocking = view.fleet.unreadable_of(&unit);
+    if let Some(unreadable) =
+        blocking.filter(|one| one.blocks != Blocked::Fleet && record.progress() != Progress::Gone)
     {
         return report.problems.push(unreadable.finding());
     }
@@ -132,6 +131,14 @@ pub(super) fn report(
     }
     if problems.is_empty() {
         report.notes.extend(app.crowding_note());
+    }
+    if let Some(unreadable) = blocking {
+        for problem in &mut problems {
+            problem.help = format!(
+                "First follow the advice for the record {}.",
+                unreadable.profile
+            );
+        }
     }
     if let (Some(first), Some(status)) = (problems.first_mut(), &record.status)
         && first.reason.is_none()

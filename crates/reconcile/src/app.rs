@@ -206,10 +206,7 @@ async fn finish(cluster: &Cluster, mut app: App, is_apply: bool) -> Result<App, 
             name: spec.name.clone(),
             revision: entry.revision,
         };
-        let applied = Applied {
-            revision: entry.revision,
-            declaration: resume_info.declaration.clone(),
-        };
+        let applied = Applied::new(entry.revision, resume_info.declaration.clone());
         let created = entry.created.or_else(|| is_apply.then(clock::now));
         // The rollout has succeeded, so a transient error here must not fail the apply.
         retry_transient(|| store::finish(cluster, &name, Some(&applied), created)).await?;

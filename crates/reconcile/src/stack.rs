@@ -159,10 +159,7 @@ pub fn apply<'a>(
             }
             let name = revision_name(&spec.name, revision);
             retry_transient(|| sync_volumes(context, &spec, &name)).await?;
-            let applied = Applied {
-                revision,
-                declaration: (&wanted.declaration).into(),
-            };
+            let applied = Applied::new(revision, (&wanted.declaration).into());
             let created = entry.created.unwrap_or_else(clock::now);
             retry_transient(|| store::finish(cluster, &name, Some(&applied), Some(created)))
                 .await?;

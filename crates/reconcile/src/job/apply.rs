@@ -120,10 +120,7 @@ async fn publish_and_run(
         // A scheduled run must not depend on the registry.
         Box::pin(container::pull(&Fence::new(context), container)).await?;
     }
-    let applied = Applied {
-        revision: entry.revision,
-        declaration: (&wanted.declaration).into(),
-    };
+    let applied = Applied::new(entry.revision, (&wanted.declaration).into());
     let created = entry.created.or_else(|| Some(clock::now()));
     let revision = RevisionName {
         kind: Kind::Job,

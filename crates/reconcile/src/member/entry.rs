@@ -158,10 +158,8 @@ impl Publication {
             return Ok(());
         }
         let cluster = &cluster.for_members();
-        let applied = declaration.map(|declaration| Applied {
-            revision: entry.revision,
-            declaration: (&declaration).into(),
-        });
+        let applied =
+            declaration.map(|declaration| Applied::new(entry.revision, (&declaration).into()));
         let name = name(&self.member, entry.revision);
         let created = entry.created.unwrap_or_else(clock::now);
         store::still_highest(cluster, &name).await?;

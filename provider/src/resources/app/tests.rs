@@ -273,10 +273,7 @@ fn import_never_enables_delete_volumes() {
         let declaration = serde_json::json!({
             "name": "web", "type": "generic-exclusive", "on_destroy": { "delete_volumes": delete },
         });
-        let applied = domain_fleet::store::entry::Applied {
-            revision: 3,
-            declaration: (&declaration).into(),
-        };
+        let applied = domain_fleet::store::entry::Applied::new(3, (&declaration).into());
         let entry = Entry {
             applied: Some(applied),
             ..entry()

@@ -29,10 +29,7 @@ fn fleet(images: &[&str]) -> Fleet {
             unread: None,
             owner: "owner".to_owned(),
             created: Some(Moment(0)),
-            applied: Some(Applied {
-                revision: 1,
-                declaration: Default::default(),
-            }),
+            applied: Some(Applied::new(1, Default::default())),
             executor: Executor::Provider,
             project: Some("default".to_owned()),
             deleted: None,

@@ -19,6 +19,7 @@ use domain_spec::value::moment::Moment;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use crate::store::record::UnknownFields;
 use crate::store::rollout_record::RolloutRecord;
 
 pub use admit::{
@@ -208,6 +209,18 @@ pub struct Applied {
     pub revision: u64,
     /// All attributes of the resource as the user spelled them, except write-only ones. An import restores them.
     pub declaration: Declaration,
+    #[serde(flatten)]
+    pub unknown: UnknownFields,
+}
+
+impl Applied {
+    pub fn new(revision: u64, declaration: Declaration) -> Self {
+        Self {
+            revision,
+            declaration,
+            unknown: UnknownFields::new(),
+        }
+    }
 }
 
 /// The process that executes the steps of an entry.
@@ -315,10 +328,7 @@ mod tests {
     #[test]
     fn an_entry_is_at_rest_when_its_last_change_has_ended() {
         let at = |applied: Option<u64>, deleted, executor| Entry {
-            applied: applied.map(|revision| Applied {
-                revision,
-                declaration: Default::default(),
-            }),
+            applied: applied.map(|revision| Applied::new(revision, Default::default())),
             executor,
             ..entry(3, "a", true, deleted)
         };

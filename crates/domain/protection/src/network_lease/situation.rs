@@ -45,7 +45,11 @@ impl Situation {
             voters,
             fenced: false,
             workloads: self.guarded.clone(),
-            unknown: Default::default(),
+            unknown: self
+                .record
+                .iter()
+                .flat_map(|last| last.unknown.clone())
+                .collect(),
         }
     }
 }
@@ -179,5 +183,31 @@ fn situation(view: &FleetView<'_>, local: &LocalState<'_>, unit: Unit) -> Situat
         unguarded,
         voters: if may_arm { voters } else { Voters::default() },
         unit,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_next_record_of_a_holder_keeps_unknown_fields() {
+        let mut situation = Situation {
+            unit: Unit::App("db".to_owned()),
+            member: "m1".to_owned(),
+            epoch: 0,
+            record: None,
+            may_claim: true,
+            is_abandoned: false,
+            needs_guard: true,
+            guarded: Cards::new(),
+            unguarded: BTreeSet::new(),
+            voters: Voters::default(),
+        };
+        let next = |now: &Situation| now.record(LeaseId(1), BootId(2), Voters::default());
+        let mut first = next(&situation);
+        first.unknown.insert("later".to_owned(), 1.into());
+        situation.record = Some(first.clone());
+        assert_eq!(next(&situation), first);
     }
 }

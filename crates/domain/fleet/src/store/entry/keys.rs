@@ -4,7 +4,7 @@ use domain_spec::agent::receiver::Receiver;
 use domain_spec::app::secret::Secrets;
 use domain_spec::image::login::Logins;
 use domain_spec::value::moment::Moment;
-use serde::de::DeserializeOwned;
+use serde_json::{Map, Value};
 
 use super::{Applied, Document, Entry, Executor, ResumeInfo};
 use crate::store::record::{EncodeError, Keys, decode_key, encode_key};
@@ -33,32 +33,38 @@ pub struct TimeFormat {
 }
 
 impl<D: Document> Entry<D> {
-    /// Reads the revision in a profile. If its declaration is unreadable, the entry has the error instead.
+    /// Reads the revision in a profile. If its declaration or its handover is unreadable, the entry has the error instead.
     pub fn decode(revision: u64, keys: &Keys, time: TimeFormat) -> Self {
         let text = |key: &str| keys.get(key).map(String::as_str);
         // A timestamp that can't be parsed becomes time 0 rather than `None`, so that the key still counts as set.
         let moment = |key: &str| text(key).map(|text| (time.parse)(text).unwrap_or(Moment(0)));
-        let (spec, unread) = match decode_key(keys, SPEC) {
-            Ok(spec) => (Some(spec), None),
-            Err(reason) => (None, Some(reason)),
+        let applied: Option<Applied> = decode_key(keys, APPLIED).ok();
+        let is_applied = applied.as_ref().is_some_and(|one| one.revision == revision);
+        let resume_info = read_resume_info(keys, is_applied);
+        let (spec, unread) = match (decode_key(keys, SPEC), &resume_info) {
+            (Ok(spec), Ok(_)) => (Some(spec), None),
+            (Err(reason), _) => (None, Some(reason)),
+            // Without its pools and settings, a repair could replace a workload in another pool.
+            (_, Err(reason)) => (None, Some(format!("{HANDOVER}: {reason}"))),
         };
+        let resume_info = resume_info.ok().flatten();
         Self {
             revision,
             spec,
             unread,
             owner: text(OWNER).unwrap_or_default().to_owned(),
             created: moment(CREATED),
-            applied: read(keys, APPLIED),
+            applied,
             executor: match text(EXECUTOR) {
                 Some("provider") | None => Executor::Provider,
                 // The key is unreadable if the pending spec is.
-                Some(STOPPED) if read::<ResumeInfo>(keys, HANDOVER).is_some() => Executor::Provider,
+                Some(STOPPED) if resume_info.is_some() => Executor::Provider,
                 Some("move") => Executor::Move,
                 Some(_) => Executor::Agent,
             },
             project: text(PROJECT).map(str::to_owned),
             deleted: moment(DELETED),
-            resume_info: read(keys, HANDOVER).map(|resume_info: ResumeInfo| {
+            resume_info: resume_info.map(|resume_info| {
                 let logins = text(LOGINS).map(Logins::from_stored).unwrap_or_default();
                 Box::new(ResumeInfo {
                     logins,
@@ -132,6 +138,19 @@ pub(crate) fn read_secrets(keys: &Keys) -> Option<Secrets> {
     Secrets::from_stored(keys.get(SECRET)?)
 }
 
-fn read<T: DeserializeOwned>(keys: &Keys, key: &str) -> Option<T> {
-    decode_key(keys, key).ok()
+/// An applied revision doesn't need its `last_good`. That spec may still have a later release's setting, which the user
+/// has removed in order to return to this release.
+fn read_resume_info(keys: &Keys, is_applied: bool) -> Result<Option<ResumeInfo>, String> {
+    if keys.get(HANDOVER).is_none_or(String::is_empty) {
+        return Ok(None);
+    }
+    match decode_key(keys, HANDOVER) {
+        Err(_) if is_applied => {
+            let mut fields: Map<String, Value> = decode_key(keys, HANDOVER)?;
+            fields.remove("last_good");
+            serde_json::from_str(&Value::Object(fields).to_string())
+                .map_err(|error| error.to_string())
+        }
+        result => result,
+    }
 }

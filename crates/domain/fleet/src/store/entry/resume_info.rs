@@ -8,6 +8,7 @@ use domain_spec::image::login::Logins;
 use serde::{Deserialize, Serialize};
 
 use crate::store::entry::relocation::Relocations;
+use crate::store::record::UnknownFields;
 
 /// The rollout inputs that an apply stores for the agent. Revisions written by homelab's first release lack them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,4 +47,6 @@ pub struct ResumeInfo {
     pub stopped: Option<Box<crate::store::entry::stopped::Stopped>>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub restart_requests: crate::store::entry::stopped::RestartRequests,
+    #[serde(flatten)]
+    pub unknown: UnknownFields,
 }

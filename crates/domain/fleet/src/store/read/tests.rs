@@ -1,6 +1,7 @@
 //! Tests reading and writing the profiles of the fleet project.
 
 mod records;
+mod revisions;
 
 use std::collections::BTreeMap;
 
@@ -69,10 +70,10 @@ fn member(revision: u64) -> MemberEntry {
         resume_info: None,
         owner: "a".to_owned(),
         created: Some(Moment(1_000)),
-        applied: Some(Applied {
+        applied: Some(Applied::new(
             revision,
-            declaration: (&serde_json::json!({"name": "b"})).into(),
-        }),
+            (&serde_json::json!({"name": "b"})).into(),
+        )),
         executor: Executor::Provider,
         project: None,
         deleted: None,

@@ -16,10 +16,7 @@ fn declared() -> MemberDocument {
 /// Returns revision 3 of an entry owned by "a", with a spec that differs from [`declared`]. `mark` selects the entry's
 /// state: `f` (the create finished), `u` (the create didn't finish) or `t` (tombstone).
 fn entry(mark: char) -> MemberEntry {
-    let applied = Applied {
-        revision: 3,
-        declaration: Default::default(),
-    };
+    let applied = Applied::new(3, Default::default());
     Entry {
         revision: 3,
         spec: Some(MemberDocument::from(&with(|spec| {

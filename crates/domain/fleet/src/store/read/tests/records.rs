@@ -64,7 +64,7 @@ fn samples() -> Vec<(String, Keys)> {
 }
 
 /// Decodes a profile, and encodes it again.
-fn rewrite(name: &str, keys: &Keys) -> Keys {
+pub(super) fn rewrite(name: &str, keys: &Keys) -> Keys {
     fn entry<D: Document>(keys: &Keys) -> Keys {
         Entry::<D>::decode(1, keys, RFC_3339)
             .encode(RFC_3339)
@@ -135,7 +135,7 @@ fn rewrite(name: &str, keys: &Keys) -> Keys {
     written
 }
 
-fn as_json(keys: &Keys) -> Value {
+pub(super) fn as_json(keys: &Keys) -> Value {
     let parse = |(key, text): (&String, &String)| {
         (
             key.clone(),
@@ -146,7 +146,7 @@ fn as_json(keys: &Keys) -> Value {
 }
 
 /// Returns the latest sample of a record, and the key with its JSON.
-fn sample(stem: &str) -> (String, Keys, String) {
+pub(super) fn sample(stem: &str) -> (String, Keys, String) {
     let is_wanted = |name: &str| {
         name == stem
             || name
@@ -172,7 +172,11 @@ fn each_sample_is_written_as_it_was_read() {
 fn no_record_of_a_release_is_unreadable() {
     let earlier = [fixture!("first"), fixture!("second"), fixture!("third")].map(profiles);
     for all in earlier.into_iter().chain([samples()]) {
-        assert_eq!(fleet("homelab", &all).unreadable, []);
+        let fleet = fleet("homelab", &all);
+        assert_eq!(fleet.unreadable, []);
+        for entry in fleet.apps.values().flat_map(|app| &app.entry) {
+            assert_eq!(entry.unread, None);
+        }
     }
 }
 

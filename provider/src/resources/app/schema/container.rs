@@ -99,15 +99,15 @@ pub(super) fn mounts() -> Attribute {
         nfs(),
         smb(),
         Attribute::string("owner").optional().describe(
-            "The numeric user and group of the app that use a share, such as `1000:1000`. The files of an SMB share \
-             appear as theirs; without `owner`, every user of the app may write. An NFS server sees this user under \
+            "The numeric user and group in the container that use a share, such as `1000:1000`. The files of an SMB share \
+             appear as theirs; without `owner`, every user there may write. An NFS server sees this user under \
              the same ids, which can't be 0.",
         ),
         Attribute::string("path").required().describe("The mount path inside the workload, such as `/media`."),
         Attribute::bool("read_only").optional().describe("Whether to mount the folder read-only. The default is \
             `false`."),
         Attribute::bool("same_everywhere").optional().describe(
-            "Set this to `true` if the folder has the same content on all members, as with NFS. The app then needs no \
+            "Set this to `true` if the folder has the same content on all members, as with NFS. You then need no \
              `placement.member`.",
         ),
         Attribute::bool("shift").optional().describe(

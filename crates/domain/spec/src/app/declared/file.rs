@@ -102,7 +102,7 @@ fn check_path(path: &str, issues: &mut Vec<Issue>) {
         .iter()
         .any(|file| is_within(file, path) || is_within(path, file))
     {
-        "Incus and Podman write /etc/hosts, /etc/hostname and /etc/resolv.conf when a workload starts. In a cluster, apps of one `stack` reach each other by name"
+        "The container runtime writes /etc/hosts, /etc/hostname and /etc/resolv.conf when a workload starts. In a cluster, apps of one `stack` reach each other by name"
     } else if MANAGED_FOLDERS.iter().any(|folder| is_within(path, folder)) {
         "The path is in a folder that the kernel or the provider manages. Choose another path"
     } else {

@@ -182,8 +182,8 @@ fn read_reference(image: &DeclaredImage, issues: &mut Vec<Issue>) -> Option<Imag
                 attribute("image"),
                 "Set exactly one of `alias` and `fingerprint`",
                 format!(
-                    "{seen}. Expected one of them: `alias` for an image by name, `fingerprint` for an image by \
-                     content. For an OCI image, set `reference` instead."
+                    "{seen}. For an OCI image, set `reference` instead. A job needs such an image. For another image, \
+                     set `alias` to its name or `fingerprint` to its hash."
                 ),
             ));
             None

@@ -33,7 +33,7 @@ pub(super) fn read(
             refuse(
                 "placement",
                 &format!("{} in a stack can't have a placement", noun.indefinite()),
-                &format!("The {noun} runs on its stack's member. Set `member` and `allow_stop` in the `homelab_stack` instead."),
+                &format!("The {noun} runs on its stack's member. Remove `placement`. To move the whole stack, set `member` and `allow_stop` in the `homelab_stack`."),
             );
         }
         if declared.is_vm() {

@@ -316,6 +316,12 @@ async fn end_hold(cluster: &Cluster, app: Option<&str>) -> Result<String> {
     if ended == 0 {
         check_app_or_job(cluster, &fleet, app)?;
     }
+    let mut unreadable = fleet.unreadable.iter().filter(|one| one.is_hold());
+    if let Some(hold) =
+        unreadable.find(|one| app.is_none_or(|app| one.blocks_unit(&fleet.unit_of(app))))
+    {
+        return Err(format!("a hold remains, because {}", hold.refusal()).into());
+    }
     let of_all = fleet
         .holds
         .values()

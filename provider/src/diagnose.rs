@@ -25,7 +25,7 @@ use crate::image_cache;
 
 pub(crate) use agent::{
     agent_destroyed, conflicting_restart_setting, newer_agent, no_active_agent, on_hold,
-    open_status_page, prepared_shutdown,
+    open_status_page, prepared_shutdown, unreadable_record,
 };
 pub(crate) use connection::{identity, notice, remote, two_clusters};
 pub(crate) use image::plain_http;

@@ -6,6 +6,7 @@ mod failures;
 mod firewall;
 mod life;
 mod members;
+mod records;
 pub(crate) mod site;
 mod socket;
 mod storage;
@@ -22,6 +23,16 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 60,
         tier: Tier::Smoke,
         run: |context| life::by_hand(context, Lab::up("agent-alone", 1)?),
+    },
+    Scenario {
+        name: "the_advice_for_damaged_records_keeps_the_workload",
+        proves: "`status`, `ps` and the plan name a damaged revision, rollout record and hold. The printed commands repair them, \
+                 and replace no workload.",
+        group: "agent",
+        needs: &[],
+        seconds: 50,
+        tier: Tier::Test,
+        run: records::damaged,
     },
     Scenario {
         name: "a_flushed_isolation_is_reported_and_loaded_again",

@@ -66,6 +66,11 @@ pub(super) async fn run(args: Ps) -> Result<String> {
         let finding = shutdown.finding();
         super::logs::note(&format!("{}. {}", finding.summary, finding.help));
     }
+    // The tables lack an app or a job whose revision is unreadable.
+    let revisions = look.fleet.unreadable_revisions.values();
+    for finding in revisions.cloned().chain(look.fleet.blocking_findings()) {
+        super::logs::note(&format!("{}. Run `homelabctl status`.", finding.summary));
+    }
     let jobs = jobs::rows(&view, args.stack.as_deref());
     let job_table = jobs::table(&jobs, Timestamp::from_millisecond(view.now.0)?);
     if args.jobs {

@@ -39,6 +39,10 @@ pub(crate) fn prepared_shutdown(finding: &Finding) -> Diagnostic {
     ))
 }
 
+pub(crate) fn unreadable_record(finding: &Finding) -> Diagnostic {
+    Diagnostic::warning(&finding.summary).detail(&finding.help)
+}
+
 /// Warns that a hold stops the agent from repairing one app or all apps.
 pub(crate) fn on_hold(hold: &Hold) -> Diagnostic {
     let (summary, target) = match &hold.app {

@@ -62,7 +62,7 @@ Refusal::ExecutedByAgent => {
         Refusal::Unreadable { profile, .. } => format!(
             "The provider hasn't changed the app. Upgrade the provider to the version that has written the \
              fleet project's profile {profile}, or to a newer version. If nobody uses a newer provider, the profile \
-             was damaged: restore it, or delete it to return to the app's previous revision."
+             is damaged, and `homelabctl status {name}` prints the remedy."
         ),
         Refusal::OtherProject { published, ours } => format!(
             "The provider doesn't move apps or their data between projects. Nothing was changed. Set `project` of the provider \

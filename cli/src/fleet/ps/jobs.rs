@@ -20,7 +20,7 @@ const COLUMNS: [&str; 7] = [
 pub(super) struct Row<'a> {
     name: &'a str,
     stack: Option<String>,
-    /// `new`, `running`, `succeeded` or `failed`.
+    /// `new`, `running`, `succeeded` or `failed`; `unknown` if the record of the runs is unreadable.
     state: &'static str,
     image: Option<&'a str>,
     /// The app in which the command runs.
@@ -67,6 +67,7 @@ impl<'a> Row<'a> {
             },
             state: match outcome {
                 _ if job.runs.current.is_some() => "running",
+                None if job.unread.is_some() => "unknown",
                 None => "new",
                 Some(outcome) if outcome.is_success() => "succeeded",
                 Some(_) => "failed",

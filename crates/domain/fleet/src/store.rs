@@ -112,6 +112,8 @@ pub struct Fleet {
     /// The number of the last record of each move, reboot, job's runs and unit's data, also if it is unreadable or marks an end.
     pub record_numbers: BTreeMap<(entry::Kind, String), u64>,
     pub unreadable: Vec<unreadable::Unreadable>,
+    /// A finding for each app and job whose highest revision can't be parsed.
+    pub unreadable_revisions: BTreeMap<(entry::Kind, String), crate::report::Finding>,
     /// The units that have a locked entry.
     pub locked: BTreeSet<Unit>,
 }

@@ -28,8 +28,8 @@ pub(crate) struct Fence<'a> {
     pub(crate) context: &'a Context,
     client: &'a Client,
     lease: Option<AppLease<'a>>,
-    /// The latest record of the caller's task.
-    task: Option<&'a RevisionName>,
+    /// The latest record of the caller's operation.
+    latest_record: Option<&'a RevisionName>,
 }
 
 /// One process's right to change an app.
@@ -49,7 +49,7 @@ impl<'a> Fence<'a> {
             context,
             client: &context.cluster.client,
             lease: None,
-            task: None,
+            latest_record: None,
         }
     }
 
@@ -61,10 +61,10 @@ impl<'a> Fence<'a> {
         }
     }
 
-    /// Makes the fence also check that no other process has written a later record of a task.
-    pub(crate) fn with_task(self, task: &'a RevisionName) -> Self {
+    /// Makes the fence also check that no other process has written a later record of an operation.
+    pub(crate) fn with_series(self, latest_record: &'a RevisionName) -> Self {
         Self {
-            task: Some(task),
+            latest_record: Some(latest_record),
             ..self
         }
     }
@@ -148,7 +148,7 @@ impl<'a> Fence<'a> {
     /// Checks the lease and the agent's role. Returns when the check began, or `None` if there is nothing to check.
     async fn check(&self) -> Result<Option<CheckTime>, Error> {
         let agent = self.context.agent();
-        if self.lease.is_none() && self.task.is_none() && agent.is_none() {
+        if self.lease.is_none() && self.latest_record.is_none() && agent.is_none() {
             return Ok(None);
         }
         loop {
@@ -168,8 +168,8 @@ impl<'a> Fence<'a> {
                 if let Some(lease) = self.lease {
                     store::still_newest(&names, lease.app, lease.revision, lease.record)?;
                 }
-                if let Some(task) = self.task {
-                    store::check_highest(&names, task)?;
+                if let Some(latest_record) = self.latest_record {
+                    store::check_highest(&names, latest_record)?;
                 }
                 return Ok(Some(checked_at));
             }

@@ -139,7 +139,7 @@ impl Watch<'_> {
                 ..run.clone()
             }),
             Step::CleanUp => {
-                let fence = Fence::new(self.context).with_task(&latest);
+                let fence = Fence::new(self.context).with_series(&latest);
                 Box::pin(self.clean_up(&fence, &view, job, run)).await?;
                 job.runs.finished()
             }

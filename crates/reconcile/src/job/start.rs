@@ -117,7 +117,7 @@ impl Starter {
             view.jobs.get(name).cloned(),
         ) else {
             return Err(blocked(Obstacle::Unavailable(
-                "this project has no readable job of that name".to_owned(),
+                "this project has no readable job of that name; `homelabctl status` names unreadable records".to_owned(),
             )));
         };
         if job.runs.current.is_some() {
@@ -177,7 +177,7 @@ impl Starter {
     }
 
     fn fence(&self) -> Fence<'_> {
-        Fence::new(&self.context).with_task(&self.latest)
+        Fence::new(&self.context).with_series(&self.latest)
     }
 
     /// Starts the run, or records why it has not started.

@@ -174,7 +174,7 @@ impl<'a> Mover<'a> {
     }
 
     pub(super) fn fence(&self) -> Fence<'_> {
-        Fence::new(&self.context).with_task(&self.latest)
+        Fence::new(&self.context).with_series(&self.latest)
     }
 
     pub(super) async fn site_unless(&self, known: Option<Site>) -> Result<Site, Error> {

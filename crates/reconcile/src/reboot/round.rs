@@ -218,7 +218,7 @@ impl<'a> Round<'a> {
             None,
         )
         .await;
-        let fence = Fence::new(self.context).with_task(&name);
+        let fence = Fence::new(self.context).with_series(&name);
         Box::pin(unguarded::restart_all(&fence, member)).await?;
         if cluster
             .client

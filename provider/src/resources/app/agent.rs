@@ -47,6 +47,11 @@ pub(super) fn warn(
     app: &str,
     diagnostics: &mut Diagnostics,
 ) -> bool {
+    for finding in look.fleet.blocking_findings() {
+        if session.first_time(&finding.summary) {
+            diagnostics.push(diagnose::unreadable_record(&finding));
+        }
+    }
     if let Some(shutdown) = &look.fleet.shutdown
         && shutdown.suspends_operations()
     {

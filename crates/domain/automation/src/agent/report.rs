@@ -10,7 +10,7 @@ use domain_fleet::observation::{MemberStatus, Status, Workload};
 use domain_fleet::report::object::Object;
 use domain_fleet::report::{Finding, Report, in_seconds};
 use domain_fleet::store::run::HEARTBEAT_TIMEOUT;
-use domain_fleet::store::unreadable::{Blocked, Unreadable};
+use domain_fleet::store::unreadable::Blocked;
 use domain_fleet::view::agents::Agents;
 use domain_fleet::view::{FleetView, RESYNC_INTERVAL};
 use domain_protection::volume_findings::VolumeFindings;
@@ -46,14 +46,9 @@ pub fn for_apps(view: &FleetView<'_>, only: Option<&[&str]>) -> Report {
     if only.is_none() {
         report_cluster(view, &mut report);
     }
-    let blocking = view
-        .fleet
-        .unreadable
-        .iter()
-        .filter(|one| one.blocks == Blocked::Fleet);
     report
         .problems
-        .splice(..0, blocking.map(Unreadable::finding));
+        .splice(..0, view.fleet.findings_that_block(&Blocked::Fleet));
     if let Some(shutdown) = domain_fleet::store::shutdown::current(view) {
         report.problems.insert(0, shutdown.finding());
         return report;

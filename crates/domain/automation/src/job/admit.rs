@@ -29,7 +29,9 @@ pub fn check_entry(name: &str, job: &JobRecord, applier: Applier<'_>) -> Result<
     {
         return refuse(
             format!("The records of job {name} can't be read"),
-            format!("The reason: {reason}. Use the release that has written them."),
+            format!(
+                "The reason: {reason}. Use the release that has written them. If they are damaged, `homelabctl status {name}` prints the remedy."
+            ),
         );
     }
     // Any create takes over a job whose create has never finished.

@@ -7,7 +7,9 @@ use domain_fleet::job::record::{Outcome, Run, Trigger};
 use domain_fleet::report::object::Object;
 use domain_fleet::report::{Finding, Report, in_seconds};
 use domain_fleet::store::Fleet;
+use domain_fleet::store::entry::Kind;
 use domain_fleet::store::history::{Author, Event, EventKind};
+use domain_fleet::store::unreadable::Blocked;
 use domain_fleet::view::FleetView;
 use domain_spec::job::JobSpec;
 use domain_spec::value::moment::Moment;
@@ -30,15 +32,18 @@ pub(crate) fn add(report: &mut Report, view: &FleetView<'_>, only: Option<&[&str
             only.contains(&name) || apps.iter().any(|app| only.contains(&app.as_str()))
         });
         if is_wanted && view.jobs.contains_key(name) {
-            let found = [
-                unreadable(name, job),
-                failed(name, job),
-                delayed(view, name, job),
-            ];
+            let mut found = unreadable(view.fleet, name, job);
+            // The report of the cluster or of an app may name the same record.
+            found.retain(|one| {
+                report
+                    .problems
+                    .iter()
+                    .all(|known| known.summary != one.summary)
+            });
+            found.extend(failed(name, job));
+            found.extend(delayed(view, name, job));
             let about = |finding: Finding| finding.about(Object::Job(name.to_owned()));
-            report
-                .problems
-                .extend(found.into_iter().flatten().map(about));
+            report.problems.extend(found.into_iter().map(about));
             let hold = view.fleet.hold(name, view.now);
             report
                 .notes
@@ -47,20 +52,12 @@ pub(crate) fn add(report: &mut Report, view: &FleetView<'_>, only: Option<&[&str
     }
 }
 
-fn unreadable(name: &str, job: &JobRecord) -> Option<Finding> {
-    let reason = job
-        .entry
-        .as_ref()?
-        .unread
-        .as_ref()
-        .or(job.unread.as_ref())?;
-    Some(Finding {
-        reason: Some(reason.clone()),
-        ..Finding::new(
-            format!("The records of job {name} can't be read"),
-            "Use the release that has written them. This release leaves the job alone.",
-        )
-    })
+fn unreadable(fleet: &Fleet, name: &str, job: &JobRecord) -> Vec<Finding> {
+    let unit = job.spec().and_then(|spec| fleet.unit_of_job(spec));
+    let mut found =
+        fleet.findings_that_block(&unit.map_or(Blocked::Job(name.to_owned()), Blocked::Unit));
+    found.extend(fleet.revision_finding(Kind::Job, name));
+    found
 }
 
 fn failed(name: &str, job: &JobRecord) -> Option<Finding> {

@@ -49,7 +49,8 @@ pub fn on(fleet: &Fleet, target: Target<'_>, now: Moment) -> Vec<Operation> {
             units.extend(fleet.moving_units());
             units.iter().for_each(|unit| found.add_data(unit));
             found.add_unreadable(|one| {
-                one.blocks != Blocked::Nothing && !units.iter().any(|unit| one.blocks_unit(unit))
+                !matches!(one.blocks, Blocked::Nothing | Blocked::Job(_))
+                    && !units.iter().any(|unit| one.blocks_unit(unit))
             });
             fleet.apps.keys().for_each(|app| found.add_app(app));
             found.add_jobs(|_| true);

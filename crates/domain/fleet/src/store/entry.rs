@@ -8,6 +8,7 @@ pub mod keys;
 pub mod relocation;
 mod resume_info;
 pub mod stopped;
+pub(crate) mod unreadable;
 
 use core::fmt;
 use core::time::Duration;

@@ -7,7 +7,7 @@ use domain_spec::app::KEY_PREFIX;
 
 use super::Fleet;
 use super::entry::keys::{TimeFormat, read_secrets};
-use super::entry::{Entry, Kind, RevisionName};
+use super::entry::{self, Entry, Kind, RevisionName};
 use super::failed_output::FailedOutput;
 use super::failed_upgrades::FailedUpgrades;
 use super::fence::FenceRecord;
@@ -30,6 +30,7 @@ use super::shutdown::ShutdownRecord;
 use super::status::AppStatus;
 use super::sync::SyncRecord;
 use super::trust::{OutdatedMembers, TrustRecord};
+use super::unreadable::Blocked;
 use super::update::UpdateRecord;
 use super::upload::Upload;
 use crate::data::backup::{BackupSecrets, SecretsVersion};
@@ -55,22 +56,31 @@ pub fn fleet<'a>(
     numbered.sort_by(|(left, ..), (right, ..)| {
         (left.kind, &left.name, right.revision).cmp(&(right.kind, &right.name, left.revision))
     });
-    // A spec may use older secrets, and `add_record` may choose an older rollout record.
-    numbered.dedup_by(|(lower, ..), (higher, ..)| {
-        !matches!(lower.kind, Kind::Secret | Kind::Work)
-            && (lower.kind, &lower.name) == (higher.kind, &higher.name)
-    });
     let (mut fleet, mut unreadable) = (Fleet::default(), Vec::new());
-    for (revision, name, keys) in &numbered {
-        let stem = name.rsplit_once('.').map_or(*name, |(stem, _)| stem);
-        let mut profile = Profile {
-            project,
-            name,
-            stem,
-            keys,
-            unreadable: &mut unreadable,
+    for series in numbered
+        .chunk_by(|(left, ..), (right, ..)| (left.kind, &left.name) == (right.kind, &right.name))
+    {
+        let highest = &series[0].0;
+        // A spec may use older secrets, and `add_record` may choose an older rollout record.
+        let needed = match highest.kind {
+            Kind::Secret | Kind::Work => series,
+            _ => &series[..1],
         };
-        add_numbered(&mut fleet, revision, &mut profile, time);
+        for (revision, name, keys) in needed {
+            let stem = name.rsplit_once('.').map_or(*name, |(stem, _)| stem);
+            let mut profile = Profile {
+                project,
+                name,
+                stem,
+                keys,
+                unreadable: &mut unreadable,
+            };
+            add_numbered(&mut fleet, revision, &mut profile, time);
+        }
+        if let Some(finding) = entry::unreadable::finding(&fleet, project, series) {
+            let key = (highest.kind, highest.name.clone());
+            fleet.unreadable_revisions.insert(key, finding);
+        }
     }
     for (name, keys) in notes {
         let mut profile = Profile {
@@ -127,11 +137,11 @@ fn add_numbered(
         ),
         Kind::Runs => {
             let runs = record::decode::<RunRecord>(keys);
-            // Without a unit, the record blocks only its job.
-            if let Err(reason) = &runs
-                && RunRecord::unit(&name, keys, fleet).is_some()
-            {
-                profile.fail::<RunRecord>(&name, fleet, reason.clone());
+            if let Err(reason) = &runs {
+                match RunRecord::unit(&name, keys, fleet) {
+                    Some(_) => profile.fail::<RunRecord>(&name, fleet, reason.clone()),
+                    None => profile.block(Blocked::Job(name.clone()), reason.clone()),
+                }
             }
             let job = fleet.jobs.entry(name).or_default();
             job.unread = runs.map(|runs| job.runs = runs).err();

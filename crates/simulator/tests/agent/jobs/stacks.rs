@@ -1,6 +1,7 @@
 //! Tests jobs together with the snapshots, moves and failovers of their stack.
 
 use domain_fleet::data::point::PointKind;
+use domain_fleet::store::entry::Kind;
 use domain_fleet::unit::Unit;
 use domain_protection::moves::Request;
 use domain_spec::protection::{Failover, Protection, Standby};
@@ -207,5 +208,21 @@ fn unreadable_runs_of_a_job_block_its_stack() {
         site.expect_reported(profile).await;
         site.delete_record(profile).await;
         site.settles_within(120).await;
+    });
+}
+
+#[test]
+fn the_agent_ends_a_run_whose_last_record_was_deleted() {
+    play(async {
+        let site = with_stack(Protection::default()).await;
+        site.apply_job(&stack_job("migrate", 2, 0))
+            .await
+            .expect("a run");
+        let number = site.fleet().await.record_numbers[&(Kind::Runs, "migrate".to_owned())];
+        site.delete_record(&format!("runs.migrate.r{number}")).await;
+        assert_eq!(site.fleet().await.current_runs().count(), 1);
+        sleep(seconds(110)).await;
+        assert_eq!(site.fleet().await.current_runs().count(), 0);
+        assert_eq!(site.job_starts().len(), 1);
     });
 }

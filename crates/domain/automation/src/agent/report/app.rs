@@ -2,6 +2,7 @@
 
 use domain_fleet::observation::{Observation, Status, Workload};
 use domain_fleet::report::{Finding, Report};
+use domain_fleet::store::entry::Kind;
 use domain_fleet::store::rollout_record::StopCause;
 use domain_fleet::store::rollout_record::kill::Kill;
 use domain_fleet::store::unreadable::Blocked;
@@ -9,6 +10,7 @@ use domain_fleet::store::{AppRecord, Progress};
 use domain_fleet::view::FleetView;
 use domain_protection::{failed_upgrade, readiness, recovery};
 use domain_spec::app::{AppSpec, AppType, share};
+use domain_workloads::power::is_up;
 use domain_workloads::rollout::phase::{self, Phase};
 use domain_workloads::rollout::slot::{self, Slot};
 use domain_workloads::rollout::{Inputs, placement};
@@ -36,11 +38,17 @@ pub(super) fn report(
     report: &mut Report,
 ) {
     let unit = view.fleet.unit_of(name);
-    let blocking = view.fleet.unreadable_of(&unit);
-    if let Some(unreadable) =
-        blocking.filter(|one| one.blocks != Blocked::Fleet && record.progress() != Progress::Gone)
-    {
-        return report.problems.push(unreadable.finding());
+    let mut unreadable = view.fleet.findings_that_block(&Blocked::Unit(unit.clone()));
+    unreadable.extend(view.fleet.revision_finding(Kind::App, name));
+    if !unreadable.is_empty() && record.progress() != Progress::Gone {
+        if !seen.workloads.iter().any(is_up) && record.stopped().is_none() {
+            let summary = format!("App {name} has no running workload");
+            unreadable.push(Finding::new(
+                summary,
+                "Nothing repairs it until its records can be read.",
+            ));
+        }
+        return report.problems.extend(unreadable);
     }
     if let Some(moving) = view.fleet.switching_move(name) {
         return report.problems.push(Finding {
@@ -132,7 +140,7 @@ pub(super) fn report(
     if problems.is_empty() {
         report.notes.extend(app.crowding_note());
     }
-    if let Some(unreadable) = blocking {
+    if let Some(unreadable) = view.fleet.unreadable_of(&unit) {
         for problem in &mut problems {
             problem.help = format!(
                 "First follow the advice for the record {}.",

@@ -29,7 +29,7 @@ pub enum Refusal {
     #[error("the app is being moved to another member")]
     Moving,
     /// The current revision can't be parsed, so it must not be replaced.
-    #[error("{profile} of the fleet project cannot be read: {reason}")]
+    #[error("the profile {profile} of the fleet project cannot be read: {reason}")]
     Unreadable {
         /// The name of the profile that can't be parsed, such as `app.web.r7`.
         profile: RevisionName,

@@ -130,6 +130,11 @@ pub fn marks(
     Ok(keys)
 }
 
+/// Whether two revisions belong to the same resource, with no destroy between them.
+pub(super) fn continues(later: &Keys, earlier: &Keys) -> bool {
+    later.get(OWNER) == earlier.get(OWNER) && !earlier.contains_key(DELETED)
+}
+
 pub fn secret_keys(secrets: &Secrets) -> Keys {
     Keys::from([(SECRET.to_owned(), secrets.to_stored())])
 }

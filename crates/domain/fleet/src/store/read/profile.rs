@@ -58,7 +58,7 @@ impl Profile<'_> {
         self.block(blocks, reason);
     }
 
-    fn block(&mut self, blocks: Blocked, reason: String) {
+    pub(super) fn block(&mut self, blocks: Blocked, reason: String) {
         self.unreadable.push(Unreadable {
             project: self.project.to_owned(),
             profile: self.name.to_owned(),

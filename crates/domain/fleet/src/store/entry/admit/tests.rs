@@ -144,7 +144,8 @@ fn refuses_unreadable_and_agent_executed_entries() {
         executor: Executor::Agent,
         ..entry
     };
-    let not_read = "app.web.r3 of the fleet project cannot be read: unknown field `later`";
+    let not_read =
+        "the profile app.web.r3 of the fleet project cannot be read: unknown field `later`";
     let not_ours = "the agents of the fleet manage the rollouts of this app";
     let recorded = true;
     for (entry, has_record, expected) in [

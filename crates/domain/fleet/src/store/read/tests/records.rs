@@ -18,7 +18,6 @@ use crate::store::entry::Document;
 use crate::store::entry::keys::secret_keys;
 use crate::store::member::MemberDocument;
 use crate::store::network_lease::HolderRecord;
-use crate::store::unreadable::Blocked;
 use crate::unit::Unit;
 
 macro_rules! fixture {

@@ -2,9 +2,9 @@
 
 use serde_json::{Value, json};
 
-use super::RFC_3339;
 use super::records::{as_json, rewrite, sample};
-use crate::store::entry::Entry;
+use super::{RFC_3339, fleet, profile};
+use crate::store::entry::{Entry, Kind};
 use crate::store::record::Keys;
 
 const HANDOVER: &str = "user.homelab-ops.handover";
@@ -44,4 +44,33 @@ fn a_later_setting_stops_blocking_once_its_removal_is_applied() {
     assert_ne!(applied.resume_info.expect("a handover").storage_pool, "");
     let unfinished: Entry = Entry::decode(revision + 1, &keys, RFC_3339);
     assert_eq!(unfinished.spec, None);
+}
+
+#[test]
+fn the_remedy_for_a_damaged_revision_never_uncovers_a_tombstone() {
+    let (_, intact, _) = sample("app.db");
+    let with = |key: &str, value: &str| {
+        let mut keys = intact.clone();
+        keys.insert(format!("user.homelab-ops.{key}"), value.to_owned());
+        keys
+    };
+    let both = "run `incus profile delete app.db.r1 --project p`, then `incus profile delete app.db.r2 --project p`.";
+    for (before, steps) in [
+        (
+            Some(intact.clone()),
+            "run `homelabctl hold db`, `incus profile delete app.db.r2 --project p`, `tofu apply`",
+        ),
+        (Some(with("deleted", "2027-01-01T00:00:00Z")), both),
+        (Some(with("owner", "another")), both),
+        (
+            None,
+            "run `incus profile delete app.db.r2 --project p`. `tofu plan`",
+        ),
+    ] {
+        let mut profiles = vec![profile("app.db.r2", with("spec", "{"))];
+        profiles.extend(before.map(|keys| profile("app.db.r1", keys)));
+        let finding = fleet("p", &profiles).revision_finding(Kind::App, "db");
+        let help = finding.expect("a finding").help;
+        assert!(help.contains(steps), "{help}");
+    }
 }

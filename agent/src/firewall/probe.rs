@@ -16,6 +16,8 @@ const PORT: u16 = 33434;
 /// The kernel gives up on an address after three seconds.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
+const FLAGS: SocketFlags = SocketFlags::CLOEXEC.union(SocketFlags::NONBLOCK);
+
 /// Sends the probe again if the result is `doubtful`. Incus removes the address and the rules of a bridge for a moment
 /// whenever it changes the bridge.
 pub(super) async fn send(probe: Option<Probe>, doubtful: Rules) -> Rules {
@@ -36,23 +38,42 @@ async fn send_once(probe: Probe) -> Rules {
 }
 
 async fn exchange(probe: Probe) -> io::Result<Rules> {
-    let flags = SocketFlags::CLOEXEC | SocketFlags::NONBLOCK;
     let raw = socket_with(
         AddressFamily::INET,
         SocketType::RAW,
-        flags,
+        FLAGS,
         Some(ipproto::ICMP),
     )?;
     // Tokio has no type for a raw socket, which receives as one for UDP does.
     let icmp = UdpSocket::from_std(raw.into())?;
     // A new port makes a new connection, so the kernel asks the rules again.
-    let sender = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).await?;
-    sender.send_to(&[], (probe.destination(), PORT)).await?;
+    let sender = connect(probe.destination()).await?;
+    sender.send(&[]).await?;
     let mut packet = [0; 128];
     loop {
         let length = icmp.recv(&mut packet).await?;
         if let Some(rules) = probe.judge(&packet[..length]) {
             return Ok(rules);
         }
+    }
+}
+
+/// A socket that is only bound would accept datagrams from everyone while the probe lasts.
+async fn connect(destination: Ipv4Addr) -> io::Result<UdpSocket> {
+    let unbound = socket_with(AddressFamily::INET, SocketType::DGRAM, FLAGS, None)?;
+    let socket = UdpSocket::from_std(unbound.into())?;
+    socket.connect((destination, PORT)).await?;
+    Ok(socket)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_probe_opens_no_port_for_other_senders() {
+        let socket = connect(Ipv4Addr::LOCALHOST).await.expect("a socket");
+        let only_peer = (Ipv4Addr::LOCALHOST, PORT).into();
+        assert_eq!(socket.peer_addr().ok(), Some(only_peer));
     }
 }

@@ -19,12 +19,8 @@ use crate::{observe, protection, volume_copy};
 
 impl Mover<'_> {
     pub(super) async fn clean_up(&self) -> Result<(), Error> {
-        let (cluster, fence, mut site) = (
-            &self.context.cluster,
-            self.fence(),
-            self.site_with_data().await?,
-        );
-        self.record.check_clean_up(&site).map_err(Error::refused)?;
+        let (cluster, fence) = (&self.context.cluster, self.fence());
+        let site = self.site_for_clean_up().await?;
         for (app, seen) in &site.apps {
             let changes = autostart::changes(&site.fleet.app(app), seen);
             retry_transient(|| protection::autostart::set(&self.context, &changes)).await?;
@@ -49,25 +45,36 @@ impl Mover<'_> {
                 execute::delete(&fence, &instance.name, Duration::ZERO).await?;
             }
         }
+        let mut site = self.site_for_clean_up().await?;
         if disposal::keep_orphaned_copy(&self.context, &self.record, &site).await? {
             site = self.site().await?;
         }
-        let is_old = |volume: &StoredVolume| Role::Rescue.set_of(volume).is_some();
-        let mut volumes = Vec::from_iter(&site.volumes);
-        // The old volumes go last, after the new member has answered once more.
-        volumes.sort_by_key(|volume| is_old(volume));
-        for volume in volumes {
-            let occasion = Occasion::Move(&self.record, &site);
-            let decision = decide(&site.fleet, &self.record.unit, volume, occasion);
-            if decision == Disposal::Delete
-                && is_old(volume)
-                && self.keep_old_volume(&site, volume).await?
-            {
-                continue;
+        let disposal_of = |volume: &StoredVolume, site: &Site| {
+            let occasion = Occasion::Move(&self.record, site);
+            decide(&site.fleet, &self.record.unit, volume, occasion)
+        };
+        let mut old_volumes = Vec::new();
+        for volume in &site.volumes {
+            let decision = disposal_of(volume, &site);
+            if decision != Disposal::Delete || Role::Rescue.set_of(volume).is_none() {
+                disposal::execute(&fence, volume, &decision).await?;
+            } else if !self.keep_old_volume(&site, volume).await? {
+                old_volumes.push(volume);
             }
-            disposal::execute(&fence, volume, &decision).await?;
+        }
+        // The old volumes go last, after the new member has answered once more.
+        let site = self.site_for_clean_up().await?;
+        for volume in old_volumes {
+            disposal::execute(&fence, volume, &disposal_of(volume, &site)).await?;
         }
         Ok(())
+    }
+
+    /// Deletions need a new read: a request may have waited for a member that was removed meanwhile.
+    async fn site_for_clean_up(&self) -> Result<Site, Error> {
+        let site = self.site_with_data().await?;
+        self.record.check_clean_up(&site).map_err(Error::refused)?;
+        Ok(site)
     }
 
     /// Returns whether an old volume stays, because it has snapshots that are still needed.

@@ -30,13 +30,13 @@ variable "access" {
     condition = try(alltrue([
       for auth in [for site in var.access : site.forward_auth if try(site.forward_auth, null) != null] : alltrue([
         length(setsubtract(keys(auth), ["endpoint", "uri", "copy_headers", "path"])) == 0,
-        can(regex("^[a-z0-9][a-z0-9.-]{0,252}:[1-9][0-9]{0,4}$", auth.endpoint)),
+        can(regex("^[a-z0-9][a-z0-9._-]{0,252}:[1-9][0-9]{0,4}$", auth.endpoint)),
         can(regex("^/[A-Za-z0-9._~/?=&:%-]*$", auth.uri)),
         can(regex("^/[A-Za-z0-9._~-][A-Za-z0-9._~/-]*\\*?$", try(auth.path, "/x"))),
         alltrue([for header in try(auth.copy_headers, []) : can(regex("^[A-Za-z][A-Za-z0-9-]*$", header))]),
       ])
     ]), false)
-    error_message = "A `forward_auth` in `access` is not valid. Write it like { endpoint = \"192.168.1.221:9091\", uri = \"/api/authz/forward-auth\", copy_headers = [\"Remote-User\"] }."
+    error_message = "A `forward_auth` in `access` is not valid. Write it like { endpoint = \"authelia:9091\", uri = \"/api/authz/forward-auth\", copy_headers = [\"Remote-User\"] }."
   }
 }
 
@@ -98,10 +98,29 @@ locals {
     for host, allow in local.allow : host => {
       allow  = allow
       ranges = contains(allow, "everyone") ? null : distinct(flatten([for name in allow : lookup(local.networks, name, [])]))
-      users  = try(var.access[host].users, null)
+      # The plan then hides the Caddyfile.
+      users = try({ for user, hash in var.access[host].users : user => sensitive(hash) }, null)
       forward_auth = [
         for auth in [try(var.access[host].forward_auth, null)] : merge({ copy_headers = [], path = null }, auth) if auth != null
       ]
     }
   }
+}
+
+locals {
+  # `try` and `lookup` would return an unknown value while the endpoint of a `forward_auth` is unknown.
+  logins = merge({ for host in keys(var.sites) : host => [] }, {
+    for host, site in var.access : host => concat(
+      [for key, users in site : "with the password of ${join(" or ", keys(users))}" if key == "users" ? users != null : false],
+      [for key, auth in site : "after forward_auth" if key == "forward_auth" ? auth != null : false],
+    )
+  })
+}
+
+# This only shows the sites in the plan. The Caddyfile can't, because one unknown endpoint makes all of it unknown.
+resource "terraform_data" "sites" {
+  input = { for host, allow in local.allow : host => join(", ", concat(["open to ${join(" and ", allow)}"], local.logins[host])) }
+
+  # After a failed apply, the next plan shows the change again.
+  depends_on = [homelab_app.this]
 }

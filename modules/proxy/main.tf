@@ -48,6 +48,8 @@ resource "homelab_app" "this" {
   image    = { reference = var.image }
   service  = { ports = ["443", "80"], address = var.address }
 
+  private_networks = var.private_networks
+
   workload = {
     devices = var.network == null ? null : { eth0 = { type = "nic", network = var.network } }
     # A reload closes Caddy's old socket. With this, Linux gives its waiting connections to the new one, and resets none.

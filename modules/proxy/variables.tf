@@ -1,45 +1,54 @@
 # Host names, endpoints and the ACME settings are written into a Caddyfile. So their validations allow no character that is
 # special there.
 
+locals {
+  host_pattern     = "^([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\\.)+[a-z]([a-z0-9-]{0,61}[a-z0-9])?$"
+  endpoint_pattern = "^(?:http://|(?P<https>https://))?[a-z0-9][a-z0-9._-]{0,252}:(?P<port>[1-9][0-9]{0,4})$"
+  port_advice      = "To choose one port of an app, write homelab_app.NAME.endpoints_by_port[\"8080\"]."
+}
+
 variable "sites" {
-  description = "Host name → the `endpoints` of the app that answers for it, or the address of another machine. A site without endpoints answers with status 503."
+  description = "Host name → the name and the port of an app on a private network, the endpoints of one port of an app, or the address of another machine. A site without endpoints answers with status 503."
   type        = map(list(string))
   nullable    = false
 
   validation {
     condition     = length(var.sites) > 0
-    error_message = "`sites` is empty. Add one, such as { \"feeds.example.org\" = homelab_app.feeds.endpoints }."
+    error_message = "`sites` is empty. Add one, such as { \"feeds.example.org\" = [\"feeds:8080\"] }."
   }
 
   validation {
-    condition = alltrue([
-      for host in keys(var.sites) :
-      length(host) <= 253 && can(regex("^([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\\.)+[a-z]([a-z0-9-]{0,61}[a-z0-9])?$", host))
-    ])
-    error_message = "A key of `sites` is not a host name. Write it like \"feeds.example.org\": in lower case, without a scheme, a port or a wildcard."
+    condition     = alltrue([for host in keys(var.sites) : length(host) <= 253 && can(regex(local.host_pattern, host))])
+    error_message = "The keys ${jsonencode([for host in keys(var.sites) : host if length(host) > 253 || !can(regex(local.host_pattern, host))])} of `sites` are not host names. Write them like \"feeds.example.org\": in lower case, without a scheme, a port or a wildcard."
   }
 
   validation {
     condition     = alltrue([for endpoints in var.sites : endpoints != null])
-    error_message = "The endpoints of ${jsonencode([for host, endpoints in var.sites : host if endpoints == null])} are null. Add `service` to the app."
-  }
-
-  validation {
-    condition = alltrue(flatten([
-      for endpoints in var.sites : [
-        for endpoint in endpoints :
-        try(tonumber(regex("^(?:https?://)?[a-z0-9][a-z0-9.-]{0,252}:([1-9][0-9]{0,4})$", endpoint)[0]) <= 65535, false)
-      ] if endpoints != null
-    ]))
-    error_message = "An endpoint in `sites` is not an address with a TCP port. Write it like \"192.168.1.210:8080\" or \"https://192.168.1.5:5001\", and leave UDP endpoints out."
+    error_message = "The endpoints of ${jsonencode([for host, endpoints in var.sites : host if endpoints == null])} are null. Put the app and the proxy on a private network, and write [\"NAME:PORT\"]. Or add `service` or `lan.ports` to the app."
   }
 
   validation {
     condition = alltrue([
       for endpoints in var.sites :
-      length(distinct([for endpoint in endpoints : try(regex("^(https://)?.*:([0-9]+)$", endpoint), ["", ""])])) <= 1 if endpoints != null
+      alltrue([for one in endpoints : try(regex(local.endpoint_pattern, one).port <= 65535, false)]) if endpoints != null
     ])
-    error_message = "A site has endpoints with different ports or schemes. Choose the port of the web server: [for e in homelab_app.NAME.endpoints : e if endswith(e, \":8080\")]."
+    error_message = join("\n", [
+      for host, endpoints in var.sites :
+      "The site ${host} leads to ${jsonencode(endpoints)}, but each endpoint must be a name or an address with a TCP port. Write it like \"feeds:8080\" or \"https://192.168.1.5:5001\". ${local.port_advice}"
+      if !alltrue([for one in coalesce(endpoints, []) : try(regex(local.endpoint_pattern, one).port <= 65535, false)])
+    ])
+  }
+
+  validation {
+    condition = alltrue([
+      for endpoints in var.sites :
+      length(distinct(flatten([for one in compact(endpoints) : regexall(local.endpoint_pattern, one)]))) <= 1 if endpoints != null
+    ])
+    error_message = join("\n", [
+      for host, endpoints in var.sites :
+      "The site ${host} leads to several ports or schemes: ${jsonencode(endpoints)}. ${local.port_advice}"
+      if length(distinct(flatten([for one in compact(coalesce(endpoints, [])) : regexall(local.endpoint_pattern, one)]))) > 1
+    ])
   }
 }
 
@@ -134,6 +143,12 @@ variable "member" {
 variable "network" {
   description = "The managed bridge of the proxy's network card. If unset, the card comes from the profile `default`."
   type        = string
+  default     = null
+}
+
+variable "private_networks" {
+  description = "The names of the private networks on which the proxy reaches apps by name. A change restarts the proxy."
+  type        = set(string)
   default     = null
 }
 

@@ -60,7 +60,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         name: "the_proxy_gets_a_certificate_and_keeps_it",
         proves: "The module proxy gets a certificate by ACME and serves a verified request. An upgrade of the app leaves it \
                  unchanged. It keeps the certificate through its own upgrade, and reaches an app on its own server \
-                 like IncusOS if either has an address. It signs the certificate of a private name itself.",
+                 like IncusOS, with and without an address. It signs the certificate of a private name itself.",
         group: "real",
         needs: &[Need::Images],
         seconds: 70,

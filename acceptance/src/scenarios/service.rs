@@ -202,7 +202,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "the_proxy_reaches_an_app_on_its_own_member",
-        proves: "On three members like IncusOS, the module proxy reaches an app on its own member if either has an address.",
+        proves: "On three members like IncusOS, the module proxy reaches an app on its own member, with and without an address.",
         group: "incusos",
         needs: &[Need::Images],
         seconds: 120,

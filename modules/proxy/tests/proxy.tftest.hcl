@@ -419,3 +419,37 @@ run "lego_waits_in_place_of_its_check" {
     error_message = "lego doesn't wait, or its job has no time for that."
   }
 }
+
+run "a_site_on_a_private_network" {
+  command = plan
+
+  variables {
+    private_networks = ["web"]
+    sites            = { "feeds.home.arpa" = ["feeds:8080"] }
+  }
+
+  assert {
+    condition     = strcontains(local.caddyfile, "reverse_proxy feeds:8080 {") && one(homelab_app.this.private_networks) == "web"
+    error_message = "The site doesn't lead to the name, or the proxy is not on the network."
+  }
+}
+
+run "the_plan_shows_who_may_open_each_site_and_no_hash" {
+  command = plan
+
+  variables {
+    sites = { "a.home.arpa" = [], "b.example.org" = [] }
+    access = {
+      "b.example.org" = { users = { anna = "$2a$14$00000000000000000000000000000000000000000000000000000" }, forward_auth = null }
+    }
+  }
+
+  assert {
+    condition     = terraform_data.sites.input == { "a.home.arpa" = "open to lan", "b.example.org" = "open to everyone, with the password of anna" }
+    error_message = "The plan shows other sites or other visitors."
+  }
+  assert {
+    condition     = issensitive(local.caddyfile) && !issensitive(terraform_data.sites.input["b.example.org"])
+    error_message = "The plan shows the hash, or hides the site."
+  }
+}

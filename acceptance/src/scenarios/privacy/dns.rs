@@ -77,7 +77,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
 
     let proxy = site.run_of("proxy")?;
     site.deploy(&with_dns(&acme, &[HOST, "new.home.example.org"]))?
-        .says("1 changed")?;
+        .says("2 changed")?;
     ensure!(
         site.certificates("new.home.example.org", &issuer)? == first,
         "the new site has another certificate"

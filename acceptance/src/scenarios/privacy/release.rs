@@ -24,7 +24,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
     site.workspace.use_provider_of(&context.programs)?;
     site.workspace.expect_empty_plan()?;
     site.deploy(&hcl("MODULE"))?
-        .says("0 added, 1 changed, 0 destroyed")?;
+        .says("1 added, 1 changed, 0 destroyed")?;
     ensure!(
         site.certificates(HOST, "root.crt")? == certificates,
         "the site has another certificate"

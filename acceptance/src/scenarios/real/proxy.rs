@@ -83,13 +83,8 @@ output "address" {{ value = module.proxy.address }}
     expect_https(ask(member), "v2")?;
 
     site.edit(WEB_ADDRESS, "")?;
-    workspace
-        .plan()?
-        .says("Apps proxy and web can't reach each other's services")?
-        .says("`service.address`")?;
-    workspace.apply()?.succeeded()?;
-    let answer = format!("{:?}", process::run(&mut ask(member)));
-    ensure!(answer.contains("error: 502"), "on one bridge: {answer}");
+    workspace.apply()?.succeeded()?.says_not("can't reach")?;
+    expect_https(ask(member), "v2")?;
 
     // Stop the ACME server, so that the upgraded Caddy must reuse the certificate in its volume.
     drop(acme);

@@ -278,9 +278,50 @@ pub(super) fn modules(context: &Context) -> Result<()> {
     }
     // Run only `tofu test` for `modules/proxy`. Another scenario applies the example in that module's README.
     let tested = workspace.run(&["-chdir=modules/proxy", "test", "-no-color"])?;
-    tested.succeeded()?.says("36 passed, 0 failed")?;
+    tested.succeeded()?.says("38 passed, 0 failed")?;
     let tested = workspace.run(&["-chdir=modules/nats", "test", "-no-color"])?;
     tested.succeeded()?.says("5 passed, 0 failed")?;
     let formatted = workspace.run(&["fmt", "-check", "-recursive", "-no-color"])?;
-    formatted.succeeded().map(drop)
+    formatted.succeeded()?;
+    proxy_plans(&workspace)
+}
+
+/// Checks what `tofu test` can't: the texts of errors, and a plan with unknown endpoints.
+fn proxy_plans(workspace: &Workspace) -> Result<()> {
+    let plan = |endpoints: &str| {
+        workspace.main(&format!(
+            r#"
+provider "homelab" {{ endpoints = ["unix:///nowhere/unix.socket"] }}
+
+resource "terraform_data" "unknown" {{}}
+
+module "proxy" {{
+  source = "./modules/proxy"
+  sites  = {{ "a.home.arpa" = {endpoints}, "b.example.org" = ["b:80"] }}
+  access = {{
+    "a.home.arpa" = {{
+      allow        = ["everyone"]
+      users        = {{ anna = format("$2a$14$%053d", 0) }}
+      forward_auth = {{ endpoint = terraform_data.unknown.id, uri = "/" }}
+    }}
+  }}
+}}
+"#
+        ))?;
+        workspace.run(&["get", "-no-color"])?.succeeded()?;
+        workspace.run(&["plan", "-no-color"])
+    };
+    plan("split(\",\", terraform_data.unknown.id)")?
+        .succeeded()?
+        .says(
+            r#""a.home.arpa" = "open to everyone, with the password of anna, after forward_auth""#,
+        )?
+        .says(r#""b.example.org" = "open to everyone""#)?;
+    for endpoints in [r#"["a:80", "a:81"]"#, r#"["a:53/udp", "a:80"]"#] {
+        plan(endpoints)?
+            .failed()?
+            .says_all(&["The site a.home.arpa leads to", "endpoints_by_port"])?
+            .says_not("The site b.example.org")?;
+    }
+    Ok(())
 }

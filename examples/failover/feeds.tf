@@ -6,8 +6,14 @@ variable "password" {
   sensitive = true
 }
 
+resource "homelab_private_network" "web" {
+  name       = "web"
+  depends_on = [homelab_app.agent]
+}
+
 resource "homelab_stack" "feeds" {
   name       = "feeds"
+  isolated   = true
   allow_stop = true
   standby    = { every = "1m", failover = "auto" }
   depends_on = [homelab_app.agent]
@@ -29,10 +35,11 @@ resource "homelab_app" "feeds_miniflux" {
   name       = "feeds-miniflux"
   stack      = homelab_stack.feeds.name
   image      = { reference = "ghcr.io/miniflux/miniflux:2.2.10" }
-  service    = { address = "192.168.1.241", ports = ["8080"] }
   secrets_wo = { PGPASSWORD = var.password, ADMIN_PASSWORD = var.password }
   health     = { check = { http = { port = 8080, path = "/healthcheck" } } }
   depends_on = [homelab_app.feeds_db]
+
+  private_networks = [homelab_private_network.web.name]
 
   workload = {
     environment = { DATABASE_URL = "host=db user=postgres sslmode=disable", RUN_MIGRATIONS = "1", CREATE_ADMIN = "1", ADMIN_USERNAME = "admin" }
@@ -43,6 +50,8 @@ resource "homelab_app" "feeds_miniflux" {
 module "proxy" {
   source  = "./modules/proxy" # `homelabctl init` copies it
   address = "192.168.1.240"
-  sites   = { "feeds.home.arpa" = homelab_app.feeds_miniflux.endpoints }
+  sites   = { "feeds.home.arpa" = ["feeds-miniflux:8080"] }
   standby = { every = "5m", failover = "auto", max_loss = "24h" }
+
+  private_networks = [homelab_private_network.web.name]
 }

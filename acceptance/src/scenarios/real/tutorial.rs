@@ -43,6 +43,11 @@ pub(super) fn rebuild(context: &Context) -> Result<()> {
             repository.hcl("")
         ),
     )?;
+    // The proxy may run on a lost member, so the check of the survivor needs another way to Miniflux.
+    tutorial.workspace.write(
+        "service_override.tf",
+        "resource \"homelab_app\" \"feeds_miniflux\" {\n  service = { address = \"10.99.0.221\", ports = [\"8080\"] }\n}\n",
+    )?;
     tutorial.shell(&format!(
         "{sql} 'create table kept as select 4711'; tofu apply; homelabctl backup --stack feeds"
     ))?;
@@ -146,7 +151,9 @@ impl Tutorial {
             "OK",
             "Without m1, the cluster keeps its quorum",
             "has joined at",
-        ])?;
+            "\"feeds.home.arpa\" = \"open to lan\"",
+        ])?
+        .says_not("can still be reached")?;
         ensure!(
             this.lab.observer().workloads("agent")?.len() == 3,
             "not every member has an agent"

@@ -1,0 +1,4 @@
+import {
+  to = homelab_private_network.home
+  id = "home"
+}

@@ -45,8 +45,9 @@ use http::Listener;
 use state::State;
 
 pub use control::Control;
-pub use control::truth::{LiveInstance, TrueInstance};
+pub use control::truth::{LiveInstance, PowerEvent, TrueInstance};
 pub use fate::{Fate, FaultInjector, RequestView};
+pub use instance::card::Card;
 pub use instance::program::ProgramStart;
 pub use machine::{Certificate, Host, JoinStage, Lan, Machine, System};
 pub use pool::Driver;

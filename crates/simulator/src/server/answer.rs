@@ -1,7 +1,7 @@
 //! Responses and errors, in the JSON envelope that Incus uses for everything except files and logs.
 
 use bytes::Bytes;
-use http::header::{CONTENT_TYPE, DATE, HeaderName, LOCATION};
+use http::header::{CONNECTION, CONTENT_TYPE, DATE, HeaderName, LOCATION, UPGRADE};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -94,6 +94,18 @@ impl Answer {
             status: 200,
             headers: vec![(CONTENT_TYPE, "application/octet-stream".to_owned())],
             body,
+        }
+    }
+
+    /// Builds a 101 response, after which the connection carries `protocol`.
+    pub(super) fn upgrade(protocol: &str) -> Self {
+        Self {
+            status: 101,
+            headers: vec![
+                (CONNECTION, "Upgrade".to_owned()),
+                (UPGRADE, protocol.to_owned()),
+            ],
+            body: Bytes::new(),
         }
     }
 

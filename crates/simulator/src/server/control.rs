@@ -1,5 +1,6 @@
 //! Lets a test fail members, crash instances and send requests as an administrator.
 
+mod network;
 mod repository;
 pub(super) mod truth;
 
@@ -68,14 +69,12 @@ impl Control {
         state.trust_member(name, trust::fingerprint(name));
     }
 
-    /// Adds a bridge without a subnet. An agent that finds it as its own configures no NIC on the test's machine.
-    pub fn add_bare_bridge(&self, name: &str) {
-        self.0.state().bare_bridges.insert(name.to_owned());
-    }
-
     /// Claims the support for OCI containers that backups need, which Incus 6.0.4 lacks.
     pub fn allow_restic(&self) {
-        self.0.state().later_extensions = vec!["instance_oci_entrypoint"];
+        self.0
+            .state()
+            .later_extensions
+            .push("instance_oci_entrypoint");
     }
 
     /// Creates or replaces a profile that no instance uses. No request can come in between, and no event is sent.

@@ -1,5 +1,5 @@
-//! Serves HTTP connections: parses a [`Call`], applies injected faults, writes the [`Answer`], and upgrades the event
-//! stream to a websocket.
+//! Serves HTTP connections: parses a [`Call`], applies injected faults, writes the [`Answer`], and upgrades a
+//! connection to a websocket or to SFTP.
 
 use std::sync::Arc;
 
@@ -21,6 +21,7 @@ use super::answer::{Answer, ApiError};
 use super::call::Call;
 use super::event::Filter;
 use super::fate::{Fate, FaultInjector, RequestView};
+use super::instance::{requested_key, sftp};
 use super::{Incus, Machine, route};
 
 /// One socket or port of the server.
@@ -75,14 +76,28 @@ pub(super) async fn serve(
     let _ = connection.with_upgrades().await;
 }
 
-async fn respond(request: Request<Incoming>, door: Listener) -> Result<Response<Full<Bytes>>, Cut> {
+async fn respond(
+    mut request: Request<Incoming>,
+    door: Listener,
+) -> Result<Response<Full<Bytes>>, Cut> {
     if request.uri().path() == "/1.0/events" {
         return Ok(events(request, door));
     }
+    let upgrade = hyper::upgrade::on(&mut request);
     let (head, body) = request.into_parts();
     let answer = match body.collect().await {
         Ok(body) => {
             let call = Call::new(&head.method, &head.uri, head.headers, body.to_bytes());
+            if let [_, _, name, last] = &call.path[..]
+                && last == "sftp"
+            {
+                let (incus, of) = (Arc::clone(&door.incus), requested_key(&call, name));
+                tokio::spawn(async move {
+                    // The upgrade fails unless the answer accepts it.
+                    let stream = TokioIo::new(upgrade.await.ok()?);
+                    sftp::serve(&incus, &of, stream).await.ok()
+                });
+            }
             // Spawn, so that the request completes even if the client disconnects.
             tokio::spawn(answer(door, call)).await.map_err(|_| Cut)??
         }

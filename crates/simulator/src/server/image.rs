@@ -114,6 +114,20 @@ pub(super) fn get(incus: &Incus, call: &Call, fingerprint: &str) -> HandlerResul
     Ok(Answer::sync(&shown(&state, image.ok_or_else(none)?)))
 }
 
+/// Sets properties of an image.
+pub(super) fn patch(incus: &Incus, call: &Call, fingerprint: &str) -> HandlerResult {
+    #[derive(Deserialize)]
+    struct Patch {
+        properties: Config,
+    }
+    let (patch, mut state): (Patch, _) = (call.json()?, incus.state());
+    let of = key(&home(&state, call)?, fingerprint);
+    let image = state.images.get_mut(&of);
+    let image = image.ok_or_else(|| ApiError::new(404, "Image not found"))?;
+    image.properties.extend(patch.properties);
+    Ok(Answer::done())
+}
+
 /// Imports the image archive in the request body.
 pub(super) fn upload(incus: &Arc<Incus>, call: &Call) -> HandlerResult {
     let (project, location) = {

@@ -1,13 +1,16 @@
 //! The instance record, and the endpoints that read instances. Each record caches its JSON, so that listing ten
 //! thousand instances only copies bytes.
 
+pub(super) mod card;
 pub(super) mod change;
 mod check;
 mod copy;
 pub(super) mod create;
+mod hooks;
 pub(super) mod inside;
 pub(super) mod power;
 pub(super) mod program;
+pub(super) mod sftp;
 mod status;
 
 use std::collections::BTreeMap;

@@ -14,6 +14,7 @@ use tokio::task::JoinSet;
 use super::answer::{Answer, ApiError};
 use super::call::Call;
 use super::member::{self, Member};
+use super::network::Bridge;
 use super::state::State;
 use super::{Control, FaultInjector, Incus, Options, locked, route};
 
@@ -113,7 +114,10 @@ impl Machine {
 
     /// Adds a managed network.
     pub fn add_network(&self, name: &str) {
-        self.incus().state().networks.insert(name.to_owned());
+        self.incus()
+            .state()
+            .networks
+            .insert(name.to_owned(), Bridge::standard());
     }
 
     /// Deletes a custom volume of this member, even one that the daemon uses.

@@ -1,13 +1,18 @@
-//! Network endpoints. Every member has one managed bridge, which carries no traffic.
+//! Network endpoints. The managed bridges carry no traffic, and only `incusbr0` has forwards.
 
+pub(super) mod change;
+pub(super) mod uplink;
+
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::Incus;
 use super::answer::{Answer, ApiError, HandlerResult};
-use super::call::Call;
-use super::state::State;
+use super::call::{Call, object_url};
+use super::state::{Config, State};
 
 pub(super) const BRIDGE: &str = "incusbr0";
 
@@ -16,73 +21,93 @@ pub(super) fn is_inside(address: IpAddr) -> bool {
     matches!(address, IpAddr::V4(address) if address.octets()[..3] == [192, 0, 2])
 }
 
-fn shown(state: &State, name: &str) -> Value {
+/// A managed bridge, or the body of a request for one.
+#[derive(Clone, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct Bridge {
+    description: String,
+    pub(super) config: Config,
+    /// The keys that each member sets for itself, by member.
+    #[serde(skip)]
+    pub(super) member_config: BTreeMap<String, Config>,
+}
+
+impl Bridge {
+    /// Returns a bridge like `incusbr0`.
+    pub(super) fn standard() -> Self {
+        Self::with_address("192.0.2.254/24")
+    }
+
+    pub(super) fn with_address(address: &str) -> Self {
+        let config = [
+            ("ipv4.address", address),
+            ("ipv4.nat", "false"),
+            ("ipv6.address", "none"),
+        ];
+        Self {
+            config: config.map(|(key, value)| (key.into(), value.into())).into(),
+            ..Self::default()
+        }
+    }
+}
+
+impl State {
+    /// Whether this is a managed bridge other than `incusbr0`.
+    pub(super) fn is_further_bridge(&self, name: &str) -> bool {
+        name != BRIDGE && self.networks.contains_key(name)
+    }
+
+    /// Returns the URLs of the instances with a card on the network.
+    fn users_of(&self, network: &str) -> Vec<String> {
+        self.instances
+            .iter()
+            .filter(|(_, instance)| instance.is_on_network(network))
+            .map(|((project, name), _)| object_url("instances", name, project))
+            .collect()
+    }
+}
+
+fn not_found() -> ApiError {
+    ApiError::new(404, "Network not found")
+}
+
+fn shown(state: &State, call: &Call, name: &str) -> Option<Value> {
+    let Some(bridge) = state.networks.get(name) else {
+        return uplink::shown(state, name);
+    };
     let members = state.members.iter();
-    let locations: Vec<String> = members
-        .map(|member| state.location_of(&member.name))
-        .collect();
-    json!({
-        "config": { "ipv4.address": "192.0.2.254/24", "ipv4.nat": "false", "ipv6.address": "none" },
-        "description": "", "name": name, "type": "bridge", "used_by": [], "managed": true, "status": "Created",
-        "locations": locations, "project": "default",
-    })
+    let locations = Vec::from_iter(members.map(|member| state.location_of(&member.name)));
+    let own = call.target().and_then(|one| bridge.member_config.get(one));
+    let config = BTreeMap::from_iter(bridge.config.iter().chain(own.into_iter().flatten()));
+    // Thousands of instances may use `incusbr0`.
+    let used_by = (name != BRIDGE).then(|| state.users_of(name));
+    Some(json!({
+        "config": config, "description": bridge.description, "name": name, "type": "bridge",
+        "used_by": used_by.unwrap_or_default(), "managed": true, "status": "Created", "locations": locations,
+        "project": "default",
+    }))
 }
 
 pub(super) fn list(incus: &Incus, call: &Call) -> HandlerResult {
     let state = incus.state();
-    let shown = state.networks.iter().map(|name| {
+    let managed = state.networks.keys().map(String::as_str);
+    let shown = managed.chain(state.uplink).filter_map(|name| {
         if call.is_recursive() {
-            shown(&state, name)
+            shown(&state, call, name)
         } else {
-            json!(format!("/1.0/networks/{name}"))
+            Some(json!(format!("/1.0/networks/{name}")))
         }
     });
     Ok(Answer::sync(&shown.collect::<Vec<_>>()))
 }
 
-/// Creates a bridge at the request without a target. Only instances can use it.
-pub(super) fn create(incus: &Incus, call: &Call) -> HandlerResult {
-    let post: Value = call.json()?;
-    let name = post["name"].as_str().unwrap_or_default();
-    let has_acl = post["config"]["security.acls"].is_string();
-    if call.target().is_none() && !has_acl && post["config"]["ipv4.address"] == "none" {
-        incus.state().bare_bridges.insert(name.to_owned());
-    } else if call.target().is_none() {
-        let acl = post["config"]["security.acls"].as_str().unwrap_or_default();
-        if !incus.state().acls.contains(acl) {
-            return Err(ApiError::new(
-                400,
-                "The simulator creates only bridges with an ACL or without a subnet",
-            ));
-        }
-        incus.state().networks.insert(name.to_owned());
-    }
-    Ok(Answer::created(format!("/1.0/networks/{name}")))
-}
-
-pub(super) fn delete(incus: &Incus, name: &str) -> HandlerResult {
-    let mut state = incus.state();
-    let deleted = state.networks.take(name).or(state.bare_bridges.take(name));
-    deleted.ok_or_else(|| ApiError::new(404, "Network not found"))?;
-    Ok(Answer::done())
-}
-
-pub(super) fn get(incus: &Incus, name: &str) -> HandlerResult {
-    if incus.state().bare_bridges.contains(name) {
-        let mut bridge = shown(&incus.state(), name);
-        bridge["config"] = json!({ "ipv4.address": "none", "ipv6.address": "none" });
-        return Ok(Answer::sync(&bridge));
-    }
-    find(name)?;
-    Ok(Answer::sync(&shown(&incus.state(), name)))
+pub(super) fn get(incus: &Incus, call: &Call, name: &str) -> HandlerResult {
+    let shown = shown(&incus.state(), call, name);
+    Ok(Answer::sync(&shown.ok_or_else(not_found)?))
 }
 
 pub(super) fn find(name: &str) -> Result<(), ApiError> {
-    if name == BRIDGE {
-        Ok(())
-    } else {
-        Err(ApiError::new(404, "Network not found"))
-    }
+    (name == BRIDGE).then_some(()).ok_or_else(not_found)
 }
 
 pub(super) fn create_acl(incus: &Incus, call: &Call) -> HandlerResult {

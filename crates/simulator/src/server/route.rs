@@ -108,7 +108,7 @@ async fn instances(incus: &Arc<Incus>, call: &Call, path: &[&str]) -> HandlerRes
         ("DELETE", [_, "logs", "exec-output", file]) => inside::delete_output(incus, &of, file),
         ("GET", [_, "logs", file]) => inside::log(incus, &of, file),
         ("GET" | "HEAD", [_, "files"]) => inside::file(incus, &of, call),
-        ("GET", [_, "sftp"]) => Err(no_route()),
+        ("GET", [_, "sftp"]) => instance::sftp::connect(incus, &of),
         ("POST", [_, "files"]) => inside::write_file(incus, &of, call),
         ("DELETE", [_, "files"]) => inside::delete_file(incus, &of, call),
         _ => Err(unknown(call)),
@@ -149,6 +149,7 @@ fn images(incus: &Arc<Incus>, call: &Call, path: &[&str]) -> HandlerResult {
         ("GET", ["aliases", name @ ..]) => image::alias(incus, call, &name.join("/")),
         ("DELETE", ["aliases", name @ ..]) => image::delete_alias(incus, call, &name.join("/")),
         ("GET", [fingerprint]) => image::get(incus, call, fingerprint),
+        ("PATCH", [fingerprint]) => image::patch(incus, call, fingerprint),
         ("DELETE", [fingerprint]) => image::delete(incus, call, fingerprint),
         _ => Err(unknown(call)),
     }
@@ -234,16 +235,25 @@ async fn networks(incus: &Incus, call: &Call, path: &[&str]) -> HandlerResult {
                 format!("Failed loading network: {}", refusal.text),
             )
         };
-        network::find(name).map_err(failed)?;
-        if let Some(target) = call.target() {
-            member::reach(incus, target).await?;
+        if call.method == "GET" && path.len() == 2 && incus.state().is_further_bridge(name) {
+            return Ok(Answer::list(std::iter::empty()));
         }
+        network::find(name).map_err(failed)?;
+    }
+    // A pending network is only a row in the database.
+    if let Some(target) = call
+        .target()
+        .filter(|_| call.method != "POST" || !path.is_empty())
+    {
+        member::reach(incus, target).await?;
     }
     match (call.method.as_str(), path) {
         ("GET", []) => network::list(incus, call),
-        ("POST", []) => network::create(incus, call),
-        ("DELETE", [name]) => network::delete(incus, name),
-        ("GET", [name]) => network::get(incus, name),
+        ("POST", []) => network::change::create(incus, call),
+        ("DELETE", [name]) => network::change::delete(incus, name),
+        ("GET", [name]) => network::get(incus, call, name),
+        ("PATCH", [name]) => network::change::patch(incus, call, name),
+        ("GET", [name, "state"]) => network::uplink::state(incus, call, name),
         ("GET", [_, "forwards"]) => forward::list(incus, call),
         ("POST", [_, "forwards"]) => forward::create(incus, call),
         ("GET", [_, "forwards", address]) => forward::get(incus, call, address),

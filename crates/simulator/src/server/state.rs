@@ -12,14 +12,14 @@ use super::forward::Forward;
 use super::image::{Alias, Image};
 use super::instance::Instance;
 use super::member::Member;
-use super::network::BRIDGE;
+use super::network::{BRIDGE, Bridge};
 use super::operation::Operations;
 use super::others;
 use super::pool::Pool;
 use super::restic::Repository;
 use super::storage::Volume;
 use super::trust::{self, Trusted};
-use super::{Certificate, Options};
+use super::{Certificate, Options, PowerEvent};
 
 /// Project and name.
 pub(super) type Key = (String, String);
@@ -38,6 +38,8 @@ pub(super) const ARCHITECTURE: &str = "x86_64";
 #[derive(Default)]
 pub(super) struct State {
     pub(super) program_starts: Vec<super::instance::program::ProgramStart>,
+    /// The starts and stops since a test has last asked for them; `None` until one does.
+    pub(super) power_log: Option<Vec<PowerEvent>>,
     /// The cluster members. With only one member and no `certificate`, the server is standalone.
     pub(super) members: Vec<Member>,
     /// The cluster certificate, if clustering was enabled through the API. With it, even one member forms a cluster.
@@ -59,9 +61,13 @@ pub(super) struct State {
     pub(super) volumes: Vec<Volume>,
     /// The id of the newest volume or snapshot.
     pub(super) last_storage_id: u64,
-    pub(super) networks: BTreeSet<String>,
-    /// The bridges without a subnet. No list shows them.
-    pub(super) bare_bridges: BTreeSet<String>,
+    pub(super) networks: BTreeMap<String, Bridge>,
+    /// The keys that members have set for bridges that don't exist yet, by bridge and member.
+    pub(super) pending_networks: BTreeMap<String, BTreeMap<String, Config>>,
+    /// The number of the last subnet that the server has chosen for a bridge.
+    pub(super) last_subnet: u8,
+    /// The name of each member's bridge to the LAN.
+    pub(super) uplink: Option<&'static str>,
     pub(super) acls: BTreeSet<String>,
     pub(super) forwards: Vec<Forward>,
     pub(super) instances: BTreeMap<Key, Instance>,
@@ -107,7 +113,7 @@ impl State {
         for name in names.filter(|_| options.members > 1) {
             state.trust_member(&name, trust::fingerprint(&name));
         }
-        state.networks.insert(BRIDGE.to_owned());
+        state.networks.insert(BRIDGE.to_owned(), Bridge::standard());
         state
             .pools
             .insert(POOL.to_owned(), Pool::new(options.driver.name()));
@@ -201,7 +207,18 @@ impl State {
     /// Changes an instance, if it exists, and refreshes its cached JSON.
     pub(super) fn change(&mut self, of: &Key, change: impl FnOnce(&mut Instance)) {
         if let Some(mut instance) = self.instances.remove(of) {
+            let (pid, starts) = (instance.pid, instance.starts);
             change(&mut instance);
+            if let Some(log) = &mut self.power_log {
+                let stop = (pid != 0 && pid != instance.pid).then_some(false);
+                let start = (starts != instance.starts).then_some(true);
+                log.extend(stop.into_iter().chain(start).map(|is_start| PowerEvent {
+                    instance: of.1.clone(),
+                    member: instance.location.clone(),
+                    is_start,
+                    raw_lxc: instance.started_lxc.clone(),
+                }));
+            }
             self.put(of.clone(), instance);
         }
     }

@@ -30,7 +30,26 @@ pub struct LiveInstance {
     pub devices: BTreeMap<String, Option<String>>,
 }
 
+/// A start or a stop of an instance. A start that a hook ends has no stop.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PowerEvent {
+    pub instance: String,
+    pub member: String,
+    pub is_start: bool,
+    /// The value of `raw.lxc` with which it has started.
+    pub raw_lxc: String,
+}
+
 impl Control {
+    /// Returns the starts and stops since the last call, oldest first. The first call returns none.
+    pub fn take_power_log(&self) -> Vec<PowerEvent> {
+        self.0
+            .state()
+            .power_log
+            .replace(Vec::new())
+            .unwrap_or_default()
+    }
+
     /// Returns when a member has booted; `None` if it has no power, or was removed.
     pub fn booted_at(&self, member: &str) -> Option<tokio::time::Instant> {
         self.0.state().member(member)?.boot()

@@ -85,7 +85,7 @@ fn devices(state: &State, of: &Key, instance: &Instance) -> Result<(), ApiError>
         let network = text(device, "network");
         if text(device, "type") == "nic"
             && !network.is_empty()
-            && !state.networks.contains(&network)
+            && !state.networks.contains_key(&network)
         {
             let text = format!(
                 "Failed initializing instance: Invalid devices: Device validation failed for \"{name}\": Failed \

@@ -23,9 +23,9 @@ const HEARTBEAT: &str = "/run/heartbeat";
 
 #[derive(Clone)]
 pub(in super::super) struct File {
-    content: Bytes,
+    pub(in super::super) content: Bytes,
     mode: String,
-    written_at: Timestamp,
+    pub(super) written_at: Timestamp,
 }
 
 #[derive(Deserialize, Default)]

@@ -13,7 +13,7 @@ use super::super::answer::{ApiError, HandlerResult};
 use super::super::call::{Call, object_url};
 use super::super::operation::{self, Job, now};
 use super::super::state::{Key, State};
-use super::{Instance, Power};
+use super::{Instance, Power, card, hooks};
 
 /// The uid and gid map of every container.
 pub(super) const ID_MAP: &str = r#"[{"Isuid":true,"Isgid":false,"Hostid":1000000,"Nsid":0,"Maprange":1000000000},{"Isuid":false,"Isgid":true,"Hostid":1000000,"Nsid":0,"Maprange":1000000000}]"#;
@@ -109,7 +109,7 @@ async fn switch(incus: Arc<Incus>, of: Key, act: PowerChange) -> Result<Value, A
     incus.work().await;
     let starts = matches!(act.work, "start" | "restart");
     let fault = incus.state().instance(&of)?.fault();
-    let fault = fault.or_else(|| address_conflict(&incus.state(), &of));
+    let fault = fault.or_else(|| card::conflict(&incus.state(), &of));
     // The program may have exited since the first check.
     let has_exited = matches!(act.work, "freeze" | "unfreeze")
         && incus.state().instance(&of)?.power == Power::Stopped;
@@ -119,7 +119,7 @@ async fn switch(incus: Arc<Incus>, of: Key, act: PowerChange) -> Result<Value, A
         return Err(why);
     }
     if starts {
-        mount_shares(&incus, &of)?;
+        hooks::run(&incus, &of)?;
     }
     incus.state().change(&of, |instance| {
         instance.busy = None;
@@ -142,65 +142,17 @@ async fn switch(incus: Arc<Incus>, of: Key, act: PowerChange) -> Result<Value, A
     Ok(Value::Null)
 }
 
-/// Incus refuses a start if another instance on the member has the same IP or MAC address, even a stopped instance.
-fn address_conflict(state: &State, of: &Key) -> Option<ApiError> {
-    let addresses = |instance: &Instance| -> Vec<String> {
-        let devices = instance.expanded.1.values();
-        let values =
-            devices.flat_map(|device| ["ipv4.address", "hwaddr"].map(|key| device.get(key)));
-        values.flatten().cloned().collect()
-    };
-    let instance = state.instances.get(of)?;
-    let others = || {
-        state
-            .instances
-            .iter()
-            .filter(|(key, other)| *key != of && other.location == instance.location)
-    };
-    let taken = addresses(instance)
-        .into_iter()
-        .find(|own| others().any(|(_, other)| addresses(other).contains(own)))?;
-    Some(ApiError::new(
-        409,
-        format!("Address {taken:?} already defined on another NIC"),
-    ))
-}
-
 /// Starts an instance immediately, without creating an Incus operation.
 pub(in super::super) fn switch_on(incus: &Arc<Incus>, of: &Key) -> Result<(), ApiError> {
     let fault = incus.state().instance(of)?.fault();
+    let fault = fault.or_else(|| card::conflict(&incus.state(), of));
     fault.map_or(Ok(()), Err)?;
-    mount_shares(incus, of)?;
+    hooks::run(incus, of)?;
     incus.state().change(of, Instance::start);
     send_event(incus, "instance-started", of);
     schedule_exit(incus, of);
     super::program::start(incus, of);
     Ok(())
-}
-
-/// Fails like the hook that mounts shares, if the NAS is off. Incus then notes a start and a stop, and sends no event.
-fn mount_shares(incus: &Incus, of: &Key) -> Result<(), ApiError> {
-    let mut state = incus.state();
-    if !state.is_nas_off {
-        return Ok(());
-    }
-    let raw = state.instance(of)?.expanded.0.get("raw.lxc");
-    let mut lines = raw.into_iter().flat_map(|text| text.lines());
-    let Some(share) =
-        lines.find_map(|line| line.strip_prefix("#homelab-share ")?.split(' ').next())
-    else {
-        return Ok(());
-    };
-    let log = format!("homelab-share {share} timeout\n");
-    state.change(of, |instance| {
-        instance.start();
-        instance.stop();
-        (instance.busy, instance.lxc_log) = (None, log);
-    });
-    Err(ApiError::new(
-        500,
-        "Failed to run: incusd forklxc: exit status 1",
-    ))
 }
 
 /// Schedules the exit of an instance whose image has the [`ENDS`] property.

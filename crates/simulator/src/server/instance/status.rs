@@ -53,16 +53,16 @@ fn interfaces(instance: &Instance) -> Map<String, Value> {
     ]);
     let mut interfaces =
         Map::from_iter([("lo".to_owned(), interface("loopback", "", 65_536, loopback))]);
-    let cards = instance.expanded.1.iter();
-    let cards = cards.filter(|(_, device)| device.get("type").is_some_and(|kind| kind == "nic"));
-    for (name, card) in cards {
+    for card in instance.cards() {
         // Documentation addresses (RFC 5737), which no real host uses.
         let leased = || format!("192.0.2.{}", instance.starts % 254 + 1);
-        let address = card.get("ipv4.address").cloned().unwrap_or_else(leased);
+        let address = card.address.map_or_else(leased, |one| one.to_string());
         let addresses =
             json!([{ "family": "inet", "address": address, "netmask": "24", "scope": "global" }]);
-        let host = format!("veth-{name}");
-        interfaces.insert(name.clone(), interface("broadcast", &host, 1500, addresses));
+        let host = format!("veth-{}", card.device);
+        let mut shown = interface("broadcast", &host, 1500, addresses);
+        shown["hwaddr"] = card.mac.unwrap_or_default().into();
+        interfaces.insert(card.interface, shown);
     }
     interfaces
 }

@@ -182,5 +182,8 @@ pub(in super::super) fn remove(incus: &Incus, call: &Call, name: &str) -> Handle
     state.forwards.retain(|forward| forward.location != name);
     state.distrust_member(name);
     state.members.retain(|member| member.name != name);
+    for bridge in state.networks.values_mut() {
+        bridge.member_config.remove(name);
+    }
     Ok(Answer::done())
 }

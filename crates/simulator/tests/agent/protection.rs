@@ -13,6 +13,7 @@ mod problems;
 mod readiness;
 mod reboots;
 mod records;
+mod reloads;
 mod restore;
 mod restore_test;
 mod stuck;

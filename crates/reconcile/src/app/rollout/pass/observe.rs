@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use domain_automation::agent::validate_read;
-use domain_fleet::observation::Observation;
-use domain_fleet::store::rollout_record::WorkloadRecord;
+use domain_fleet::observation::{Observation, Status};
+use domain_fleet::store::rollout_record::{RolloutRecord, WorkloadRecord};
 use domain_workloads::preflight::{is_exclusive, occupied_members};
 use domain_workloads::rollout::phase::Phase;
 use domain_workloads::rollout::silence::SilentMembers;
@@ -19,6 +19,7 @@ use crate::context::clock;
 use crate::error::Error;
 use crate::observe::{self, Listing};
 use crate::protection::lifecycle;
+use crate::store;
 
 /// How many times a pass repeats the list request when an existing instance is missing from the result.
 const MAX_RELISTS: u32 = 3;
@@ -120,11 +121,14 @@ impl Passes<'_, '_> {
     /// Lists the instances. Repeats the request if the list misses an instance that is moving between members, because
     /// the pass would otherwise replace that instance.
     async fn list(&self, pending: &BTreeSet<String>) -> Result<(Arc<Listing>, Observation), Error> {
-        let (cluster, spec) = (self.rollout.cluster(), self.rollout.spec);
+        let cluster = self.rollout.cluster();
         let mut relists = 0;
         loop {
-            let listing = observe::list(cluster).await?;
-            let seen = listing.of_app(&spec.name, &self.rollout.work);
+            let (mut listing, mut seen) = self.list_once().await?;
+            if may_be_frozen(&seen) {
+                // A freeze may have ended between the list and the read of its record.
+                (listing, seen) = self.list_once().await?;
+            }
             let is_listed = |name: &String| {
                 seen.workload(name).is_some()
                     || seen.unclear.contains(name)
@@ -145,6 +149,22 @@ impl Passes<'_, '_> {
         }
     }
 
+    /// Lists the instances. A workload that a snapshot has frozen counts as running, also if the freeze is newer than
+    /// this rollout. Otherwise the pass would replace a workload that only needs a reload.
+    async fn list_once(&self) -> Result<(Arc<Listing>, Observation), Error> {
+        let (cluster, app) = (self.rollout.cluster(), &self.rollout.spec.name);
+        let listing = observe::list(cluster).await?;
+        let mut seen = listing.of_app(app, &self.rollout.work);
+        if may_be_frozen(&seen) {
+            let work = RolloutRecord {
+                frozen: store::read_fleet(cluster).await?.app(app).work.frozen,
+                ..self.rollout.work.clone()
+            };
+            seen = listing.of_app(app, &work);
+        }
+        Ok((listing, seen))
+    }
+
     /// Returns the recorded workloads that should exist.
     fn recorded(&self) -> impl Iterator<Item = &WorkloadRecord> {
         let slots = self.rollout.work.slots.values();
@@ -152,4 +172,8 @@ impl Passes<'_, '_> {
             .flat_map(|slot| &slot.workloads)
             .filter(|one| !one.pending_delete)
     }
+}
+
+fn may_be_frozen(seen: &Observation) -> bool {
+    seen.workloads.iter().any(|one| one.status == Status::Other)
 }

@@ -7,9 +7,12 @@
 //! 3. [`Judge::check_reachable`]: are two workloads of an exclusive app reachable?
 //! 4. [`Judge::check_end`]: has the advice of `status` led to "as declared"?
 //!
+//! [`network`] checks names and addresses.
+//!
 //! All times are durations since the start of the run, by the test's own clock.
 
 mod ledger;
+pub mod network;
 #[cfg(test)]
 mod tests;
 mod violation;

@@ -1,6 +1,7 @@
 //! The broken promises that the judge reports.
 
 use std::fmt;
+use std::net::Ipv4Addr;
 
 use crate::{Values, Workload};
 
@@ -27,6 +28,19 @@ pub enum Violation {
     OutageNotReported {
         apps: Vec<String>,
     },
+    WrongName {
+        workload: String,
+        name: String,
+        addresses: Vec<Ipv4Addr>,
+    },
+    SharedAddress {
+        network: String,
+        workloads: [String; 2],
+    },
+    AddressChanged {
+        app: String,
+        network: String,
+    },
 }
 
 impl Violation {
@@ -39,6 +53,9 @@ impl Violation {
             Self::TwoWorkloads { .. } => "two workloads of an exclusive app are reachable",
             Self::NoWayOut { .. } => "the advice of status doesn't end its problems",
             Self::OutageNotReported { .. } => "status has no problem, but an app doesn't answer",
+            Self::WrongName { .. } => "a name doesn't lead to the serving workloads",
+            Self::SharedAddress { .. } => "two live workloads share an address",
+            Self::AddressChanged { .. } => "an exclusive app has lost its lasting address",
         }
     }
 }
@@ -59,6 +76,15 @@ impl fmt::Display for Violation {
             }
             Self::NoWayOut { problems } => f.write_str(&problems.join("\n")),
             Self::OutageNotReported { apps } => f.write_str(&apps.join(", ")),
+            Self::WrongName {
+                workload,
+                name,
+                addresses,
+            } => write!(f, "{workload} finds {name} at {addresses:?}"),
+            Self::SharedAddress { network, workloads } => {
+                write!(f, "{} on {network}", workloads.join(" and "))
+            }
+            Self::AddressChanged { app, network } => write!(f, "{app} on {network}"),
         }
     }
 }

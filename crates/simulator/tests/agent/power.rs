@@ -9,7 +9,7 @@ use tokio::time::sleep;
 
 use crate::site::{Site, play, seconds, spec};
 
-async fn run(site: &Site, action: Action, app: &str) -> Result<(), String> {
+pub(crate) async fn run(site: &Site, action: Action, app: &str) -> Result<(), String> {
     Box::pin(power::run(&site.person(), app, action))
         .await
         .map(drop)

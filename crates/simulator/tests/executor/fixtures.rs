@@ -3,6 +3,9 @@
 #[path = "fixtures/jobs.rs"]
 #[allow(dead_code, reason = "the rollout tests declare no jobs")]
 pub(crate) mod jobs;
+#[path = "fixtures/networks.rs"]
+#[allow(dead_code, reason = "the rollout tests declare no networks")]
+pub(crate) mod networks;
 #[path = "fixtures/stacks.rs"]
 pub(crate) mod stacks;
 

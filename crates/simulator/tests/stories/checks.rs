@@ -2,6 +2,7 @@
 
 mod copies;
 mod leases;
+mod networks;
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -61,6 +62,8 @@ pub(crate) struct Checks {
     survivors: Vec<TrueInstance>,
     announcements: Vec<Announcement>,
     leases: leases::Leases,
+    /// The first workload of each exclusive app.
+    first_hosts: Vec<judge::network::Host>,
 }
 
 struct Announcement {

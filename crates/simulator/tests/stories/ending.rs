@@ -51,6 +51,9 @@ pub(crate) async fn run(world: &Rc<World>) -> Result<(), Failure> {
         world.set_protection(app, false).await;
     }
     recover(world).await?;
+    if world.setup.has_networks {
+        world.check_networks().await?;
+    }
     world.visit_apps();
     world.check_stores()
 }

@@ -5,7 +5,7 @@ use domain_spec::app::{AppSpec, AppType, Placement, Replicas, Volume};
 use domain_spec::image::{self, ImageReference, Track};
 use domain_spec::protection::{Backup, Failover, Protection, Standby};
 
-use crate::fixtures::{declare, stacks};
+use crate::fixtures::{declare, networks, stacks};
 use crate::seconds;
 use crate::story::{App, Image, Setup};
 use crate::world::World;
@@ -88,6 +88,10 @@ impl Setup {
         if image == Image::Tag {
             spec.image.track = Track::Auto;
         }
+        if self.has_networks {
+            spec = networks::joined(spec);
+            spec.networking.lan = (app == App::Db).then(Default::default);
+        }
         crate::fixtures::as_oci(spec)
     }
 
@@ -119,7 +123,7 @@ impl Setup {
             }),
             ..snapshots()
         };
-        if self.has_auto_failover {
+        if self.has_auto_failover && !self.has_networks {
             crate::lan::add_nic(&mut spec);
         }
         if self.has_two_volumes {

@@ -38,6 +38,7 @@ pub(crate) fn story(seed: u64) -> Story {
         is_pinned: random.below(4) == 0,
         has_two_volumes: random.below(2) == 0,
         has_auto_failover: false,
+        has_networks: seed.is_multiple_of(3),
     };
     let focus = random.pick(&[App::Db, App::Db, App::Store]);
     let mut generator = Generator {

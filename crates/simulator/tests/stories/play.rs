@@ -12,7 +12,7 @@ use tokio::task::{JoinSet, LocalSet};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::checks::{Failure, fail};
-use crate::fixtures::ensure_images;
+use crate::fixtures::{ensure_images, networks};
 use crate::process::Process;
 use crate::story::{App, Command, Cue, Event, Fault, Image, Story};
 use crate::traffic::Trap;
@@ -107,6 +107,9 @@ async fn deploy(world: &Rc<World>) -> Outcome {
         &["v1", "v2", "v3", "ends", "restic"],
     )
     .await;
+    if world.setup.has_networks {
+        networks::create(&world.control, &world.user().context).await;
+    }
     world.user().apply_stack().await?;
     let apply = async |app| {
         world.user().run(Command::Push(app, Image::V1)).await?;
@@ -115,7 +118,10 @@ async fn deploy(world: &Rc<World>) -> Outcome {
     for apps in App::ALL.chunks(2) {
         try_join_all(apps.iter().copied().map(&apply)).await?;
     }
-    if world.setup.has_auto_failover {
+    if world.setup.has_networks {
+        world.note_addresses();
+    }
+    if world.setup.has_auto_failover || world.setup.has_networks {
         world.lan.add_agents_bridge();
     }
     world.user().run(Command::AddAgent).await?;

@@ -20,6 +20,9 @@ pub(crate) struct Setup {
     /// Whether `db` declares `failover = "auto"`.
     #[serde(default)]
     pub(crate) has_auto_failover: bool,
+    /// Whether all apps share a private network, `db` is on the LAN, and the stack is isolated.
+    #[serde(default)]
+    pub(crate) has_networks: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

@@ -26,7 +26,7 @@ use tokio::task::spawn_local;
 
 use crate::checks::fail;
 use crate::faults::Cause;
-use crate::fixtures::stacks::{OWNER, apply_protected_stack};
+use crate::fixtures::stacks::{OWNER, apply_stack_with};
 use crate::fleet::{self, AGENT, STACK};
 use crate::process::Process;
 use crate::seconds;
@@ -126,7 +126,8 @@ impl User {
     }
 
     pub(crate) async fn apply_stack(&self) -> Outcome {
-        let applied = apply_protected_stack(&self.context.cluster, STACK, fleet::snapshots()).await;
+        let (cluster, is_isolated) = (&self.context.cluster, self.world.setup.has_networks);
+        let applied = apply_stack_with(cluster, STACK, fleet::snapshots(), is_isolated).await;
         applied
             .map(drop)
             .map_err(|error| Printed(format!("{error:?}")))

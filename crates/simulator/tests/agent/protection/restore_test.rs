@@ -1,6 +1,7 @@
-//! Tests what a failed restore test tells the user.
+//! Tests the networks of a restore test, and what a failed one tells the user.
 
 use std::collections::BTreeMap;
+use std::sync::mpsc;
 
 use domain_fleet::store::record::Record as _;
 use domain_fleet::store::scratch::Scratch;
@@ -8,12 +9,13 @@ use domain_fleet::unit::Unit;
 use domain_protection::moves::RestoreOptions;
 use domain_spec::app::AppType;
 use reconcile::protection::{backup, restore_test};
-use simulator::server::Driver;
+use simulator::server::{Driver, Fate};
 use tokio::time::{Instant, sleep};
 
-use super::backups::declare;
-use crate::fixtures::ensure_images;
+use super::backups::{back_up, declare, up};
+use super::db;
 use crate::fixtures::stacks::{app, apply_protected_stack};
+use crate::fixtures::{ensure_images, networks};
 use crate::site::{Site, play, seconds};
 
 /// Crashes each copy of the test `id` three seconds after its start.
@@ -72,4 +74,42 @@ fn a_failed_test_quotes_why_an_app_has_exited_also_just_after_its_restart() {
             assert!(error.contains(&quote), "after {deadline} s: {error}");
         }
     }
+}
+
+#[test]
+fn a_restore_test_is_neither_on_the_lan_nor_on_a_private_network() {
+    play(async {
+        let site = up(&declare(None)).await;
+        networks::create(&site.control, &site.person()).await;
+        let mut spec = networks::joined(declare(None));
+        spec.networking.lan = Some(Default::default());
+        site.apply(&spec).await.expect("an app");
+        let live = site.control.cards("db-g1");
+        assert_eq!(live.len(), 2);
+
+        let (person, point) = (site.person(), back_up(&site).await);
+        let options = RestoreOptions::default();
+        let (seen, plan) = Box::pin(restore_test::plan(&person, &db(), &point, &options))
+            .await
+            .expect("a plan");
+        let (control, id, (sender, cards)) =
+            (site.control.clone(), plan.copy.id.clone(), mpsc::channel());
+        site.disturb(move |_, _| {
+            for copy in control.instances_with(Scratch::KEY, &id) {
+                let _ = sender.send(control.cards(&copy.name));
+            }
+            Fate::Answered
+        });
+        Box::pin(restore_test::run(&person, &seen, &plan, &|_| {}))
+            .await
+            .expect("a test");
+        let cards = Vec::from_iter(cards.try_iter().flatten());
+        assert!(!cards.is_empty());
+        for card in cards {
+            assert!(
+                live.iter().all(|one| one.network != card.network),
+                "{card:?}"
+            );
+        }
+    });
 }

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use domain_automation::agent::Pass;
 use domain_automation::agent::firewall::probe::{Subnets, isolated_workloads};
+use domain_automation::agent::firewall::tables::{Loads, probe_ports};
 use domain_automation::agent::firewall::{Repair, Repairs};
 use domain_fleet::health::HealthReport;
 use domain_fleet::health::firewall::{Firewall, Rules};
@@ -43,6 +44,8 @@ struct Observed {
     workloads: Vec<String>,
     /// The bridges of the isolated stacks that run on this member.
     isolated: BTreeSet<String>,
+    /// The ports that show whether the member has the other tables that it needs.
+    table_ports: BTreeSet<u16>,
     is_held: bool,
     is_rolling_out: bool,
 }
@@ -65,6 +68,7 @@ impl FirewallMonitor {
                 .flatten()
                 .map(|one| one.bridge)
                 .collect(),
+            table_ports: probe_ports(view, &pass.own.member),
             is_held: view.fleet.hold(&pass.app, view.now).is_some(),
             is_rolling_out: pass.is_rolling_out(view),
         }));
@@ -103,6 +107,7 @@ struct Watcher {
     /// Whether a restart of the agent loads an isolation.
     has_hook: bool,
     repairs: Repairs,
+    loads: Loads,
 }
 
 impl Watcher {
@@ -117,6 +122,7 @@ impl Watcher {
             prepared: (BTreeSet::new(), now),
             has_hook: false,
             repairs: Repairs::default(),
+            loads: Loads::default(),
         }
     }
 
@@ -158,6 +164,10 @@ impl Watcher {
         let repair = self
             .repairs
             .next(self.found, may_restart, self.started_at.elapsed());
+        // These come before the slow rules of Incus, because the tunnels are open meanwhile.
+        if repair != Some(Repair::RestartAgent) {
+            self.keep_tables(observed, repair.is_some()).await;
+        }
         match repair {
             Some(Repair::RestartAgent) => {
                 reload::record(cluster, own, "load the firewall of isolated stacks").await
@@ -173,6 +183,21 @@ impl Watcher {
             None => {}
         }
         Ok(repair)
+    }
+
+    /// A firewall of the member may drop the probes too, so any other sign of a flush counts as well.
+    async fn keep_tables(&mut self, observed: &Observed, was_flushed: bool) {
+        let mut is_missing = false;
+        for port in &observed.table_ports {
+            is_missing |= was_flushed
+                || probe::is_refused(self.subnets.gateway(&observed.own_bridge), *port).await;
+        }
+        if self.loads.is_due(is_missing, self.started_at.elapsed()) {
+            tracing::info!("loading the firewall rules for private networks and services");
+            if let Err(error) = Box::pin(reload::tables(&observed.cluster, &observed.own)).await {
+                tracing::warn!("could not load those rules: {}", error.describe());
+            }
+        }
     }
 
     /// Reads the subnets. Sets the hook before any flush, so that one restart loads all tables.

@@ -17,7 +17,7 @@ use crate::ephemeral::{JoinToken, Keypair};
 use crate::functions;
 use crate::resources::{
     App, ClusterMember, Device, DeviceApp, Instance, Job, MemberPlanTracker, NatsServer, Network,
-    Outputs, RecordResource, Seed, Stack,
+    Outputs, PrivateNetwork, RecordResource, Seed, Stack,
 };
 use crate::session::{NoCluster, Session};
 use crate::spelling::Spelling;
@@ -154,6 +154,10 @@ impl Provider for Homelab {
                 Arc::new(crate::resources::Trust::new(Arc::clone(&self.session))),
             ),
             ("homelab_job", Arc::new(Job::new(Arc::clone(&self.session)))),
+            (
+                "homelab_private_network",
+                Arc::new(PrivateNetwork::new(Arc::clone(&self.session))),
+            ),
             (
                 "homelab_stack",
                 Arc::new(Stack::new(Arc::clone(&self.session))),

@@ -26,6 +26,7 @@ pub(crate) struct Session {
     pub(crate) first_plan: FirstPlan,
     /// The stacks that this process has planned so far, and their apps.
     pub(crate) stacks: crate::resources::PlannedStacks,
+    pub(crate) networks: crate::resources::PlannedNetworks,
     pub(crate) planned_members: crate::resources::PlannedMembers,
     told: Mutex<BTreeSet<String>>,
 }

@@ -66,6 +66,17 @@ async fn connect(destination: Ipv4Addr) -> io::Result<UdpSocket> {
     Ok(socket)
 }
 
+/// Whether the member refuses a TCP port. Its own kernel answers at once.
+pub(super) async fn is_refused(member: Option<std::net::Ipv4Addr>, port: u16) -> bool {
+    let Some(member) = member else { return false };
+    let answer = tokio::time::timeout(
+        Duration::from_millis(100),
+        tokio::net::TcpStream::connect((member, port)),
+    )
+    .await;
+    matches!(answer, Ok(Err(error)) if error.kind() == std::io::ErrorKind::ConnectionRefused)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

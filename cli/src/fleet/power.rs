@@ -33,7 +33,7 @@ pub(super) async fn run(args: Power, action: Action) -> Result<String> {
         interruptible(&cluster, TIMEOUT),
         args.apps.resolve(&cluster, &look.fleet)?,
     );
-    let runs = |app: &String| look.fleet.app(app).stopped().is_none();
+    let runs = |app: &String| !look.fleet.app(app).must_stay_off();
     match action {
         // An app may need those that were created before it.
         Action::Stop => apps.reverse(),
@@ -54,15 +54,26 @@ pub(super) async fn run(args: Power, action: Action) -> Result<String> {
         Action::Restart => "Restarting",
     };
     let siblings = look.fleet.unit_of(&apps[0]).apps(&look.fleet).into_iter();
-    for other in
-        siblings.filter(|other| action != Action::Stop && !runs(other) && !apps.contains(other))
-    {
+    for other in siblings.filter(|other| {
+        action != Action::Stop && look.fleet.app(other).stopped().is_some() && !apps.contains(other)
+    }) {
         text::print([format!("App {other} of the same stack stays stopped.")])?;
     }
     for line in
         domain_workloads::power::interruption::of_power(&look.view(&cluster.project), &apps, action)
     {
         text::print([line])?;
+    }
+    for owner in apps.iter().filter(|_| action != Action::Start) {
+        for (client, _) in look
+            .fleet
+            .network_clients(owner)
+            .filter(|(client, _)| runs(client) && !apps.contains(client))
+        {
+            text::print([format!(
+                "App {client} uses the network of app {owner}, and stops with it."
+            )])?;
+        }
     }
     let (mut lines, mut evacuated) = (Vec::new(), Vec::new());
     for app in &apps {

@@ -90,6 +90,13 @@ pub fn append(project: &str, instance: &str, file: &str, bytes: Bytes) -> Reques
     at(request, project, file)
 }
 
+/// Writes over the start of an existing file. Unlike with [`put`], no reader sees the file empty.
+pub fn overwrite(project: &str, instance: &str, file: &str, content: &[u8]) -> Request<()> {
+    let doing = format!("writing file {file} of instance {instance}");
+    let url = path(&["instances", instance, "sftp"]);
+    crate::sftp::overwrite(url, doing, file, content).project(project)
+}
+
 /// Sets the user and the group of an existing file or folder.
 pub fn chown(project: &str, instance: &str, file: &str, owner: (u32, u32)) -> Request<()> {
     set_owner_and_mode(project, instance, file, Some(owner), None)

@@ -1,5 +1,5 @@
-//! Encodes requests of SFTP version 3. The REST API of Incus can neither change the owner of an existing folder nor read
-//! a file in `/proc`, but SFTP can.
+//! Encodes requests of SFTP version 3. The REST API of Incus can't change the owner of an existing folder, read
+//! a file in `/proc`, or write one without emptying it.
 
 use bytes::Bytes;
 use http::StatusCode;
@@ -10,6 +10,7 @@ use crate::request::Request;
 const INIT: u8 = 1;
 const OPEN: u8 = 3;
 const READ: u8 = 5;
+const WRITE: u8 = 6;
 const SETSTAT: u8 = 9;
 const STAT: u8 = 17;
 const STATUS: u8 = 101;
@@ -58,6 +59,34 @@ pub(crate) fn read_text(url: String, doing: String, path: &str) -> Request<Strin
     let mut open = packet(OPEN, path);
     open.extend([FOR_READING, 0].into_iter().flat_map(u32::to_be_bytes));
     upgrade(Request::get(url, doing, text), open)
+}
+
+/// Builds a request that writes over the start of a file. The transport adds the handle to each WRITE.
+pub(crate) fn overwrite(url: String, doing: String, path: &str, content: &[u8]) -> Request<()> {
+    const FOR_WRITING: u32 = 2;
+    const CHUNK: usize = 32 << 10;
+    let mut open = packet(OPEN, path);
+    open.extend([FOR_WRITING, 0].into_iter().flat_map(u32::to_be_bytes));
+    let mut request = upgrade(Request::get(url, doing, status), open);
+    for (offset, chunk) in (0_u64..).step_by(CHUNK).zip(content.chunks(CHUNK)) {
+        let length = u32::try_from(chunk.len()).unwrap_or(u32::MAX).to_be_bytes();
+        request.sftp.push(
+            [
+                &[WRITE][..],
+                &REQUEST_ID.to_be_bytes(),
+                &offset.to_be_bytes(),
+                &length,
+                chunk,
+            ]
+            .concat()
+            .into(),
+        );
+    }
+    request
+}
+
+pub(crate) fn is_failure(packet: &[u8]) -> bool {
+    matches!(packet, [STATUS, _, _, _, _, 0, 0, 0, 1..=u8::MAX, ..])
 }
 
 /// Encodes a READ. `handle` is the body of the HANDLE packet.

@@ -28,8 +28,8 @@ use crate::cluster::Cluster;
 use crate::context::deadline::Deadline;
 use crate::context::{Actor, Context, clock};
 use crate::error::{Error, StoreError};
+use crate::hosts;
 use crate::member::Changes;
-use crate::stack::hosts;
 use crate::store::{AppRecord, note};
 use crate::{member, moves, protection, reboot, update};
 
@@ -181,8 +181,16 @@ async fn execute(
             }
             return Ok(());
         }
+        Task::SyncNames(network) => (
+            Box::pin(hosts::sync(context, hosts::Scope::Network(&network))).await,
+            format!("private network {network}"),
+        ),
+        Task::CheckNetwork(network) => (
+            Box::pin(crate::private_network::probe::check(context, &network)).await,
+            format!("checking the private network {network}"),
+        ),
         Task::SyncHosts { stack } => (
-            Box::pin(hosts::sync(context, &stack)).await.map(drop),
+            Box::pin(hosts::sync(context, hosts::Scope::Stack(&stack))).await,
             format!("stack {stack}"),
         ),
     };

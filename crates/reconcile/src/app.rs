@@ -23,6 +23,7 @@ pub mod rollout;
 pub(crate) mod volume;
 
 use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
 
 use domain_fleet::observation::Observation;
 use domain_fleet::store::Progress;
@@ -40,8 +41,9 @@ use crate::cluster::Cluster;
 use crate::context::retry::retry_transient;
 use crate::context::{Context, clock};
 use crate::error::{Error, StoreError};
+use crate::networking::shared;
 use crate::store::{self, AppRecord, hold, run};
-use crate::{observe, stack};
+use crate::{observe, private_network, stack};
 
 pub use destroy::{Destroy, Destroyed, destroy};
 use follow::follow;
@@ -79,6 +81,8 @@ pub struct App {
     pub observation: Observation,
     /// The addresses of each workload, by instance name.
     pub addresses: BTreeMap<String, Vec<String>>,
+    /// The lasting address of an exclusive app on each private network.
+    pub private_addresses: BTreeMap<String, Ipv4Addr>,
     /// Whether the agent skipped a replica in this rollout, because the agent's policy forbids changing that replica.
     pub is_partial: bool,
 }
@@ -116,8 +120,16 @@ fn apply_for(
             published: None,
         })?;
         let (app, entry) = (&wanted.spec.name, published.record.entry.clone());
+        let reserved = Box::pin(private_network::reserve(context, &wanted.spec)).await;
+        let private_addresses = reserved.map_err(|error| ApplyError {
+            error,
+            published: entry.clone().map(Box::new),
+        })?;
         if let (Progress::WithAgent, Some(entry)) = (published.record.progress(), &entry) {
-            return Ok(read_after_failure(cluster, app, entry.clone()).await);
+            return Ok(App {
+                private_addresses,
+                ..read_after_failure(cluster, app, entry.clone()).await
+            });
         }
         let rolling_out = async {
             loop {
@@ -134,11 +146,15 @@ fn apply_for(
         match result {
             Ok(applied) => {
                 hold::after_success(cluster, &fleet, app).await;
+                private_network::sweep(context).await;
                 // An interrupted start may have left the autostart off.
                 if fleet.agent().is_none() && !applied.observation.started_by_agent.is_empty() {
                     let _ = Box::pin(power::sync_autostart(context, app)).await;
                 }
-                Ok(applied)
+                Ok(App {
+                    private_addresses,
+                    ..applied
+                })
             }
             Err(error) => Err(ApplyError {
                 error: hold::after(cluster, &fleet, error).await,
@@ -176,13 +192,17 @@ async fn converge(context: &Context, published: &Published, scope: Scope) -> Res
         on_loss: published.on_loss,
         ..Rollout::new(context, &spec, &published.record)
     };
+    let result = Box::pin(rollout.converge()).await;
+    // A rollback has stopped the clients too.
+    let resumed = shared::resume_clients(context, &spec.name).await;
     let Converged {
         observation,
         addresses,
         work,
         work_revision,
         is_partial,
-    } = Box::pin(rollout.converge()).await?;
+    } = result?;
+    resumed?;
     Ok(App {
         record: AppRecord {
             work,
@@ -191,6 +211,7 @@ async fn converge(context: &Context, published: &Published, scope: Scope) -> Res
         },
         observation,
         addresses,
+        private_addresses: BTreeMap::new(),
         is_partial,
     })
 }

@@ -112,6 +112,7 @@ pub(crate) struct Shared {
     pub(crate) stacks: crate::stack::locks::Locks<Mutex<()>>,
     /// One lock per isolated stack. Starts share it, and a change of the bridge takes it alone.
     pub(crate) stack_bridges: crate::stack::locks::Locks<tokio::sync::RwLock<()>>,
+    pub(crate) networking: crate::networking::Shared,
     pub(crate) hardware: crate::app::hardware::Answers,
     pub(crate) builds: crate::image::Builds,
     /// The set of copies and the workload whose image this process has last prepared on another member, by app.

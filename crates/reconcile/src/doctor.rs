@@ -13,6 +13,7 @@ use domain_fleet::observation::Status;
 use domain_fleet::report::Report;
 use domain_machines::member::conflicting_settings;
 use domain_spec::value::moment::Moment;
+use domain_workloads::networking::probe;
 use futures_util::future::join_all;
 use futures_util::{StreamExt as _, stream};
 use incus::storage::copy::pool_space;
@@ -24,14 +25,17 @@ use crate::cluster::Cluster;
 use crate::context::clock;
 use crate::error::Error;
 use crate::observe::snapshot::{self, Snapshot};
-use crate::{reboot, service, store};
+use crate::{private_network, reboot, service, store};
 
 /// A request to a member that is off hangs until Incus lists the member as offline.
 const MEMBER_TIMEOUT: Duration = Duration::from_secs(20);
 const APPS_AT_A_TIME: usize = 64;
 
 pub async fn report(cluster: &Cluster, tofu_version: Option<String>) -> Result<Report, Error> {
-    let snapshot = snapshot::read_for_status(cluster).await?;
+    let mut snapshot = snapshot::read_for_status(cluster).await?;
+    if snapshot.fleet.agent().is_some() {
+        Box::pin(private_network::probe::refresh(cluster, &mut snapshot)).await;
+    }
     let facts = preflight::facts(cluster).await?;
     let status = report::complete(
         &snapshot.view(&cluster.project),
@@ -71,7 +75,11 @@ pub async fn report(cluster: &Cluster, tofu_version: Option<String>) -> Result<R
             Err(error) => seen.unreadable.extend([(name, error.describe())]),
         }
     }
-    Ok(doctor::report(&seen, &snapshot.fleet, &facts))
+    let mut report = doctor::report(&seen, &snapshot.fleet, &facts);
+    report
+        .problems
+        .extend(probe::findings(&snapshot.view(&cluster.project), None));
+    Ok(report)
 }
 
 async fn machine(

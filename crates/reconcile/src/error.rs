@@ -76,7 +76,7 @@ impl Error {
         Err(Self::Preflight { app, issues })
     }
 
-    pub(crate) fn refused(reason: String) -> Self {
+    pub fn refused(reason: String) -> Self {
         RolloutError::Refused(reason).into()
     }
 

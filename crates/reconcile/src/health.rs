@@ -5,7 +5,8 @@ pub mod continuous;
 pub(crate) mod dialer;
 pub(crate) mod exec;
 mod heartbeat;
-mod isolated;
+mod inside;
+mod lan;
 mod network;
 
 use std::net::SocketAddr;
@@ -36,6 +37,10 @@ pub(crate) struct ProbeTarget {
     exec: ExecOptions,
     /// How the check reaches the workload.
     access: Access,
+    /// Whether Incus connects from inside the workload.
+    is_from_inside: bool,
+    /// Whether the workload must have an address from the LAN's DHCP server.
+    needs_lan_lease: bool,
     /// The workload's addresses, once a check has read its state.
     pub(crate) addresses: OnceLock<Vec<String>>,
 }
@@ -62,7 +67,7 @@ impl Access {
         {
             return Access::NoLease;
         }
-        if !is_unrouted {
+        if !is_unrouted || nics.is_some_and(Nics::is_checked_from_inside) {
             return Access::Direct;
         }
         let host = service_state.network.hosts.get(&workload.member);
@@ -100,6 +105,15 @@ impl ProbeTarget {
         }
     }
 
+    /// Lets Incus make the connections.
+    pub(crate) fn inside(self) -> Self {
+        Self {
+            is_from_inside: true,
+            access: Access::Direct,
+            ..self
+        }
+    }
+
     pub(crate) fn new(spec: &AppSpec, workload: &Workload, observation: &Observation) -> Self {
         let nics = observation.nics.get(&workload.name);
         Self {
@@ -107,6 +121,8 @@ impl ProbeTarget {
             started_at: clock::parse(&workload.started_at),
             nics: nics.cloned().unwrap_or_default(),
             exec: spec.exec_options(observation.containers.get(&workload.name)),
+            is_from_inside: nics.is_some_and(Nics::is_checked_from_inside),
+            needs_lan_lease: nics.is_some_and(|nics| nics.has_lan) && spec.networking.uses_dhcp(),
             addresses: OnceLock::new(),
             access: observation
                 .service_state
@@ -132,6 +148,9 @@ pub(crate) async fn probe(
         let why = format!(
             "{name} has no IPv4 address on its bridge yet; its image must run a DHCP client"
         );
+        return Some(Probe::Unhealthy(why));
+    }
+    if let Err(why) = Box::pin(lan::check_lease(cluster, target)).await? {
         return Some(Probe::Unhealthy(why));
     }
     match check {

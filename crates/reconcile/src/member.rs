@@ -34,7 +34,7 @@ use serde_json::Value as Json;
 use crate::app::arrival::SkippedApp;
 use crate::context::Context;
 use crate::error::{Error, StepError, StoreError};
-use crate::store;
+use crate::{private_network, store};
 
 pub use attempts::Attempts;
 pub use entry::{Publication, Tombstone};
@@ -197,6 +197,7 @@ pub fn apply<'a>(
             );
             store::history::add(&call.context.cluster.for_members(), event).await;
         }
+        private_network::follow_members(&call.context).await;
         // Skip per-node apps while the member lacks declared settings, which the apps may need. Later plans of the apps
         // show the missing workloads.
         if settled.missing.is_empty() && publication.has_per_node_apps() {
@@ -247,7 +248,11 @@ pub fn remove<'a>(
     owner: Option<String>,
     applied: OnDestroy,
 ) -> BoxFuture<'a, Result<Option<Vec<removal::Warning>>, MemberError>> {
-    Box::pin(async move { settle::leave(call, spec, Tombstone::new(spec, owner), applied).await })
+    Box::pin(async move {
+        let warnings = settle::leave(call, spec, Tombstone::new(spec, owner), applied).await?;
+        private_network::follow_members(&call.context).await;
+        Ok(warnings)
+    })
 }
 
 /// Lists the declared settings that the member lacks in `seen`. A refresh uses this to show drift.

@@ -134,6 +134,7 @@ impl Listing {
             .iter()
             .filter_map(of_workload)
             .collect();
+        observation.detached = observation::attachment::detached(&observation, &self.instances);
         observation
     }
 }

@@ -34,6 +34,7 @@ pub use endpoints::silent_endpoints;
 pub(crate) use handover::hand_over;
 pub(crate) use host::own_subnet;
 pub use host::{LanInterface, lan_interface};
+pub(crate) use observe::listen_ip;
 pub(crate) use observe::network;
 pub(crate) use tracker::Tracker;
 pub(crate) use write::{forward, pin};

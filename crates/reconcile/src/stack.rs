@@ -11,7 +11,6 @@
 pub(crate) mod app;
 mod destroy;
 mod first_content;
-pub(crate) mod hosts;
 pub(crate) mod isolation;
 pub(crate) mod locks;
 mod moves;

@@ -57,8 +57,8 @@ pub(crate) fn no_netfilter(cause: &NoNetfilter, mut apps: [&str; 2]) -> Diagnost
         }
     };
     Diagnostic::warning(format!("Apps {one} and {other} can't reach each other's services on the same member")).detail(format!(
-        "{cause}, so a workload reaches no service on its own member and bridge. This also holds for other apps without an \
-         address. Users on the LAN aren't affected.\n\nIf the apps need such a connection, {fix}."
+        "{cause}. The agent and each new container load a firewall rule instead, unless the project forbids `raw.lxc`, but \
+         nothing does that for these apps. Users on the LAN aren't affected.\n\nIf the apps need such a connection, {fix}."
     ))
 }
 
@@ -66,8 +66,8 @@ pub(crate) fn no_netfilter(cause: &NoNetfilter, mut apps: [&str; 2]) -> Diagnost
 pub(crate) fn moves_to_own_bridge(app: &str) -> Diagnostic {
     Diagnostic::warning(format!("The address moves app {app} to a bridge of its own"))
         .detail(
-            "The members lack the kernel module br_netfilter, so only separate bridges let apps on one member reach each \
-             other's services. The move starts a new generation, even if `rollout_steps` lists none. Virtual machines, \
+            "The members lack the kernel module br_netfilter, so the app sees the addresses of its neighbours only from a \
+             separate bridge. The move starts a new generation, even if `rollout_steps` lists none. Virtual machines, \
              and workloads with a fixed address or a network ACL, stay on their bridge.",
         )
         .at("service")
@@ -93,10 +93,19 @@ pub(crate) fn unannounced_address(
 }
 
 /// Warns that this computer reaches the members, but not these endpoints.
-pub(crate) fn silent_endpoints(app: &str, silent: &[SilentEndpoint]) -> Option<Diagnostic> {
+pub(crate) fn silent_endpoints(
+    app: &str,
+    silent: &[SilentEndpoint],
+    is_in_stack: bool,
+) -> Option<Diagnostic> {
     let endpoints: Vec<String> = silent.iter().map(|one| one.endpoint.to_string()).collect();
     let summary = format!("App {app} doesn't answer at {}", endpoints.join(", "));
-    Some(Diagnostic::warning(summary).detail(silent.first()?.advice()))
+    let first = silent.first()?;
+    let mut advice = first.advice().to_string();
+    if is_in_stack && first.is_refused {
+        advice.insert_str(0, "Ignore this if the port belongs to a new app with `network_of`, which starts after this one.\n\n");
+    }
+    Some(Diagnostic::warning(summary).detail(advice))
 }
 
 /// Warns that the agents have found workloads of an app unhealthy.

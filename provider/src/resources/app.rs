@@ -1,12 +1,14 @@
 //! The `homelab_app` resource. Delegates refreshes, plans, changes and imports to its submodules.
 //! The rollout decisions are in the domain crate.
 
+mod addresses;
 mod agent;
 mod change;
 mod data_checks;
 pub(super) mod defaults;
 mod import;
 pub(super) mod model;
+mod peers;
 mod plan;
 mod plan_checks;
 mod planned;
@@ -88,13 +90,16 @@ impl Resource for App {
     }
 
     async fn check_destroy(&self, prior: &Value, _call: &Call) -> Diagnostics {
-        Diagnostics::from_iter(agent::check_destroy(&self.session, prior).await)
+        let mut found = peers::check_destroy(&self.session, &self.planned, prior).await;
+        found.extend(agent::check_destroy(&self.session, prior).await);
+        found
     }
 
     async fn check_unchanged(&self, config: &Value, prior: &Value, _call: &Call) -> Diagnostics {
         let config = &defaults::fill(config, prior);
         let mut found = secret_check::of_app(&self.session, config, prior).await;
         found.extend(super::image_home::of_app(&self.session, config).await);
+        found.extend(super::networking::check_unchanged(&self.session, config).await);
         found
     }
 
@@ -141,10 +146,22 @@ impl Resource for App {
                 super::interruptions::of_move(&self.session, unit, members).await,
             )
         };
+        let of_networks = Box::pin(super::networking::check_plan(&self.session, config, prior));
+        let of_peers = Box::pin(peers::check(&self.session, &self.planned, config, prior));
         let all = async {
-            <[Diagnostics; 10]>::from(tokio::join!(
-                of_new_app, of_service, of_bridge, of_change, of_stack, of_data, of_volumes,
-                of_secrets, of_standby, of_move
+            <[Diagnostics; 12]>::from(tokio::join!(
+                of_new_app,
+                of_service,
+                of_bridge,
+                of_change,
+                of_stack,
+                of_data,
+                of_volumes,
+                of_secrets,
+                of_standby,
+                of_move,
+                of_networks,
+                of_peers
             ))
         };
         tokio::select! {
@@ -249,6 +266,8 @@ impl App {
         plan::plan(plan, is_isolated);
         plan.diagnostics
             .extend(self.session.stacks.add_app(plan.config));
+        plan.diagnostics
+            .extend(self.session.networks.add_app(plan.config));
     }
 
     /// Returns the state for an import ID.

@@ -114,6 +114,7 @@ impl Resource for Job {
 
     async fn check_plan(&self, config: &Value, prior: &Value, _call: &Call) -> Diagnostics {
         let mut found = self.check_secrets(config, prior).await;
+        found.extend(super::networking::check_plan(&self.session, config, prior).await);
         found.extend(
             self.session
                 .stacks

@@ -8,6 +8,7 @@ pub mod firewall;
 mod jobs;
 mod members;
 mod moves;
+mod networks;
 pub mod order;
 pub mod outcomes;
 mod protection;

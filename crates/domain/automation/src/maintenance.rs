@@ -230,7 +230,7 @@ pub fn only_on(view: &FleetView<'_>, member: &str) -> Vec<String> {
 pub fn left_by_evacuation(view: &FleetView<'_>, member: &str) -> Option<String> {
     let apps = view.apps.iter().filter(|(app, seen)| {
         let workloads = || seen.workloads.iter();
-        view.fleet.apps[**app].stopped().is_none()
+        !view.fleet.apps[**app].must_stay_off()
             && workloads().any(|one| one.status == Status::Evacuated && is_on(one, member))
             && workloads().all(|one| one.status != Status::Running)
     });

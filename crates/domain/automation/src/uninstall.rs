@@ -65,7 +65,11 @@ pub fn check<'a>(
         .filter(|name| fleet.stack(name).is_some())
         .map(|name| format!("stack {name}"));
     let jobs = fleet.live_jobs().map(|(name, _)| format!("job {name}"));
-    let declared = Vec::from_iter(apps.chain(jobs).chain(stacks));
+    let networks = fleet
+        .networks
+        .keys()
+        .map(|name| format!("private network {name}"));
+    let declared = Vec::from_iter(apps.chain(jobs).chain(stacks).chain(networks));
     if !declared.is_empty() {
         return Err(format!(
             "the fleet still has {}. Destroy them first, as the guide \"Uninstall\" shows",

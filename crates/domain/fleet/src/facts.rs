@@ -30,6 +30,8 @@ pub struct Facts {
     pub groups: Option<BTreeSet<String>>,
     /// The type of each managed or host network, by name: `bridge`, `ovn`, …
     pub networks: BTreeMap<String, String>,
+    /// The IPv4 subnet of each managed network.
+    pub subnets: BTreeMap<String, ipnet::Ipv4Net>,
     /// The managed bridges without IPv6.
     pub ipv4_only_bridges: BTreeSet<String>,
     /// The managed bridges that hand out IPv4 addresses.

@@ -4,6 +4,7 @@ use core::fmt::Display;
 
 #[derive(Debug, Clone, Copy)]
 pub enum Helper {
+    Hook,
     Probe,
     Restic,
     RestoreTest,
@@ -11,7 +12,13 @@ pub enum Helper {
 }
 
 impl Helper {
-    const ALL: [Self; 4] = [Self::Probe, Self::Restic, Self::RestoreTest, Self::Unpack];
+    const ALL: [Self; 5] = [
+        Self::Hook,
+        Self::Probe,
+        Self::Restic,
+        Self::RestoreTest,
+        Self::Unpack,
+    ];
 
     /// Returns the description of the instance, which marks it as ours.
     pub fn description(self, subject: impl Display) -> String {
@@ -21,6 +28,10 @@ impl Helper {
 
     fn affixes(self) -> (&'static str, &'static str) {
         match self {
+            Self::Hook => (
+                "homelab sets up the network of ",
+                " with this instance, and deletes it.",
+            ),
             Self::Probe => (
                 "homelab looks for the folder ",
                 " with this instance, and deletes it.",

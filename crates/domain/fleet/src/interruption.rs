@@ -10,7 +10,7 @@ use crate::unit::Unit;
 /// Describes what else a stop of `apps` interrupts: their addresses and their jobs.
 pub fn of_stop(fleet: &Fleet, apps: &[String]) -> Vec<String> {
     let records = apps.iter().filter_map(|app| fleet.apps.get(app));
-    let running = records.filter(|record| record.stopped().is_none());
+    let running = records.filter(|record| !record.must_stay_off());
     let addresses = running.filter_map(|record| address(record.spec()?));
     let scheduled = jobs(fleet, apps).filter(|job| job.schedule.is_some());
     let scheduled = scheduled.map(|job| job.name.clone());

@@ -3,6 +3,7 @@
 //! Config keys decide which app owns an instance. Incus lists an instance without config if its member doesn't answer.
 //! Such an instance counts as unknown, never as missing or foreign.
 
+pub mod attachment;
 mod classify;
 mod dispute;
 pub mod heartbeat;
@@ -273,6 +274,9 @@ pub struct Observation {
     /// The NICs of the workloads, by instance name.
     #[serde(skip)]
     pub nics: BTreeMap<String, Nics>,
+    /// The running workloads that should use the network of another app, but are not in that of its current run.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub detached: BTreeSet<String>,
     /// The bridges and network forwards for the app's `service`. `None` during a plan, or if the app doesn't use them.
     #[serde(skip)]
     pub service_state: Option<ServiceState>,
@@ -375,6 +379,14 @@ impl Observation {
     /// Whether a workload is on the bridge of an isolated stack.
     pub fn is_isolated(&self, workload: &str) -> bool {
         self.nics.get(workload).is_some_and(Nics::is_isolated)
+    }
+
+    /// Returns the last known address of the app's card on the LAN.
+    pub fn lan_address(&self) -> Option<std::net::Ipv4Addr> {
+        self.workloads
+            .iter()
+            .rev()
+            .find_map(|one| self.nics.get(&one.name)?.lan_address)
     }
 
     /// Returns the manual copies: instances that carry the keys of `app` but are not its workloads.

@@ -12,6 +12,7 @@ pub mod lookup;
 pub mod member;
 pub mod network_lease;
 pub mod notify;
+pub mod private_network;
 pub mod project;
 mod protection;
 pub mod read;
@@ -24,6 +25,7 @@ pub mod run;
 pub mod sanlock;
 pub mod schema;
 pub mod scratch;
+mod shared_network;
 pub mod shutdown;
 mod stack;
 pub mod status;
@@ -63,6 +65,7 @@ pub struct Fleet {
     pub members: BTreeMap<String, MemberEntry>,
     pub stacks: BTreeMap<String, Entry<StackSpec>>,
     pub jobs: BTreeMap<String, crate::job::JobRecord>,
+    pub networks: BTreeMap<String, private_network::NetworkRecord>,
     /// The record that says which agent may change the cluster; `None` if the record is missing or can't be parsed.
     pub lead: Option<LeadRecord>,
     /// The revision of `lead`; 0 if there is none.
@@ -175,8 +178,9 @@ impl Fleet {
     /// Fills in the fields that follow from other records. Call this after parsing.
     fn link_records(&mut self) {
         self.mark_workloads();
+        self.mark_stopped_networks();
         for record in self.apps.values_mut() {
-            record.work.is_stopped = record.stopped().is_some();
+            record.work.is_stopped = record.must_stay_off();
         }
         self.locked = self.find_locked();
         crate::store::protection::mark_autostart(self);
@@ -218,6 +222,8 @@ pub struct AppRecord {
     pub failed_output: Option<Box<crate::store::failed_output::FailedOutput>>,
     /// Whether Incus must not start the app's workloads at a boot. It follows from the records of the app's unit.
     pub forbids_autostart: bool,
+    /// Whether a person has stopped the app whose network this app uses.
+    pub is_network_stopped: bool,
     /// The members that still have the volumes from before a failover of the app's unit.
     pub stale_members: BTreeSet<String>,
 }
@@ -296,6 +302,12 @@ impl AppRecord {
             Progress::Done => self.spec(),
             _ => self.resume_info()?.last_good.as_ref(),
         }
+    }
+
+    /// Returns the specs from which the app may have workloads, the newest first.
+    pub fn live_specs(&self) -> impl Iterator<Item = &AppSpec> {
+        let specs = self.spec().into_iter().chain(self.last_good());
+        specs.filter(|_| self.progress() != Progress::Gone)
     }
 
     /// Returns the secrets that the highest revision refers to.

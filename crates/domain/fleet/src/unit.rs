@@ -52,7 +52,15 @@ impl Unit {
             Self::Stack(name) => fleet.apps_of(name).collect(),
         };
         apps.retain(|(_, record)| record.progress() != Progress::Gone);
-        apps.sort_by_key(|(_, record)| record.entry.as_ref().and_then(|entry| entry.created));
+        let created = |record: &AppRecord| record.entry.as_ref().and_then(|entry| entry.created);
+        // An app comes after the one whose network it uses, even if that is younger.
+        apps.sort_by_key(|(_, record)| {
+            let owner = record.network_of().and_then(|app| fleet.apps.get(app));
+            (
+                created(record).max(owner.and_then(created)),
+                owner.is_some(),
+            )
+        });
         apps.into_iter().map(|(name, _)| name.to_owned()).collect()
     }
 

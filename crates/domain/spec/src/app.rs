@@ -11,6 +11,7 @@ pub mod health;
 pub mod keys;
 mod kind;
 pub mod mount;
+pub mod networking;
 pub mod noun;
 pub mod oci;
 mod permissions;
@@ -33,6 +34,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::app::networking::Networking;
 use crate::app::place::Place;
 use crate::image::Image;
 use crate::protection::Protection;
@@ -134,6 +136,9 @@ pub struct AppSpec {
     /// The devices of the workload that other members have too. A change starts no new generation.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub devices_everywhere: BTreeSet<String>,
+    /// The private networks, the card on the LAN, or the app whose network this one uses.
+    #[serde(default, skip_serializing_if = "Networking::is_default")]
+    pub networking: Networking,
 }
 
 /// The restrictions on the members that run an app.
@@ -275,6 +280,7 @@ impl AppSpec {
             is_isolated: false,
             protection: Protection::default(),
             devices_everywhere: BTreeSet::new(),
+            networking: Networking::default(),
         }
     }
 

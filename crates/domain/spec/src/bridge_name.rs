@@ -1,4 +1,4 @@
-//! The names of the bridges that we create for apps and isolated stacks.
+//! The names of the bridges that we create for apps, isolated stacks and private networks.
 
 use crate::service::stable_hash;
 
@@ -11,10 +11,17 @@ const STACK_PREFIX: &str = "homelab-s";
 /// The start of the owner that stands for a stack. No name of an app has a dot.
 pub(crate) const STACK_OWNER: &str = "stack.";
 
+/// The start of the name of a private network's bridge. Its firewall matches this.
+const NETWORK_PREFIX: &str = "homelab-n";
+
+const NETWORK_OWNER: &str = "network.";
+
 /// Returns the name of the bridge of the app `owner`, which is `<project>/<app>`. Linux allows 15 characters.
 pub fn of(owner: &str) -> String {
     if owner.contains(&format!("/{STACK_OWNER}")) {
         format!("{STACK_PREFIX}{:06x}", stable_hash(owner) >> 8)
+    } else if owner.contains(&format!("/{NETWORK_OWNER}")) {
+        format!("{NETWORK_PREFIX}{:06x}", stable_hash(owner) >> 8)
     } else {
         format!("{PREFIX}{:07x}", stable_hash(owner) >> 4)
     }
@@ -36,4 +43,20 @@ pub fn stack_owner(stack: &str) -> String {
 
 pub fn of_stack(project: &str, stack: &str) -> String {
     of(&format!("{project}/{}", stack_owner(stack)))
+}
+
+/// Returns what stands for a private network where the functions for bridges take the name of an app.
+pub fn network_owner(network: &str) -> String {
+    format!("{NETWORK_OWNER}{network}")
+}
+
+pub fn of_network(project: &str, network: &str) -> String {
+    of(&format!("{project}/{}", network_owner(network)))
+}
+
+/// Returns the six hexadecimal digits of a private network's bridge; `None` for any other bridge.
+pub fn network_id(bridge: &str) -> Option<&str> {
+    bridge
+        .strip_prefix(NETWORK_PREFIX)
+        .filter(|id| id.len() == 6 && id.bytes().all(|digit| digit.is_ascii_hexdigit()))
 }

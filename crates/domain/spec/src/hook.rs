@@ -43,6 +43,15 @@ impl Script {
     pub const UNMOUNT_SHARES: Self = Self(include_str!("hook/unmount_shares.sh"));
     pub const LOAD_RULES: Self = Self(include_str!("hook/load_rules.sh"));
     pub const TRY_RULES: Self = Self(include_str!("hook/try_rules.sh"));
+    pub const CONNECT_MEMBERS: Self = Self(include_str!("hook/connect_members.sh"));
+    pub const SEND_HEARTBEATS: Self = Self(include_str!("hook/send_heartbeats.sh"));
+    pub const DELETE_TUNNEL: Self = Self(include_str!("hook/delete_tunnel.sh"));
+    pub const ANNOUNCE_CARDS: Self = Self(include_str!("hook/announce_cards.sh"));
+    pub const ENTER_NETWORK_FOLDER: Self = Self(include_str!("hook/enter_network_folder.sh"));
+    pub const OWN_RESOLVER: Self = Self(include_str!("hook/own_resolver.sh"));
+    pub const CONFIGURE_DHCP: Self = Self(include_str!("hook/configure_dhcp.sh"));
+    pub const RETRY_DHCP: Self = Self(include_str!("hook/retry_dhcp.sh"));
+    pub const EXIT: Self = Self(include_str!("hook/exit.sh"));
     pub const PREPARE_LEASES: Self = Self(include_str!("hook/prepare_leases.sh"));
 }
 
@@ -54,6 +63,9 @@ impl Mark {
     /// The guarded MAC addresses follow this mark.
     pub const LEASE: Self = Self("homelab-lease");
     pub const ISOLATION: Self = Self("homelab-isolation");
+    /// The tunnels and the members' addresses follow this mark.
+    pub const PRIVATE: Self = Self("homelab-private");
+    pub const HAIRPIN: Self = Self("homelab-hairpin");
 
     /// Returns the words after the mark; `None` if `line` is no hook with this mark.
     pub fn words(self, line: &str) -> Option<impl Iterator<Item = &str>> {

@@ -11,6 +11,7 @@ pub mod image;
 pub mod job;
 pub mod logs;
 mod moved;
+pub mod private_network;
 pub mod protection;
 pub mod service;
 pub mod stack;

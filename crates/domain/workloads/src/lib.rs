@@ -7,6 +7,7 @@ pub mod adoption;
 pub mod compatibility;
 pub mod hardware;
 pub mod logs;
+pub mod networking;
 pub mod power;
 pub mod preflight;
 pub mod process_model;
@@ -17,7 +18,7 @@ pub mod stack;
 pub mod unpack;
 
 /// The attributes of a `homelab_app` that the provider sets.
-pub const COMPUTED_ATTRIBUTES: [&str; 10] = [
+pub const COMPUTED_ATTRIBUTES: [&str; 13] = [
     "owner",
     "update_strategy",
     "executor",
@@ -26,6 +27,9 @@ pub const COMPUTED_ATTRIBUTES: [&str; 10] = [
     "last_error",
     "image_digest",
     "endpoints",
+    "endpoints_by_port",
+    "private_addresses",
+    "lan_mac",
     "rollout_steps",
     "workloads",
 ];

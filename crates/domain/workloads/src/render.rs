@@ -3,6 +3,7 @@
 mod agent;
 mod alloy;
 pub mod autostart;
+mod cards;
 pub(crate) mod disks;
 pub(crate) mod files;
 pub mod hosts;
@@ -10,6 +11,7 @@ mod identity;
 mod init;
 mod isolation;
 mod logs;
+mod networking;
 mod oci;
 mod river;
 pub mod root;
@@ -32,6 +34,7 @@ use disks::mounts;
 
 pub use agent::AgentScope;
 pub use alloy::Api;
+pub use cards::{Cards, PrivateCard};
 pub use files::{File, Files, parents};
 pub use root::root_disk;
 pub use target::Target;
@@ -61,6 +64,8 @@ pub struct RenderContext {
     pub forbids_autostart: bool,
     /// `None` leaves the output in the console.
     pub log_id: Option<domain_spec::logs::LogId>,
+    /// The cards of the one workload that is rendered.
+    pub cards: Cards,
 }
 
 /// The settings of one workload's Incus instance. `Debug` omits the values, because they may be secrets.
@@ -117,6 +122,8 @@ pub fn render(
     disks::volumes(&mut rendered, spec, volumes, &render_context.target);
     stop_on_evacuation(&mut rendered, spec);
     stack::render(&mut rendered, spec, render_context);
+    hosts::mount(&mut rendered, spec, &render_context.target);
+    networking::replace_profile_cards(&mut rendered, spec, &render_context.target);
     isolation::render(&mut rendered, spec, &render_context.target);
     let protection = render_context
         .stack
@@ -160,6 +167,13 @@ pub fn render(
         identity::render(&mut rendered, spec, &name, &render_context.target);
         oci::skip_dhcpv6(&mut rendered, &render_context.target);
     }
+    networking::render(&mut rendered, spec, &render_context.target);
+    cards::render(
+        &mut rendered,
+        spec,
+        &render_context.cards,
+        &render_context.target,
+    );
     logs::render(&mut rendered, spec, place, generation, render_context);
     if let Some(group) = spec.group()
         && !render_context.forbids_volatile

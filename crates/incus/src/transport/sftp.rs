@@ -70,9 +70,16 @@ pub(super) async fn exchange(
     let upgraded = hyper::upgrade::on(&mut answer).await;
     let mut session = Session(TokioIo::new(upgraded.map_err(TransportError::Broken)?));
     let talk = async {
-        let mut last = Vec::new();
+        let (mut last, mut handle) = (Vec::new(), Vec::new());
         for packet in packets {
-            last = session.ask(packet).await?;
+            // The packets after an OPEN are about its file.
+            let (header, rest) = packet.split_at(HEADER);
+            last = session.ask(&[header, &handle, rest].concat()).await?;
+            match last.split_at_checked(HEADER) {
+                Some(([HANDLE, ..], opened)) => handle = opened.to_vec(),
+                _ if sftp::is_failure(&last) => break,
+                _ => {}
+            }
         }
         match last.split_at_checked(HEADER) {
             Some(([HANDLE, ..], handle)) => session.read_file(handle, limit).await,

@@ -43,6 +43,7 @@ pub(super) async fn run(
         )
     };
     let fence = rollout.fence();
+    crate::networking::shared::stop_clients(&fence, workload).await?;
     if grace.signal_as.is_some() {
         return Box::pin(unguarded::restart(&fence, workload, grace)).await;
     }

@@ -106,6 +106,7 @@ pub async fn destroy(context: &Context, destroy: Destroy) -> Result<Destroyed, E
     // Delete the app's holds. Otherwise they would keep the agent from changing a later app with this name.
     let _ = hold::end(cluster, &fleet, |hold| hold.app.as_deref() == Some(app)).await;
     let _ = store::sweep(cluster, &fleet, (Kind::App, app), clock::now()).await;
+    crate::private_network::sweep(context).await;
     Ok(Destroyed::Gone(removed))
 }
 

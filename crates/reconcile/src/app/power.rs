@@ -45,6 +45,14 @@ pub async fn run(context: &Context, app: &str, action: Action) -> Result<Skipped
         plan(context, &snapshot, app, action)?,
         snapshot.fleet.app(app),
     );
+    if let Some(owner) = before
+        .network_of()
+        .filter(|_| before.is_network_stopped && action != Action::Stop)
+    {
+        return Err(Error::refused(format!(
+            "app {app} uses the network of the stopped app {owner}. Run `homelabctl start {owner}` first"
+        )));
+    }
     if action == Action::Stop {
         // An older agent would neither copy nor back up a stopped app.
         let settings = [("homelabctl stop", "0.3.0")].into();

@@ -57,6 +57,7 @@ pub(crate) async fn check(
     let mut issues = preflight::check(spec, noun, facts, &observation, work);
     issues.retain(|issue| !stack::app::is_about_placement(spec, issue));
     issues.extend_from_slice(of_stack);
+    issues.extend(Box::pin(crate::networking::check(cluster, spec, facts, listing)).await?);
     issues.extend(preflight::check_foreign_volumes(
         spec,
         facts,
@@ -130,6 +131,15 @@ async fn read_facts(cluster: &Cluster) -> Result<Facts, Error> {
         storage_pool: cluster.storage_pool().to_owned(),
         shared_pool: cluster.shared_pool.clone(),
         groups,
+        subnets: networks
+            .iter()
+            .filter_map(|one| {
+                Some((
+                    one.name.clone(),
+                    one.config.get("ipv4.address")?.parse().ok()?,
+                ))
+            })
+            .collect(),
         dhcp_bridges: networks
             .iter()
             .filter(|one| one.is_managed_bridge() && Bridge::read(&one.config).is_some())

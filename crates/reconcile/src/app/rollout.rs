@@ -233,6 +233,7 @@ impl<'a> Rollout<'a> {
             secrets: self.secrets.clone(),
             target: render::Target::new(self.spec, facts),
             stack: self.stack.clone(),
+            cards: render::Cards::default(),
             home: AgentScope {
                 project: self.cluster().project.clone(),
                 fleet_project: self.cluster().fleet_project.clone(),

@@ -23,13 +23,17 @@ impl<T> Default for SingleFlight<T> {
 }
 
 impl<T> SingleFlight<T> {
+    /// Returns the last response, unless that has failed.
+    pub(crate) async fn last(&self) -> Option<Arc<T>> {
+        self.last.lock().await.1.clone()
+    }
+
     /// Returns the last response, however old it is. Sends `request` if there is none, or if the last one failed.
     pub(crate) async fn last_or_read<E>(
         &self,
         request: impl Future<Output = Result<T, E>>,
     ) -> Result<Arc<T>, E> {
-        let last = self.last.lock().await.1.clone();
-        match last {
+        match self.last().await {
             Some(response) => Ok(response),
             None => self.read(request).await,
         }

@@ -95,7 +95,7 @@ impl Deadline {
 
     /// Runs a step. Returns `None` if the deadline had already expired, or if the step outlasts it by [`STEP_GRACE`].
     /// Incus then finishes the operation on its own.
-    pub(crate) async fn run_step<T>(&self, step: impl Future<Output = T>) -> Option<T> {
+    pub async fn run_step<T>(&self, step: impl Future<Output = T>) -> Option<T> {
         if self.is_expired() {
             return None;
         }

@@ -31,9 +31,9 @@ pub enum RolloutError {
         "`service` can't forward to the workload {workload}, which has no IPv4 address on a managed bridge; its image must run a DHCP client"
     )]
     NoAddress { workload: String },
-    /// The host names of a stack can't be written to a workload's hosts file.
+    /// The names of other apps can't be written to a workload's hosts file.
     #[error(
-        "can't write the stack's host names to the hosts file of the workload {workload}: {reason}"
+        "can't write the names of other apps to the hosts file of the workload {workload}: {reason}"
     )]
     HostsFile {
         workload: String,

@@ -1,5 +1,5 @@
 //! Runs the checks that an agent repeats after the rollout. A healthy `http` or `tcp` check sends no request to Incus,
-//! unless the workload is in an isolated stack.
+//! unless it runs from inside the workload.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use incus::service::{self, Via};
 use tokio::sync::Semaphore;
 
 use super::network::{self, describe_error};
-use super::{ProbeTarget, exec, heartbeat, isolated};
+use super::{ProbeTarget, exec, heartbeat, inside, lan};
 use crate::agent::Nic;
 use crate::cluster::Cluster;
 use crate::context::clock;
@@ -70,8 +70,14 @@ impl Checker {
             started_at: clock::parse(&target.started_at),
             nics: declared.nics.clone(),
             exec: declared.exec.clone(),
+            needs_lan_lease: declared.needs_lan_lease,
             ..ProbeTarget::default()
         };
+        match Box::pin(lan::check_lease(&self.cluster, &probed)).await {
+            Some(Ok(())) => {}
+            Some(Err(why)) => return Outcome::Failed(why),
+            None => return Outcome::Unknown(NO_ANSWER.to_owned()),
+        }
         match &declared.check {
             Check::Running {} | Check::Image {} => Outcome::Passed,
             Check::Exec { command, timeout } => {
@@ -110,7 +116,7 @@ impl Checker {
         port: u16,
         cached: &mut CachedAddress,
     ) -> Outcome {
-        if let Some(why) = self.nic.error().filter(|_| !probed.nics.is_isolated()) {
+        if let Some(why) = self.nic.error().filter(|_| !declared.is_from_inside) {
             return Outcome::Unknown(why);
         }
         if cached.address.is_none() {
@@ -126,9 +132,9 @@ impl Checker {
             Check::Http { path, .. } => Some(path.as_str()),
             _ => None,
         };
-        if probed.nics.is_isolated() {
+        if declared.is_from_inside {
             let _permit = self.commands.acquire().await;
-            let probe = isolated::check(
+            let probe = inside::check(
                 &self.cluster,
                 (&probed.name, address),
                 path,
@@ -196,7 +202,7 @@ impl Checker {
         let target = SocketAddr::from(port.target);
         if port.is_isolated {
             return Some(
-                isolated::connect(&self.cluster, workload, target)
+                inside::connect(&self.cluster, workload, target)
                     .await?
                     .is_ok(),
             );

@@ -2,14 +2,14 @@
 
 use core::time::Duration;
 use std::error::Error as _;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 
 use domain_fleet::observation::Probe;
 use domain_spec::app::secret::{Secrets, redact};
 use incus::error::TransportError;
 use incus::service::{Answer, Via};
 
-use super::{Access, ProbeTarget, isolated, quoted, running};
+use super::{Access, ProbeTarget, inside, quoted, running};
 use crate::cluster::Cluster;
 use crate::health::dialer::{Dialer, is_unreachable};
 
@@ -27,8 +27,8 @@ pub(super) async fn http(
         Ok(address) => address,
         Err(why) => return Some(Probe::Unhealthy(why)),
     };
-    if target.nics.is_isolated() {
-        return isolated::check(cluster, (&target.name, address), Some(path), secrets).await;
+    if target.is_from_inside {
+        return inside::check(cluster, (&target.name, address), Some(path), secrets).await;
     }
     let request = format!(
         "GET http://{address}{path} of {}",
@@ -67,8 +67,8 @@ pub(super) async fn tcp(
         Ok(address) => address,
         Err(why) => return Some(Probe::Unhealthy(why)),
     };
-    if target.nics.is_isolated() {
-        return isolated::check(cluster, (&target.name, address), None, &Secrets::default()).await;
+    if target.is_from_inside {
+        return inside::check(cluster, (&target.name, address), None, &Secrets::default()).await;
     }
     let via = if matches!(target.access, Access::Proxied(_)) {
         Via::Proxy
@@ -99,13 +99,16 @@ pub(super) async fn address(
         Ok(state) => state,
         Err(why) => return Some(Err(why)),
     };
+    if nics.attachment.is_some() {
+        return Some(Ok((Ipv4Addr::LOCALHOST, port).into()));
+    }
     match access {
         Access::Forwarded(address) => return address.map(Ok),
         Access::Proxied(address) => return Some(Ok(*address)),
         Access::Direct | Access::NoLease => {}
     }
     let address = state
-        .service_address(|name, hwaddr| nics.has(name, hwaddr))
+        .service_address(|name, hwaddr| nics.is_checked(name, hwaddr))
         .map(|address| SocketAddr::new(address, port));
     Some(
         address.ok_or_else(|| {

@@ -155,6 +155,8 @@ fn target() -> ProbeTarget {
     let nic = BTreeMap::from([("type", "nic")].map(map));
     let devices = BTreeMap::from([("eth0".to_owned(), nic)]);
     ProbeTarget {
+        is_from_inside: false,
+        needs_lan_lease: false,
         addresses: Default::default(),
         access: Access::Direct,
         name: "web-g1".to_owned(),

@@ -64,6 +64,7 @@ pub async fn apply(
     let mut published = None;
     let applying = Box::pin(publish_and_run(context, wanted, &mut published));
     let result = store::run::with_heartbeat(&context.cluster, applying).await;
+    crate::private_network::sweep(context).await;
     result.map_err(|error| Box::new(ApplyError { error, published }))
 }
 

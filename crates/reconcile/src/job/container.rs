@@ -4,6 +4,7 @@ use core::time::Duration;
 
 use domain_fleet::job::JobRecord;
 use domain_fleet::job::record::{Outcome, Run};
+use domain_fleet::store::private_network::Lease;
 use domain_spec::app::device::devices_of_profiles;
 use domain_spec::app::{AppSpec, Kind};
 use domain_spec::logs::LogId;
@@ -20,7 +21,7 @@ use crate::context::retry::retry_transient;
 use crate::error::{Error, RolloutError};
 use crate::image::{self, PullContext};
 use crate::logs::lxc;
-use crate::{stack, store};
+use crate::{networking, stack, store};
 
 /// The time that LXC gets to log the end of a program that has exited during its start.
 const LOG_DELAY: Duration = Duration::from_secs(2);
@@ -44,7 +45,10 @@ pub(super) async fn create(
 ) -> Result<(), Error> {
     let cluster = fence.cluster();
     let image = Box::pin(pull(fence, spec)).await?;
-    let context = retry_transient(|| render_context(cluster, job, spec)).await?;
+    let mut context = retry_transient(|| render_context(cluster, job, spec)).await?;
+    let lease = Lease::of_instance(&spec.name, &run.instance);
+    context.cards =
+        retry_transient(|| Box::pin(networking::cards(fence, spec, &lease, &run.member))).await?;
     let rendered = domain_automation::job::render(spec, run.number, &context);
     let post = InstancePost {
         description: rendered.description,

@@ -56,5 +56,6 @@ pub async fn destroy(context: &Context, name: &str, owner: &str) -> Result<Destr
     // A later apply or destroy tries these again.
     let _ = store::sweep(cluster, &fleet, (Kind::Job, name), clock::now()).await;
     let _ = image::sweep(cluster).await;
+    crate::private_network::sweep(context).await;
     Ok(Destroyed::Gone)
 }

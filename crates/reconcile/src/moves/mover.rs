@@ -50,7 +50,7 @@ impl<'a> Mover<'a> {
                 .unit
                 .apps(fleet)
                 .iter()
-                .all(|app| fleet.apps[app].stopped().is_some()),
+                .all(|app| fleet.apps[app].must_stay_off()),
             record,
             loan: None,
             checked: None,

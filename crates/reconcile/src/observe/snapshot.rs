@@ -80,13 +80,23 @@ async fn read_once(cluster: &Cluster) -> Result<Snapshot, Error> {
 }
 
 /// Like [`read`], but also lists the volumes if no app declares one. An earlier app may have left some.
+///
+/// Probes the private networks, unless an agent records their faults.
 pub async fn read_for_status(cluster: &Cluster) -> Result<Snapshot, Error> {
-    read_basic(cluster)
+    let mut snapshot = read_basic(cluster)
         .await?
         .with_forwards(cluster)
         .await?
         .with_volumes(cluster)
-        .await
+        .await?;
+    if snapshot.fleet.agent().is_none() {
+        Box::pin(crate::private_network::probe::refresh(
+            cluster,
+            &mut snapshot,
+        ))
+        .await;
+    }
+    Ok(snapshot)
 }
 
 /// Reads a snapshot without volumes and forwards: members, profiles and instances, in three requests.

@@ -101,7 +101,7 @@ pub(crate) async fn address(
 }
 
 /// Returns `None` if the machine doesn't run IncusOS, or if this client is restricted and may not ask.
-async fn os_interfaces(
+pub(crate) async fn os_interfaces(
     cluster: &Cluster,
     member: &Option<String>,
 ) -> Result<Option<Vec<Interface>>, Error> {

@@ -85,7 +85,7 @@ async fn read(cluster: &Cluster, listing: &Listing) -> Result<Network, Error> {
 }
 
 /// The address at which Incus listens, if that is one IPv4 address which other machines can reach.
-fn listen_ip(api: &str) -> Option<Ipv4Addr> {
+pub(crate) fn listen_ip(api: &str) -> Option<Ipv4Addr> {
     let api = api.trim_start_matches("https://");
     let with_port = api.parse::<SocketAddrV4>().map(|api| *api.ip());
     let address = with_port.or_else(|_| api.parse()).ok()?;

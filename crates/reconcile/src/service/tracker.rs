@@ -7,10 +7,10 @@ use std::sync::Arc;
 
 use domain_fleet::facts::Facts;
 use domain_fleet::observation::network::{Network, ServiceState};
-use domain_fleet::observation::{Link, Observation, Status, Workload};
+use domain_fleet::observation::{Link, Nics, Observation, Status, Workload};
 use domain_spec::app::device::devices_of_profiles;
 use domain_spec::app::{AppSpec, Strategy};
-use domain_spec::service::{Service, Transport};
+use domain_spec::service::Transport;
 use domain_workloads::rollout::{Inputs, to_probe};
 use domain_workloads::service::check::ServiceContext;
 use domain_workloads::service::drain::Drain;
@@ -71,7 +71,8 @@ impl Tracker {
         let checked_port = spec.health.check.port().filter(|_| has_links);
         let keeps_address =
             spec.strategy() == Strategy::StopReplace && (has_links || has_link(spec, facts));
-        if !has_forwards && !keeps_address && checked_port.is_none() {
+        let drain_times = spec.drain_times();
+        if !has_forwards && !keeps_address && drain_times.is_none() && checked_port.is_none() {
             return Ok(None);
         }
         let network = match &self.network {
@@ -117,14 +118,14 @@ impl Tracker {
                     .await;
             }
         }
-        if let Some(service) = &spec.service {
+        if let Some(times) = drain_times {
             for workload in running() {
                 let is_leaving = (work.is_pending_delete(workload) || work.must_restart(workload))
                     && !service_state.targets().contains(workload.name.as_str());
                 if !is_leaving {
                     self.run(workload).drain = None;
                 } else if self
-                    .is_drained(cluster, workload, observation, service)
+                    .is_drained(cluster, workload, observation, spec, times)
                     .await
                 {
                     service_state.drained.insert(workload.name.clone());
@@ -143,7 +144,7 @@ impl Tracker {
         let has_forwards = has_forwards || !self.unrouted.is_empty();
         // Wait for a workload's DHCP lease only if a forward or a stack's hosts file needs the address.
         service_state.awaits_lease &= has_forwards || spec.stack.is_some() && keeps_address;
-        Ok((has_forwards || keeps_address).then_some(service_state))
+        Ok((has_forwards || keeps_address || drain_times.is_some()).then_some(service_state))
     }
 
     fn run(&mut self, workload: &Workload) -> &mut Run {
@@ -190,7 +191,8 @@ impl Tracker {
         cluster: &Cluster,
         workload: &Workload,
         observation: &Observation,
-        service: &Service,
+        spec: &AppSpec,
+        (shortest, longest): (Duration, Duration),
     ) -> bool {
         let nics = observation.nics.get(&workload.name);
         let bytes = state(cluster, workload)
@@ -208,12 +210,14 @@ impl Tracker {
             .run(workload)
             .drain
             .get_or_insert_with(|| (Instant::now(), Drain::default()));
-        let has_tcp = service
-            .ports
-            .iter()
-            .any(|port| port.protocol == Transport::Tcp);
-        since.elapsed() >= service.drain
+        let has_tcp = !spec.networking.private_networks.is_empty()
+            || spec
+                .ports()
+                .iter()
+                .any(|port| port.protocol == Transport::Tcp);
+        since.elapsed() >= longest
             || drain.is_quiet(since.elapsed(), bytes)
+                && since.elapsed() >= shortest
                 && !(has_tcp && has_open_connections(cluster, &workload.name).await)
     }
 
@@ -234,7 +238,10 @@ impl Tracker {
         let Some((listen, lease)) = listen.zip(service_state.leases.get(&workload.name)) else {
             return Ok(());
         };
-        if observation.is_isolated(&workload.name)
+        if observation
+            .nics
+            .get(&workload.name)
+            .is_some_and(Nics::is_checked_from_inside)
             || self.unrouted.contains(&workload.member)
             || self.run(workload).is_route_tested
         {

@@ -15,12 +15,12 @@ use domain_workloads::stack::step;
 use incus::instance;
 use tokio::sync::OwnedMutexGuard;
 
-use super::{first_content, hosts, isolation, location, observe};
+use super::{first_content, isolation, location, observe};
 use crate::app::volume;
 use crate::cluster::Cluster;
 use crate::context::fence::Fence;
 use crate::error::Error;
-use crate::store;
+use crate::{hosts, store};
 
 /// Returns the spec with its placement set to the stack's member, and the stack's preflight issues for the app.
 pub(crate) async fn check(
@@ -83,7 +83,7 @@ pub(crate) async fn of_rollout(
     Ok(found.ok().cloned())
 }
 
-/// Prepares a stopped workload for its start: writes the stack's host names into its hosts file, and gives its shared
+/// Prepares a stopped workload for its start: writes the names of other apps into its hosts file, and gives its shared
 /// volumes their first owner and content.
 ///
 /// If the start will fill a volume, returns the stack's lock. Hold it until the workload runs, so that no other app
@@ -94,15 +94,18 @@ pub(crate) async fn before_start(
     render: &RenderContext,
     name: &str,
 ) -> Result<Option<OwnedMutexGuard<()>>, Error> {
-    let Some(stack) = &render.stack else {
+    if render.stack.is_none() && spec.networking.private_networks.is_empty() {
         return Ok(None);
-    };
+    }
     let cluster = fence.cluster();
     let instance = cluster
         .client
         .send(instance::get(&cluster.project, name))
         .await?;
     hosts::write(fence, name, &instance.config.clone().unwrap_or_default()).await?;
+    let Some(stack) = &render.stack else {
+        return Ok(None);
+    };
     let user =
         volume::process_user(&instance).filter(|_| render.target.has(Extension::VOLUME_SFTP));
     let can_fill = spec.image.is_oci() && render.target.has(Extension::INITIAL_COPY);

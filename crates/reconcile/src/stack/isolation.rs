@@ -65,7 +65,7 @@ pub(crate) async fn lock_for_start(
 }
 
 /// Makes the DNS server of the stack's bridge answer for `names`.
-pub(super) async fn sync_dns(cluster: &Cluster, stack: &str, names: &Names) -> Result<(), Error> {
+pub(crate) async fn sync_dns(cluster: &Cluster, stack: &str, names: &Names) -> Result<(), Error> {
     if let Some(network) = bridge::get(cluster, &stack_owner(stack)).await?
         && let Some(change) = dns_change(&network.config, names)
     {

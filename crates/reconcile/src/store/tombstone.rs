@@ -18,7 +18,13 @@ pub async fn clear(cluster: &Cluster, kind: Kind, of: &str, tombstone: u64) -> R
     let is_newest = highest(&names, kind, of) == tombstone;
     let is_old = |name: &RevisionName| match name.kind {
         Kind::Work | Kind::Secret => kind == Kind::App && is_newest,
-        Kind::Lead | Kind::Move | Kind::Data | Kind::Holder | Kind::Reboot | Kind::Runs => false,
+        Kind::Lead
+        | Kind::Move
+        | Kind::Data
+        | Kind::Holder
+        | Kind::Network
+        | Kind::Reboot
+        | Kind::Runs => false,
         Kind::App | Kind::Member | Kind::Stack | Kind::Job => {
             name.kind == kind && name.revision < tombstone
         }

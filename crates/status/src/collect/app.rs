@@ -108,7 +108,7 @@ impl<'a> App<'a> {
             object: format!("app {name}"),
             activity: if self.record.is_destroyed() {
                 format!("Destroying app {name}")
-            } else if self.record.stopped().is_some() {
+            } else if self.record.must_stay_off() {
                 format!("Stopping app {name}")
             } else if self
                 .record
@@ -151,8 +151,20 @@ impl<'a> App<'a> {
     }
 
     fn endpoints(&self) -> Vec<Endpoint> {
-        let ports = self.spec.ports();
-        let addresses = match self.spec.address() {
+        // After a failed change, the workload may still have the card of the last good spec.
+        let mut specs = self
+            .record
+            .live_specs()
+            .filter(|spec| *spec == self.spec || self.seen.lan_address().is_some());
+        let lan = specs.find_map(|spec| spec.networking.lan.as_ref());
+        let ports = lan.map_or(self.spec.ports(), |lan| &lan.ports);
+        let on_lan = lan.and_then(|lan| {
+            self.seen
+                .lan_address()
+                .or(lan.address.map(|one| one.addr()))
+        });
+        let addresses = match self.spec.address().or(on_lan) {
+            Some(address) if ports.is_empty() => vec![address.to_string()],
             Some(address) => ports
                 .iter()
                 .map(|port| format!("{address}:{port}"))

@@ -7,9 +7,9 @@ use domain_spec::agent::window::DeclaredWindow;
 use domain_spec::agent::{AgentSettings, DeclaredAgentSettings};
 use domain_spec::app::declared::{
     Declared, DeclaredAlloy, DeclaredCheck, DeclaredDestination, DeclaredExec, DeclaredFile,
-    DeclaredHealth, DeclaredHeartbeatFile, DeclaredHttp, DeclaredImage, DeclaredMount,
-    DeclaredPlacement, DeclaredReload, DeclaredService, DeclaredShare, DeclaredTcp, DeclaredTmpfs,
-    DeclaredVolume, DeclaredWorkload,
+    DeclaredHealth, DeclaredHeartbeatFile, DeclaredHttp, DeclaredImage, DeclaredLan,
+    DeclaredLanNetwork, DeclaredMount, DeclaredNetworking, DeclaredPlacement, DeclaredReload,
+    DeclaredService, DeclaredShare, DeclaredTcp, DeclaredTmpfs, DeclaredVolume, DeclaredWorkload,
 };
 use domain_spec::app::noun::Noun;
 use domain_spec::app::secret::{Secret, SecretMap, Secrets};
@@ -74,7 +74,30 @@ pub(in crate::resources) fn declared(object: &Value) -> Declared {
         mounts: given(object.attr("mounts"), |mounts| read_map(mounts, mount)),
         stack: text(object.attr("stack")),
         aliases: given(object.attr("aliases"), list),
+        networking: networking(object),
         protection: crate::resources::protection::declared(object),
+    }
+}
+
+fn networking(object: &Value) -> DeclaredNetworking {
+    DeclaredNetworking {
+        private_networks: given(object.attr("private_networks"), list),
+        private_aliases: given(object.attr("private_aliases"), |all| read_map(all, list)),
+        network_of: text(object.attr("network_of")),
+        lan: given(object.attr("lan"), |lan| DeclaredLan {
+            address: text(lan.attr("address")),
+            gateway: text(lan.attr("gateway")),
+            dns: given(lan.attr("dns"), list),
+            network: given(lan.attr("network"), |network| DeclaredLanNetwork {
+                cidr: text(network.attr("cidr")),
+                gateway: text(network.attr("gateway")),
+                dns: given(network.attr("dns"), list),
+            }),
+            ipv6_address: text(lan.attr("ipv6_address")),
+            mac: text(lan.attr("mac")),
+            parent: text(lan.attr("parent")),
+            ports: given(lan.attr("ports"), list),
+        }),
     }
 }
 

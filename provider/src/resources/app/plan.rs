@@ -69,11 +69,7 @@ pub(super) fn plan(plan: &mut Plan<'_>, is_isolated: Option<bool>) {
     } else {
         plan_update(plan, spec, is_isolated);
     }
-    if plan.config.attr("service").is_null() {
-        plan.set("endpoints", Value::Null);
-    } else if let Some(own) = super::state::own_endpoints(plan.config) {
-        plan.set("endpoints", own);
-    }
+    super::addresses::plan(plan);
 }
 
 /// Plans a create. OpenTofu doesn't refresh a new resource, so `rollout_steps` assumes an empty cluster.
@@ -224,7 +220,7 @@ fn plan_update(plan: &mut Plan<'_>, spec: Option<AppSpec>, is_isolated: Option<b
     };
     mark_changed(plan, steps);
     if private.as_ref().is_some_and(|seen| seen.work.is_stopped) {
-        plan.diagnostics.push(stays_stopped(&spec.name));
+        plan.diagnostics.push(stays_stopped(&spec));
     } else if let Some(seen) = &private {
         // The apply decides whether an app with a new address moves to a bridge of its own.
         if !spec.gains_address(published) && moves::leaving(&spec, seen).is_empty() {
@@ -346,9 +342,16 @@ fn warn_of_losses(plan: &mut Plan<'_>, seen: Option<&Private>, change: Change<'_
     plan.diagnostics.extend(warnings.unwrap_or_default());
 }
 
-fn stays_stopped(app: &str) -> Diagnostic {
+fn stays_stopped(spec: &AppSpec) -> Diagnostic {
+    let app = &spec.name;
+    let owner = spec
+        .networking
+        .network_of
+        .as_ref()
+        .map(|owner| format!(" App {owner} must run too."))
+        .unwrap_or_default();
     Diagnostic::warning(format!("App {app} is stopped, and stays off")).detail(format!(
-        "The apply stores its changes. `homelabctl start {app}` rolls them out."
+        "The apply stores its changes. `homelabctl start {app}` rolls them out.{owner}"
     ))
 }
 

@@ -52,6 +52,10 @@ impl PlannedApps {
         };
         let name = object.attr("name").as_str()?;
         let mut apps = self.apps();
+        // A renamed app gives up what it has under its old name.
+        if let Some(old) = plan.prior.attr("name").as_str() {
+            apps.entry(old.to_owned()).or_default();
+        }
         let app = apps.entry(name.to_owned()).or_default();
         let was_moved = app.is_created && app.is_destroyed;
         app.is_created |= plan.is_create();
@@ -116,6 +120,31 @@ impl PlannedApps {
                 return false;
             }
         }
+    }
+
+    /// Whether this plan has `app`. Waits as long as OpenTofu may yet plan it.
+    pub(super) async fn has(&self, app: &str) -> bool {
+        loop {
+            let seen = self.activity.progress();
+            if self.apps().contains_key(app) {
+                return true;
+            }
+            if !self.activity.wait(seen).await {
+                return false;
+            }
+        }
+    }
+
+    /// Whether this plan leaves `client` in the network of `owner`.
+    pub(super) async fn keeps_client(&self, client: &str, owner: &str) -> bool {
+        let uses_owner = |spec: &AppSpec| spec.networking.network_of.as_deref() == Some(owner);
+        self.has(client).await
+            && self
+                .apps()
+                .get(client)
+                .filter(|app| !app.is_destroyed)
+                .and_then(|app| app.spec.as_ref())
+                .is_some_and(uses_owner)
     }
 
     /// Returns an app with which `app` can't connect without `br_netfilter`. The `published` apps stand in for those that

@@ -5,7 +5,9 @@ use std::net::Ipv4Addr;
 
 use domain_spec::app::AppType;
 use domain_workloads::address;
+use domain_workloads::networking::hairpin;
 use domain_workloads::service::bridge::Neighbour;
+use reconcile::app::preflight;
 use reconcile::cluster::Cluster;
 use reconcile::observe::snapshot::{Snapshot, read_basic};
 use reconcile::service::netfilter::{NoNetfilter, without_netfilter};
@@ -62,7 +64,7 @@ impl Reachability {
         {
             published = neighbours(&snapshot);
         }
-        let other = apps.first_blocked(name, &published);
+        let mut other = apps.first_blocked(name, &published);
         if !moves && other.is_none() {
             return Diagnostics::new();
         }
@@ -74,6 +76,12 @@ impl Reachability {
         let Some(cause) = self.no_netfilter.get_or_init(read).await else {
             return Diagnostics::new();
         };
+        if let Some(neighbour) = &other
+            && let Ok(Ok(snapshot)) = timeout(READ_TIMEOUT, Box::pin(session.look(&cluster))).await
+            && has_hairpin(&cluster, &snapshot, [name, neighbour]).await
+        {
+            other = None;
+        }
         let other = other.filter(|_| session.first_time("br_netfilter"));
         let blocked = other.map(|other| diagnose::no_netfilter(cause, [name, &other]));
         blocked
@@ -121,6 +129,7 @@ impl Reachability {
                 warnings.extend(diagnose::silent_endpoints(
                     app,
                     &silent_endpoints(service).await,
+                    !state.attr("stack").is_null(),
                 ));
             }
             Some(warnings)
@@ -149,6 +158,13 @@ fn neighbours(snapshot: &Snapshot) -> Vec<Neighbour> {
     specs.map(Neighbour::from).collect()
 }
 
+async fn has_hairpin(cluster: &Cluster, snapshot: &Snapshot, apps: [&str; 2]) -> bool {
+    let facts = Box::pin(preflight::known_facts(cluster)).await;
+    facts.is_ok_and(|facts| {
+        hairpin::covers(&apps.map(|app| snapshot.app(app)), &snapshot.fleet, &facts)
+    })
+}
+
 /// The plan can't know all of this: Incus warns only after the first forward, and an app may have got no bridge.
 async fn blocked_neighbour(
     session: &Session,
@@ -161,6 +177,9 @@ async fn blocked_neighbour(
         .iter()
         .find(|one| one.name == app)?
         .first_blocked(&all)?;
+    if has_hairpin(cluster, snapshot, [app, &other.name]).await {
+        return None;
+    }
     let cause = timeout(READ_TIMEOUT, without_netfilter(cluster))
         .await
         .ok()??;

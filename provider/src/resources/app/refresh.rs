@@ -6,6 +6,7 @@ use domain_automation::agent::report::health;
 use domain_fleet::observation::{self, MemberStatus, Observation, Workload};
 use domain_fleet::store::entry::{self, Refusal};
 use domain_spec::image::Track;
+use domain_workloads::networking::addresses::lasting;
 use domain_workloads::rollout::phase::{self, Phase};
 use domain_workloads::rollout::{Inputs, has_every_workload};
 use reconcile::app::rollout;
@@ -140,8 +141,11 @@ impl App {
         let before = read.state.attr("workloads").clone();
         let workloads = state::workloads(&observation, &looked_up.addresses, &before);
         read.state.set_attr("workloads", workloads);
-        let endpoints = state::endpoints(&read.state, &observation);
-        read.state.set_attr("endpoints", endpoints);
+        for (attribute, value) in
+            super::addresses::observe(&read.state, &observation, &lasting(&look.fleet, name))
+        {
+            read.state.set_attr(attribute, value);
+        }
         // Clear the steps of the last apply. Otherwise the next plan would show them as removed list elements.
         read.state.set_attr("rollout_steps", schema::no_steps());
         read.state.set_attr("phase", phase.as_str());

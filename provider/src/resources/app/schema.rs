@@ -2,6 +2,7 @@
 
 mod agent;
 mod container;
+mod networking;
 mod type_specific;
 
 use domain_spec::app::AppType;
@@ -16,7 +17,7 @@ pub(in crate::resources) fn schema() -> Schema {
         "Manages an app: one or more Incus instances (workloads) that run the same image, with health-checked \
          upgrades.\n\nChanging the image, the workload, a file without `reload` or the health check starts a rollout, which creates \
          a new generation of workloads. So does a change of `volumes`, `mounts`, `placement.group`, `live_migration`, \
-         `stack`, `alloy`, `primary`, `socket` or a secrets version. The new generation is promoted once it has been healthy for \
+         `stack`, `private_networks`, `lan`, `network_of`, `alloy`, `primary`, `socket` or a secrets version. The new generation is promoted once it has been healthy for \
          `min_healthy_time` without interruption. If it fails, the app stays on the old generation. `tofu plan` lists \
          the steps in `rollout_steps`.\n\nIf larger volumes are your only change, the provider resizes them and \
          the workloads keep running, without a new generation or a restart.",
@@ -50,6 +51,7 @@ fn inputs() -> Vec<Attribute> {
     ]
     .into_iter()
     .chain(container::stack())
+    .chain(networking::attributes())
     .chain(type_specific::secrets())
     .chain(type_specific::builtin_type_attributes()).chain(agent::agent_attributes()).chain(crate::resources::protection::attributes("app"))
     .chain([
@@ -275,8 +277,15 @@ fn outputs() -> Vec<Attribute> {
         ),
         computed(Attribute::list("endpoints", Type::String)).describe(
             "The addresses at which clients reach the app, such as `192.168.1.10:80` or `192.168.1.10:53/udp`, in the \
-             order of replicas and ports. Null without `service`.",
+             order of replicas and ports. Null without `service` and `lan.ports`.",
         ),
+        computed(Attribute::map("endpoints_by_port", Type::list(Type::String))).describe(
+            "The `endpoints` by the port that clients open, such as `endpoints_by_port[\"8080\"]` or `[\"53/udp\"]`.",
+        ),
+        computed(Attribute::map("private_addresses", Type::String)).describe(
+            "The app's lasting address on each of its private networks. Null unless the app is exclusive and has one replica.",
+        ),
+        computed(Attribute::string("lan_mac")).describe("The MAC address of the card on the LAN, for a reservation in your router."),
         computed(Attribute::list("rollout_steps", Type::String)).describe(
             "The steps that the apply will take. The next refresh empties the list.",
         ),

@@ -6,8 +6,6 @@ use std::collections::BTreeMap;
 use domain_fleet::observation::{Observation, Status, Workload};
 use domain_fleet::store::rollout_record::RolloutRecord;
 use domain_spec::app::place::Place;
-use domain_spec::service::Port;
-use domain_workloads::service::routes;
 use serde_json::Value as Json;
 use tfplugin::{Attribute, Number, Schema, Value};
 
@@ -143,38 +141,6 @@ fn element(
                 .unwrap_or(Value::List(Vec::new())),
         ),
     ])
-}
-
-/// Builds the `endpoints` attribute.
-pub(super) fn endpoints(object: &Value, observation: &Observation) -> Value {
-    if let Some(own) = own_endpoints(object) {
-        return own;
-    }
-    if object.attr("service").is_null() {
-        Value::Null
-    } else {
-        Value::List(
-            routes::endpoints(observation)
-                .into_iter()
-                .map(Value::from)
-                .collect(),
-        )
-    }
-}
-
-/// Builds `endpoints` from `service.address`. Returns `None` if the address is unset or unknown, or a port is unknown.
-pub(super) fn own_endpoints(object: &Value) -> Option<Value> {
-    let service = object.attr("service");
-    let address = service.attr("address").as_str()?;
-    let endpoint =
-        |port: &Value| Some(format!("{address}:{}", port.as_str()?.parse::<Port>().ok()?).into());
-    service
-        .attr("ports")
-        .as_list()?
-        .iter()
-        .map(endpoint)
-        .collect::<Option<_>>()
-        .map(Value::List)
 }
 
 /// Returns `planned` with each unknown value replaced by the matching value in `seen`.

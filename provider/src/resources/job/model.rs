@@ -13,11 +13,12 @@ use crate::resources::app;
 use crate::resources::private_state::PinnedCluster;
 
 /// The attributes that the fleet project stores. A change of one publishes a revision.
-pub(super) const STORED: [&str; 14] = [
+pub(super) const STORED: [&str; 15] = [
     "name",
     "image",
     "workload",
     "stack",
+    "private_networks",
     "volumes",
     "files",
     "mounts",

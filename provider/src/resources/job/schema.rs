@@ -69,6 +69,10 @@ fn of_container(attribute: Attribute) -> Option<Attribute> {
             &[],
             "Folders of the member and shares of a NAS, by name, as for an app.",
         ),
+        "private_networks" => (
+            &[],
+            "The names of private networks. The job reaches their apps by name, on any member.",
+        ),
         "stack" => (
             &[],
             "The name of a `homelab_stack`. The job then runs on the stack's member, reaches its `generic-exclusive` apps by name, and \

@@ -48,6 +48,8 @@ impl Task {
             Self::CheckCopies => (Some(domain_protection::lost::CHECK_INTERVAL), backoff),
             Self::BeginReboot => always(reboot::CHECK_INTERVAL),
             Self::SyncHosts { .. } => always(CHECK_INTERVAL),
+            Self::SyncNames(_) => (Some(CHECK_INTERVAL), RETRY_INTERVAL),
+            Self::CheckNetwork(_) => always(super::networks::PROBE_INTERVAL),
         };
         Requeue {
             on_success: on_success.map_or(Action::AwaitChange, Action::Requeue),

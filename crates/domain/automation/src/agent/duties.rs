@@ -29,6 +29,11 @@ pub fn ended_by_destroy(fleet: &Fleet) -> Vec<String> {
                 }),
         );
     }
+    let clients = fleet
+        .apps
+        .iter()
+        .filter(|(_, record)| record.network_of().is_some());
+    ended.extend(clients.map(|(app, _)| format!("App {app} no longer starts after a boot.")));
     let jobs = fleet
         .jobs
         .values()

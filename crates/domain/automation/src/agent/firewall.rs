@@ -5,6 +5,7 @@
 pub mod probe;
 pub mod reload;
 pub mod report;
+pub mod tables;
 
 use core::time::Duration;
 

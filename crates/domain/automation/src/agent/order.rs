@@ -12,6 +12,7 @@ use domain_fleet::view::FleetView;
 use domain_protection::network_lease::fence;
 use domain_spec::app::{AppType, Strategy};
 use domain_spec::value::moment::Moment;
+use domain_workloads::networking::shared;
 use domain_workloads::rollout::Inputs;
 use domain_workloads::rollout::grace::Grace;
 use domain_workloads::rollout::phase::{self, Phase};
@@ -79,6 +80,10 @@ pub enum Task {
     SyncHosts {
         stack: String,
     },
+    /// Repairs the hosts files on a private network.
+    SyncNames(String),
+    /// Repairs and probes the tunnels of a private network.
+    CheckNetwork(String),
     /// Continues a move that its process has abandoned.
     Move {
         unit: Unit,
@@ -123,6 +128,9 @@ impl Agent {
         self.schedule.retain(|key| match key {
             TaskKey::App(app) => view.fleet.apps.contains_key(app),
             TaskKey::Hosts(stack) => view.fleet.stacks.contains_key(stack),
+            TaskKey::Names(network) | TaskKey::Network(network) => {
+                view.fleet.networks.contains_key(network)
+            }
             TaskKey::Move(unit) => {
                 view.fleet.moves.contains_key(unit)
                     || view.fleet.locked.contains(unit)
@@ -247,14 +255,14 @@ impl Agent {
                 record: Box::new(record.clone()),
                 work: Box::new(work),
             }),
-            None if is_held => None,
+            None if is_held || shared::awaited_owner(record, view).is_some() => None,
             None => self.resume(view, app, record, seen, &limits),
         };
         let version = Version(record.revision().to_string());
         Some(Order {
             limits,
             is_held,
-            is_idle: !is_held && task.is_none(),
+            is_idle: !is_held && task.is_none() && shared::awaited_owner(record, view).is_none(),
             ..self.order(&TaskKey::App(app.to_owned()), version, task)
         })
     }
@@ -270,7 +278,7 @@ impl Agent {
     ) -> Option<RolloutRecord> {
         let spec = record
             .spec()
-            .filter(|_| !record.is_destroyed() && record.stopped().is_none())?;
+            .filter(|_| !record.is_destroyed() && !record.must_stay_off())?;
         let revision = record.revision();
         let applying = is_unfinished(record).then_some(revision);
         let mut noted: Option<RolloutRecord> = None;

@@ -16,6 +16,7 @@ use domain_fleet::view::{FleetView, RESYNC_INTERVAL};
 use domain_protection::volume_findings::VolumeFindings;
 use domain_spec::app::AppSpec;
 use domain_spec::value::moment::Moment;
+use domain_workloads::networking::probe;
 
 pub use state::AppState;
 
@@ -79,6 +80,7 @@ pub fn for_apps(view: &FleetView<'_>, only: Option<&[&str]>) -> Report {
         }
     }
     super::firewall::report::add_published(&mut report, view, only);
+    report.problems.extend(probe::findings(view, only));
     crate::job::report::add(&mut report, view, only);
     report
 }

@@ -17,6 +17,10 @@ pub enum TaskKey {
     App(String),
     /// The hosts files of a stack.
     Hosts(String),
+    /// The hosts files on a private network.
+    Names(String),
+    /// The tunnels of a private network.
+    Network(String),
     /// The move of an app's or a stack's data.
     Move(Unit),
     /// The join of a member.

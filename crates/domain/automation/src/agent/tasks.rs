@@ -49,6 +49,7 @@ impl Agent {
         tasks.extend(self.scratch_tasks(view));
         tasks.extend(self.update_tasks(view));
         tasks.extend(self.job_tasks(view));
+        tasks.extend(super::networks::tasks(view));
         tasks.push((TaskKey::Reboot, String::new(), self.reboot_task(view)));
         tasks.push((
             TaskKey::RebootCheck,

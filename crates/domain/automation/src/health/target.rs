@@ -1,6 +1,7 @@
 //! Lists what the agent of a member checks.
 
 use core::time::Duration;
+use std::collections::BTreeSet;
 use std::net::SocketAddrV4;
 
 use domain_fleet::health::{Subject, run_of};
@@ -41,6 +42,10 @@ pub enum Method {
 pub struct WorkloadCheck {
     pub check: Check,
     pub nics: Nics,
+    /// Whether Incus connects from inside the workload.
+    pub is_from_inside: bool,
+    /// Whether the workload must have an address from the LAN's DHCP server.
+    pub needs_lan_lease: bool,
     pub exec: ExecOptions,
     /// The values to redact in the check's output.
     pub secrets: Secrets,
@@ -63,7 +68,7 @@ impl Target {
     }
 }
 
-/// Whether any app is isolated or has a check or an endpoint that the agents reach over the network, a machine waits to join, the fleet
+/// Whether any app is isolated, is on a private network, or has a check or an endpoint that the agents reach over the network, a machine waits to join, the fleet
 /// uses network leases, or [`needs_dns`] holds.
 pub fn needs_network(fleet: &Fleet) -> bool {
     let records = fleet.apps.values().filter(|record| !record.is_destroyed());
@@ -75,7 +80,10 @@ pub fn needs_network(fleet: &Fleet) -> bool {
                 .ports()
                 .iter()
                 .any(|port| port.protocol == Transport::Tcp);
-            has_tcp || spec.is_isolated || spec.health.check.port().is_some()
+            has_tcp
+                || spec.is_isolated
+                || !spec.networking.private_networks.is_empty()
+                || spec.health.check.port().is_some()
         })
 }
 
@@ -92,6 +100,8 @@ pub fn needs_dns(fleet: &Fleet) -> bool {
 /// Returns the checks of all workloads on `member`. A workload is checked once its trial has seen it healthy.
 pub fn on_member(view: &FleetView<'_>, member: &Option<String>) -> Vec<Target> {
     let mut targets = Vec::new();
+    // The kill switch of a VPN app keeps the agent out, and its ports belong to its clients.
+    let owners = BTreeSet::from_iter(view.fleet.network_owners());
     for (app, seen) in &view.apps {
         let record = view
             .fleet
@@ -117,8 +127,8 @@ pub fn on_member(view: &FleetView<'_>, member: &Option<String>) -> Vec<Target> {
             let own = specs.find(|spec| spec.hash() == workload.spec);
             let methods = match workload.status {
                 Status::Running => [
-                    own.and_then(|spec| check(spec, record, seen, workload)),
-                    endpoint(seen, workload),
+                    own.and_then(|spec| check(spec, record, seen, workload, owners.contains(app))),
+                    endpoint(seen, workload).filter(|_| !owners.contains(app)),
                 ],
                 Status::Other | Status::Failed => [Some(Method::NotRunning), None],
                 _ => continue,
@@ -146,12 +156,17 @@ fn check(
     record: &AppRecord,
     seen: &Observation,
     workload: &Workload,
+    has_clients: bool,
 ) -> Option<Method> {
     let name = &workload.name;
-    (spec.health.check != Check::Running {}).then(|| {
+    let nics = seen.nics.get(name).cloned().unwrap_or_default();
+    let needs_lan_lease = nics.has_lan && spec.networking.uses_dhcp();
+    (spec.health.check != Check::Running {} || needs_lan_lease).then(|| {
         Method::Check(Box::new(WorkloadCheck {
             check: spec.effective_check(),
-            nics: seen.nics.get(name).cloned().unwrap_or_default(),
+            is_from_inside: has_clients || nics.is_checked_from_inside(),
+            needs_lan_lease,
+            nics,
             exec: spec.exec_options(seen.containers.get(name)),
             secrets: record.secrets_of(spec).cloned().unwrap_or_default(),
         }))

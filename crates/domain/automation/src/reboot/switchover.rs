@@ -13,7 +13,7 @@ use super::Next;
 /// Returns the running units that leave a member before its reboot, each with its member.
 fn units<'a>(view: &'a FleetView<'_>) -> impl Iterator<Item = (Unit, &'a str)> {
     let fleet = view.fleet;
-    let is_running = move |app: &String| fleet.apps[app].stopped().is_none();
+    let is_running = move |app: &String| !fleet.apps[app].must_stay_off();
     let can_move = move |unit: &Unit| {
         fleet.has_auto_failover(unit)
             && duty::is_own(view, unit)

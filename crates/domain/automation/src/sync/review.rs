@@ -100,6 +100,8 @@ impl Plan {
             }
             match (approval, verb, app) {
                 (Approval::All, ..) => None,
+                // The module `proxy` lists its sites there. An update only changes the state, and runs no provisioner.
+                (_, "update", _) if address.ends_with(".terraform_data.sites") => None,
                 // The holds of another fleet are unknown.
                 (_, "update", Some(app)) if !fleet.apps.contains_key(app) => Some(format!(
                     "{address} is not in the fleet that the sync is connected to"

@@ -12,6 +12,9 @@ pub const ANNOUNCED: &str = "user.homelab-ops.addresses";
 /// The config key that marks a workload whose autostart the agent has taken over.
 pub const AUTOSTART_KEY: &str = "user.homelab-ops.autostart";
 
+/// The config key with the IPv4 address of the card on the LAN. The health checks keep an address from DHCP current.
+pub const LAN_ADDRESS: &str = "user.homelab-ops.lan-address";
+
 /// The name of the proxy device.
 pub const CHECK_DEVICE: &str = "homelab-check";
 

@@ -161,6 +161,9 @@ impl Network {
         spec: &AppSpec,
         profiles: &BTreeMap<String, Devices>,
     ) -> Option<Nic> {
+        if !spec.has_profile_card() {
+            return None;
+        }
         all_devices(spec, profiles)
             .into_iter()
             .find_map(|(name, settings)| {

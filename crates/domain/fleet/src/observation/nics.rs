@@ -7,9 +7,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
 use domain_spec::app::device::listener::{Listener, host_ports};
+use domain_spec::app::networking::{LAN_DEVICE, LAN_INTERFACE, PRIVATE_INTERFACE};
+use domain_spec::app::oci::raw_lxc;
 use domain_spec::bridge_name;
+use domain_spec::hook::Mark;
 use domain_spec::value::mac::Mac;
 
+use crate::observation::attachment::Attachment;
 use crate::observation::marks;
 
 /// The names and MAC addresses that identify an instance's NICs from inside the guest.
@@ -27,6 +31,16 @@ pub struct Nics {
     pub proxies: Vec<Listener>,
     /// The host port of the temporary proxy device for health checks.
     pub check_port: Option<u16>,
+    /// Whether the instance is a container with a card on the LAN.
+    pub has_lan: bool,
+    /// The last known address of that card.
+    pub lan_address: Option<Ipv4Addr>,
+    /// The address on each private network, by its bridge.
+    pub private_addresses: BTreeMap<String, Ipv4Addr>,
+    /// Set if the instance uses the network of another one.
+    pub attachment: Option<Attachment>,
+    /// Whether each start of the instance loads the rule with which neighbours reach each other's services.
+    pub loads_hairpin: bool,
 }
 
 /// A NIC that may be attached to a bridge.
@@ -66,6 +80,19 @@ impl Link {
     }
 }
 
+fn private_address(device: &BTreeMap<String, String>) -> Option<(String, Ipv4Addr)> {
+    let bridge = device
+        .get("network")
+        .filter(|name| bridge_name::network_id(name).is_some())?;
+    let address = device
+        .get("ipv4.address")?
+        .split('/')
+        .next()?
+        .parse()
+        .ok()?;
+    Some((bridge.clone(), address))
+}
+
 impl Nics {
     /// Reads the NICs from an instance's config and devices, both expanded with its profiles.
     pub fn of(
@@ -78,6 +105,15 @@ impl Nics {
             .and_then(|device| device.get("listen"));
         let mut nics = Self {
             check_port: check_proxy.and_then(|listen| listen.rsplit(':').next()?.parse().ok()),
+            has_lan: !is_vm && devices.contains_key(LAN_DEVICE),
+            lan_address: config
+                .get(marks::LAN_ADDRESS)
+                .and_then(|text| text.parse().ok()),
+            private_addresses: devices.values().filter_map(private_address).collect(),
+            attachment: Attachment::of(config),
+            loads_hairpin: config
+                .get(raw_lxc::KEY)
+                .is_some_and(|text| text.lines().any(|line| Mark::HAIRPIN.is_on(line))),
             ..Self::default()
         };
         for (device, settings) in devices {
@@ -107,6 +143,20 @@ impl Nics {
         self.links
             .iter()
             .any(|link| bridge_name::is_isolated(&link.network))
+    }
+
+    /// Whether Incus makes the connections of health checks, because no route or firewall is sure to let us in.
+    pub fn is_checked_from_inside(&self) -> bool {
+        self.is_isolated() || self.has_lan || self.attachment.is_some()
+    }
+
+    /// Whether health checks may use this interface of the guest.
+    pub fn is_checked(&self, name: &str, hwaddr: &str) -> bool {
+        if self.has_lan {
+            return name == LAN_INTERFACE;
+        }
+        self.has(name, hwaddr)
+            && (self.private_addresses.is_empty() || !name.starts_with(PRIVATE_INTERFACE))
     }
 
     pub fn hwaddrs(&self) -> &BTreeSet<Mac> {

@@ -23,6 +23,7 @@ pub enum Object {
     RestoreTest(Unit),
     /// The firewall of isolated stacks on one machine. With such a note, nothing counts as "as declared".
     Isolation(String),
+    PrivateNetwork(String),
     /// A storage pool on one machine.
     Pool(String),
     /// A storage volume, as `pool/name`.
@@ -54,6 +55,7 @@ impl fmt::Display for Object {
             Self::Data(unit, activity) => write!(formatter, "{} of {unit}", activity.as_str()),
             Self::RestoreTest(unit) => write!(formatter, "restore test of {unit}"),
             Self::Isolation(name) => write!(formatter, "isolation on {name}"),
+            Self::PrivateNetwork(name) => write!(formatter, "private network {name}"),
             Self::Pool(name) => write!(formatter, "pool {name}"),
             Self::Volume(name) => write!(formatter, "volume {name}"),
             Self::Image(name) => write!(formatter, "image {name}"),

@@ -62,6 +62,8 @@ pub enum Kind {
     Data,
     /// The record of a unit's network lease.
     Holder,
+    /// The record of a private network.
+    Network,
     /// The record of a rolling reboot.
     Reboot,
     /// The record that names the acting agent. A fleet has only one such record, so its profile is just `lead.r<N>`.
@@ -69,7 +71,7 @@ pub enum Kind {
 }
 
 impl Kind {
-    const ALL: [Self; 12] = [
+    const ALL: [Self; 13] = [
         Self::App,
         Self::Member,
         Self::Stack,
@@ -80,6 +82,7 @@ impl Kind {
         Self::Move,
         Self::Data,
         Self::Holder,
+        Self::Network,
         Self::Reboot,
         Self::Lead,
     ];
@@ -97,6 +100,7 @@ impl Kind {
             Self::Move => "move",
             Self::Data => "data",
             Self::Holder => "holder",
+            Self::Network => "network",
             Self::Reboot => "reboot",
             Self::Lead => "lead",
         }
@@ -153,6 +157,7 @@ impl RevisionName {
             Kind::Move => format!("the move of {}", self.name.replacen('-', " ", 1)),
             Kind::Data => format!("the data of {}", self.name.replacen('-', " ", 1)),
             Kind::Holder => format!("the lease of {}", self.name.replacen('-', " ", 1)),
+            Kind::Network => format!("private network {}", self.name),
             Kind::Reboot => "the reboot of the members".to_owned(),
             Kind::Lead => "the role of the acting agent".to_owned(),
         }

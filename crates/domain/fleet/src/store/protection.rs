@@ -14,6 +14,7 @@ pub(crate) fn mark_autostart(fleet: &mut Fleet) {
     let is_forbidden = |app: &&String| {
         let unit = fleet.unit_of(app);
         fleet.apps[*app].stopped().is_some()
+            || fleet.apps[*app].network_of().is_some()
             || has_agent && fleet.standby(&unit).is_some()
             || fleet
                 .moves

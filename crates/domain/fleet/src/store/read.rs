@@ -18,6 +18,7 @@ use super::lead::LeadRecord;
 use super::lookup::LookupRecord;
 use super::network_lease::LeaseMember;
 use super::notify::NotifyRecord;
+use super::private_network::NetworkRecord;
 use super::reboot::RebootRecord;
 use super::record::{self, END_MARK, Keys, Record};
 use super::repository::{FleetId, RepositoryRecord};
@@ -106,7 +107,7 @@ fn add_numbered(
     let (name, number, keys) = (revision.name.clone(), revision.revision, profile.keys);
     if matches!(
         revision.kind,
-        Kind::Runs | Kind::Move | Kind::Data | Kind::Holder | Kind::Reboot
+        Kind::Runs | Kind::Move | Kind::Data | Kind::Holder | Kind::Network | Kind::Reboot
     ) {
         fleet
             .record_numbers
@@ -166,6 +167,7 @@ fn add_numbered(
                 .value::<RebootRecord>(fleet)
                 .map(|record| (number, record))
         }
+        Kind::Network => fleet.networks.extend(profile.read::<NetworkRecord>(fleet)),
         Kind::Move => fleet.moves.extend(profile.of_unit(fleet, number)),
         Kind::Data => fleet.data.extend(profile.of_unit(fleet, number)),
         Kind::Holder => fleet.holders.extend(profile.of_unit(fleet, number)),

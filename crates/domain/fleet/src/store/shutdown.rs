@@ -55,7 +55,7 @@ impl ShutdownRecord {
         let mut stopped = Vec::new();
         for app in apps_by_unit(view).concat() {
             let (record, seen) = (&view.fleet.apps[&app], &view.apps[app.as_str()]);
-            if record.stopped().is_some() || view.fleet.switching_move(&app).is_some() {
+            if record.must_stay_off() || view.fleet.switching_move(&app).is_some() {
                 continue;
             }
             stopped.extend(seen.workloads.iter().filter(|one| {

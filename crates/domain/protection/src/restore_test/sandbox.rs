@@ -277,6 +277,7 @@ fn isolated(live: &AppSpec, facts: &Facts) -> AppSpec {
         service: None,
         has_own_bridge: false,
         is_isolated: false,
+        networking: Default::default(),
         live_migration: false,
         ..live.clone()
     };

@@ -11,7 +11,9 @@ use crate::value::issue::{Issue, attribute};
 use crate::value::name;
 
 pub use file::DeclaredFile;
+pub use lan::{DeclaredLan, DeclaredLanNetwork};
 pub use mount::{DeclaredMount, DeclaredTmpfs};
+pub use networking::DeclaredNetworking;
 pub use reload::DeclaredReload;
 pub use share::DeclaredShare;
 pub use stack::is_host_name;
@@ -23,7 +25,9 @@ pub mod file;
 pub mod health;
 mod image;
 mod kind;
+mod lan;
 pub mod mount;
+mod networking;
 pub mod parse;
 pub mod paths;
 pub mod process;
@@ -81,6 +85,7 @@ pub struct Declared {
     pub mounts: Given<BTreeMap<String, Given<DeclaredMount>>>,
     pub stack: Given<String>,
     pub aliases: Given<Vec<Given<String>>>,
+    pub networking: DeclaredNetworking,
     pub protection: crate::protection::declared::DeclaredProtection,
 }
 
@@ -261,6 +266,8 @@ impl Declared {
         let stack_volumes = stack::read_volumes(self, r#type, &mut issues);
         let protection = protection::read(self, replicas, &mut issues);
         let devices_everywhere = devices_everywhere::read(self, &mut issues);
+        let networking = networking::read(self, &mut issues);
+        networking::check(self, r#type, replicas, image.as_ref(), &mut issues);
         let agent_settings = self.agent_settings.read(&mut issues);
         let spec = || {
             agent_settings?;
@@ -291,6 +298,7 @@ impl Declared {
                 is_isolated: false,
                 protection: protection?,
                 devices_everywhere: devices_everywhere?,
+                networking: networking?,
             })
         };
         (spec(), issues)

@@ -11,6 +11,7 @@ use super::{
     AppSpec, Destination, File, FileSource, Health, Mount, MountSource, Placement, Process,
     StackMount, Template, Tmpfs, Volume,
 };
+use crate::app::networking::Networking;
 use crate::app::reload::Reload;
 use crate::app::share::{Login, Share};
 use crate::image::{Image, Track};
@@ -38,6 +39,7 @@ impl AppSpec {
             stack_volumes,
             has_own_bridge,
             is_isolated,
+            networking,
             // A change of these fields starts no new generation.
             name: _,
             replicas: _,
@@ -67,6 +69,7 @@ impl AppSpec {
             stack_volumes,
             has_own_bridge: *has_own_bridge,
             is_isolated: *is_isolated,
+            networking: networking.hashed(),
         };
         // Serialising maps with string keys can't fail, and a BTreeMap has the same order on every machine.
         let mut text = serde_json::to_string(&required).unwrap_or_default();
@@ -123,6 +126,8 @@ struct Optional<'a> {
     has_own_bridge: bool,
     #[serde(skip_serializing_if = "core::ops::Not::not")]
     is_isolated: bool,
+    #[serde(skip_serializing_if = "Networking::is_default")]
+    networking: Networking,
 }
 
 fn hashed_image(image: &Image) -> Image {

@@ -1,6 +1,7 @@
 //! The settings of a declaration that need a newer agent or a newer Incus.
 
 use super::{AppSpec, Check, Process, SHM};
+use crate::app::networking::Networking;
 use crate::app::share::Protocol;
 use crate::value::issue::Step;
 
@@ -159,6 +160,23 @@ impl AppSpec {
         .into_iter()
         .filter_map(|(is_set, setting)| is_set.then_some(setting))
         .chain(self.protection.recent_settings())
+        .chain(self.networking.settings())
         .collect()
+    }
+}
+
+impl Networking {
+    /// Returns the attributes that are set. Incus checks all of them from inside a workload.
+    pub fn settings(&self) -> impl Iterator<Item = Setting> {
+        let names = [
+            (!self.private_networks.is_empty()).then_some("private_networks"),
+            self.lan.is_some().then_some("lan"),
+            self.network_of.is_some().then_some("network_of"),
+        ];
+        names.into_iter().flatten().map(|name| Setting {
+            name,
+            extension: Some(Extension::PORT_FORWARD),
+            since: "0.4.0",
+        })
     }
 }

@@ -1,3 +1,3 @@
-# Loads $rules into the member's nftables. Always succeeds, so that an agent starts and can report the lack.
+# Loads $rules into the member's nftables. Always succeeds, so that the workload starts without them.
 nft "$rules";
 true

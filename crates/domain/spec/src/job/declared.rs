@@ -114,6 +114,7 @@ impl DeclaredJob {
             ("image", own.image.is_set()),
             ("workload", own.workload.is_set()),
             ("stack", own.stack.is_set()),
+            ("private_networks", own.networking.private_networks.is_set()),
             ("volumes", own.volumes.is_set()),
             ("files", own.files.is_set()),
             ("mounts", own.mounts.is_set()),

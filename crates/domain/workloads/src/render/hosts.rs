@@ -5,10 +5,12 @@
 use std::net::Ipv4Addr;
 
 use domain_spec::app::device::Devices;
+use domain_spec::app::networking::{Lan, Networking};
 use domain_spec::app::oci::{Config, ProcessModel};
 use domain_spec::app::{AppSpec, Owner};
 
-use crate::render::{File, Target};
+use crate::render::{File, Rendered, Target};
+use crate::stack::hosts;
 
 const STANDARD_LINES: &str = "127.0.0.1 localhost
 ::1 localhost ip6-localhost ip6-loopback
@@ -21,6 +23,18 @@ ff02::2 ip6-allrouters
 /// Whether the app's new workloads get this file.
 pub fn is_managed(spec: &AppSpec, target: &Target) -> bool {
     spec.image.process_model == ProcessModel::Docker && !target.forbids_low_level
+}
+
+/// Renders the path of the file that gets the names of other apps.
+pub(super) fn mount(rendered: &mut Rendered, spec: &AppSpec, target: &Target) {
+    if spec.has_host_names() {
+        rendered
+            .config
+            .insert(hosts::KEY.to_owned(), hosts::path(spec).to_owned());
+        if spec.image.is_oci() {
+            rendered.append_raw_lxc(target, hosts::OCI_MOUNT);
+        }
+    }
 }
 
 /// Returns the file for an instance with this expanded config and these devices. A stack appends its names later.
@@ -38,19 +52,31 @@ pub fn file(
     };
     let fixed = nics().find_map(|nic| nic.get("ipv4.address")?.split('/').next()?.parse().ok());
     let mut bridges = nics().filter_map(|nic| nic.get("network").or(nic.get("parent")));
-    let declared = spec.workload.process.hostname.as_deref();
+    let declared = spec.hostname();
     let is_in_dns = declared.is_none()
         && !config.contains_key("oci.dns.nameservers")
         && bridges.any(|bridge| target.dhcp_bridges.contains(bridge));
     // An address from DHCP is unknown before the start. A program can at least listen on 0.0.0.0, and connect to it.
-    let address = fixed.or((!is_in_dns).then_some(Ipv4Addr::UNSPECIFIED));
+    let address = match &spec.networking {
+        networking if networking.is_default() => {
+            fixed.or((!is_in_dns).then_some(Ipv4Addr::UNSPECIFIED))
+        }
+        Networking {
+            lan: Some(Lan {
+                address: Some(own), ..
+            }),
+            ..
+        } if !spec.has_host_names() => Some(own.addr()),
+        // Only this address covers several cards.
+        _ => Some(Ipv4Addr::UNSPECIFIED),
+    };
     let name = declared.unwrap_or(instance);
     let own_line = address.map(|address| match name.split_once('.') {
         Some((short, _)) => format!("{address} {name} {short}\n"),
         None => format!("{address} {name}\n"),
     });
     File {
-        path: crate::stack::hosts::path(spec).to_owned(),
+        path: hosts::path(spec).to_owned(),
         mode: 0o644,
         owner: Owner::ROOT,
         content: format!("{STANDARD_LINES}{}", own_line.unwrap_or_default()).into(),

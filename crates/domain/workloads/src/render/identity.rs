@@ -18,11 +18,11 @@ pub(super) fn render(rendered: &mut Rendered, spec: &AppSpec, instance: &str, ta
     if !hosts::is_managed(spec, target) {
         return;
     }
-    // A stack has mounted the same file.
-    if spec.stack.is_none() {
+    // The names of other apps are in the same file.
+    if !spec.has_host_names() {
         mount_over(rendered, target, "hosts");
     }
-    if let Some(name) = &spec.workload.process.hostname {
+    if let Some(name) = spec.hostname() {
         rendered.set_lxc(target, raw_lxc::HOSTNAME, name);
         mount_over(rendered, target, "hostname");
         rendered.files.0.push(File {

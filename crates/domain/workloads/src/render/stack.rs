@@ -1,4 +1,4 @@
-//! Renders the config keys, hosts file mount and shared volumes of a workload in a stack.
+//! Renders the config keys and shared volumes of a workload in a stack.
 
 use domain_spec::app::AppSpec;
 use domain_spec::app::keys::EVACUATE;
@@ -6,7 +6,6 @@ use domain_spec::stack;
 
 use super::disks::disk;
 use super::{RenderContext, Rendered};
-use crate::stack::hosts;
 
 pub(super) fn render(rendered: &mut Rendered, spec: &AppSpec, render_context: &RenderContext) {
     let Some(name) = &spec.stack else {
@@ -14,16 +13,12 @@ pub(super) fn render(rendered: &mut Rendered, spec: &AppSpec, render_context: &R
     };
     let keys = [
         (stack::KEY, name.as_str()),
-        (hosts::KEY, hosts::path(spec)),
         // Stop the workload in an evacuation. If Incus moved the stack's apps apart, they couldn't reach each other.
         (EVACUATE, "stop"),
     ];
     rendered
         .config
         .extend(keys.map(|(key, value)| (key.to_owned(), value.to_owned())));
-    if spec.image.is_oci() {
-        rendered.append_raw_lxc(&render_context.target, hosts::OCI_MOUNT);
-    }
     for (device, mount) in &spec.stack_volumes {
         // If the stack lacks this volume, `pool` stays unset. Incus then refuses the disk, so the workload can't start.
         let shared = render_context

@@ -41,7 +41,8 @@ pub enum Slot<'a> {
         served: bool,
     },
     /// The serving workload needs a restart. Either it is a hung virtual machine, or it still lacks the volumes or
-    /// addresses that a rollout detached for the next generation. The `Start` step attaches them again.
+    /// addresses that a rollout detached for the next generation, or the network of another app. The `Start` step
+    /// attaches them again.
     Hung(&'a Workload),
     /// A workload of the current spec is on trial.
     OnTrial {
@@ -381,6 +382,9 @@ impl<'a> Inputs<'a> {
         match candidate.status {
             // A rollout detached its volumes or addresses, and a user then started it. A restart reattaches them.
             Status::Running if alone_and_sustained && candidate.released => Slot::Hung(candidate),
+            Status::Running if self.observation.detached.contains(&candidate.name) => {
+                Slot::Hung(candidate)
+            }
             Status::Running | Status::Other if alone_and_sustained => Slot::Converged,
             Status::Failed if alone_and_sustained => Slot::Hung(candidate),
             Status::Evacuated | Status::Moving if alone_and_sustained => Slot::Skipped,

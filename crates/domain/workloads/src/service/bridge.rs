@@ -1,8 +1,8 @@
 //! The small NAT bridges that homelab creates. Each belongs to one app or isolated stack, and is deleted with it.
 //!
 //! The agents have one, through which they check workloads and endpoints. An app with a `service.address` gets one
-//! where the kernel module `br_netfilter` is missing, as on IncusOS. Without that module, a forward doesn't work between
-//! two workloads on the same bridge of a member: the answer goes straight to the client, and isn't translated back.
+//! where the kernel module `br_netfilter` is missing, as on IncusOS. Its neighbours then reach that address without the
+//! rule of [`hairpin`](crate::networking::hairpin), and keep their own.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;

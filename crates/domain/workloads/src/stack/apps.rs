@@ -249,7 +249,7 @@ pub fn preflight(
             ),
         );
     }
-    if part.is_exclusive && !has_managed_bridge(spec, facts) {
+    if part.is_exclusive && spec.has_profile_card() && !has_managed_bridge(spec, facts) {
         refuse(
             format!("The {noun} has no network card on a managed bridge"),
             "Host names in a stack resolve to addresses on a managed bridge. Add a NIC to a profile or to `workload.devices`, such as \

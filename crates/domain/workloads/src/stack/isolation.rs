@@ -115,6 +115,9 @@ pub fn check_app(spec: &AppSpec, stack: &str, facts: Option<&Facts>) -> Vec<Issu
         reasons
             .push("It is a virtual machine, which has no start hooks. Use a container".to_owned());
     }
+    if spec.networking.lan.is_some() {
+        reasons.push("The whole LAN would reach it at its own card. Remove `lan`".to_owned());
+    }
     if devices.len() > 1 {
         let names = Vec::from_iter(devices.keys().map(String::as_str)).join(", ");
         reasons.push(format!("It has several network cards: {names}. Keep one"));

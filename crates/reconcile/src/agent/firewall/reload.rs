@@ -1,5 +1,6 @@
 //! Loads the rules of an agent's member again. Each step may run twice.
 
+use core::time::Duration;
 use std::collections::BTreeSet;
 
 use domain_automation::agent::firewall::reload::{agent_hook, bridge_changes, nic_change};
@@ -7,13 +8,16 @@ use domain_fleet::observation::Workload;
 use domain_fleet::store::history::{Author, EventKind, of_member};
 use incus::instance::Instance;
 use incus::network;
+use tokio_util::sync::CancellationToken;
 
 use super::{PROJECT, is_bridge};
 use crate::app::preflight::server_info;
 use crate::cluster::Cluster;
-use crate::context::clock;
+use crate::context::deadline::Deadline;
+use crate::context::{Context, clock};
 use crate::error::{Error, ignore_not_found};
 use crate::network_lease::patch;
+use crate::networking::hooks;
 use crate::service::on;
 use crate::store::history;
 
@@ -32,6 +36,12 @@ pub async fn set_hook(
         )
     })
     .await
+}
+
+/// Loads the tables of private networks and of hairpin connections.
+pub async fn tables(cluster: &Cluster, own: &Workload) -> Result<(), Error> {
+    let deadline = Deadline::new(CancellationToken::new(), Duration::from_secs(300));
+    hooks::reload(&Context::new(cluster, &deadline), &own.member).await
 }
 
 /// Makes Incus load the rules of the member's bridges, and the filters of `workloads`.

@@ -112,6 +112,7 @@ pub(super) async fn write(
     let _ = store::delete_secrets(cluster, &spec.name, &old).await;
     let mut record = AppRecord {
         entry: Some(entry),
+        is_network_stopped: fleet.is_network_stopped(&spec),
         ..before
     };
     record

@@ -13,11 +13,12 @@ pub(crate) mod unguarded;
 use std::collections::BTreeMap;
 
 use domain_fleet::observation::network::Nic;
+use domain_fleet::store::private_network::Lease;
 use domain_protection::lost::{self, OnLoss};
 use domain_spec::app::device::address::split_addresses;
 use domain_spec::app::place::Place;
 use domain_spec::app::{AppSpec, AppType, Strategy, Volume, key};
-use domain_workloads::render::{Files, RenderContext, render};
+use domain_workloads::render::{Cards, Files, RenderContext, render};
 use domain_workloads::rollout::new_volume::NewVolume;
 use domain_workloads::rollout::step::{AttachedVolume, Step, StepOutput, without_volume};
 use incus::Request;
@@ -30,7 +31,7 @@ use crate::cluster::Cluster;
 use crate::context::clock;
 use crate::context::fence::Fence;
 use crate::error::Error;
-use crate::{agent, logs, service, stack, store};
+use crate::{agent, logs, networking, service, stack, store};
 
 pub(crate) use files::write as write_files;
 use owners::Owners;
@@ -67,7 +68,10 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
             volumes,
             nic,
         } => {
-            let (post, files) = template.post(place, *generation, name, volumes, nic.as_ref());
+            let lease = Lease::of_workload(template.spec, place, name);
+            let cards = Box::pin(networking::cards(fence, template.spec, &lease, member)).await?;
+            let (post, files) =
+                template.post(place, *generation, name, volumes, nic.as_ref(), cards);
             let starts = post.start;
             let request = instance::create(project, &post);
             let request = member
@@ -159,7 +163,8 @@ pub(crate) async fn execute(template: &Template<'_>, step: &Step) -> Result<Step
                 agent::devices::remove_before_start(fence, name).await?;
             }
             if *with_files {
-                let (_, files) = template.post(place, *generation, name, &[], None);
+                let (_, files) =
+                    template.post(place, *generation, name, &[], None, Cards::default());
                 provision(fence, template.spec, template.render, name, &files).await?;
             }
             template.start(name, volumes).await?;
@@ -245,8 +250,19 @@ pub(crate) async fn provision(
 }
 
 impl Template<'_> {
-    /// Starts a workload. Before that, sets the owners of its volumes and, for an app in a stack, calls `before_start`.
     async fn start(&self, name: &str, volumes: &[AttachedVolume]) -> Result<(), Error> {
+        let start = Box::pin(self.prepare_and_start(name, volumes));
+        Box::pin(networking::shared::around_start(
+            &self.fence,
+            self.spec,
+            name,
+            start,
+        ))
+        .await
+    }
+
+    /// Starts a workload. Before that, writes its hosts file, and sets the owners of its volumes.
+    async fn prepare_and_start(&self, name: &str, volumes: &[AttachedVolume]) -> Result<(), Error> {
         let in_stack = stack::app::before_start(&self.fence, self.spec, self.render, name);
         let _stack_lock = Box::pin(in_stack).await?;
         let owners = Owners {
@@ -301,6 +317,7 @@ impl Template<'_> {
         name: &str,
         volumes: &[AttachedVolume],
         nic: Option<&Nic>,
+        cards: Cards,
     ) -> (InstancePost, Files) {
         let own = place
             .machine()
@@ -308,7 +325,11 @@ impl Template<'_> {
         let fingerprint = own.map_or(self.fingerprint, String::as_str).to_owned();
         let mut post = InstancePost::new(name, Source::Fingerprint(fingerprint));
         post.r#type = self.spec.workload.kind.instance_type().to_owned();
-        let rendered = render(self.spec, place, generation, volumes, nic, self.render);
+        let context = RenderContext {
+            cards,
+            ..self.render.clone()
+        };
+        let rendered = render(self.spec, place, generation, volumes, nic, &context);
         post.description = rendered.description;
         post.config = rendered.config;
         post.devices = rendered.devices;
@@ -317,7 +338,7 @@ impl Template<'_> {
         // request only if the app allows two generations to run at once.
         let may_overlap = self.spec.strategy() == Strategy::BlueGreen;
         post.start = rendered.files.0.is_empty()
-            && self.spec.stack.is_none()
+            && !self.spec.has_host_names()
             && !self.spec.has_shares()
             && !container::needs_preparation(self.spec, &self.render.target)
             && may_overlap;

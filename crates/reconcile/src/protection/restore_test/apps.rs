@@ -9,6 +9,7 @@ use domain_protection::restore_test::{
     Sandbox, Sighting, TestApp, Trial, Verdict, judge_network_check, network_check,
 };
 use domain_spec::app::secret::redact;
+use domain_workloads::networking::hosts_file::stack_lines;
 use incus::instance::{self, InstancePost, Source};
 use tokio::time::{Instant, sleep};
 
@@ -18,9 +19,9 @@ use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
 use crate::error::Error;
 use crate::health::{self, ProbeTarget};
+use crate::hosts;
 use crate::protection::fetch;
 use crate::protection::restic::{Container, Restic};
-use crate::stack::hosts;
 use crate::volume_copy::on;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
@@ -119,7 +120,7 @@ async fn create(fence: &Fence<'_>, sandbox: &Sandbox<'_>, app: &TestApp) -> Resu
         .await?;
     execute::provision(fence, &app.spec, &app.context, name, &rendered.files).await?;
     if let Some(path) = app.hosts_path {
-        hosts::update(fence, name, path, &sandbox.names()).await?;
+        hosts::update(fence, name, path, &stack_lines(&sandbox.names())).await?;
     }
     Ok(())
 }

@@ -10,13 +10,13 @@ use reconcile::context::clock;
 use tfplugin::{Applied, Diagnostic, Value};
 
 use super::super::private::Private;
-use super::super::{schema, state};
+use super::super::{addresses, schema, state};
 use crate::diagnose;
 
 /// Returns the planned state, with unknown values filled in from the applied app.
 pub(super) fn succeeded(cluster: &Cluster, planned: Value, app: &App) -> Applied {
     let phase = match (app.record.progress(), spec(app)) {
-        _ if app.record.stopped().is_some() => Phase::Stopped,
+        _ if app.record.must_stay_off() => Phase::Stopped,
         (Progress::WithAgent, Some(spec)) => phase::of(&Inputs::new(
             spec,
             &app.observation,
@@ -63,8 +63,8 @@ fn private(cluster: &Cluster, app: &App) -> Vec<u8> {
 
 fn completed(mut state: Value, app: &App, phase: Phase) -> Value {
     let workloads = state::workloads(&app.observation, &app.addresses, &Value::Null);
-    let endpoints = state::endpoints(&state, &app.observation);
-    for (name, seen) in [("workloads", workloads), ("endpoints", endpoints)] {
+    let addresses = addresses::observe(&state, &app.observation, &app.private_addresses);
+    for (name, seen) in addresses.into_iter().chain([("workloads", workloads)]) {
         state.set_attr(name, state::fill_unknown(state.attr(name), &seen));
     }
     state.set_attr("phase", phase.as_str());

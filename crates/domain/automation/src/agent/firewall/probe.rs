@@ -45,6 +45,11 @@ impl Subnets {
         Interface::parse(self.bridges.get(name)?.get("ipv4.address")?)
     }
 
+    /// Returns the member's own address on a bridge.
+    pub fn gateway(&self, bridge: &str) -> Option<Ipv4Addr> {
+        Some(self.bridge(bridge)?.address)
+    }
+
     /// Returns the probe from the agents' bridge to that of an isolated stack. One table closes all stacks.
     pub fn isolation_probe(&self, from: &str, to: &str) -> Option<Probe> {
         Some(Probe {

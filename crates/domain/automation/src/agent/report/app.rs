@@ -10,6 +10,7 @@ use domain_fleet::store::{AppRecord, Progress};
 use domain_fleet::view::FleetView;
 use domain_protection::{failed_upgrade, readiness, recovery};
 use domain_spec::app::{AppSpec, AppType, share};
+use domain_workloads::networking::shared;
 use domain_workloads::power::is_up;
 use domain_workloads::rollout::phase::{self, Phase};
 use domain_workloads::rollout::slot::{self, Slot};
@@ -120,7 +121,10 @@ pub(super) fn report(
     report
         .notes
         .extend(crate::usage::forecast::killed(name, &record.work, view.now));
-    if !record.is_destroyed() && record.stopped().is_none() {
+    report.notes.extend(shared::note(name, record));
+    if let Some(problem) = shared::problem(name, record, seen, view) {
+        problems.push(problem);
+    } else if !record.is_destroyed() && !record.must_stay_off() {
         problems.extend(app.workload_problems());
         let cut_off = seen
             .workloads

@@ -45,7 +45,7 @@ impl AppState {
                 .fleet
                 .apps
                 .get(app)
-                .is_some_and(|record| record.stopped().is_some())
+                .is_some_and(|record| record.must_stay_off())
         {
             Self::Stopped
         } else if !has_problem {

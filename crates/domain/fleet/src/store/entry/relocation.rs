@@ -59,7 +59,7 @@ impl AppRecord {
                 .unwrap_or_default();
         }
         work.revision = self.revision();
-        work.is_stopped = self.stopped().is_some();
+        work.is_stopped = self.must_stay_off();
         let unfinished = self
             .resume_info()
             .filter(|_| self.progress() != Progress::Done);

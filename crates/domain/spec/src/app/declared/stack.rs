@@ -12,7 +12,7 @@ use crate::value::issue::{Issue, attribute, item};
 use crate::value::name;
 
 /// The maximum number of aliases per app. Each alias is written to `/etc/hosts` in every workload of the stack.
-const MAX_ALIASES: usize = 32;
+pub(super) const MAX_ALIASES: usize = 32;
 
 pub(super) fn read(
     declared: &Declared,

@@ -8,6 +8,7 @@ use crate::value::issue::Step;
 mod attributes;
 mod container;
 mod images;
+mod networking;
 mod shares;
 
 fn known(text: &str) -> Given<String> {
@@ -282,6 +283,12 @@ fn reports_all_issues_at_once() {
 #[test]
 fn unknown_values_cause_no_issues() {
     let unknown = Declared {
+        networking: DeclaredNetworking {
+            private_networks: Given::Unknown,
+            private_aliases: Given::Unknown,
+            lan: Given::Unknown,
+            network_of: Given::Unknown,
+        },
         noun: Noun::App,
         protection: Default::default(),
         agent_settings: Default::default(),

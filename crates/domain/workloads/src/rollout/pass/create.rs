@@ -76,7 +76,8 @@ impl Pass<'_> {
     /// this step even if an earlier pass ran it, because the workload may still hold other addresses.
     fn release_steps(&self, place: &Place) -> Vec<Step> {
         let mut devices = self.spec.workload.devices.values();
-        if !devices.any(|device| fixed_address(device).is_some()) {
+        let keeps_cards = self.is_exclusive() && self.spec.networking.adds_cards();
+        if !keeps_cards && !devices.any(|device| fixed_address(device).is_some()) {
             return Vec::new();
         }
         let observed = self.observation.workloads.iter();

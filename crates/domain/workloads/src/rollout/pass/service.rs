@@ -149,7 +149,7 @@ impl Pass<'_> {
 
     /// Postpones the deletion of workloads that may have open connections.
     fn drain(&self, service_state: &ServiceState, decision: &mut Decision) {
-        if self.spec.service.is_none() || decision.steps.is_empty() {
+        if self.spec.drain_times().is_none() || decision.steps.is_empty() {
             return;
         }
         decision.steps.retain(|step| match step {

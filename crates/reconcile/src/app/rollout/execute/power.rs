@@ -103,6 +103,7 @@ async fn stop_or_kill(
             force,
         )
     };
+    crate::networking::shared::stop_clients(fence, name).await?;
     let mut forced = StepOutput::None;
     if let Some(user) = grace.signal_as {
         match Box::pin(unguarded::terminate(fence, name, user, grace.period)).await? {

@@ -62,9 +62,16 @@ impl<'a> Passes<'_, 'a> {
     async fn check_health(&mut self, observation: &Observation) {
         let (cluster, spec) = (self.rollout.cluster(), self.rollout.spec);
         self.memory.health.probes.clear();
+        // The kill switch of a VPN app may keep this process out.
+        let has_clients = spec.stack.is_some()
+            && spec.health.check.port().is_some()
+            && store::known_fleet(cluster)
+                .await
+                .is_ok_and(|fleet| fleet.network_clients(&spec.name).next().is_some());
         let candidates = rollout::to_probe(&self.inputs(observation)).into_iter();
         let candidates: Vec<ProbeTarget> = candidates
             .map(|one| ProbeTarget::new(spec, one, observation))
+            .map(|one| if has_clients { one.inside() } else { one })
             .collect();
         let (dialer, secrets) = (self.rollout.context.dialer(), &self.rollout.secrets);
         let check = |target: ProbeTarget| async move {

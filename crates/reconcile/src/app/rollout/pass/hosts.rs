@@ -1,18 +1,29 @@
-//! Updates `/etc/hosts` in the workloads of the app's stack. This happens in a rollout's first pass, and again whenever
-//! the app's addresses or running workloads change.
+//! Updates `/etc/hosts` in the workloads of the app's stack and private networks. This happens in a rollout's first
+//! pass, and again whenever the app's addresses or running workloads change.
 
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
 use domain_fleet::observation::{Observation, Status};
+use domain_spec::bridge_name::network_id;
 use domain_workloads::rollout::Next;
 
 use super::{Goal, Passes, Rollout};
-use crate::error::Error;
-use crate::stack::hosts;
+use crate::error::{Error, RolloutError};
+use crate::hosts::{self, Scope};
+use crate::store;
 
-/// What the hosts files depend on: the app's addresses, and the name and start time of each running workload.
-type Inputs = (Vec<Ipv4Addr>, Vec<(String, String)>);
+/// What the hosts files depend on.
+#[derive(PartialEq, Eq)]
+struct Inputs {
+    addresses: Vec<Ipv4Addr>,
+    /// The name and start time of each running workload.
+    starts: Vec<(String, String)>,
+    /// The workloads to which the app's name leads on its private networks.
+    serving: Vec<String>,
+    /// The number of workloads with a private card.
+    connected: usize,
+}
 
 #[derive(Default)]
 pub(super) struct Hosts {
@@ -21,7 +32,7 @@ pub(super) struct Hosts {
 }
 
 impl Passes<'_, '_> {
-    /// Updates the hosts files of the app's stack. Ignores an error if another pass follows, because that pass tries
+    /// Updates the hosts files. Ignores an error if another pass follows, because that pass tries
     /// again. The last pass retries here, and returns the error if the retries fail.
     pub(super) async fn sync_hosts(
         &mut self,
@@ -41,12 +52,31 @@ impl Passes<'_, '_> {
 impl Hosts {
     /// Updates the hosts files, unless their `Inputs` are unchanged since the last successful update.
     async fn sync(&mut self, rollout: &Rollout<'_>, seen: &Observation) -> Result<(), Error> {
-        // If the app has left a stack, update that stack too, to remove the app's names from its hosts files.
-        let specs = [Some(rollout.spec), rollout.found.last_good()]
+        // The stack or the network that the app has left must lose its names.
+        let mut scopes = BTreeSet::new();
+        for spec in [Some(rollout.spec), rollout.found.last_good()]
             .into_iter()
-            .flatten();
-        let stacks: BTreeSet<&String> = specs.filter_map(|spec| spec.stack.as_ref()).collect();
-        if stacks.is_empty() {
+            .flatten()
+        {
+            scopes.extend(spec.stack.as_deref().map(Scope::Stack));
+            scopes.extend(
+                spec.networking
+                    .private_networks
+                    .iter()
+                    .map(|name| Scope::Network(name)),
+            );
+        }
+        let fleet;
+        if let Some(owner) = &rollout.spec.networking.network_of {
+            fleet = store::known_fleet(rollout.cluster()).await?;
+            scopes.extend(
+                fleet
+                    .networks_of(owner)
+                    .into_iter()
+                    .map(|name| Scope::Network(name)),
+            );
+        }
+        if scopes.is_empty() {
             return Ok(());
         }
         let addresses = rollout
@@ -59,16 +89,44 @@ impl Hosts {
             .iter()
             .filter(|one| one.status == Status::Running);
         let starts = running.map(|one| (one.name.clone(), one.started_at.clone()));
-        let inputs = Some((addresses.collect(), starts.collect()));
+        let is_private = !rollout.spec.networking.private_networks.is_empty();
+        let serving = seen.workloads.iter().filter(|one| {
+            is_private && rollout.work.serves(one) && !rollout.work.is_pending_delete(one)
+        });
+        let inputs = Some(Inputs {
+            connected: seen
+                .nics
+                .values()
+                .filter(|nics| {
+                    nics.links
+                        .iter()
+                        .any(|link| network_id(&link.network).is_some())
+                })
+                .count(),
+            addresses: addresses.collect(),
+            starts: starts.collect(),
+            serving: serving.map(|one| one.name.clone()).collect(),
+        });
         if self.synced != inputs {
-            for stack in stacks {
+            for scope in scopes {
                 let deadline = rollout.deadline();
                 let synced = deadline
-                    .run_step(Box::pin(hosts::sync(rollout.context, stack)))
+                    .run_step(Box::pin(hosts::sync(rollout.context, scope)))
                     .await;
-                synced.unwrap_or_else(|| {
-                    Err(deadline.error(&rollout.spec.name, "writing hosts files"))
-                })?;
+                match (
+                    synced
+                        .ok_or_else(|| deadline.error(&rollout.spec.name, "writing hosts files"))?,
+                    scope,
+                ) {
+                    // One app that spoils its own file must not block all others of its network.
+                    (
+                        Err(Error::Rollout(RolloutError::HostsFile { workload, reason })),
+                        Scope::Network(_),
+                    ) if seen.workload(&workload).is_none() => {
+                        tracing::warn!("{workload} lacks the current names: {reason}")
+                    }
+                    (result, _) => result?,
+                }
             }
             self.synced = inputs;
         }

@@ -35,6 +35,8 @@ macro_rules! fixture {
 const LATER: &str = r#"{"profiles": [
     {"name": "shutdown", "config": {"user.homelab-ops.shutdown":
         "{\"by\":\"root@nas\",\"since\":1,\"agents\":{\"m1\":\"a\"},\"workloads\":{\"db-g0\":\"b\"}}"}},
+    {"name": "network.web.r1", "config": {"user.homelab-ops.network":
+        "{\"owner\":\"a\",\"project\":\"default\",\"cidr\":\"10.200.0.0/24\",\"mtu\":1450,\"phase\":\"active\",\"leases\":{\"10.200.0.2\":{\"app\":\"db\",\"holder\":{\"place\":\"0\"}}}}"}},
     {"name": "trust-outdated", "config": {"user.homelab-ops.trust-outdated": "[\"m2\"]"}},
     {"name": "failed-output.web", "config": {"user.homelab-ops.failed-output":
         "{\"workload\":\"web-g1\",\"at\":1,\"text\":\"no such file\",\"is_truncated\":false}"}}
@@ -90,6 +92,7 @@ pub(super) fn rewrite(name: &str, keys: &Keys) -> Keys {
         LeaseRecord,
         LookupRecord,
         MoveRecord,
+        NetworkRecord,
         NotifyRecord,
         OutdatedMembers,
         Output,

@@ -1,5 +1,5 @@
-//! The HTTP and TCP checks of a workload in an isolated stack. Its firewall rejects the provider and the agents, so
-//! Incus makes the connection from inside the workload.
+//! The HTTP and TCP checks that Incus makes from inside a workload. The provider and the agents may not reach one that is
+//! isolated, on the LAN or behind a VPN.
 
 use std::net::SocketAddr;
 
@@ -44,6 +44,14 @@ pub(super) async fn connect(
     let opening = Box::pin(cluster.client.open_stream(request));
     match timeout(CHECK_TIMEOUT, opening).await.ok()? {
         Ok(stream) => Some(Ok(stream)),
-        Err(error) => error.status().map(|_| Err(error.to_string())),
+        Err(error) => {
+            error.status()?;
+            // Incus wraps the cause in the errors of its own programs.
+            let text = error.to_string();
+            Some(Err(match text.split_once("dial tcp ") {
+                Some((_, cause)) => format!("connecting to {cause}"),
+                None => text,
+            }))
+        }
     }
 }

@@ -1,0 +1,54 @@
+//! Decides when an agent loads the tables of private networks and of hairpin connections.
+//!
+//! Each table drops one TCP port from the agents' bridge. A member that refuses that port has lost the table.
+
+use core::time::Duration;
+use std::collections::BTreeSet;
+
+use domain_fleet::observation::Status;
+use domain_fleet::view::FleetView;
+use domain_workloads::networking::{hairpin, tunnels};
+
+use super::FIRST_RETRY;
+
+/// Returns the port of each table that the running workloads of a member need.
+pub fn probe_ports(view: &FleetView<'_>, member: &Option<String>) -> BTreeSet<u16> {
+    let mut ports = BTreeSet::new();
+    for seen in view.apps.values() {
+        for workload in seen
+            .workloads
+            .iter()
+            .filter(|one| one.member == *member && one.status == Status::Running)
+        {
+            if seen
+                .nics
+                .get(&workload.name)
+                .is_some_and(|nics| !nics.private_addresses.is_empty())
+            {
+                ports.insert(tunnels::PORT);
+            }
+            if seen.service_state.as_ref().is_some_and(|state| {
+                state.rules().next().is_some() && !state.is_on_own_bridge(seen, &workload.name)
+            }) {
+                ports.insert(hairpin::PROBE_PORT);
+            }
+        }
+    }
+    ports
+}
+
+/// The uptime at the last load that has not helped, and the pause after it. A member may have no nft at all.
+#[derive(Debug, Default)]
+pub struct Loads(Option<(Duration, Duration)>);
+
+impl Loads {
+    pub fn is_due(&mut self, is_missing: bool, uptime: Duration) -> bool {
+        self.0 = match self.0 {
+            _ if !is_missing => None,
+            Some((at, pause)) if uptime < at + pause => return false,
+            Some((_, pause)) => Some((uptime, pause.saturating_mul(2))),
+            None => Some((uptime, FIRST_RETRY)),
+        };
+        is_missing
+    }
+}

@@ -1,0 +1,177 @@
+//! How an app is connected, besides the card of its profiles and its `service`.
+
+use core::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, Ipv4Addr};
+
+use ipnet::{Ipv4Net, Ipv6Net};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::{AppSpec, AppType, Strategy};
+use crate::service::{DRAIN, Port, stable_hash};
+use crate::value::mac::Mac;
+
+/// The device of the card on the LAN. No volume has a name with `_`.
+pub const LAN_DEVICE: &str = "lan_0";
+
+/// The name of that card in the workload. Many images expect their LAN there, and Incus gives the default route to the
+/// first name.
+pub const LAN_INTERFACE: &str = "eth0";
+
+/// The name of the card through which an app on the LAN reaches its stack.
+pub const STACK_INTERFACE: &str = "eth1";
+
+/// The starts of the names of a private card, as a device and in the workload. A number follows.
+pub const PRIVATE_DEVICE: &str = "private_";
+pub const PRIVATE_INTERFACE: &str = "priv";
+
+/// Go programs, such as Caddy, read `/etc/hosts` again only after five seconds.
+const NAME_CACHE_TIME: Duration = Duration::from_secs(6);
+
+/// The networks of an app.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, default)]
+pub struct Networking {
+    /// The names of the app's private networks.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub private_networks: BTreeSet<String>,
+    /// Further host names of the app, by private network. A change starts no new generation.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub private_aliases: BTreeMap<String, BTreeSet<String>>,
+    /// The card on the LAN.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub lan: Option<Lan>,
+    /// The app of the same stack whose network this app uses.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub network_of: Option<String>,
+}
+
+/// A card on the LAN.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields, default)]
+pub struct Lan {
+    /// The static address with its prefix length. Without one, the card uses DHCP.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>")]
+    pub address: Option<Ipv4Net>,
+    /// The router for a static address.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub gateway: Option<Ipv4Addr>,
+    /// The name servers.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub dns: Vec<IpAddr>,
+    /// The static IPv6 address with its prefix length.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>")]
+    pub ipv6_address: Option<Ipv6Net>,
+    /// The declared MAC address.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<String>")]
+    pub mac: Option<Mac>,
+    /// The declared interface of the members.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub parent: Option<String>,
+    /// The ports that `endpoints` lists. A change starts no new generation.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub ports: Vec<Port>,
+}
+
+impl Lan {
+    /// The default depends only on the app's name, so a reservation in the router outlasts even the cluster.
+    pub fn mac_of(&self, app: &str) -> Mac {
+        self.mac
+            .unwrap_or_else(|| Mac::local(stable_hash(&format!("lan {app}"))))
+    }
+
+    pub fn endpoints(&self, address: Ipv4Addr) -> Vec<String> {
+        self.ports
+            .iter()
+            .map(|port| format!("{address}:{port}"))
+            .collect()
+    }
+}
+
+impl Networking {
+    pub fn is_default(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// Whether the workloads get a card on the LAN or on a private network.
+    pub fn adds_cards(&self) -> bool {
+        self.lan.is_some() || !self.private_networks.is_empty()
+    }
+
+    /// Whether the app gets its address from the LAN's DHCP server.
+    pub fn uses_dhcp(&self) -> bool {
+        self.lan.as_ref().is_some_and(|lan| lan.address.is_none())
+    }
+
+    pub fn aliases_on(&self, network: &str) -> impl Iterator<Item = &String> {
+        self.private_aliases.get(network).into_iter().flatten()
+    }
+
+    /// Returns the part whose change starts a new generation.
+    pub(super) fn hashed(&self) -> Self {
+        Self {
+            private_networks: self.private_networks.clone(),
+            private_aliases: BTreeMap::new(),
+            lan: self.lan.clone().map(|lan| Lan {
+                ports: Vec::new(),
+                ..lan
+            }),
+            network_of: self.network_of.clone(),
+        }
+    }
+}
+
+/// What decides whether the networks of two apps fit together. A plan often knows this before the rest of a spec.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Peer {
+    pub name: String,
+    pub stack: Option<String>,
+    pub is_exclusive: bool,
+    pub service_address: Option<Ipv4Addr>,
+    pub networking: Networking,
+}
+
+impl AppSpec {
+    pub fn peer(&self) -> Peer {
+        Peer {
+            name: self.name.clone(),
+            stack: self.stack.clone(),
+            is_exclusive: self.r#type == AppType::GenericExclusive,
+            service_address: self.address(),
+            networking: self.networking.clone(),
+        }
+    }
+
+    /// Whether the workloads keep the card of their profiles.
+    pub fn has_profile_card(&self) -> bool {
+        self.networking.network_of.is_none()
+            && (self.networking.lan.is_none() || self.stack.is_some())
+    }
+
+    /// Whether the hosts file of the workloads has the names of other apps.
+    pub fn has_host_names(&self) -> bool {
+        self.stack.is_some() || !self.networking.private_networks.is_empty()
+    }
+
+    /// Returns the host name of an OCI container, unless that is the name of its instance.
+    pub fn hostname(&self) -> Option<&str> {
+        let on_lan = self.networking.lan.as_ref().map(|_| self.name.as_str());
+        self.workload.process.hostname.as_deref().or(on_lan)
+    }
+
+    /// Returns the shortest and the longest time for which a replaced workload keeps serving its clients.
+    pub fn drain_times(&self) -> Option<(Duration, Duration)> {
+        let declared = self.service.as_ref().map(|service| service.drain);
+        if self.strategy() == Strategy::BlueGreen && !self.networking.private_networks.is_empty() {
+            return Some((
+                NAME_CACHE_TIME,
+                NAME_CACHE_TIME.saturating_add(declared.unwrap_or(DRAIN)),
+            ));
+        }
+        Some((Duration::ZERO, declared?))
+    }
+}

@@ -1,0 +1,2 @@
+# Ends the start with the exit $code.
+exit "$code"

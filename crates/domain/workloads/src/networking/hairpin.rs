@@ -1,0 +1,38 @@
+//! Lets a workload reach the service of a neighbour on its own bridge and member.
+//!
+//! Without `br_netfilter`, the answer would go straight to the client, and not be translated back. So the member gives such
+//! a connection the bridge's address. All other clients keep theirs.
+
+use std::collections::BTreeSet;
+
+use domain_fleet::facts::Facts;
+use domain_fleet::observation::Observation;
+use domain_fleet::store::Fleet;
+use domain_spec::hook::{Hook, Mark, Script, one_line};
+
+/// The TCP port that the table drops, and that a member without it refuses.
+pub const PROBE_PORT: u16 = 8474;
+
+/// Returns the hook that loads the rule. It always succeeds, because a member may have no nft.
+pub fn hook(bridges: &BTreeSet<String>) -> Option<Hook> {
+    // nft can't escape a quote in a name.
+    let names = bridges
+        .iter()
+        .filter(|name| !name.contains(['"', '\\', '*']));
+    let pairs = Vec::from_iter(names.map(|name| format!("\"{name}\" . \"{name}\""))).join(", ");
+    (!pairs.is_empty()).then(|| {
+        let rules = format!(
+            "{} add element ip homelab-hairpin bridges {{ {pairs} }};",
+            one_line(include_str!("hairpin.nft"))
+        );
+        Hook::marked(Mark::HAIRPIN, [])
+            .set("rules", &rules)
+            .run(Script::TRY_RULES)
+    })
+}
+
+/// Whether a member that runs both apps has the rule. A new app counts as one that loads it.
+pub fn covers(apps: &[Observation; 2], fleet: &Fleet, facts: &Facts) -> bool {
+    let loads = |seen: &Observation| seen.nics.values().all(|nics| nics.loads_hairpin);
+    !facts.forbids_low_level() && (fleet.agent().is_some() || apps.iter().any(loads))
+}

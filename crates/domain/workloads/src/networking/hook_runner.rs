@@ -1,0 +1,60 @@
+//! The empty instance that runs start hooks on a member, so that no app has to restart. Its last hook ends the start.
+
+use domain_fleet::facts::Facts;
+use domain_fleet::helper::Helper;
+use domain_spec::app::oci::raw_lxc;
+use domain_spec::hook::{Event, Hook, Script};
+use domain_spec::service::stable_hash;
+
+use crate::render::Rendered;
+
+/// The exit code of the last hook.
+const DONE: &str = "86";
+
+/// Each member has one name, so the next run deletes what an interrupted one has left.
+pub fn name(member: &str) -> String {
+    format!("homelab-hook-{:08x}", stable_hash(member))
+}
+
+pub fn render(member: &str, hooks: &[Hook], facts: &Facts) -> Rendered {
+    let last = Hook::new(Event::PreStart)
+        .set("code", DONE)
+        .run(Script::EXIT);
+    let lines = Vec::from_iter(hooks.iter().chain([&last]).map(ToString::to_string)).join("\n");
+    let owned = |(key, value): (&str, &str)| (key.to_owned(), value.to_owned());
+    // A project with a limit refuses an instance without it.
+    let is_limited = |key: &str| {
+        facts
+            .project_config
+            .as_ref()
+            .is_some_and(|project| project.contains_key(key))
+    };
+    let limits = [
+        ("limits.cpu", "1"),
+        ("limits.memory", "16MiB"),
+        ("limits.processes", "8"),
+    ];
+    let config = limits
+        .into_iter()
+        .filter(|(key, _)| is_limited(key))
+        .chain([(raw_lxc::KEY, lines.as_str()), ("boot.autostart", "false")]);
+    let root = [
+        ("type", "disk"),
+        ("path", "/"),
+        ("pool", &facts.storage_pool),
+    ]
+    .into_iter()
+    .chain(is_limited("limits.disk").then_some(("size", "16MiB")));
+    Rendered {
+        description: Helper::Hook.description(member),
+        config: config.map(owned).collect(),
+        devices: [("root".to_owned(), root.map(owned).collect())].into(),
+        profiles: Some(Vec::new()),
+        ..Rendered::default()
+    }
+}
+
+/// Whether LXC's log says that all hooks have succeeded.
+pub fn has_finished(log: &str) -> bool {
+    log.contains(&format!("exited with status {DONE}"))
+}

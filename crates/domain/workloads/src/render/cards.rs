@@ -1,0 +1,178 @@
+//! Renders the cards on the LAN and on private networks, with their hooks.
+
+use std::collections::BTreeSet;
+use std::net::{IpAddr, Ipv4Addr};
+
+use domain_fleet::observation::marks::LAN_ADDRESS;
+use domain_spec::app::device::Device;
+use domain_spec::app::networking::{
+    LAN_DEVICE, LAN_INTERFACE, Lan, PRIVATE_DEVICE, PRIVATE_INTERFACE,
+};
+use domain_spec::app::{AppSpec, Kind};
+use domain_spec::hook::{Event, Hook, Script};
+use ipnet::Ipv4Net;
+
+use super::{Rendered, Target};
+use crate::networking::shared::NAME_SERVERS;
+use crate::networking::tunnels::{self, Tunnels};
+use crate::networking::uplink::Uplink;
+
+/// What the cards of one workload depend on, besides its spec.
+#[derive(Debug, Clone, Default)]
+pub struct Cards {
+    pub private: Vec<PrivateCard>,
+    /// The addresses of all members.
+    pub members: BTreeSet<Ipv4Addr>,
+    /// The uplink of the workload's member.
+    pub uplink: Option<Uplink>,
+}
+
+#[derive(Debug, Clone)]
+pub struct PrivateCard {
+    pub bridge: String,
+    pub address: Ipv4Net,
+    pub mtu: u32,
+}
+
+pub(super) fn render(rendered: &mut Rendered, spec: &AppSpec, cards: &Cards, target: &Target) {
+    let mut hooks = Vec::new();
+    if !cards.private.is_empty() {
+        hooks.extend(private(rendered, spec, cards));
+    }
+    if let Some((declared, uplink)) = spec.networking.lan.as_ref().zip(cards.uplink.as_ref()) {
+        lan(rendered, spec, declared, uplink);
+        if spec.image.is_oci() {
+            hooks.extend(lan_hooks(spec, declared, uplink));
+        }
+    }
+    for hook in hooks {
+        rendered.append_raw_lxc(target, &hook.to_string());
+    }
+}
+
+/// Each card gets a new MAC address. A member that guards the old one would drop the new workload's frames too.
+fn private(rendered: &mut Rendered, spec: &AppSpec, cards: &Cards) -> [Hook; 2] {
+    let mut announced = Vec::new();
+    for (index, card) in cards.private.iter().enumerate() {
+        let name = format!("{PRIVATE_INTERFACE}{index}");
+        // With a prefix, Incus skips DHCP. It accepts one only for an OCI container.
+        let address = if spec.image.is_oci() {
+            card.address.to_string()
+        } else {
+            card.address.addr().to_string()
+        };
+        let settings = device([
+            ("type", "nic"),
+            ("name", &name),
+            ("network", &card.bridge),
+            ("ipv4.address", &address),
+            ("ipv6.address", "none"),
+            ("security.mac_filtering", "true"),
+            ("security.ipv4_filtering", "true"),
+            ("security.ipv6_filtering", "true"),
+        ]);
+        rendered
+            .devices
+            .insert(format!("{PRIVATE_DEVICE}{index}"), settings);
+        announced.push(format!("{name}={}", card.address));
+    }
+    let tunnels = Tunnels {
+        mtus: cards
+            .private
+            .iter()
+            .map(|card| (tunnels::id(&card.bridge).to_owned(), card.mtu))
+            .collect(),
+        members: cards.members.clone(),
+    };
+    [tunnels.hook(), announce(&announced, None)]
+}
+
+fn lan(rendered: &mut Rendered, spec: &AppSpec, lan: &Lan, uplink: &Uplink) {
+    let mut card = device([
+        ("type", "nic"),
+        (
+            "nictype",
+            if uplink.is_bridge {
+                "bridged"
+            } else {
+                "macvlan"
+            },
+        ),
+        ("parent", &uplink.name),
+        ("hwaddr", &lan.mac_of(&spec.name).to_string()),
+    ]);
+    if spec.workload.kind == Kind::Container {
+        card.extend(device([("name", LAN_INTERFACE)]));
+    }
+    if uplink.is_bridge {
+        let settings = [
+            ("ipv4.address", lan.address.map(|one| one.to_string())),
+            ("ipv4.gateway", lan.gateway.map(|one| one.to_string())),
+            ("ipv6.address", lan.ipv6_address.map(|one| one.to_string())),
+        ];
+        card.extend(
+            settings
+                .into_iter()
+                .filter_map(|(key, value)| Some((key.to_owned(), value?))),
+        );
+    }
+    rendered.devices.insert(LAN_DEVICE.to_owned(), card);
+    rendered.config.extend(
+        lan.address
+            .map(|one| (LAN_ADDRESS.to_owned(), one.addr().to_string())),
+    );
+    let default = lan.gateway.map(IpAddr::from).filter(|_| lan.dns.is_empty());
+    let servers = Vec::from_iter(lan.dns.iter().chain(&default).map(ToString::to_string));
+    if !servers.is_empty() {
+        rendered
+            .config
+            .entry(NAME_SERVERS.to_owned())
+            .or_insert(servers.join(","));
+    }
+}
+
+fn lan_hooks(spec: &AppSpec, lan: &Lan, uplink: &Uplink) -> [Hook; 2] {
+    // Most LANs have no DHCPv6, for which each start would wait five seconds. SLAAC needs no client.
+    let configure = Hook::new(Event::PreStart)
+        .set("name", spec.hostname().unwrap_or_default())
+        .set("versions", if lan.address.is_some() { "4 6" } else { "6" })
+        .run(Script::ENTER_NETWORK_FOLDER)
+        .run(Script::CONFIGURE_DHCP);
+    // Incus sets static addresses only on a bridged card.
+    let addresses = [
+        lan.address.map(|one| one.to_string()),
+        lan.ipv6_address.map(|one| one.to_string()),
+    ];
+    let missing = addresses
+        .into_iter()
+        .flatten()
+        .filter(|_| !uplink.is_bridge);
+    let cards = Vec::from_iter(
+        missing
+            .map(|address| format!("{LAN_INTERFACE}={address}"))
+            .chain([LAN_INTERFACE.to_owned()]),
+    );
+    let mut start = announce(&cards, lan.gateway.filter(|_| !uplink.is_bridge));
+    if lan.address.is_none() {
+        start = start
+            .run(Script::ENTER_NETWORK_FOLDER)
+            .run(Script::RETRY_DHCP);
+    }
+    [configure, start]
+}
+
+fn announce(cards: &[String], gateway: Option<Ipv4Addr>) -> Hook {
+    Hook::new(Event::StartHost)
+        .set("cards", &cards.join(" "))
+        .set(
+            "gateway",
+            &gateway.map(|one| one.to_string()).unwrap_or_default(),
+        )
+        .run(Script::ANNOUNCE_CARDS)
+}
+
+fn device<const N: usize>(settings: [(&str, &str); N]) -> Device {
+    settings
+        .map(|(key, value)| (key.to_owned(), value.to_owned()))
+        .into()
+}

@@ -1,0 +1,91 @@
+//! Renders what becomes of the cards of a workload's profiles, its resolver, and its use of another app's network.
+
+use std::collections::BTreeSet;
+
+use domain_fleet::observation::Link;
+use domain_fleet::observation::attachment::Attachment;
+use domain_spec::app::device::Devices;
+use domain_spec::app::networking::STACK_INTERFACE;
+use domain_spec::app::oci::raw_lxc;
+use domain_spec::app::{AppSpec, AppType, Kind};
+use domain_spec::hook::{Event, Hook, Script};
+
+use super::{Rendered, Target, autostart, hosts};
+use crate::networking::hairpin;
+
+/// Only the owner of a network may mount its sysfs, set its sysctls and run DHCP. An empty value clears what Incus has set.
+const WITHOUT_OWN_NETWORK: &str =
+    "lxc.mount.auto =\nlxc.mount.auto = proc:rw\nlxc.sysctl =\nlxc.hook.start-host =";
+
+fn cards(rendered: &Rendered, target: &Target) -> Devices {
+    let mut all = target.profile_devices.clone();
+    all.extend(rendered.devices.clone());
+    all.retain(|_, device| device.get("type").is_some_and(|kind| kind == "nic"));
+    all
+}
+
+/// Removes the profiles' cards from an app with `lan` or `network_of`. An app on the LAN keeps one for its stack.
+pub(super) fn replace_profile_cards(rendered: &mut Rendered, spec: &AppSpec, target: &Target) {
+    if spec.networking.lan.is_none() && spec.networking.network_of.is_none() {
+        return;
+    }
+    let mut keeps_one = spec.has_profile_card();
+    for (name, mut card) in cards(rendered, target)
+        .into_iter()
+        .filter(|(name, _)| target.profile_devices.contains_key(name))
+    {
+        if keeps_one
+            && Link::of(&name, &card)
+                .is_some_and(|link| target.dhcp_bridges.contains(&link.network))
+        {
+            let settings = [
+                ("name", STACK_INTERFACE),
+                ("ipv4.gateway", "none"),
+                ("ipv6.gateway", "none"),
+            ];
+            card.extend(settings.map(|(key, value)| (key.to_owned(), value.to_owned())));
+            keeps_one = false;
+        } else {
+            card = [("type".to_owned(), "none".to_owned())].into();
+        }
+        rendered.devices.insert(name, card);
+    }
+}
+
+pub(super) fn render(rendered: &mut Rendered, spec: &AppSpec, target: &Target) {
+    if target.forbids_low_level || spec.workload.kind == Kind::Vm || spec.r#type == AppType::Agent {
+        return;
+    }
+    if let Some(app) = &spec.networking.network_of {
+        let lines = format!("{WITHOUT_OWN_NETWORK}\n{}", rendered.raw_lxc(target));
+        let attachment = Attachment {
+            app: app.clone(),
+            ..Attachment::default()
+        };
+        rendered
+            .config
+            .extend([(raw_lxc::KEY.to_owned(), lines), attachment.encode()]);
+        rendered.config.extend(autostart::keys(spec));
+        // When the member shuts down, Incus stops the highest priority first.
+        rendered
+            .config
+            .entry("boot.stop.priority".to_owned())
+            .or_insert("100".to_owned());
+    }
+    let links = cards(rendered, target)
+        .into_iter()
+        .filter_map(|(name, card)| Link::of(&name, &card));
+    let bridges = BTreeSet::from_iter(
+        links
+            .map(|link| link.network)
+            .filter(|name| target.dhcp_bridges.contains(name)),
+    );
+    let resolver = (spec.image.is_oci() && hosts::is_managed(spec, target)).then(|| {
+        Hook::new(Event::StartHost)
+            .run(Script::ENTER_NETWORK_FOLDER)
+            .run(Script::OWN_RESOLVER)
+    });
+    for hook in hairpin::hook(&bridges).into_iter().chain(resolver) {
+        rendered.append_raw_lxc(target, &hook.to_string());
+    }
+}

@@ -1,0 +1,105 @@
+//! Runs start hooks on a member without starting an app.
+
+use core::time::Duration;
+
+use domain_spec::app::Kind;
+use domain_spec::hook::Hook;
+use domain_workloads::networking::tunnels::{self, Tunnels};
+use domain_workloads::networking::{hairpin, hook_runner};
+use domain_workloads::render::Rendered;
+use incus::instance::{self, InstancePost, Source};
+use tokio::time::sleep;
+
+use super::machine;
+use crate::app::preflight;
+use crate::app::rollout::execute;
+use crate::context::Context;
+use crate::context::fence::Fence;
+use crate::error::{Error, ignore_not_found};
+use crate::logs::lxc;
+use crate::observe;
+use crate::service::on;
+
+/// How long a run waits for the runner of another process, before it takes that for a leftover.
+const RUN_TIME: Duration = Duration::from_secs(15);
+
+/// Loads the tunnels and the tables that the running workloads of a member need.
+pub async fn reload(context: &Context, member: &Option<String>) -> Result<(), Error> {
+    let (facts, listing) = tokio::try_join!(
+        preflight::facts(&context.cluster),
+        observe::list(&context.cluster)
+    )?;
+    let links = listing.nics.values().flat_map(|nics| &nics.links);
+    let bridges = links
+        .map(|link| link.network.clone())
+        .filter(|name| facts.dhcp_bridges.contains(name))
+        .collect();
+    let tunnels = Tunnels::on_member(member, &listing.instances, tunnels::members(&listing.urls));
+    let hooks = Vec::from_iter(
+        hairpin::hook(&bridges)
+            .into_iter()
+            .chain(tunnels.map(|one| one.hook())),
+    );
+    if hooks.is_empty() || facts.forbids_low_level() {
+        return Ok(());
+    }
+    run(&Fence::new(context), member, &hooks).await
+}
+
+pub(crate) async fn run(
+    fence: &Fence<'_>,
+    member: &Option<String>,
+    hooks: &[Hook],
+) -> Result<(), Error> {
+    let (cluster, machine) = (fence.cluster(), machine(member));
+    let _only_runner = cluster
+        .reads
+        .networking
+        .runners
+        .of(machine)
+        .lock_owned()
+        .await;
+    let name = &hook_runner::name(machine);
+    let Rendered {
+        description,
+        config,
+        devices,
+        profiles,
+        ..
+    } = hook_runner::render(machine, hooks, &*preflight::known_facts(cluster).await?);
+    let post = InstancePost {
+        description,
+        config,
+        devices,
+        profiles,
+        ..InstancePost::new(name, Source::Empty)
+    };
+    let create = || fence.finish(on(instance::create(&cluster.project, &post), member));
+    // An agent that has lost its role meanwhile still deletes its runner.
+    let delete = async || {
+        ignore_not_found(
+            cluster
+                .client
+                .finish(instance::delete(&cluster.project, name))
+                .await,
+        )
+    };
+    if let Err(error) = create().await {
+        if !observe::has_any(cluster, core::slice::from_ref(name)).await? {
+            return Err(error);
+        }
+        sleep(RUN_TIME).await;
+        delete().await?;
+        create().await?;
+    }
+    let started = execute::start(fence, name).await;
+    let log = lxc::of_start(cluster, name, Kind::Container).await;
+    delete().await?;
+    match started {
+        Err(error) if !hook_runner::has_finished(&log?) => Err(Error::refused(format!(
+            "the start hooks have failed on {machine}. They need `nft`, `ip`, `bridge` and the kernel's VXLAN: {}",
+            error.describe()
+        ))),
+        _ => Ok(()),
+    }
+}

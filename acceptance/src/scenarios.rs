@@ -34,6 +34,7 @@ pub(crate) mod media;
 mod members;
 pub(crate) mod moves;
 mod network;
+pub(crate) mod networks;
 mod newcomer;
 pub(crate) mod operation;
 mod overtaken;
@@ -129,6 +130,7 @@ pub fn all() -> Vec<Scenario> {
         service::SCENARIOS,
         stacks::SCENARIOS,
         privacy::SCENARIOS,
+        networks::SCENARIOS,
         newcomer::SCENARIOS,
         chores::SCENARIOS,
         jobs::SCENARIOS,

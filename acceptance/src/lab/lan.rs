@@ -19,8 +19,18 @@ pub struct Lan {
 }
 
 impl Lab {
-    /// Starts the DHCP server in the operator's namespace, and adds a macvlan NIC to the `default` profile.
+    /// Starts the DHCP server, and adds a macvlan NIC to the `default` profile.
     pub fn lan(&self) -> Result<Lan> {
+        let lan = self.dhcp_server()?;
+        let card = json!({ "type": "nic", "nictype": "macvlan", "parent": "eth0", "name": "eth0" });
+        let profile = json!({ "devices": { "eth0": card } });
+        self.observer()
+            .request("PATCH", "/1.0/profiles/default", Some(&profile))?;
+        Ok(lan)
+    }
+
+    /// Starts a DHCP server without leases in the operator's namespace.
+    pub fn dhcp_server(&self) -> Result<Lan> {
         let place = self.operators_place()?;
         fs::create_dir_all(&place.directory)?;
         let folder = place.directory.display();
@@ -43,12 +53,7 @@ impl Lab {
             .process_group(0)
             .spawn()
             .context("starting a DHCP server")?;
-        let lan = Lan { server };
-        let card = json!({ "type": "nic", "nictype": "macvlan", "parent": "eth0", "name": "eth0" });
-        let profile = json!({ "devices": { "eth0": card } });
-        self.observer()
-            .request("PATCH", "/1.0/profiles/default", Some(&profile))?;
-        Ok(lan)
+        Ok(Lan { server })
     }
 }
 

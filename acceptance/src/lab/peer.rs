@@ -12,6 +12,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail, ensure};
 use serde_json::Value;
 
+use super::Lab;
 use super::exchange::{Exchange, connect, listen};
 use super::network::ip;
 use super::record::Host;
@@ -44,6 +45,15 @@ exec "$@"
 #[derive(Debug)]
 pub struct Peer {
     place: Host,
+}
+
+impl Lab {
+    /// Starts WireGuard in the operator's namespace, without a configuration.
+    pub fn wireguard(&self) -> Result<Peer> {
+        let peer = Peer::new(self.operators_place()?.clone())?;
+        peer.start()?;
+        Ok(peer)
+    }
 }
 
 impl Peer {

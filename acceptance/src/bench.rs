@@ -14,6 +14,7 @@ mod join;
 mod many;
 mod media;
 mod moves;
+mod networks;
 mod plan;
 mod rollout;
 mod scale;
@@ -71,6 +72,7 @@ const BENCHMARKS: &[(&str, Benchmark)] = &[
     ("media", media::run),
     ("join", join::run),
     ("service", service::run),
+    ("networks", networks::run),
     ("rollout", |context| on_one_server(context, rollout::run)),
     ("upgrade", upgrade::run),
     ("moves", moves::run),

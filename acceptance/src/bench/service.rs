@@ -12,7 +12,9 @@ use crate::scenario::Context;
 use crate::scenarios::service::client::Client;
 use crate::scenarios::service::site::Site;
 
-const MEBIBYTES: u64 = 256;
+pub(super) const MEBIBYTES: u64 = 256;
+
+const ZEROS: &str = "/cgi-bin/zeros";
 
 const ROUNDS: usize = 9;
 
@@ -38,7 +40,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
         ],
     ))?;
     let (service, replica) = (site.client()?, Client::new(&lab, &format!("{own}:80"))?);
-    let rounds = (0..ROUNDS).map(|_| Ok((download(&service)?, download(&replica)?)));
+    let rounds = (0..ROUNDS).map(|_| Ok((download(&service, ZEROS)?, download(&replica, ZEROS)?)));
     let (forwarded, direct): (Vec<_>, Vec<_>) = rounds.collect::<Result<_>>()?;
     let (forwarded, direct) = (median(forwarded), median(direct));
     println!(
@@ -49,8 +51,8 @@ pub(super) fn run(context: &Context) -> Result<()> {
     lab.down()
 }
 
-fn download(client: &Client) -> Result<Duration> {
-    let mut stream = client.download("/cgi-bin/zeros")?.take(MEBIBYTES << 20);
+pub(super) fn download(client: &Client, path: &str) -> Result<Duration> {
+    let mut stream = client.download(path)?.take(MEBIBYTES << 20);
     let began = Instant::now();
     let bytes = io::copy(&mut stream, &mut io::sink())?;
     ensure!(

@@ -2,6 +2,7 @@
 //!
 //! `CHAOS_SEED` draws the events for `CHAOS_MINUTES`, or `CHAOS_EVENTS` names the saved events of an earlier run. The same
 //! events can end differently, because the members run in real time. The crate `judge` decides whether a run holds.
+//! `CHAOS_DB=service` gives PostgreSQL a service address in place of its card on the LAN.
 #![allow(clippy::print_stdout, reason = "the results go to stdout")]
 
 mod advice;

@@ -11,6 +11,7 @@ use super::site::{Site, eventually};
 use super::{SECOND, lock};
 use crate::lab::containers::{self, Container};
 use crate::process;
+use crate::scenarios::exec_in;
 use crate::scenarios::moves::database::client::exchange;
 use crate::scenarios::moves::database::now;
 use crate::scenarios::service::address::WEB;
@@ -64,7 +65,9 @@ impl Site {
             let is_reachable = |container: &&Container| {
                 container.is_of(unit.app())
                     && !self.is_unplugged(container.member)
-                    && container.connect(&self.lab, unit.service().1).is_ok()
+                    && container
+                        .connect(&self.lab, unit.service().1)
+                        .is_ok_and(|stream| container.has_accepted(&stream))
             };
             let mut reachable = Vec::from_iter(running.iter().filter(is_reachable));
             // Only those that answer twice have answered at the same time.
@@ -90,6 +93,7 @@ impl Site {
         if eventually("web answers", || web.get("/version")).is_err() {
             silent.push("web".to_owned());
         }
+        eventually("the private network works", || self.check_names())?;
         for volume in VOLUMES {
             let write = || {
                 let written = self.write(volume);
@@ -102,6 +106,22 @@ impl Site {
             }
         }
         Ok(lock(&self.witness).judge.check_end(&[], &silent)?)
+    }
+
+    /// Checks that each workload on the private network reaches the apps there by name.
+    fn check_names(&self) -> Result<()> {
+        let connect = "for to in 'db 5432' 'notes 80' 'web 80'; do busybox nc -w 3 $to -e /bin/busybox true || exit; done";
+        let observer = self.observer();
+        for app in ["db", "notes", "web"] {
+            for workload in observer
+                .workloads(app)?
+                .iter()
+                .filter(|one| one.is_running())
+            {
+                exec_in(&observer, &workload.name, connect)?;
+            }
+        }
+        Ok(())
     }
 }
 

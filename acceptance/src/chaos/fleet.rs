@@ -1,4 +1,6 @@
 //! The fleet of a chaos run: agents, a web app, PostgreSQL with an automatic failover and backups, and a stack with a standby.
+//!
+//! The stack is isolated, PostgreSQL has a card on the LAN, and both share a private network with the web app.
 
 use std::time::Duration;
 
@@ -127,6 +129,11 @@ impl Configuration {
         let health =
             format!(r#"{{ check = {{ http = {{ port = 80, path = "/version" }} }}, {times} }}"#);
         let nic = format!(r#"devices = {{ eth0 = {{ type = "nic", network = "{NETWORK}" }} }}"#);
+        let private = "private_networks = [homelab_private_network.home.name]";
+        let db_address = match super::setting("CHAOS_DB").as_deref() {
+            Some("service") => format!(r#"service = {{ address = "{DB}", ports = ["5432"] }}"#),
+            _ => format!(r#"lan = {{ address = "{DB}/24", gateway = "10.99.0.2" }}"#),
+        };
         let agent = agent(&format!(
             "  health = {{ {times} }}\n  image_check_interval = \"20s\"\n"
         ));
@@ -135,6 +142,10 @@ impl Configuration {
         let backup = backup("5m", PASSWORD, 1).replace("last = 2", "daily = 7");
         format!(
             r#"{agent}
+resource "homelab_private_network" "home" {{
+  name = "home"
+}}
+
 resource "homelab_app" "web" {{
   name     = "web"
   type     = "generic-stateless"
@@ -143,6 +154,7 @@ resource "homelab_app" "web" {{
   workload = {{ {nic}, environment = {{ REVISION = "{web_revision}" }} }}
   service  = {{ address = "{WEB}", ports = ["80"] }}
   health   = {health}
+  {private}
 }}
 
 resource "homelab_app" "db" {{
@@ -152,11 +164,12 @@ resource "homelab_app" "db" {{
   image     = {{ reference = "docker.io/library/postgres:17" }}
   placement = {{ member = "{db_member}", allow_stop = true }}
   volumes   = {{ data = {{ path = "{DATA}", pool = "{POOL}" }} }}
-  workload  = {{ {nic}, environment = {{ POSTGRES_HOST_AUTH_METHOD = "trust", REVISION = "{db_revision}" }} }}
-  service   = {{ address = "{DB}", ports = ["5432"] }}
+  workload  = {{ environment = {{ POSTGRES_HOST_AUTH_METHOD = "trust", REVISION = "{db_revision}" }} }}
   health    = {{ check = {{ exec = {{ command = ["pg_isready", "-h", "127.0.0.1"] }} }}, {times} }}
   standby   = {{ every = "10s", failover = "auto", max_loss = "{max_loss}s" }}
   snapshot_before_upgrade = true
+  {db_address}
+  {private}
   {backup}
 }}
 
@@ -164,6 +177,7 @@ resource "homelab_stack" "wiki" {{
   name       = "wiki"
   member     = "{wiki_member}"
   allow_stop = true
+  isolated   = true
   volumes    = {{ files = {{ pool = "{POOL}" }} }}
   standby    = {{ every = "2m" }}
   snapshot_before_upgrade = true
@@ -180,6 +194,7 @@ resource "homelab_app" "notes" {{
   workload = {{ {nic}, environment = {{ REVISION = "{wiki_revision}" }} }}
   service  = {{ address = "{NOTES}", ports = ["80"] }}
   health   = {health}
+  {private}
 }}
 
 resource "homelab_app" "viewer" {{

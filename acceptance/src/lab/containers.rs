@@ -64,6 +64,16 @@ impl Container {
         })
     }
 
+    /// Whether the other end of `stream` is in this container. Its successor may have the same address on the LAN.
+    pub(crate) fn has_accepted(&self, stream: &TcpStream) -> bool {
+        let sockets =
+            |file| fs::read_to_string(format!("/proc/{}/net/{file}", self.pid)).unwrap_or_default();
+        stream.local_addr().is_ok_and(|own| {
+            // The state follows the remote port, and 01 means established.
+            (sockets("tcp") + &sockets("tcp6")).contains(&format!(":{:04X} 01 ", own.port()))
+        })
+    }
+
     fn addresses(&self) -> Result<BTreeSet<Ipv4Addr>> {
         let routes = fs::read_to_string(format!("/proc/{}/net/fib_trie", self.pid))?;
         // The kind of a route is on the line after its address.

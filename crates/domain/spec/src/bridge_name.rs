@@ -11,8 +11,8 @@ const STACK_PREFIX: &str = "homelab-s";
 /// The start of the owner that stands for a stack. No name of an app has a dot.
 pub(crate) const STACK_OWNER: &str = "stack.";
 
-/// The start of the name of a private network's bridge. Its firewall matches this.
-const NETWORK_PREFIX: &str = "homelab-n";
+/// The start of the name of a private network's bridge.
+pub const NETWORK_PREFIX: &str = "homelab-n";
 
 const NETWORK_OWNER: &str = "network.";
 

@@ -67,7 +67,16 @@ impl Tunnels {
     pub fn hook(&self) -> Hook {
         let tunnels = Vec::from_iter(self.mtus.iter().map(|(id, mtu)| format!("{id}/{mtu}")));
         let members = Vec::from_iter(self.members.iter().map(ToString::to_string));
-        let mut rules = one_line(include_str!("private.nft"));
+        let bridges = Vec::from_iter(
+            self.mtus
+                .keys()
+                .map(|id| format!("{}{id}", bridge_name::NETWORK_PREFIX)),
+        )
+        .join(", ");
+        let mut rules = format!(
+            "{} add element inet homelab-private bridges {{ {bridges} }};",
+            one_line(include_str!("private.nft"))
+        );
         if !members.is_empty() {
             rules = format!(
                 "{rules} add element inet homelab-private members {{ {} }};",

@@ -54,7 +54,7 @@ pub(super) fn job(run: Conformance) -> Conformance {
     let run = unset
         .into_iter()
         .fold(run, |run, path| run.hint(name, path, [Value::Null]));
-    run.hint(name, "name", ["migrate", "dump", "report", "prune"])
+    run.hint(name, "name", (0..16).map(|number| format!("dump{number}")))
         .hint(name, "stack", ["media"])
         .hint(name, "private_networks", private_networks())
         .hint(name, "schedule", ["30 3 * * *", "@daily"])

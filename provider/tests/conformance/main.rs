@@ -256,6 +256,7 @@ async fn the_provider_keeps_to_every_rule() {
         "homelab_cluster_member",
         "homelab_app",
         "homelab_stack",
+        "homelab_private_network",
         "homelab_job",
         "homelab_device",
         "homelab_device_app",

@@ -155,14 +155,11 @@ fn target() -> ProbeTarget {
     let nic = BTreeMap::from([("type", "nic")].map(map));
     let devices = BTreeMap::from([("eth0".to_owned(), nic)]);
     ProbeTarget {
-        is_from_inside: false,
-        needs_lan_lease: false,
-        addresses: Default::default(),
-        access: Access::Direct,
         name: "web-g1".to_owned(),
         started_at: None,
         exec: ExecOptions::default(),
         nics: Nics::of(&config.map(map).into(), &devices, false),
+        ..ProbeTarget::default()
     }
 }
 

@@ -210,7 +210,7 @@ fn each_damaged_record_blocks_what_could_lose_data_without_it() {
             Some(Blocked::Reboots),
         ),
     ];
-    let reported = "backup.stack-wiki fence.m2 identity restore-test.stack-wiki sync.main trust trust-outdated upload.stack-wiki";
+    let reported = "backup.stack-wiki fence.m2 identity network.web restore-test.stack-wiki sync.main trust trust-outdated upload.stack-wiki";
     let ignored = "failed-output.web history images join.m4 lead lease.m2 notify output.dump run.4f2a status.web voter.m1";
     let reported = reported
         .split(' ')

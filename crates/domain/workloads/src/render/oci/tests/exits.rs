@@ -74,7 +74,7 @@ fn no_hook_uses_the_path_of_the_app() {
             .lines()
             .filter(|line| line.starts_with("lxc.hook")),
     );
-    assert_eq!(hooks.len(), 6);
+    assert_eq!(hooks.len(), 7);
     for hook in hooks {
         assert!(
             hook.contains("-c 'export PATH=/") && !hook.contains("$PATH"),

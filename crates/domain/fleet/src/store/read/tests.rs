@@ -217,13 +217,13 @@ fn secrets_are_found_by_the_revision_that_names_them() {
         let spec = serde_json::to_string(&spec).expect("text");
         Keys::from([(SPEC.to_owned(), spec)])
     };
-    for (number, expected) in [(2, Some(named("second"))), (3, None), (4, None)] {
+    for (number, expected) in [(2, Some(named("hunter2"))), (3, None), (4, None)] {
         let read = fleet(
             "homelab",
             &[
                 profile("app.web.r4", spec(number)),
                 profile("secret.web.r1", secret_keys(&named("one"))),
-                profile("secret.web.r2", secret_keys(&named("second"))),
+                profile("secret.web.r2", secret_keys(&named("hunter2"))),
                 profile("secret.web.r3", damaged.clone()),
             ],
         );
@@ -232,7 +232,7 @@ fn secrets_are_found_by_the_revision_that_names_them() {
         assert!(entry.spec.is_some(), "the document can be read");
         assert_eq!(record.secrets(), expected.as_ref(), "{number}");
         assert_eq!(record.secrets.len(), 3);
-        assert!(!format!("{record:?}").contains("second"));
+        assert!(!format!("{record:?}").contains("hunter2"));
     }
 }
 

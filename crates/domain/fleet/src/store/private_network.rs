@@ -36,7 +36,7 @@ pub struct NetworkRecord {
 impl Record for NetworkRecord {
     const PROFILE: &'static str = Kind::Network.prefix();
     const KEY: &'static str = "user.homelab-ops.network";
-    /// Whoever needs the addresses or the names calls [`Fleet::readable_network`].
+    /// [`Fleet::readable_network`] fails for an unreadable record. Callers use it to get addresses and names.
     const IF_UNREADABLE: IfUnreadable = IfUnreadable::Report;
     type Subject = str;
 }

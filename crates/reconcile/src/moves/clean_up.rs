@@ -8,7 +8,6 @@ use domain_fleet::store::history::EventKind;
 use domain_fleet::volume_copy::{DATA_OF, Role, StoredVolume, is_own_snapshot};
 use domain_protection::autostart;
 use domain_protection::disposal::{Disposal, Occasion, decide};
-use tokio::time::Instant;
 
 use super::mover::Mover;
 use crate::app::rollout::execute;
@@ -17,9 +16,6 @@ use crate::error::Error;
 use crate::protection::disposal;
 use crate::store::history;
 use crate::{observe, protection, volume_copy};
-
-/// A read that takes longer has probably waited for a member that doesn't answer.
-const SLOW_READ: Duration = Duration::from_secs(5);
 
 impl Mover<'_> {
     pub(super) async fn clean_up(&self) -> Result<(), Error> {
@@ -76,12 +72,7 @@ impl Mover<'_> {
 
     /// Deletions need a new read: a request may have waited for a member that was removed meanwhile.
     async fn site_for_clean_up(&self) -> Result<Site, Error> {
-        let started = Instant::now();
-        let mut site = self.site_with_data().await?;
-        // Only the list of instances waits for such a member, so the members and volumes of a slow read are outdated.
-        if started.elapsed() > SLOW_READ {
-            site = self.site_with_data().await?;
-        }
+        let site = self.site_with_data().await?;
         self.record.check_clean_up(&site).map_err(Error::refused)?;
         Ok(site)
     }

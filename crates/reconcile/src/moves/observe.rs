@@ -21,11 +21,12 @@ pub async fn site(cluster: &Cluster, unit: &Unit) -> Result<Site, Error> {
 }
 
 async fn read(cluster: &Cluster, unit: &Unit) -> Result<Site, Error> {
-    let (snapshot, facts, volumes) = tokio::try_join!(
+    let (snapshot, facts) = tokio::try_join!(
         snapshot::read_basic(cluster),
-        preflight::known_facts(cluster),
-        observe::all_custom_volumes(cluster)
+        preflight::known_facts(cluster)
     )?;
+    // The volumes come last. The list of instances waits for a dead member, whose removal meanwhile drops its volumes.
+    let volumes = observe::all_custom_volumes(cluster).await?;
     let (volumes, superseded) = observe::stored::split_superseded(volumes);
     let snapshot = snapshot.with_listed_volumes(&cluster.project, volumes);
     let mut apps = Vec::new();

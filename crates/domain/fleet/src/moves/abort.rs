@@ -6,7 +6,6 @@
 use domain_spec::app::place::Place;
 use domain_spec::value::moment::Moment;
 
-use super::old_data::rescue_set;
 use super::volumes::Rename;
 use super::{MoveRecord, Phase};
 use crate::observation::Workload;
@@ -192,14 +191,8 @@ impl Abort {
     pub fn holders<'a>(&self, site: &'a Site) -> Result<Vec<&'a StoredVolume>, String> {
         let copy = &self.undone.copy;
         let holder = |source: &Source| {
-            let is_retired = |one: &&StoredVolume| {
-                one.is_on(&copy.from) && rescue_set(copy, &source.name, one) == Some(&copy.id)
-            };
             let new = copy.volumes.iter().find(|new| new.name == source.name)?;
-            site.volumes
-                .iter()
-                .find(is_retired)
-                .or(self.undone.old_volume(new, site))
+            self.undone.old_data(new, site)
         };
         let holders: Option<_> = self.record.copy.volumes.iter().map(holder).collect();
         holders.ok_or_else(|| self.undone.no_way_back())

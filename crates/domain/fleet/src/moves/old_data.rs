@@ -1,6 +1,7 @@
 //! Guards the old volumes of an unfinished move. Once the new volumes are lost, they have the only copy of the data.
 
 use super::{MoveRecord, Phase};
+use crate::observation::{Status, Workload};
 use crate::site::Site;
 use crate::store::Fleet;
 use crate::volume_copy::{DATA_OF, ORIGIN, Role, Source, StoredVolume, VolumeCopy};
@@ -32,6 +33,27 @@ impl MoveRecord {
         })
     }
 
+    /// Whether the data can't return to `member`, because a volume has switched and an old one is lost.
+    /// This also holds for the restore that replaces such a move, and so begins on another member.
+    pub(crate) fn has_left(&self, member: &str, site: &Site) -> bool {
+        let sources = || self.copy.volumes.iter();
+        member != self.copy.from
+            || sources().any(|source| self.is_activated(source, site))
+                && sources().any(|source| self.old_data(source, site).is_none())
+    }
+
+    /// Returns the volume on the old member that has the data of `source`, before or after its rename.
+    pub(super) fn old_data<'a>(&self, source: &Source, site: &'a Site) -> Option<&'a StoredVolume> {
+        let copy = &self.copy;
+        let is_retired = |one: &&StoredVolume| {
+            one.is_on(&copy.from) && rescue_set(copy, &source.name, one) == Some(&copy.id)
+        };
+        site.volumes
+            .iter()
+            .find(is_retired)
+            .or(self.old_volume(source, site))
+    }
+
     /// Returns why the move must not go on: a live volume is gone, and its old volume or its copy still has the data.
     pub fn check_not_stranded(&self, site: &Site) -> Result<(), String> {
         let home = self
@@ -58,12 +80,17 @@ impl MoveRecord {
 
     /// Returns why the clean-up must wait: the member with the new volumes may never return.
     pub fn check_clean_up(&self, site: &Site) -> Result<(), String> {
-        match self
-            .committed_copy()
-            .filter(|copy| !site.is_reachable(&copy.to))
-        {
-            Some(copy) => Err(format!("member {} is offline", copy.to)),
-            None => Ok(()),
+        let Some(VolumeCopy { to, .. }) = self.committed_copy() else {
+            return Ok(());
+        };
+        let is_silent =
+            |one: &Workload| one.status == Status::Unknown && one.member.as_ref() == Some(&to);
+        if !site.is_reachable(&to) {
+            Err(format!("member {to} is offline"))
+        } else if site.workloads().any(is_silent) {
+            Err(format!("member {to} doesn't answer"))
+        } else {
+            Ok(())
         }
     }
 

@@ -160,12 +160,17 @@ impl Site {
     }
 
     /// Returns the member whose volumes belong to a stack. A move changes the stack's entry only after it has switched all
-    /// volumes. So if the old member was removed meanwhile, the move knows where the data is.
+    /// volumes. So if the old member or its volumes are lost meanwhile, the move knows where the data is.
     fn member_of_stack(&self, unit: &Unit) -> Option<&str> {
         let member = self.stack(unit)?.member.as_deref()?;
         let is_removed = self.members.iter().all(|one| one.name != member);
-        let moving = self.fleet.moves.get(unit).filter(|_| is_removed);
-        Some(moving.map_or(member, |(_, moving)| moving.home()))
+        let is_locked = self.fleet.stack(unit.name())?.is_locked();
+        match self.fleet.moves.get(unit) {
+            Some((_, moving)) if is_removed || is_locked && moving.has_left(member, self) => {
+                Some(moving.home())
+            }
+            _ => Some(member),
+        }
     }
 
     /// Returns why a snapshot would be incomplete: a declared volume doesn't exist, or is outdated.

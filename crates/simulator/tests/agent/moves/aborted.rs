@@ -1,6 +1,7 @@
 //! Tests of moves that lose their new member after the commit, and of the way back.
 
 use domain_fleet::moves::Phase;
+use domain_fleet::observation::Status;
 use domain_fleet::unit::Unit;
 use domain_protection::moves::RestoreOptions;
 use domain_spec::app::AppType::{GenericExclusive, GenericStateless};
@@ -262,6 +263,20 @@ async fn an_abort_leaves_a_fenced_member_whose_data_becomes_a_rescue_volume_at_i
     sleep(seconds(120)).await;
     expect_back_on_m1(&site).await;
     expect_rescue_on_m2(&site);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_clean_up_waits_for_a_new_member_that_is_silent_but_not_yet_offline() {
+    let site = site(false).await;
+    move_until(&site, Phase::CleaningUp).await;
+    let mut seen = moves::site(&site.cluster, &db()).await.expect("a read");
+    let (_, record) = seen.fleet.moves[&db()].clone();
+    assert_eq!(record.check_clean_up(&seen), Ok(()));
+    seen.apps[0].1.workloads[0].status = Status::Unknown;
+    assert_eq!(
+        record.check_clean_up(&seen),
+        Err("member m2 doesn't answer".to_owned())
+    );
 }
 
 #[tokio::test(start_paused = true)]

@@ -4,7 +4,7 @@ use domain_spec::app::AppType::{GenericExclusive, GenericStateless};
 use incus::file;
 use tokio::time::{Instant, sleep};
 
-use crate::fixtures::stacks::{app, apply_stack, names_in};
+use crate::fixtures::stacks::{app, apply_stack, apply_stack_with, names_in};
 use crate::site::{Site, seconds};
 
 /// Starts a site without agents that has the stack `feeds`, with a database and a stateless app.
@@ -108,4 +108,28 @@ async fn a_stop_that_no_agent_saw_long_after_a_boot_keeps_a_database_off() {
     site.power("db-g0", "stop").await;
     site.deploy("agent", "v1").await;
     site.expect_quiet(700).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn status_asks_for_no_apply_while_an_apply_isolates_the_stack() {
+    let site = feeds().await;
+    site.control.claim_incus_7();
+    let provider = site.provider(None);
+    apply_stack_with(&provider, "feeds", Default::default(), true)
+        .await
+        .expect("a change");
+    let is_change = async || {
+        let mut problems = site.report().await.problems.into_iter();
+        problems
+            .find(|one| one.summary.starts_with("App web is not isolated"))
+            .map(|one| one.is_change)
+    };
+    let mut db = app("db", GenericExclusive, "v1");
+    db.health.min_healthy_time = seconds(60);
+    let (applied, meanwhile) = tokio::join!(site.apply(&db), async {
+        sleep(seconds(30)).await;
+        is_change().await
+    });
+    applied.expect("an isolated app");
+    assert_eq!((meanwhile, is_change().await), (Some(true), Some(false)));
 }

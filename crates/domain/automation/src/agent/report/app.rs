@@ -333,9 +333,10 @@ impl App<'_> {
         found
     }
 
-    /// Reports an app that an apply has left out when it changed `isolated` of the stack.
+    /// Reports an app that no apply has reached since a change of `isolated` of the stack.
     fn isolation_problem(&self) -> Option<Finding> {
-        let stack = self.view.fleet.stack(self.spec.stack.as_deref()?)?;
+        let (fleet, name) = (self.view.fleet, self.spec.stack.as_deref()?);
+        let stack = fleet.stack(name)?;
         let state = match (self.spec.is_isolated, stack.spec.as_ref()?.isolated) {
             (false, true) => "is not isolated, although its stack is",
             (true, false) => "is still isolated, although its stack is not",
@@ -343,7 +344,16 @@ impl App<'_> {
         };
         self.record.stopped().is_none().then(|| {
             let summary = format!("App {} {state}", self.name);
-            Finding::new(summary, "Run `tofu apply` in the app's configuration.")
+            let is_change = fleet.apps_of(name).any(|(app, _)| fleet.is_changing(app));
+            let help = if is_change {
+                "Wait for the rollouts of the stack."
+            } else {
+                "Run `tofu apply` in the app's configuration."
+            };
+            Finding {
+                is_change,
+                ..Finding::new(summary, help)
+            }
         })
     }
 

@@ -132,9 +132,17 @@ impl<'a> App<'a> {
 
     fn is_healthy(&self, workload: &Workload) -> bool {
         workload.status == Status::Running
-            && workload.healthy_since.is_some()
+            && (workload.healthy_since.is_some() || self.is_rolled_back_unchecked(workload))
             && self.seen.health.failure(&workload.name).is_none()
             && !is_cut_off(self.view, workload)
+    }
+
+    /// A rollback restarts the old workload without its health stamp. Without an agent, its earlier trial counts, as after a boot.
+    fn is_rolled_back_unchecked(&self, workload: &Workload) -> bool {
+        matches!(self.record.progress(), store::Progress::Failed(_))
+            && self.record.work.serves(workload)
+            && workload.spec != self.spec.hash()
+            && self.view.fleet.agent().is_none()
     }
 
     /// Counts the declared replicas that have a workload for which `matches` holds.

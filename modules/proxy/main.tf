@@ -27,6 +27,8 @@ locals {
     upstream_roots_path = local.upstream_roots_path
     trusted_proxies     = local.trusted_proxies
     stream_close_delay  = coalesce(var.stream_close_delay, local.can_keep_streams ? "24h" : "0s")
+
+    has_private_networks = try(length(var.private_networks), 0) > 0
     sites = {
       for host, endpoints in var.sites : host => {
         # Sorted, so that another order of the same replicas doesn't reload the proxy.

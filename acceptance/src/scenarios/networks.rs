@@ -9,6 +9,7 @@ mod failover;
 mod household;
 mod lan;
 mod listeners;
+mod mistakes;
 mod one_server;
 pub(crate) mod site;
 mod table;
@@ -38,6 +39,16 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 500,
         tier: Tier::Scenarios,
         run: changes::run,
+    },
+    Scenario {
+        name: "mistakes_with_networks_are_explained",
+        proves: "One plan refuses a doubled alias, an unknown network or app, and too many replicas. The proxy explains a \
+                 wrong name. A renamed app keeps its alias, and an app is not down after a rollback.",
+        group: GROUP,
+        needs: &[Need::Images],
+        seconds: 160,
+        tier: Tier::Scenarios,
+        run: mistakes::run,
     },
     Scenario {
         name: "a_blocked_tunnel_is_reported",

@@ -170,3 +170,28 @@ fn the_client_starts_after_its_vpn_at_a_boot() {
         assert_eq!(power_log(site), RESTART[2..]);
     });
 }
+
+#[test]
+fn a_start_of_the_client_is_refused_while_its_vpn_is_stopped() {
+    with_apps(false, async |site| {
+        power::run(site, Action::Stop, "vpn").await.expect("a stop");
+        power_log(site);
+        for action in [Action::Start, Action::Restart] {
+            let refusal = power::run(site, action, "client")
+                .await
+                .expect_err("no network")
+                .describe();
+            assert!(refusal.contains("`homelabctl start vpn`"), "{refusal}");
+        }
+    });
+}
+
+#[test]
+fn the_client_of_a_destroyed_vpn_stays_off_and_is_reported() {
+    with_apps(true, async |site| {
+        site.destroy("vpn").await.expect("a destroy");
+        assert_eq!(power_log(site), RESTART[..2]);
+        site.expect_reported("App client uses the network of app vpn, which is destroyed")
+            .await;
+    });
+}

@@ -175,3 +175,18 @@ fn a_network_that_is_destroyed_while_in_use_goes_with_its_last_app() {
         networks::create(&site.control, &site.person()).await;
     });
 }
+
+#[test]
+fn an_app_that_leaves_the_network_loses_its_name() {
+    play(async {
+        let site = db_and_web().await;
+        let addresses = || hosts(&site.control, &["web"])[0].resolve("db").len();
+        assert_eq!(addresses(), 1);
+        let alone = AppSpec {
+            networking: Default::default(),
+            ..pinned("db", "m1")
+        };
+        site.apply(&alone).await.expect("a change");
+        assert_eq!(addresses(), 0);
+    });
+}

@@ -179,8 +179,7 @@ fn a_start_of_the_client_is_refused_while_its_vpn_is_stopped() {
         for action in [Action::Start, Action::Restart] {
             let refusal = power::run(site, action, "client")
                 .await
-                .expect_err("no network")
-                .describe();
+                .expect_err("no network");
             assert!(refusal.contains("`homelabctl start vpn`"), "{refusal}");
         }
     });

@@ -1,5 +1,8 @@
 //! Tests an apply that is paused, as by a closed laptop, and resumes after another apply has changed the same app.
 
+use std::io;
+use std::os::unix::net::UnixStream;
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail, ensure};
@@ -7,10 +10,10 @@ use rustix::process::Signal;
 
 use super::{App, exclusive, expect_serving, provider_for};
 use crate::lab::{VERSION_1, VERSION_2};
-use crate::process;
 use crate::scenario::{Context, Scenario, Tier};
 use crate::watch::watch;
 use crate::workspace::{RunningCommand, Workspace};
+use crate::{http, process};
 
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
@@ -68,7 +71,7 @@ fn creates(context: &Context) -> Result<()> {
             Ok(names.iter().any(|one| one == after))
         };
         let ((), seen) = watch(&observer, name, || {
-            let paused = Paused::when(slow.start_apply()?, is_there)?;
+            let paused = Paused::when(slow.start_apply()?, observer.socket(), is_there)?;
             fast.apply()?.succeeded()?;
             paused.resume()?.wait()?.failed()?.says(FASTER)?;
             Ok(())
@@ -95,7 +98,7 @@ fn within_a_stop(context: &Context) -> Result<()> {
     declare(context, &slow, Kind::Exclusive, name, VERSION_2)?;
     let is_down = || Ok(!observer.workloads(name)?.iter().any(|one| one.is_running()));
     let ((), seen) = watch(&observer, name, || {
-        let paused = Paused::when(slow.start_apply()?, is_down)?;
+        let paused = Paused::when(slow.start_apply()?, observer.socket(), is_down)?;
         fast.apply()?.succeeded()?;
         let before = expect_serving(&observer, name, 1, VERSION_1)?;
         paused.resume()?.wait()?.failed()?.says(FASTER)?;
@@ -150,6 +153,7 @@ impl Paused {
     /// Stops the apply's provider with SIGSTOP as soon as `is_so` returns true.
     pub(super) fn when(
         mut apply: RunningCommand,
+        socket: &Path,
         mut is_so: impl FnMut() -> Result<bool>,
     ) -> Result<Paused> {
         let give_up_at = Instant::now() + LONGEST;
@@ -164,16 +168,32 @@ impl Paused {
         }
         let mut provider = process::with_descendants(&[apply.pid()]);
         provider.retain(|pid| *pid != apply.pid());
-        for pid in &provider {
-            process::signal(*pid, Signal::STOP);
+        let paused = Paused { apply, provider };
+        paused.signal(Signal::STOP);
+        // A provider that is paused between a connect and its request keeps Incus from accepting others on the socket.
+        while let Err(error) = ask_incus(socket) {
+            paused.signal(Signal::CONT);
+            ensure!(Instant::now() < give_up_at, "Incus doesn't answer: {error}");
+            std::thread::sleep(SHORT);
+            paused.signal(Signal::STOP);
         }
-        Ok(Paused { apply, provider })
+        Ok(paused)
     }
 
     pub(super) fn resume(self) -> Result<RunningCommand> {
-        for pid in &self.provider {
-            process::signal(*pid, Signal::CONT);
-        }
+        self.signal(Signal::CONT);
         Ok(self.apply)
     }
+
+    fn signal(&self, signal: Signal) {
+        for pid in &self.provider {
+            process::signal(*pid, signal);
+        }
+    }
+}
+
+fn ask_incus(socket: &Path) -> io::Result<()> {
+    let stream = UnixStream::connect(socket)?;
+    stream.set_read_timeout(Some(Duration::from_secs(3)))?;
+    http::ask(stream, ("GET", "/"), &[], &[]).map(drop)
 }

@@ -43,7 +43,7 @@ pub(super) fn interrupted(context: &Context) -> Result<()> {
         declare(VERSION_1)?;
         workspace.apply()?.succeeded()?;
         declare(VERSION_2)?;
-        let paused = Paused::when(workspace.start_apply()?, || {
+        let paused = Paused::when(workspace.start_apply()?, observer.socket(), || {
             Ok(match after {
                 After::Publishing => observer
                     .profile_names("homelab")?

@@ -11,7 +11,7 @@ use domain_workloads::networking::{hairpin, tunnels};
 
 use super::FIRST_RETRY;
 
-/// Returns the port of each table that the running workloads of a member need.
+/// Returns the port of each table that the running workloads of a member have loaded, or need.
 pub fn probe_ports(view: &FleetView<'_>, member: &Option<String>) -> BTreeSet<u16> {
     let mut ports = BTreeSet::new();
     for seen in view.apps.values() {
@@ -20,16 +20,15 @@ pub fn probe_ports(view: &FleetView<'_>, member: &Option<String>) -> BTreeSet<u1
             .iter()
             .filter(|one| one.member == *member && one.status == Status::Running)
         {
-            if seen
-                .nics
-                .get(&workload.name)
-                .is_some_and(|nics| !nics.private_addresses.is_empty())
-            {
+            let nics = seen.nics.get(&workload.name);
+            if nics.is_some_and(|nics| !nics.private_addresses.is_empty()) {
                 ports.insert(tunnels::PORT);
             }
-            if seen.service_state.as_ref().is_some_and(|state| {
+            // A workload of an earlier release has no hook for its service.
+            let has_service = seen.service_state.as_ref().is_some_and(|state| {
                 state.rules().next().is_some() && !state.is_on_own_bridge(seen, &workload.name)
-            }) {
+            });
+            if has_service || nics.is_some_and(|nics| nics.loads_hairpin) {
                 ports.insert(hairpin::PROBE_PORT);
             }
         }

@@ -1,12 +1,13 @@
 //! Decides how a snapshot of all volumes of a unit is taken.
 
 use core::time::Duration;
+use std::collections::BTreeMap;
 
 use domain_fleet::data::Workloads;
 use domain_fleet::data::point::{Point, PointKind};
 use domain_fleet::data::snapshot::{RESERVE, prefix};
 use domain_fleet::facts::PoolSpace;
-use domain_fleet::observation::{ListedInstance, Observation, Power, Status};
+use domain_fleet::observation::{ListedInstance, Observation, Power, Status, Workload};
 use domain_fleet::site::Site;
 use domain_fleet::unit::Unit;
 use domain_fleet::volume_copy::{Source, StoredVolume, is_copy_on_write};
@@ -84,18 +85,39 @@ pub fn writers(site: &Site) -> Workloads {
 }
 
 /// Returns why the snapshots may be torn: a workload has started or was thawed while they were taken.
-pub fn check_frozen(writers: &Workloads, instances: &[ListedInstance]) -> Result<(), String> {
-    let writes = |one: &&ListedInstance| {
-        one.power == Power::Running
-            && one
-                .config
-                .as_ref()
-                .and_then(|config| config.get(key::APP))
-                .is_some_and(|app| writers.contains_key(app))
+///
+/// `site` is from before the freeze of the workloads `frozen`, and `instances` are from after the snapshots.
+pub fn check_frozen(
+    site: &Site,
+    frozen: &[String],
+    instances: &[ListedInstance],
+) -> Result<(), String> {
+    let apps = BTreeMap::from_iter(
+        with_volumes(site)
+            .chain(&site.jobs)
+            .map(|(app, seen)| (app, seen)),
+    );
+    let has_started = |one: &&ListedInstance| {
+        let app = one.config.as_ref().and_then(|config| config.get(key::APP));
+        app.and_then(|app| apps.get(app)).is_some_and(|before| {
+            let is_same_start =
+                |old: &Workload| old.name == one.name && old.started_at == one.started_at;
+            one.power == Power::Running
+                || one.ever_started && !before.workloads.iter().any(is_same_start)
+        })
     };
-    instances.iter().find(writes).map_or(Ok(()), |one| {
-        Err(format!("workload {} has run during the snapshot", one.name))
-    })
+    // Incus thaws a workload before it stops it, so a stopped one may have written too.
+    let is_frozen = |name: &String| {
+        instances
+            .iter()
+            .any(|one| one.name == *name && one.power == Power::Other && one.config.is_some())
+    };
+    let mut others = instances.iter().filter(|one| !frozen.contains(&one.name));
+    let started = others.find(has_started).map(|one| &one.name);
+    match started.or_else(|| frozen.iter().find(|name| !is_frozen(name))) {
+        Some(name) => Err(format!("workload {name} may have run during the snapshot")),
+        None => Ok(()),
+    }
 }
 
 /// Returns why a pool on `member` has no room for a snapshot, or for `copies` full copies of the data.

@@ -3,8 +3,9 @@
 use core::time::Duration;
 
 use domain_fleet::data::{Freeze, Workloads};
+use domain_fleet::site::Site;
 use domain_fleet::unit::Unit;
-use domain_protection::snapshot::{FREEZE_HEARTBEAT, FREEZE_TIMEOUT, check_frozen};
+use domain_protection::snapshot::{FREEZE_HEARTBEAT, FREEZE_TIMEOUT, check_frozen, writers};
 use futures_util::future::{BoxFuture, join_all};
 use incus::instance::{self, Action};
 use tokio::time::{Instant, sleep, timeout};
@@ -18,21 +19,26 @@ use crate::observe;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Runs `work` while `writers` are frozen. Fails if a workload may have written meanwhile.
+/// Runs `work` while the writers of `site` are frozen. Fails if a workload may have written meanwhile.
 pub(super) async fn around(
     context: &Context,
     unit: &Unit,
     holder: &str,
-    writers: &Workloads,
+    site: &Site,
     work: BoxFuture<'_, Result<(), Error>>,
 ) -> Result<(), Error> {
+    let writers = &writers(site);
     let frozen = lock(context, unit, holder, writers).await?;
     let began = Instant::now();
     let paused = async {
-        set_all(context, writers, Action::Freeze).await?;
+        let held = set_all(context, writers, Action::Freeze).await?;
         work.await?;
-        check_frozen(writers, &observe::list(&context.cluster).await?.instances)
-            .map_err(Error::refused)
+        check_frozen(
+            site,
+            &held,
+            &observe::list(&context.cluster).await?.instances,
+        )
+        .map_err(Error::refused)
     };
     let result = tokio::select! {
         biased;
@@ -43,7 +49,7 @@ pub(super) async fn around(
     let thawed = retry_transient(|| set_all(context, &frozen, Action::Unfreeze)).await;
     // Keep the lock if a freeze may still arrive. The agent then thaws again.
     if thawed.is_err() || result.as_ref().is_err_and(Error::is_unanswered) {
-        return result.and(thawed);
+        return result.and(thawed.map(drop));
     }
     let was_held = record::update(context, unit, |record| {
         record.record_freeze_time(took, clock::now());
@@ -154,12 +160,17 @@ async fn heartbeat(context: &Context, unit: &Unit, holder: &str) {
 }
 
 /// Freezes or thaws workloads. Treats a workload that has stopped, or is in that state already, as success.
-async fn set_all(context: &Context, workloads: &Workloads, action: Action) -> Result<(), Error> {
+/// Returns the names of those that are in that state now.
+async fn set_all(
+    context: &Context,
+    workloads: &Workloads,
+    action: Action,
+) -> Result<Vec<String>, Error> {
     let (fence, cluster) = (&Fence::new(context), &context.cluster);
-    let unwanted = if action == Action::Freeze {
-        "Running"
+    let (wanted, unwanted) = if action == Action::Freeze {
+        ("Frozen", "Running")
     } else {
-        "Frozen"
+        ("Running", "Frozen")
     };
     let set = |name: String| async move {
         let Err(error) = fence
@@ -172,15 +183,15 @@ async fn set_all(context: &Context, workloads: &Workloads, action: Action) -> Re
             ))
             .await
         else {
-            return Ok(());
+            return Ok(Some(name));
         };
         match cluster
             .client
             .send(instance::state(&cluster.project, &name))
             .await
         {
-            Ok(state) if state.status != unwanted => Ok(()),
-            Err(gone) if gone.is_not_found() => Ok(()),
+            Ok(state) if state.status != unwanted => Ok((state.status == wanted).then_some(name)),
+            Err(gone) if gone.is_not_found() => Ok(None),
             _ => Err(error),
         }
     };
@@ -188,5 +199,6 @@ async fn set_all(context: &Context, workloads: &Workloads, action: Action) -> Re
     join_all(names.into_iter().map(set))
         .await
         .into_iter()
+        .filter_map(Result::transpose)
         .collect()
 }

@@ -150,14 +150,7 @@ impl Subject {
         }
         .boxed();
         if needs_freeze(&self.site, &self.volumes) {
-            freeze::around(
-                context,
-                unit,
-                name,
-                &domain_protection::snapshot::writers(&self.site),
-                take_all,
-            )
-            .await
+            freeze::around(context, unit, name, &self.site, take_all).await
         } else {
             take_all.await
         }

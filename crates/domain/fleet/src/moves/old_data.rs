@@ -37,7 +37,7 @@ impl MoveRecord {
     /// This also holds for the restore that replaces such a move, and so begins on another member.
     pub(crate) fn has_left(&self, member: &str, site: &Site) -> bool {
         let sources = || self.copy.volumes.iter();
-        member != self.copy.from
+        self.owns_apps() && member != self.copy.from
             || sources().any(|source| self.is_activated(source, site))
                 && sources().any(|source| self.old_data(source, site).is_none())
     }

@@ -44,7 +44,7 @@ impl Catalog {
         // A move that waits has not recorded its copy yet. The restore does that.
         let moving = site.fleet.moves.get(unit);
         let orphan = moving
-            .and_then(|(_, moving)| moving.orphaned_copy(site))
+            .and_then(|(_, moving)| moving.surviving_data(site))
             .filter(|orphan| recorded.clone().all(|(_, one)| one.id != orphan.id));
         let selected = recorded
             .chain(orphan.iter().map(|point| (unit, point)))

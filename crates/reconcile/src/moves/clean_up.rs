@@ -46,7 +46,8 @@ impl Mover<'_> {
             }
         }
         let mut site = self.site_for_clean_up().await?;
-        if disposal::keep_orphaned_copy(&self.context, &self.record, &site).await? {
+        if let Some(point) = self.record.orphaned_copy(&site) {
+            disposal::keep_as_rescue(&self.context, &self.record.unit, &point).await?;
             site = self.site().await?;
         }
         let disposal_of = |volume: &StoredVolume, site: &Site| {

@@ -1,7 +1,7 @@
 //! Deletes or keeps the copies of a unit's data, as `domain_protection::disposal` decides.
 
-use domain_fleet::moves::MoveRecord;
-use domain_fleet::site::Site;
+use domain_fleet::data::point::Point;
+use domain_fleet::unit::Unit;
 use domain_fleet::volume_copy::StoredVolume;
 use domain_protection::disposal::Disposal;
 
@@ -23,18 +23,14 @@ pub(crate) async fn execute(
     }
 }
 
-/// Records the copy of a move as a rescue point, if its original is lost. Returns whether it is.
-pub(crate) async fn keep_orphaned_copy(
+/// Records data of a move as a rescue point, so that a restore can use it.
+pub(crate) async fn keep_as_rescue(
     context: &Context,
-    moving: &MoveRecord,
-    site: &Site,
-) -> Result<bool, Error> {
-    let Some(point) = moving.orphaned_copy(site) else {
-        return Ok(false);
-    };
-    Box::pin(record::update(context, &moving.unit, |record| {
-        record.add_rescue(&point)
+    unit: &Unit,
+    point: &Point,
+) -> Result<(), Error> {
+    Box::pin(record::update(context, unit, |record| {
+        record.add_rescue(point)
     }))
-    .await?;
-    Ok(true)
+    .await
 }

@@ -107,7 +107,7 @@ pub async fn run(
             }
         }
         let (site, record) = plan(context, unit, point, options).await?;
-        keep_copy_of_move(context, unit, &site).await?;
+        keep_data_of_move(context, unit, &site).await?;
         moves::begin(context, record, &site.fleet, on_progress).await
     };
     run::with_heartbeat(&context.cluster, Box::pin(restoring)).await
@@ -140,7 +140,7 @@ pub(super) async fn fail_over(context: &Context, unit: &Unit) -> Result<(), Erro
         catalog::forget_lost_copies(context).await?;
     }
     let (site, mut record) = planned?;
-    keep_copy_of_move(context, unit, &site).await?;
+    keep_data_of_move(context, unit, &site).await?;
     if let Some(restore) = &mut record.restore {
         restore.is_automatic = lease.is_some();
     }
@@ -148,10 +148,11 @@ pub(super) async fn fail_over(context: &Context, unit: &Unit) -> Result<(), Erro
     moves::begin(context, record, &snapshot.fleet, &moves::log).await
 }
 
-/// Only the record of a move says which of its snapshots is good, and a restore is about to replace that record.
-async fn keep_copy_of_move(context: &Context, unit: &Unit, site: &Site) -> Result<(), Error> {
-    if let Some((_, moving)) = site.fleet.moves.get(unit) {
-        disposal::keep_orphaned_copy(context, moving, site).await?;
+/// Only the record of a move says which of its snapshots and old volumes are good, and a restore is about to replace that record.
+async fn keep_data_of_move(context: &Context, unit: &Unit, site: &Site) -> Result<(), Error> {
+    let moving = site.fleet.moves.get(unit);
+    if let Some(point) = moving.and_then(|(_, moving)| moving.surviving_data(site)) {
+        disposal::keep_as_rescue(context, unit, &point).await?;
     }
     Ok(())
 }

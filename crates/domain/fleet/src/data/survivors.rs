@@ -119,7 +119,7 @@ impl MoveRecord {
         };
         let mut record = site.fleet.data_of(unit).cloned().unwrap_or_default();
         let replaced_move = site.fleet.moves.get(unit);
-        if let Some(point) = replaced_move.and_then(|(_, moving)| moving.orphaned_copy(site)) {
+        if let Some(point) = replaced_move.and_then(|(_, moving)| moving.surviving_data(site)) {
             record.add_rescue(&point);
         }
         let last = record.last_holders(site, &self.copy.volumes);

@@ -1,4 +1,4 @@
-//! Finds the copy of a move that is the last holder of its data.
+//! Finds the copy or the old volumes of a move that are the last holders of its data.
 
 use super::MoveRecord;
 use super::abort::ABORTED;
@@ -8,6 +8,34 @@ use crate::site::Site;
 use crate::volume_copy::{Source, StoredVolume};
 
 impl MoveRecord {
+    /// Returns the data that only this record knows of. A restore must record it before it replaces the move.
+    pub fn surviving_data(&self, site: &Site) -> Option<Point> {
+        self.orphaned_copy(site)
+            .or_else(|| self.retired_volumes(site))
+    }
+
+    /// Returns the old volumes that a move has renamed, if it can't go on with its new ones.
+    fn retired_volumes(&self, site: &Site) -> Option<Point> {
+        let point_of = |id: &String| {
+            let holder = |old: &Source| {
+                let mut all = site.volumes.iter();
+                all.find(|one| rescue_set(&self.copy, &old.name, one) == Some(id))
+            };
+            let mut volumes = self.copy.volumes.clone();
+            volumes.retain(|old| holder(old).is_some());
+            Some(Point {
+                member: holder(volumes.first()?)?.member.clone(),
+                set: Some(id.clone()),
+                volumes,
+                images: site.fleet.images_of(&self.unit),
+                ..Point::new(id.clone(), PointKind::Rescue, self.since)
+            })
+        };
+        let is_stuck = self.obstacle.is_some() || !site.is_reachable(self.home());
+        let sets = self.retired.iter().chain(&self.deletable);
+        sets.filter(|_| is_stuck).find_map(point_of)
+    }
+
     /// Returns the copy of a move as a rescue point, if the move has lost the volumes that have the same data.
     pub fn orphaned_copy(&self, site: &Site) -> Option<Point> {
         // A destroy deletes the original on purpose.

@@ -1,0 +1,18 @@
+# The old volumes of a move can be restored after a restore has replaced that move, and has failed.
+{"driver":"Zfs","has_auto_failover":false,"has_networks":false,"has_two_volumes":true,"is_pinned":false}
+[{"Seconds":30},{"Move":["Db",{"Target":"Db"}]}]
+[{"Phase":["committed",0]},{"Remove":[{"Target":"Db"},25]}]
+[{"Seconds":21},"FenceConfirm"]
+[{"Seconds":5},{"Abort":"Db"}]
+[{"Request":23},{"Pause":150}]
+[{"Seconds":0},{"Restore":["Db","backup"]}]
+[{"Phase":["copying",15]},"Resume"]
+[{"Request":19},{"PullCable":[{"Source":"Db"},130]}]
+[{"Seconds":3},{"MemberClock":{"ahead":-100,"of":{"Target":"Db"}}}]
+[{"Seconds":3},{"Move":["Db",{"Third":"Db"}]}]
+[{"Phase":["starting",3]},"Kill"]
+[{"Phase":["starting",0]},"CtrlC"]
+[{"Seconds":0},{"OperatorClock":{"ahead":-100}}]
+[{"Seconds":3},{"PowerCut":[{"Source":"Db"},60]}]
+[{"Seconds":21},"FenceConfirm"]
+[{"Phase":["starting",0]},{"PullCable":[{"Third":"Db"},130]}]

@@ -2,6 +2,7 @@
 
 mod copy;
 mod guide;
+mod hard_links;
 mod logs;
 mod memory;
 mod power;
@@ -49,6 +50,15 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 180,
         tier: Tier::Scenarios,
         run: copy::run,
+    },
+    Scenario {
+        name: "cp_keeps_hard_links",
+        proves: "An upload keeps hard links within each volume, and needs their space once. It changes no other name of a file that it replaces. `cp` reports links that it can't keep.",
+        group: "chores",
+        needs: &[Need::Images],
+        seconds: 60,
+        tier: Tier::Scenarios,
+        run: hard_links::run,
     },
     Scenario {
         name: "a_kill_for_lack_of_memory_is_named",

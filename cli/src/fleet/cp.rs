@@ -1,6 +1,7 @@
 //! `homelabctl cp`: copies files and folders between this computer and an app.
 
 mod filesystem;
+mod hard_links;
 mod local;
 mod mounts;
 mod remote;

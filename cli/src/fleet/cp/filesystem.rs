@@ -2,6 +2,7 @@
 
 use std::io::Result;
 
+use super::hard_links::Inode;
 use crate::fleet::files::entry::Entry;
 
 pub(super) trait Filesystem {
@@ -12,7 +13,8 @@ pub(super) trait Filesystem {
     /// Follows links.
     async fn stat(&self, path: &str) -> Result<Entry>;
     async fn lstat(&self, path: &str) -> Result<Entry>;
-    async fn list(&self, path: &str) -> Result<Vec<Entry>>;
+    /// Only an entry with several names has an inode.
+    async fn list(&self, path: &str) -> Result<Vec<(Entry, Option<Inode>)>>;
     async fn read_link(&self, path: &str) -> Result<String>;
     async fn open(&self, path: &str) -> Result<Self::File>;
     /// Returns fewer bytes only at the end of the file.
@@ -24,6 +26,7 @@ pub(super) trait Filesystem {
     async fn close(&self, file: Self::File) -> Result<()>;
     async fn create_folder(&self, path: &str) -> Result<()>;
     async fn create_link(&self, path: &str, target: &str) -> Result<()>;
+    async fn create_hard_link(&self, path: &str, original: &str) -> Result<()>;
     /// Sets the owner, the mode and the time of a file or a folder.
     async fn set_attributes(&self, path: &str, entry: &Entry) -> Result<()>;
     /// Replaces a file or a link at `to`.

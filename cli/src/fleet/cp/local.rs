@@ -6,6 +6,7 @@ use std::io::{self, Read as _, Result, Seek as _, SeekFrom, Write as _};
 use std::os::unix::fs::{self as unix, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
 
 use super::filesystem::Filesystem;
+use super::hard_links::Inode;
 use crate::fleet::files::entry::{Entry, FileType};
 
 pub(super) struct Local;
@@ -23,14 +24,13 @@ impl Filesystem for Local {
         entry(String::new(), &fs::symlink_metadata(path)?)
     }
 
-    async fn list(&self, path: &str) -> Result<Vec<Entry>> {
+    async fn list(&self, path: &str) -> Result<Vec<(Entry, Option<Inode>)>> {
         fs::read_dir(path)?
             .map(|one| {
                 let one = one?;
-                entry(
-                    one.file_name().to_string_lossy().into_owned(),
-                    &one.metadata()?,
-                )
+                let name = one.file_name().to_string_lossy().into_owned();
+                let metadata = one.metadata()?;
+                Ok((entry(name, &metadata)?, shared_inode(&metadata)))
             })
             .collect()
     }
@@ -68,6 +68,10 @@ impl Filesystem for Local {
 
     async fn create_folder(&self, path: &str) -> Result<()> {
         fs::create_dir(path)
+    }
+
+    async fn create_hard_link(&self, path: &str, original: &str) -> Result<()> {
+        fs::hard_link(original, path)
     }
 
     async fn create_link(&self, path: &str, target: &str) -> Result<()> {
@@ -112,6 +116,19 @@ impl Filesystem for Local {
     async fn remove(&self, path: &str) -> Result<()> {
         fs::remove_file(path)
     }
+}
+
+#[cfg(unix)]
+fn shared_inode(metadata: &Metadata) -> Option<Inode> {
+    (metadata.nlink() > 1).then(|| Inode {
+        id: Some((metadata.dev(), metadata.ino())),
+    })
+}
+
+/// On Windows, stable Rust has neither the id of a file nor its number of links.
+#[cfg(not(unix))]
+fn shared_inode(_metadata: &Metadata) -> Option<Inode> {
+    None
 }
 
 fn entry(name: String, metadata: &Metadata) -> Result<Entry> {

@@ -8,6 +8,7 @@ use russh_sftp::client::error::Error;
 use russh_sftp::protocol::{FileAttributes, OpenFlags, StatusCode};
 
 use super::filesystem::Filesystem;
+use super::hard_links::Inode;
 use crate::fleet::files::entry::Entry;
 
 /// A request also waits for the megabytes before it, on a slow uplink.
@@ -42,18 +43,18 @@ impl Filesystem for Remote {
         ))
     }
 
-    async fn list(&self, path: &str) -> Result<Vec<Entry>> {
+    async fn list(&self, path: &str) -> Result<Vec<(Entry, Option<Inode>)>> {
         let (folder, mut entries) = (
             self.0.opendir(path).await.map_err(to_io)?.handle,
             Vec::new(),
         );
         while let Some(batch) = before_end(self.0.readdir(&folder).await)? {
-            entries.extend(
-                batch
-                    .files
-                    .into_iter()
-                    .map(|one| Entry::from_sftp(one.filename, &one.attrs)),
-            );
+            entries.extend(batch.files.into_iter().map(|one| {
+                (
+                    Entry::from_sftp(one.filename, &one.attrs),
+                    shared_inode(&one.longname),
+                )
+            }));
         }
         self.close(folder).await?;
         Ok(entries)
@@ -115,6 +116,10 @@ impl Filesystem for Remote {
         done(self.0.mkdir(path, FileAttributes::empty()).await)
     }
 
+    async fn create_hard_link(&self, path: &str, original: &str) -> Result<()> {
+        done(self.0.hardlink(original, path).await)
+    }
+
     async fn create_link(&self, path: &str, target: &str) -> Result<()> {
         // Like OpenSSH, the server of Incus expects the two paths in the reverse of the standard's order.
         done(self.0.symlink(target, path).await)
@@ -157,6 +162,12 @@ impl Filesystem for Remote {
     async fn remove(&self, path: &str) -> Result<()> {
         done(self.0.remove(path).await)
     }
+}
+
+/// SFTP has no inode numbers. Only the long name, a line as from `ls -l`, has the number of links.
+fn shared_inode(long_name: &str) -> Option<Inode> {
+    let links: u64 = long_name.split_whitespace().nth(1)?.parse().ok()?;
+    (links > 1).then_some(Inode { id: None })
 }
 
 fn done<T>(result: core::result::Result<T, Error>) -> Result<()> {

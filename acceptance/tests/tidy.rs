@@ -20,11 +20,12 @@ const DOMAIN: [(&str, &[&str]); 7] = [
 
 /// The folder of each other crate, and the crates of this workspace that its product code may import. `domain` stands
 /// for all deciding crates.
-const CRATES: [(&str, &[&str]); 15] = [
+const CRATES: [(&str, &[&str]); 16] = [
     ("crates/convert", &["domain"]),
     ("crates/incus", &[]),
     ("crates/judge", &[]),
     ("crates/media", &[]),
+    ("crates/secrets", &[]),
     ("crates/tfplugin", &[]),
     ("crates/tunnel", &[]),
     ("crates/nats", &["domain"]),
@@ -33,7 +34,15 @@ const CRATES: [(&str, &[&str]); 15] = [
     ("crates/status", &["domain"]),
     (
         "provider",
-        &["domain", "incus", "media", "nats", "reconcile", "tfplugin"],
+        &[
+            "domain",
+            "incus",
+            "media",
+            "nats",
+            "reconcile",
+            "secrets",
+            "tfplugin",
+        ],
     ),
     ("agent", &["domain", "incus", "reconcile", "status"]),
     ("device", &["domain", "nats"]),
@@ -46,6 +55,7 @@ const CRATES: [(&str, &[&str]); 15] = [
             "media",
             "nats",
             "reconcile",
+            "secrets",
             "status",
             "tunnel",
         ],

@@ -11,6 +11,7 @@ mod progress;
 mod project;
 #[cfg(test)]
 mod reference;
+mod secret;
 mod shutdown;
 mod state_dir;
 mod tunnel;
@@ -45,6 +46,12 @@ enum Command {
     /// The report on stderr lists what was guessed and what you must still do. After an error, the command writes
     /// nothing. It never overwrites a file, leaves out the secrets that it recognises, and doesn't contact Incus.
     Convert(convert::Convert),
+    /// Edit the encrypted secrets file of the project in this folder
+    ///
+    /// The file `secrets.json` is safe in git. Its passphrase is that of the state, from TF_VAR_state_key or from the
+    /// terminal. The first secret also writes `secrets.tf`, which reads the file.
+    #[command(subcommand)]
+    Secret(secret::Command),
     /// Reach the machines of remote sites through WireGuard, without root
     ///
     /// The command reads a wg-quick file, and runs until Ctrl-C or SIGTERM. It creates no network device, and never runs
@@ -110,6 +117,7 @@ fn run(command: Command) -> Result<ExitCode, Box<dyn Error>> {
         Command::Fleet(command) => return fleet::run(command),
         Command::Convert(arguments) => return convert::run(arguments),
         Command::Tunnel(arguments) => return tunnel::run(&arguments),
+        Command::Secret(command) => secret::run(command)?,
         Command::Completion { shell } => completion(shell)?,
         Command::Cert(Cert::New(new)) => cert::new(&new)?,
         Command::Image(Image::Write(write)) => image::write(&write)?,

@@ -138,6 +138,7 @@ fn table(command: &Command, heading: Option<&str>) -> String {
     let rows: String = command
         .get_arguments()
         .filter(|arg| arg.get_help_heading() == heading && arg.get_id() != "help")
+        .filter(|arg| !arg.is_hide_set())
         .map(row)
         .collect();
     if rows.is_empty() {

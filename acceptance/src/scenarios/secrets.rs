@@ -1,5 +1,7 @@
 //! Tests that an app's secrets reach its workloads, and are stored only in the fleet project.
 
+mod file;
+
 use std::fs;
 
 use anyhow::{Context as _, Result, ensure};
@@ -41,6 +43,26 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 40,
         tier: Tier::Scenarios,
         run: of_machines,
+    },
+    Scenario {
+        name: "a_changed_secret_of_the_file_restarts_only_its_apps",
+        proves: "A plan needs only the passphrase. `homelabctl secret set` restarts the apps of that secret, and a new \
+                 passphrase none. No value reaches the state, a saved plan or another file.",
+        group: "secrets",
+        needs: &[],
+        seconds: 40,
+        tier: Tier::Scenarios,
+        run: file::restarts_its_apps,
+    },
+    Scenario {
+        name: "mistakes_leave_the_secrets_file_unchanged",
+        proves: "A wrong passphrase, a damaged or lost file and a bad command change nothing. Two commands at once \
+                 both keep their secret.",
+        group: "secrets",
+        needs: &[],
+        seconds: 10,
+        tier: Tier::Scenarios,
+        run: file::survives_mistakes,
     },
 ];
 

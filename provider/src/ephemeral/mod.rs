@@ -2,6 +2,8 @@
 
 mod join_token;
 mod keypair;
+mod secrets;
 
 pub(crate) use join_token::JoinToken;
 pub(crate) use keypair::Keypair;
+pub(crate) use secrets::Secrets;

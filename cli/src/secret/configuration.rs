@@ -1,0 +1,112 @@
+//! Finds what the `.tf` files of a folder say about its secrets file.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use super::Result;
+use super::store::FILE;
+use crate::output::plain;
+
+/// The names for the HCL that reads the secrets file. Many projects have a `secrets.tf` with their variables.
+const READER_FILES: [&str; 2] = ["secrets.tf", "secrets_file.tf"];
+
+#[derive(Default)]
+pub(super) struct Configuration {
+    folder: PathBuf,
+    /// The names of the files that use each secret.
+    users: BTreeMap<String, BTreeSet<String>>,
+    has_reader: bool,
+    has_passphrase: bool,
+}
+
+impl Configuration {
+    pub(super) fn read(folder: &Path) -> Result<Self> {
+        let paths = fs::read_dir(folder)?.flatten().map(|entry| entry.path());
+        let files = Vec::from_iter(paths.filter(|path| {
+            path.is_file()
+                && path
+                    .extension()
+                    .is_some_and(|end| end == "tf" || end == "tofu")
+        }));
+        if files.is_empty() && !crate::project::exists(folder) && !folder.join(FILE).exists() {
+            return Err("this folder has no project. Go to the folder of your .tf files, or run `homelabctl init`".into());
+        }
+        let mut configuration = Self {
+            folder: folder.to_owned(),
+            ..Self::default()
+        };
+        for path in files {
+            let name = path.file_name().unwrap_or_default().to_string_lossy();
+            let text = fs::read(&path).map_err(|error| format!("{name} can't be read: {error}"))?;
+            configuration.add(&plain(&name), &String::from_utf8_lossy(&text));
+        }
+        Ok(configuration)
+    }
+
+    fn add(&mut self, file: &str, text: &str) {
+        for line in text
+            .lines()
+            .filter(|line| !line.trim_start().starts_with(['#', '/']))
+        {
+            let words = line.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_');
+            let words = Vec::from_iter(words.filter(|word| !word.is_empty()));
+            self.has_reader |= words.starts_with(&["ephemeral", "homelab_secrets"]);
+            self.has_passphrase |= words.starts_with(&["variable", "state_key"]);
+            for three in words.windows(3) {
+                if let ["local", "secrets" | "secret_versions", name] = *three {
+                    self.users
+                        .entry(name.to_owned())
+                        .or_default()
+                        .insert(file.to_owned());
+                }
+            }
+        }
+    }
+
+    /// Returns the names of the files that use a secret, with commas between them.
+    pub(super) fn users(&self, secret: &str) -> Option<String> {
+        Some(Vec::from_iter(self.users.get(secret)?.iter().cloned()).join(", "))
+    }
+
+    /// Refuses to begin a new secrets file in a project that has lost one. Its apps would get other passwords.
+    pub(super) fn check_uses_no_file(&self) -> Result<()> {
+        if self.has_reader {
+            return Err(format!("{FILE} is missing. Restore it from git. To start without its secrets, delete the .tf file that reads it").into());
+        }
+        Ok(())
+    }
+
+    /// Returns the path and the text of the HCL that reads the secrets file, unless the project has it.
+    pub(super) fn missing_reader(&self) -> Result<Option<(PathBuf, String)>> {
+        if self.has_reader {
+            return Ok(None);
+        }
+        let mut paths = READER_FILES.iter().map(|name| self.folder.join(name));
+        let path = paths
+            .find(|path| path.symlink_metadata().is_err())
+            .ok_or_else(|| {
+                format!(
+                    "the HCL that reads {FILE} needs the name {}. Rename one of these files",
+                    READER_FILES.join(" or ")
+                )
+            })?;
+        let mut text = include_str!("secrets.tf").to_owned();
+        if !self.has_passphrase {
+            text.push_str(include_str!("passphrase.tf"));
+        }
+        Ok(Some((path, text)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_comment_or_a_longer_name_is_no_use_of_a_secret() {
+        let mut configuration = Configuration::default();
+        configuration.add("a.tf", "# local.secrets.old\nx = \"u:${local.secrets.db_2}@\"\ny = local.secret_versions[\"api\"]");
+        assert_eq!(Vec::from_iter(configuration.users.keys()), ["api", "db_2"]);
+    }
+}

@@ -1,0 +1,108 @@
+//! Gets passphrases and values from the environment, the terminal or stdin, and never from an argument.
+
+use std::env;
+use std::io::{self, IsTerminal as _, Read as _};
+use std::path::Path;
+
+use console::Term;
+use secrets::{MAX_VALUE_BYTES, Passphrase};
+
+use super::Result;
+use super::store::FILE;
+
+pub(super) const VARIABLE: &str = "TF_VAR_state_key";
+pub(super) const OLD_VARIABLE: &str = "TF_VAR_old_state_key";
+
+/// The limit of OpenTofu for the state.
+const MIN_PASSPHRASE_BYTES: usize = 16;
+
+pub(super) fn exported(variable: &str) -> Option<String> {
+    env::var(variable).ok().filter(|text| !text.is_empty())
+}
+
+/// Returns the passphrase for the file in `folder`, which may not exist yet.
+pub(super) fn passphrase(folder: &Path) -> Result<Passphrase> {
+    if !folder.join(FILE).exists() {
+        return new_passphrase();
+    }
+    Ok(Passphrase::new(&exported_or_typed(VARIABLE, "Passphrase")?))
+}
+
+pub(super) fn old_passphrase() -> Result<Passphrase> {
+    Ok(Passphrase::new(&exported_or_typed(
+        OLD_VARIABLE,
+        "Old passphrase",
+    )?))
+}
+
+pub(super) fn new_passphrase() -> Result<Passphrase> {
+    let text = exported_or_typed(VARIABLE, "New passphrase, the same as for the state")?;
+    if text.len() < MIN_PASSPHRASE_BYTES {
+        return Err(format!("the passphrase is too short. Put at least {MIN_PASSPHRASE_BYTES} characters into {VARIABLE}").into());
+    }
+    if text != exported_or_typed(VARIABLE, "Repeat it")? {
+        return Err("the two passphrases differ. Try again".into());
+    }
+    Ok(Passphrase::new(&text))
+}
+
+fn exported_or_typed(variable: &str, question: &str) -> Result<String> {
+    match exported(variable) {
+        Some(text) => Ok(text),
+        None if io::stderr().is_terminal() => Ok(ask(question)?),
+        None => Err(format!("{variable} has no passphrase. Run `read -rs {variable} && export {variable}`, and type it").into()),
+    }
+}
+
+fn ask(question: &str) -> io::Result<String> {
+    let terminal = Term::stderr();
+    terminal.write_str(&format!("{question}: "))?;
+    terminal.read_secure_line()
+}
+
+pub(super) fn value(name: &str) -> Result<String> {
+    let mut bytes = Vec::new();
+    if io::stdin().is_terminal() {
+        bytes = ask(&format!("Value of {name}"))?.into_bytes();
+    } else {
+        io::stdin()
+            .take(MAX_VALUE_BYTES as u64 + 1)
+            .read_to_end(&mut bytes)?;
+    }
+    parse_value(&bytes)
+}
+
+fn parse_value(bytes: &[u8]) -> Result<String> {
+    if bytes.len() > MAX_VALUE_BYTES {
+        return Err(secrets::Error::ValueTooLarge.into());
+    }
+    let text = str::from_utf8(bytes).or(Err(
+        "the value is not UTF-8 text. Save it as UTF-8, or encode it with base64",
+    ))?;
+    let text = text.trim_start_matches('\u{feff}');
+    let mut lines = text.lines();
+    match (lines.next(), lines.next()) {
+        // A failed command before the pipe must not erase a password.
+        (None | Some(""), None) => Err("the value is empty, so nothing was changed".into()),
+        (Some(line), None) => Ok(line.to_owned()),
+        _ => Ok(text.to_owned()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_single_line_loses_its_ending() {
+        for (input, value) in [
+            (&b" a b \n"[..], Some(" a b ")),
+            (b"\xef\xbb\xbfa\r\n", Some("a")),
+            (b"a\nb\n", Some("a\nb\n")),
+            (b"\n", None),
+            (b"\xff", None),
+        ] {
+            assert_eq!(parse_value(input).ok().as_deref(), value);
+        }
+    }
+}

@@ -1,0 +1,7 @@
+
+variable "state_key" {
+  description = "The passphrase of secrets.json."
+  type        = string
+  sensitive   = true
+  ephemeral   = true
+}

@@ -1,0 +1,112 @@
+//! Reads and replaces the secrets file. Only encrypted text reaches the disk.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::io::{self, Read as _, Write as _};
+use std::path::{Path, PathBuf};
+
+use secrets::{MAX_FILE_BYTES, Passphrase, SealedFile, Secrets};
+
+use super::configuration::Configuration;
+use super::{Result, input};
+use crate::new_files;
+
+pub(super) const FILE: &str = "secrets.json";
+
+/// The decrypted file. Other commands wait while it exists, so that none loses the change of another.
+pub(super) struct Store {
+    pub(super) secrets: Secrets,
+    saved: Secrets,
+    folder: PathBuf,
+    passphrase: Passphrase,
+    _lock: Option<File>,
+}
+
+impl Store {
+    pub(super) fn open(folder: &Path, passphrase: Passphrase) -> Result<Self> {
+        Self::open_with(folder, passphrase, input::VARIABLE)
+    }
+
+    /// `variable` is where the user sets this passphrase.
+    pub(super) fn open_with(folder: &Path, passphrase: Passphrase, variable: &str) -> Result<Self> {
+        // Windows and some network file systems can't lock a folder.
+        let lock = File::open(folder)
+            .ok()
+            .filter(|folder| folder.lock().is_ok());
+        let secrets = match read(folder)?.map(|file| file.open(&passphrase)) {
+            Some(Err(secrets::Error::WrongPassphrase)) => {
+                return Err(format!("the passphrase doesn't open {FILE}. Check {variable}").into());
+            }
+            Some(opened) => opened?,
+            None => {
+                Configuration::read(folder)?.check_uses_no_file()?;
+                Secrets::default()
+            }
+        };
+        Ok(Self {
+            saved: secrets.clone(),
+            secrets,
+            folder: folder.to_owned(),
+            passphrase,
+            _lock: lock,
+        })
+    }
+
+    /// Writes the file if a secret has changed, and the HCL that reads it if the project lacks that.
+    pub(super) fn save(self) -> Result<()> {
+        let reader = Configuration::read(&self.folder)?.missing_reader()?;
+        if self.secrets != self.saved {
+            self.write()?;
+        }
+        if let Some((path, text)) = reader {
+            new_files::write(&[(path, text.as_bytes())])?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn rekey(self, passphrase: Passphrase) -> Result<()> {
+        Self { passphrase, ..self }.write()
+    }
+
+    fn write(&self) -> Result<()> {
+        let text = self.secrets.seal(&self.passphrase)?;
+        replace(&self.folder.join(FILE), &text)
+            .map_err(|error| format!("{FILE} can't be written: {error}").into())
+    }
+}
+
+/// Leaves either the old or the new file, also after a power cut. Follows a link, and keeps the permissions.
+fn replace(path: &Path, text: &str) -> io::Result<()> {
+    let path = path.canonicalize().unwrap_or_else(|_| path.to_owned());
+    let mut file = tempfile::NamedTempFile::new_in(path.with_file_name("."))?;
+    file.write_all(text.as_bytes())?;
+    if let Ok(old) = fs::metadata(&path) {
+        file.as_file().set_permissions(old.permissions())?;
+    }
+    file.as_file().sync_all()?;
+    file.persist(path)?;
+    Ok(())
+}
+
+/// Returns `None` if the folder has no secrets file.
+pub(super) fn read(folder: &Path) -> Result<Option<SealedFile>> {
+    let mut text = Vec::new();
+    match File::open(folder.join(FILE))
+        .and_then(|file| file.take(MAX_FILE_BYTES as u64 + 1).read_to_end(&mut text))
+    {
+        Ok(_) => Ok(Some(
+            SealedFile::parse(&text).map_err(|error| format!("{FILE}: {error}"))?,
+        )),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(format!("{FILE} can't be read: {error}").into()),
+    }
+}
+
+pub(super) fn names(folder: &Path) -> Result<BTreeSet<String>> {
+    let file = read(folder)?;
+    Ok(file
+        .iter()
+        .flat_map(SealedFile::names)
+        .map(str::to_owned)
+        .collect())
+}

@@ -54,13 +54,14 @@ pub(super) fn run(context: &Context) -> Result<()> {
     shell(&format!("curl --fail {}:9440", site.lab.first().address()))?.says("feeds-miniflux")?;
     shell("sed s/feeds/news/ compose.yaml >news.yaml; homelabctl convert news.yaml --out .; tofu validate; rm news.tf")?.succeeded()?;
 
-    let commit = "git init -q; git add *.tf modules; git -c user.name=a -c user.email=a@example.org commit -qm first";
+    let commit = "git init -q; git add *.tf secrets.json modules; git -c user.name=a -c user.email=a@example.org commit -qm first";
     let sync = format!(
         "homelabctl sync $PWD --name home --once --dir clone --tofu {}",
         context.programs.tofu.display()
     );
-    shell(&format!("{commit}; unset TF_VAR_feeds_password; {sync}"))?.says("TF_VAR_NAME")?;
-    shell(&sync)?.says("commit a `backend` block")?;
+    workspace.write("extra.tf", "variable \"extra\" {}\n")?;
+    shell(&format!("{commit}; rm extra.tf; {sync}"))?.says("TF_VAR_NAME")?;
+    shell(&format!("TF_VAR_extra=set {sync}"))?.says("commit a `backend` block")?;
 
     let [destroy, uninstall, delete_data, remove] = blocks("docs/guides/uninstall.md", "sh")?;
     shell("homelabctl uninstall --delete-data --yes")?

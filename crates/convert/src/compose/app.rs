@@ -7,12 +7,13 @@ use domain_spec::value::name::{self, NAME_LENGTH};
 use super::Result;
 use super::context::Context;
 use super::text::Text;
+use super::variables::secrets_file;
 use crate::hcl::{Attribute, Block, Expr, Names, Object};
 use crate::report::{Diagnostic, Location};
 use crate::yaml::{Fields, Node};
 
 /// The order of the attributes in the result.
-const ORDER: [&str; 14] = [
+const ORDER: &[&str] = &[
     "name",
     "replicas",
     "stack",
@@ -20,11 +21,16 @@ const ORDER: [&str; 14] = [
     "placement",
     "image",
     "service",
+    "lan",
+    "network_of",
+    "private_networks",
+    "private_aliases",
     "workload",
     "volumes",
     "mounts",
     "files",
     "secrets_wo",
+    "secrets_wo_version",
     "health",
     "depends_on",
 ];
@@ -206,14 +212,22 @@ impl<'a> App<'a> {
         }
         self.fields.finish(&mut context.report);
         // The validation above needs these values, and the result leaves them to the defaults.
-        let mut defaults = vec!["type", "secrets_wo_version"];
+        let mut defaults = vec!["type"];
+        match self
+            .body
+            .get("secrets_wo")
+            .and_then(|secrets| secrets_file::version(&secrets.value))
+        {
+            Some(version) => self.body = self.body.with("secrets_wo_version", version),
+            None => defaults.push("secrets_wo_version"),
+        }
         if is_job || self.body.get("stack").is_some() {
             defaults.push("replicas");
         }
         let mut block = Block::new(
             "resource",
             &[r#type, &self.resource],
-            self.body.ordered(&ORDER, &defaults),
+            self.body.ordered(ORDER, &defaults),
         );
         block.comments = self.comments;
         block

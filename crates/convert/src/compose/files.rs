@@ -63,15 +63,8 @@ pub(super) fn from_path(
     let has_secret = has_secret_name(name) || has_secret(text.unwrap_or_default());
     let mut file = match (has_secret, text.is_some()) {
         (true, true) => {
-            context.report.todo(location, "The file has a secret, so OpenTofu reads the original and stores nothing of it. Keep it there, and set a higher `secrets_wo_version` after each change.");
-            Object::default().with(
-                "secret",
-                add_secret(
-                    app,
-                    target,
-                    Expr::Call("file", vec![original(&path, context)]),
-                ),
-            )
+            let content = secret_content(&path, text.unwrap_or_default(), location, context);
+            Object::default().with("secret", add_secret(app, target, content))
         }
         (true, false) => {
             return Err(app.refuse(
@@ -93,6 +86,17 @@ pub(super) fn from_path(
         file.set("mode", "0755");
     }
     Ok(file)
+}
+
+/// Puts the `text` of a file into the secrets file. Without one, OpenTofu reads the original.
+fn secret_content(path: &Path, text: &str, location: &Location, context: &mut Context<'_>) -> Expr {
+    let file = path.file_name().unwrap_or_default().to_string_lossy();
+    if let Some((content, name)) = context.variables.store_file(&file, text, location) {
+        context.report.guess(location, format!("The file has a secret, so all of it goes into the secrets file. To change it, run `homelabctl secret set {name} <FILE`."));
+        return content;
+    }
+    context.report.todo(location, "The file has a secret, so OpenTofu reads the original and stores nothing of it. Keep it there, and set a higher `secrets_wo_version` after each change.");
+    Expr::Call("file", vec![original(path, context)])
 }
 
 /// Whether [`from_path`] accepts a file.

@@ -174,7 +174,7 @@ impl KnownSecrets {
     ) -> Text {
         let text = variables.refresh(text);
         text.replace(self.find(text.as_str()), |secret| {
-            variables.conceal(&secret, "secret", origin)
+            variables.conceal_part(&secret, "secret", origin)
         })
     }
 

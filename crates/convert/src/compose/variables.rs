@@ -1,11 +1,17 @@
 //! The variables of the result: one for each `${…}`, for each secret, and for each value that only the user knows.
 
-use std::collections::HashMap;
+mod declaration;
+pub(super) mod secrets_file;
+
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
+
+pub use secrets_file::Secret;
 
 use super::secrets::is_secret;
 use super::text::{Piece, Text};
-use crate::hcl::{Block, Expr, Names, Object, identifier};
-use crate::report::{Location, Report};
+use crate::hcl::{Expr, Names, identifier};
+use crate::report::Location;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct VariableId(usize);
@@ -20,6 +26,8 @@ struct Variable {
     kind: VariableKind,
     is_secret: bool,
     is_used: bool,
+    /// The other secrets of the input that have the same value, and so use this variable.
+    merged: Vec<(String, Location)>,
 }
 
 #[derive(Debug)]
@@ -45,9 +53,18 @@ pub(super) struct Variables {
     by_input: HashMap<(String, Option<String>), VariableId>,
     by_question: HashMap<String, VariableId>,
     by_secret: HashMap<String, VariableId>,
+    /// The names in the project's secrets file. `None` if the result must not use such a file.
+    stored: Option<Arc<BTreeSet<String>>>,
 }
 
 impl Variables {
+    pub(super) fn new(stored: Option<Arc<BTreeSet<String>>>) -> Self {
+        Self {
+            stored,
+            ..Self::default()
+        }
+    }
+
     /// Puts `prefix` before all names. Call this before the result refers to a variable.
     pub(super) fn set_prefix(&mut self, prefix: String) {
         for variable in &mut self.all {
@@ -98,7 +115,8 @@ impl Variables {
         name: &str,
         origin: &Location,
     ) -> Text {
-        if secret.as_str().is_empty() && secret.variables().next().is_none()
+        let is_part = matches!(kind, VariableKind::Part);
+        if is_part && secret.as_str().is_empty() && secret.variables().next().is_none()
             || self.has_secret(secret)
         {
             return self.refresh(secret);
@@ -109,6 +127,11 @@ impl Variables {
             return self.refresh(secret);
         };
         let known = self.by_secret.get(value).copied();
+        if let Some(id) = known.filter(|_| !is_part) {
+            self.all[id.0]
+                .merged
+                .push((name.to_owned(), origin.clone()));
+        }
         let id = known.unwrap_or_else(|| self.add(name, Some(value), origin, kind));
         self.mark_secret(id);
         self.text(id)
@@ -177,18 +200,14 @@ impl Variables {
         Expr::Template(text.pieces().into_iter().map(part).collect())
     }
 
-    /// Declares the variables that the result uses, and reports those that the user must set.
-    pub(super) fn into_blocks(self, report: &mut Report) -> Vec<Block> {
-        self.all
-            .into_iter()
-            .filter(|variable| variable.is_used)
-            .map(|variable| variable.into_block(report))
-            .collect()
-    }
-
     fn reference(&mut self, id: VariableId) -> Expr {
         self.all[id.0].is_used = true;
-        Expr::Code(format!("var.{}", self.name(id)))
+        let prefix = if self.is_in_file(&self.all[id.0]) {
+            secrets_file::VALUES
+        } else {
+            "var."
+        };
+        Expr::Code(format!("{prefix}{}", self.name(id)))
     }
 
     fn add(
@@ -207,6 +226,7 @@ impl Variables {
             kind,
             is_secret,
             is_used: false,
+            merged: Vec::new(),
         });
         VariableId(self.all.len() - 1)
     }
@@ -214,65 +234,13 @@ impl Variables {
     fn mark_secret(&mut self, id: VariableId) {
         let variable = &mut self.all[id.0];
         variable.is_secret = true;
-        if let Some(value) = variable.value.as_ref().filter(|value| !value.is_empty()) {
+        let is_set = |value: &&String| {
+            !["", "null", "none"]
+                .iter()
+                .any(|word| value.eq_ignore_ascii_case(word))
+        };
+        if let Some(value) = variable.value.as_ref().filter(is_set) {
             self.by_secret.entry(value.clone()).or_insert(id);
         }
-    }
-}
-
-impl Variable {
-    fn into_block(self, report: &mut Report) -> Block {
-        let Self {
-            name,
-            value,
-            origin,
-            kind,
-            is_secret,
-            ..
-        } = self;
-        let r#type = if matches!(kind, VariableKind::SecretMap(_)) {
-            "map(string)"
-        } else {
-            "string"
-        };
-        let mut body = Object::default().with("type", Expr::code(r#type));
-        let set = if is_secret {
-            format!("Export TF_VAR_{name}")
-        } else {
-            format!("Set the variable `{name}`")
-        };
-        match (kind, value) {
-            (VariableKind::Input(_), Some(value)) if !is_secret || value.is_empty() => {
-                body = body.with("default", value)
-            }
-            (VariableKind::Input(input), Some(_)) => report.todo(
-                &origin,
-                format!("{set} with the secret {input}. The converter doesn't copy it."),
-            ),
-            (VariableKind::Part, _) => report.todo(
-                &origin,
-                format!("{set} with only the secret part of this value. The HCL has the rest, around `var.{name}`."),
-            ),
-            (VariableKind::Input(input), None) => {
-                report.todo(&origin, format!("{set}. {input} has no value here."))
-            }
-            (VariableKind::Required(description) | VariableKind::SecretMap(description), _) => {
-                report.todo(&origin, format!("{set}. {description}"));
-                body.set("description", description);
-            }
-            (VariableKind::Optional(description, default), _) => {
-                report.todo(
-                    &origin,
-                    format!("Check the variable `{name}`. {description}"),
-                );
-                body = body
-                    .with("description", description)
-                    .with("default", default);
-            }
-        }
-        if is_secret {
-            body = body.with("ephemeral", true).with("sensitive", true);
-        }
-        Block::new("variable", &[&name], body)
     }
 }

@@ -5,6 +5,7 @@
 mod agent;
 mod backups;
 mod chores;
+mod convert;
 mod copies;
 mod devices;
 mod domain;
@@ -18,6 +19,7 @@ mod networks;
 mod plan;
 mod rollout;
 mod scale;
+mod secrets;
 mod service;
 mod simulated_agent;
 mod size;
@@ -69,6 +71,8 @@ const BENCHMARKS: &[(&str, Benchmark)] = &[
     ("size", size::run),
     ("seeds", |_| domain::seeds()),
     ("decide", |_| domain::decide()),
+    ("secrets", secrets::run),
+    ("convert", convert::run),
     ("media", media::run),
     ("join", join::run),
     ("service", service::run),

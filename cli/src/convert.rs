@@ -1,6 +1,8 @@
 //! `homelabctl convert`: chooses the converter, writes its files, and prints its report.
 
 mod report;
+mod save;
+mod summary;
 
 use std::error::Error;
 use std::io::{self, Write as _};
@@ -8,28 +10,36 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::Args;
-use convert::{Conversion, Report, compose, fleet};
+use convert::compose::{self, Batch, Input, Layout, Options};
+use convert::{Conversion, Report, fleet};
 
 use crate::output::Palette;
-use crate::{new_files, project};
+use crate::project;
+use crate::secret::Import;
 
 #[derive(Args)]
 pub(crate) struct Convert {
-    /// A Compose file, a folder with one, or the folder of a fleet repository
-    path: PathBuf,
-    /// Compose files that change the first one. By default, the `compose.override.yaml` next to a `compose.yaml`
-    overrides: Vec<PathBuf>,
+    /// Compose files, folders of Compose projects, or the folder of a fleet repository. A file overrides the one before
+    /// it, unless it is a whole project with another `name`, or the `compose.yaml` of another folder
+    #[arg(required = true, value_name = "PATH")]
+    paths: Vec<PathBuf>,
     /// Write the HCL and copies of the config files into this folder, instead of printing the HCL. In a project of
     /// `init`, a Compose project becomes one file with its name
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
+    /// Give the project this name. All files then belong to this one project
+    #[arg(long, value_parser = project_name)]
+    name: Option<String>,
+    /// Print the full report of each project, instead of a summary of all
+    #[arg(long)]
+    details: bool,
     /// Also convert the services of this Compose profile; repeatable
     #[arg(long = "profile", value_name = "NAME")]
     profiles: Vec<String>,
     /// Read the values of `${…}` from this file instead of `.env`; repeatable
     #[arg(long = "env-file", value_name = "FILE")]
     env_files: Vec<PathBuf>,
-    /// Leave this service out; repeatable
+    /// Leave this service out; repeatable. Among several projects, `PROJECT/SERVICE` names that of one
     #[arg(long, value_name = "SERVICE")]
     skip: Vec<String>,
     /// Make this service a job, which runs to its end; repeatable
@@ -40,105 +50,144 @@ pub(crate) struct Convert {
     apps: Vec<String>,
 }
 
-pub(crate) fn run(arguments: Convert) -> Result<ExitCode, Box<dyn Error>> {
-    let out = arguments.out.clone();
-    let (conversion, palette) = (convert(arguments)?, Palette::stderr());
-    let conversion = match conversion {
-        Ok(conversion) => conversion,
-        Err(errors) => {
-            writeln!(
-                io::stderr(),
-                "{}Nothing was converted.",
-                report::format(&errors, &palette)
-            )?;
-            return Ok(ExitCode::FAILURE);
-        }
-    };
-    let summary = match out {
-        Some(folder) => {
-            // A project of `init` has its own `versions.tf`.
-            let hcl = conversion
-                .files
-                .iter()
-                .filter(|file| file.name != "versions.tf" || !project::exists(&folder))
-                .map(|file| (folder.join(&file.name), file.text.as_bytes()));
-            let copies = conversion
-                .copies
-                .iter()
-                .map(|copy| (folder.join(&copy.path), copy.content.as_slice()));
-            let files = Vec::from_iter(hcl.chain(copies));
-            new_files::write(&files)?;
-            let written = match &conversion.files[..] {
-                [only] if files.len() == 1 => only.name.clone(),
-                _ => format!("{} files", files.len()),
+type Outcome = Result<ExitCode, Box<dyn Error>>;
+
+pub(crate) fn run(arguments: Convert) -> Outcome {
+    let out = arguments.out.as_deref();
+    match compose::discover(&arguments.paths, arguments.name.is_some()) {
+        Err(errors) => refuse(&errors),
+        Ok(Input::Fleet(folder)) if arguments.has_compose_options() => Err(format!(
+            "{} has no Compose file. A fleet repository takes no other option than --out.",
+            folder.display()
+        )
+        .into()),
+        Ok(Input::Fleet(folder)) => finish_one(fleet::convert(&folder), out, None),
+        Ok(Input::Project(file, overrides)) => {
+            let (options, import) = arguments.options()?;
+            let options = Options {
+                file,
+                overrides,
+                ..options
             };
-            format!(
-                "Wrote {written} to {}. Run `tofu init` and `tofu plan` there.\n",
-                if folder == Path::new(".") {
-                    "this folder".into()
-                } else {
-                    folder.to_string_lossy()
-                }
-            )
+            finish_one(compose::convert(&options), out, import)
         }
-        None => {
-            let texts = Vec::from_iter(conversion.files.iter().map(|file| file.text.as_str()));
-            io::stdout().write_all(texts.join("\n").as_bytes())?;
-            String::new()
+        Ok(Input::Projects(found)) => {
+            let (options, import) = arguments.options()?;
+            match compose::convert_all(found, &options) {
+                Ok(batch) => finish_all(batch, &arguments, import),
+                Err(errors) => refuse(&errors),
+            }
         }
+    }
+}
+
+impl Convert {
+    fn has_compose_options(&self) -> bool {
+        let names = [&self.profiles, &self.skip, &self.jobs, &self.apps];
+        self.name.is_some()
+            || !self.env_files.is_empty()
+            || names.iter().any(|names| !names.is_empty())
+    }
+
+    /// Returns the options without the files, and opens the secrets file of the output folder.
+    fn options(&self) -> Result<(Options, Option<Import>), Box<dyn Error>> {
+        let project = self.out.as_deref().filter(|out| project::exists(out));
+        let import = project.map(Import::open).transpose()?.flatten();
+        let environment = std::env::vars_os()
+            .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
+            .collect();
+        let options = Options {
+            name: self.name.clone(),
+            env_files: self.env_files.clone(),
+            environment,
+            profiles: self.profiles.clone(),
+            skip: self.skip.clone(),
+            jobs: self.jobs.clone(),
+            apps: self.apps.clone(),
+            layout: project.map_or(Layout::Alone, |_| Layout::Shared),
+            out: self.out.clone(),
+            stored_secrets: import.as_ref().map(Import::names),
+            ..Options::default()
+        };
+        Ok((options, import))
+    }
+}
+
+fn project_name(text: &str) -> Result<String, String> {
+    match compose::valid_name(text) {
+        name if name == text => Ok(name),
+        name => Err(format!(
+            "write a short name with lower-case letters, digits and dashes, such as {name}"
+        )),
+    }
+}
+
+fn refuse(errors: &Report) -> Outcome {
+    let errors = report::format(errors, &Palette::stderr());
+    writeln!(io::stderr(), "{errors}Nothing was converted.")?;
+    Ok(ExitCode::FAILURE)
+}
+
+fn finish_one(
+    result: Result<Conversion, Report>,
+    out: Option<&Path>,
+    import: Option<Import>,
+) -> Outcome {
+    let conversion = match result {
+        Ok(conversion) => conversion,
+        Err(errors) => return refuse(&errors),
     };
-    write!(
-        io::stderr(),
-        "{}{summary}",
-        report::format(&conversion.report, &palette)
-    )?;
+    let mut text = report::format(&conversion.report, &Palette::stderr());
+    match out {
+        Some(folder) => text += &save::save(conversion, folder, import, None)?,
+        None => print(&conversion)?,
+    }
+    io::stderr().write_all(text.as_bytes())?;
     Ok(ExitCode::SUCCESS)
 }
 
-/// The outer error is a wrong use of the options.
-fn convert(arguments: Convert) -> Result<Result<Conversion, Report>, String> {
-    let Convert {
-        path,
-        overrides,
-        out,
-        profiles,
-        env_files,
-        skip,
-        jobs,
-        apps,
-    } = arguments;
-    let file = if path.is_dir() {
-        compose::find_file(&path)
+fn finish_all(batch: Batch, arguments: &Convert, import: Option<Import>) -> Outcome {
+    let format = if arguments.details {
+        summary::full
     } else {
-        Some(path.clone())
+        summary::short
     };
-    let Some(file) = file else {
-        let names = profiles.len() + skip.len() + jobs.len() + apps.len();
-        if overrides.len() + env_files.len() + names > 0 {
-            return Err(format!(
-                "{} has no Compose file. A fleet repository takes no other option than --out.",
-                path.display()
-            ));
+    let mut text = format!(
+        "{}{}\n",
+        format(&batch, &Palette::stderr()),
+        summary::counts(&batch)
+    );
+    let has_errors = batch.projects.iter().any(|(_, report)| report.has_errors());
+    match &arguments.out {
+        Some(folder) if !batch.conversion.files.is_empty() => {
+            let (path, full) = (
+                save::report_path(folder),
+                summary::full(&batch, &Palette::new(false)),
+            );
+            text += &format!("The full report is in {}.\n", path.display());
+            text += &save::save(
+                batch.conversion,
+                folder,
+                import,
+                Some((path, full.as_bytes())),
+            )?;
         }
-        return Ok(fleet::convert(&path));
-    };
-    let environment = std::env::vars_os()
-        .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
-        .collect();
-    Ok(compose::convert(&compose::Options {
-        file,
-        overrides,
-        env_files,
-        environment,
-        profiles,
-        skip,
-        jobs,
-        apps,
-        layout: if out.as_deref().is_some_and(project::exists) {
-            compose::Layout::Shared
-        } else {
-            compose::Layout::Alone
-        },
-        out,
-    }))
+        _ => {
+            print(&batch.conversion)?;
+            if !arguments.details && !batch.projects.is_empty() {
+                text += "Add `--details` for the full report.\n";
+            }
+        }
+    }
+    io::stderr().write_all(text.as_bytes())?;
+    Ok(if has_errors {
+        ExitCode::FAILURE
+    } else {
+        ExitCode::SUCCESS
+    })
+}
+
+fn print(conversion: &Conversion) -> io::Result<()> {
+    let texts = Vec::from_iter(conversion.files.iter().map(|file| file.text.as_str()));
+    io::stdout().write_all(texts.join("\n").as_bytes())
 }

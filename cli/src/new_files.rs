@@ -1,12 +1,12 @@
-//! Writes new files, all or none, and never over an existing file.
+//! Writes new files, all or none, and never over an existing file. Only [`replace`] changes one.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum WriteError {
-    #[error("nothing was written, because these files exist: {}. Move them away, or choose another folder with --out", .0.join(", "))]
+    #[error("nothing was written, because these files exist: {}. Choose another folder with --out", .0.join(", "))]
     Exists(Vec<String>),
     #[error("{} can't be written", path.display())]
     Unwritable {
@@ -16,7 +16,8 @@ pub(crate) enum WriteError {
     },
 }
 
-pub(crate) fn write(files: &[(PathBuf, &[u8])]) -> Result<(), WriteError> {
+/// Fails if one of the files exists.
+pub(crate) fn check(files: &[(PathBuf, &[u8])]) -> Result<(), WriteError> {
     let existing = Vec::from_iter(
         files
             .iter()
@@ -26,6 +27,24 @@ pub(crate) fn write(files: &[(PathBuf, &[u8])]) -> Result<(), WriteError> {
     if !existing.is_empty() {
         return Err(WriteError::Exists(existing));
     }
+    Ok(())
+}
+
+/// Gives a generated file a new text in one step.
+pub(crate) fn replace(path: &Path, content: &[u8]) -> Result<(), WriteError> {
+    let draft = path.with_extension(format!("{}.tmp", std::process::id()));
+    write(&[(draft.clone(), content)])?;
+    fs::rename(&draft, path).map_err(|cause| {
+        let _ = fs::remove_file(&draft);
+        WriteError::Unwritable {
+            path: path.to_owned(),
+            cause,
+        }
+    })
+}
+
+pub(crate) fn write(files: &[(PathBuf, &[u8])]) -> Result<(), WriteError> {
+    check(files)?;
     let mut created = Vec::new();
     for (path, content) in files {
         let file = path

@@ -1,9 +1,12 @@
 //! Tests `homelabctl convert` with Compose files: next to Docker Compose, and with real programs.
 
 mod agreement;
+mod folder;
 mod media;
+mod neighbours;
 mod networks;
 mod programs;
+mod storage;
 
 use std::fs;
 
@@ -32,6 +35,16 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 3,
         tier: Tier::Scenarios,
         run: media::run,
+    },
+    Scenario {
+        name: "a_converted_folder_of_projects_is_valid",
+        proves: "The provider accepts the HCL for projects with `include`, `extends` and a shared network. A project with an \
+                 error doesn't stop the others. A later run adds it, and changes no other project.",
+        group: "convert",
+        needs: &[],
+        seconds: 4,
+        tier: Tier::Scenarios,
+        run: folder::run,
     },
     Scenario {
         name: "miniflux_and_postgresql_run_from_a_compose_file",
@@ -63,6 +76,26 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 100,
         tier: Tier::Soak,
         run: networks::run,
+    },
+    Scenario {
+        name: "converted_projects_share_networks_and_the_proxy",
+        proves: "Projects of separate conversions reach each other by name, and one proxy serves their routes. A route with a \
+                 login stays closed. A sidecar answers at its VPN's port, and macvlan keeps its MAC and its address.",
+        group: "convert",
+        needs: &[Need::Images],
+        seconds: 150,
+        tier: Tier::Scenarios,
+        run: neighbours::run,
+    },
+    Scenario {
+        name: "converted_services_keep_sharing_their_folders",
+        proves: "One app reads what another writes, in a nested folder and in a read-only one. A file of 2 MiB comes from \
+                 the member, and PostgreSQL passes the check that the converter has chosen.",
+        group: "convert",
+        needs: &[Need::Images],
+        seconds: 60,
+        tier: Tier::Scenarios,
+        run: storage::run,
     },
 ];
 

@@ -3,11 +3,14 @@
 //! Each module takes its own keys from a service, and writes its attributes. A key that no module took is an error.
 
 mod app;
+mod batch;
 mod command;
 mod context;
 mod dependencies;
 mod devices;
+mod discover;
 mod dotenv;
+mod earlier;
 mod environment;
 mod files;
 mod health;
@@ -17,12 +20,15 @@ mod jobs;
 mod limits;
 mod load;
 mod merge;
+mod naming;
+mod neighbours;
 mod network;
 mod ports;
 mod privileges;
 mod process;
 mod project;
 mod routes;
+mod run;
 mod secrets;
 mod select;
 mod settings;
@@ -32,15 +38,18 @@ mod tests;
 mod text;
 mod variables;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
+use std::sync::Arc;
 
-pub use load::find_file;
+pub use batch::{Batch, convert_all};
+pub use discover::{Found, Input, discover};
+pub use naming::valid_name;
 pub(crate) use secrets::has_secret;
+pub use variables::Secret;
 
-use crate::report::{Diagnostic, Report};
-use crate::{Conversion, hcl};
-use context::Context;
+use crate::Conversion;
+use crate::report::{Diagnostic, Location, Report};
 
 type Result<T, E = Diagnostic> = std::result::Result<T, E>;
 
@@ -66,6 +75,10 @@ pub struct Options {
     /// paths that start at the working folder.
     pub out: Option<PathBuf>,
     pub layout: Layout,
+    /// The name of the result. `${COMPOSE_PROJECT_NAME}` keeps the value that it has in Docker.
+    pub name: Option<String>,
+    /// The names in the secrets file of the output folder. If unset, secrets become variables.
+    pub stored_secrets: Option<Arc<BTreeSet<String>>>,
 }
 
 /// What the output folder holds besides the result.
@@ -81,39 +94,30 @@ pub enum Layout {
 
 /// Converts a project. Fails with all errors at once.
 pub fn convert(options: &Options) -> Result<Conversion, Report> {
-    let mut context = Context::new(options)?;
-    let document = load::document(&mut context)?;
-    let blocks = project::convert(&document, &mut context)?;
-    let Context {
-        mut report,
-        variables,
-        copies,
-        namespace,
-        ..
-    } = context;
-    let variables = variables.into_blocks(&mut report);
+    let (mut options, mut cache) = (options.clone(), load::Cache::default());
+    let earlier = earlier::Earlier::read(options.out.as_deref())?;
+    if !earlier.sources.is_empty() {
+        options.layout = Layout::Shared;
+    }
+    let survey = batch::survey::Survey::of(options.clone(), &mut cache);
+    // One file may serve several projects, each with its own values.
+    let is_variant = !(options.env_files.is_empty() && options.overrides.is_empty())
+        || options.environment.contains_key("COMPOSE_PROJECT_NAME");
+    let has_name = options.name.is_some() || survey.has_chosen_name && is_variant;
+    if let Some(name) = earlier.sources.get(&survey.identity).filter(|_| !has_name) {
+        let message = format!(
+            "The output folder has this project already, as {name}. To compare them, convert it without `--out`. For a second copy, add `--name NAME`."
+        );
+        return Err(Diagnostic::error(&Location::of_file(&options.file), message).into());
+    }
+    let (conversion, mut reports) = run::convert(&[options], &earlier, &mut cache)?;
+    let mut report = reports.pop().unwrap_or_default();
     if report.has_errors() {
         return Err(report);
     }
-    let files = match namespace {
-        Some(name) => {
-            let blocks = Vec::from_iter(variables.into_iter().chain(blocks));
-            vec![hcl::file(&format!("{name}.tf"), &blocks)]
-        }
-        None => {
-            let mut files = vec![hcl::versions()];
-            files.extend((!variables.is_empty()).then(|| hcl::file("variables.tf", &variables)));
-            files.push(hcl::file("main.tf", &blocks));
-            files
-        }
-    };
-    let copies = copies
-        .into_iter()
-        .map(|(path, content)| crate::FileCopy { path, content })
-        .collect();
+    survey.warn_of_nested(|_| false, &mut report);
     Ok(Conversion {
-        files,
-        copies,
         report,
+        ..conversion
     })
 }

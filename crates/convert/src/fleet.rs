@@ -105,8 +105,8 @@ impl Output {
         files.extend(filled.map(|(name, blocks)| hcl::file(name, blocks)));
         Conversion {
             files,
-            copies: Vec::new(),
             report,
+            ..Conversion::default()
         }
     }
 }

@@ -14,12 +14,16 @@ pub use hcl::quote;
 pub use report::{Diagnostic, Location, Report, Severity};
 
 /// A configuration, and what the user must know about it.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Conversion {
     /// The `.tf` files. Their concatenation is a valid configuration, too.
     pub files: Vec<TfFile>,
     /// The config files that the HCL expects in the output folder.
     pub copies: Vec<FileCopy>,
+    /// The generated files of the output folder that get a new text. None of them declares an app or a stack.
+    pub updates: Vec<TfFile>,
+    /// The new entries for the secrets file of the output folder.
+    pub secrets: Vec<compose::Secret>,
     /// It has no errors.
     pub report: Report,
 }

@@ -11,6 +11,8 @@ pub struct Location {
     pub file: Arc<str>,
     /// Counted from 1. `None` stands for the whole file.
     pub line: Option<usize>,
+    /// The number of the `include` whose variables apply here. It is 0 in the main file, and in a report.
+    pub(crate) scope: usize,
 }
 
 impl Location {
@@ -23,13 +25,21 @@ impl Location {
         Self {
             file: path.to_string_lossy().into(),
             line: None,
+            scope: 0,
         }
     }
 
     pub(crate) fn with_line(&self, line: usize) -> Self {
         Self {
-            file: self.file.clone(),
             line: Some(line),
+            ..self.clone()
+        }
+    }
+
+    pub(crate) fn with_scope(&self, scope: usize) -> Self {
+        Self {
+            scope,
+            ..self.clone()
         }
     }
 }
@@ -70,7 +80,7 @@ impl Diagnostic {
     pub(crate) fn error(location: &Location, message: impl Into<String>) -> Self {
         Self {
             severity: Severity::Error,
-            location: location.clone(),
+            location: location.with_scope(0),
             message: message.into(),
         }
     }
@@ -86,7 +96,7 @@ impl Report {
         self.0.iter()
     }
 
-    pub(crate) fn has_errors(&self) -> bool {
+    pub fn has_errors(&self) -> bool {
         self.0
             .first()
             .is_some_and(|first| first.severity == Severity::Error)
@@ -100,7 +110,7 @@ impl Report {
     ) {
         self.0.insert(Diagnostic {
             severity,
-            location: location.clone(),
+            location: location.with_scope(0),
             message: message.into(),
         });
     }

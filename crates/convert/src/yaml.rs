@@ -77,6 +77,34 @@ impl Node {
         entry.map(|(_, node)| node).filter(|node| !node.is_null())
     }
 
+    /// Returns a mapping with the place and the tag of this node.
+    pub(crate) fn with_entries(&self, entries: impl IntoIterator<Item = Entry>) -> Node {
+        Node {
+            value: Value::Mapping(entries.into_iter().collect()),
+            ..self.clone()
+        }
+    }
+
+    /// Returns a copy that lacks `key`.
+    pub(crate) fn without(&self, key: &str) -> Node {
+        match &self.value {
+            Value::Mapping(all) => {
+                self.with_entries(all.iter().filter(|(name, _)| &**name != key).cloned())
+            }
+            _ => self.clone(),
+        }
+    }
+
+    /// Estimates the bytes of the node as indented YAML.
+    pub(crate) fn size(&self) -> usize {
+        8 + match &self.value {
+            Value::Null => 0,
+            Value::Scalar { text, .. } => text.len(),
+            Value::Sequence(items) => items.iter().map(Node::size).sum(),
+            Value::Mapping(all) => all.iter().map(|(key, node)| key.len() + node.size()).sum(),
+        }
+    }
+
     pub(crate) fn error(&self, message: impl Into<String>) -> Diagnostic {
         Diagnostic::error(&self.location, message)
     }

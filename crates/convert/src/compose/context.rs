@@ -6,8 +6,10 @@ use std::time::Duration;
 
 use domain_spec::value::duration;
 
-use super::dotenv::{self, Format, Pair};
+use super::dotenv::Pair;
 use super::interpolate::Scope;
+use super::load::Cache;
+use super::neighbours::{Neighbours, Shared};
 use super::text::Text;
 use super::variables::Variables;
 use super::{Options, Result};
@@ -22,19 +24,34 @@ pub(super) struct Context<'a> {
     pub(super) options: &'a Options,
     /// The folder of the main file.
     pub(super) folder: &'a Path,
-    pub(super) scope: Scope,
+    /// The values for interpolation: of the main file, and then of each `include`, with the number of its parent.
+    pub(super) scopes: Vec<(Option<usize>, Scope)>,
+    /// The value of `${COMPOSE_PROJECT_NAME}`, once the project has a name.
+    pub(super) name_variable: Option<String>,
+    /// Whether the input names the project.
+    pub(super) has_chosen_name: bool,
     pub(super) variables: Variables,
     pub(super) report: Report,
     /// The config files for the output folder, by their path in it.
     pub(super) copies: BTreeMap<PathBuf, Vec<u8>>,
     /// The name of the project, if the result shares its folder with other HCL.
     pub(super) namespace: Option<String>,
+    /// The name of the project, and of its stack.
+    pub(super) project: String,
+    /// The name of the project in Docker, with which its networks and volumes begin there.
+    pub(super) compose_name: String,
+    pub(super) neighbours: &'a Neighbours,
+    pub(super) shared: Shared,
     expansion: usize,
 }
 
 impl<'a> Context<'a> {
     /// Reads the values for interpolation.
-    pub(super) fn new(options: &'a Options) -> Result<Self> {
+    pub(super) fn new(
+        options: &'a Options,
+        neighbours: &'a Neighbours,
+        cache: &mut Cache,
+    ) -> Result<Self> {
         let folder = options
             .file
             .parent()
@@ -43,26 +60,24 @@ impl<'a> Context<'a> {
         let mut context = Self {
             options,
             folder,
-            scope: Scope::new(),
-            variables: Variables::default(),
+            scopes: vec![(None, Scope::new())],
+            name_variable: None,
+            has_chosen_name: false,
+            variables: Variables::new(options.stored_secrets.clone()),
             report: Report::default(),
             copies: BTreeMap::new(),
             namespace: None,
+            project: String::new(),
+            compose_name: String::new(),
+            neighbours,
+            shared: Shared::default(),
             expansion: 0,
         };
-        let default =
-            Some(folder.join(".env")).filter(|path| options.env_files.is_empty() && path.is_file());
-        for path in options.env_files.iter().chain(&default) {
-            for Pair {
-                key,
-                value,
-                location,
-            } in dotenv::read(path, Format::Compose, &mut context)?
-            {
-                context
-                    .scope
-                    .extend(value.map(|value| (key, (value, location))));
-            }
+        for path in &options.env_files {
+            context.define(0, path, &cache.env_file(path)?)?;
+        }
+        if options.env_files.is_empty() {
+            context.define_defaults(0, folder)?;
         }
         Ok(context)
     }
@@ -94,7 +109,7 @@ impl<'a> Context<'a> {
 
     /// Returns a setting of Compose itself, such as `COMPOSE_PROFILES`.
     pub(super) fn setting(&self, name: &str) -> Option<&str> {
-        let of_file = || self.scope.get(name)?.0.known();
+        let of_file = || self.scopes[0].1.get(name)?.0.known();
         self.options
             .environment
             .get(name)
@@ -197,7 +212,8 @@ impl<'a> Context<'a> {
             return Ok(Pair {
                 key: key.to_owned(),
                 value,
-                location,
+                // In a mapping, Compose gives a key without a value only that of the main project.
+                location: location.with_scope(0),
             });
         }
         let text = self.text(node)?;

@@ -26,10 +26,23 @@ pub(super) enum Format {
 }
 
 pub(super) fn read(path: &Path, format: Format, context: &mut Context<'_>) -> Result<Vec<Pair>> {
-    let (text, file) = (input::read_text(path)?, Location::of_file(path));
-    context.charge(text.len(), &file)?;
+    parse(
+        &input::read_text(path)?,
+        &Location::of_file(path),
+        format,
+        context,
+    )
+}
+
+pub(super) fn parse(
+    text: &str,
+    file: &Location,
+    format: Format,
+    context: &mut Context<'_>,
+) -> Result<Vec<Pair>> {
+    context.charge(text.len(), file)?;
     let (mut pairs, mut local) = (Vec::new(), Scope::new());
-    let (mut rest, mut number) = (text.as_str(), 1);
+    let (mut rest, mut number) = (text, 1);
     while !rest.is_empty() {
         let location = file.with_line(number);
         let (assignment, behind) =

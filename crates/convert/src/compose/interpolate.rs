@@ -1,11 +1,14 @@
 //! Replaces `$NAME`, `${NAME}` and the forms with `-`, `+` and `?`, as Compose does.
 
 use std::collections::HashMap;
+use std::path::{Path, PathBuf};
 
 use super::Result;
 use super::context::Context;
+use super::dotenv::{self, Format};
 use super::secrets::is_secret;
 use super::text::Text;
+use crate::input;
 use crate::report::{Diagnostic, Location};
 
 /// The limit for defaults inside of defaults.
@@ -17,7 +20,53 @@ pub(super) type Definition = (Text, Location);
 /// The values of a file such as `.env`.
 pub(super) type Scope = HashMap<String, Definition>;
 
+const PROJECT_NAME: &str = "COMPOSE_PROJECT_NAME";
+
 impl Context<'_> {
+    /// Reads the values of an `include` from `files`, or else from `.env` in `folder`. Returns the number of their scope.
+    pub(super) fn add_scope(
+        &mut self,
+        parent: usize,
+        files: &[PathBuf],
+        folder: &Path,
+    ) -> Result<usize> {
+        let scope = self.scopes.len();
+        self.scopes.push((Some(parent), Scope::new()));
+        for path in files {
+            self.define(scope, path, &input::read_text(path)?)?;
+        }
+        if files.is_empty() {
+            self.define_defaults(scope, folder)?;
+        }
+        Ok(scope)
+    }
+
+    /// Adds the values of the folder's `.env` to a scope, if it has one.
+    pub(super) fn define_defaults(&mut self, scope: usize, folder: &Path) -> Result<()> {
+        let path = folder.join(".env");
+        if !path.is_file() {
+            return Ok(());
+        }
+        self.define(scope, &path, &input::read_text(&path)?)
+    }
+
+    /// Adds the values of a file to a scope.
+    pub(super) fn define(&mut self, scope: usize, path: &Path, text: &str) -> Result<()> {
+        let file = Location::of_file(path).with_scope(scope);
+        let pairs = dotenv::parse(text, &file, Format::Compose, self)?.into_iter();
+        let values = pairs.filter_map(|pair| Some((pair.key, (pair.value?, pair.location))));
+        self.scopes[scope].1.extend(values);
+        Ok(())
+    }
+
+    /// Looks a value up. That of an including file wins.
+    fn in_scope(&self, name: &str, scope: usize) -> Option<&Definition> {
+        let (parent, own) = &self.scopes[scope];
+        parent
+            .and_then(|parent| self.in_scope(name, parent))
+            .or(own.get(name))
+    }
+
     /// Interpolates `raw`. `local` has the earlier lines of the file that is being read, and has the lowest priority.
     pub(super) fn interpolate(
         &mut self,
@@ -47,12 +96,15 @@ impl Context<'_> {
         local: &Scope,
         location: &Location,
     ) -> Result<Option<Definition>> {
-        let of_shell = self
-            .options
-            .environment
-            .get(name)
+        let of_project = self.name_variable.as_ref().filter(|_| name == PROJECT_NAME);
+        let of_shell = of_project
+            .or(self.options.environment.get(name))
             .map(|value| (Text::from(value.as_str()), location.clone()));
-        let definition = of_shell.or_else(|| self.scope.get(name).or(local.get(name)).cloned());
+        let definition = of_shell.or_else(|| {
+            self.in_scope(name, location.scope)
+                .or(local.get(name))
+                .cloned()
+        });
         if let Some((value, _)) = &definition {
             self.charge(value.memory(), location)?;
         }
@@ -61,7 +113,10 @@ impl Context<'_> {
 
     /// A value that has variables of its own stays as it is, because a default in HCL can't refer to variables.
     fn variable(&mut self, name: &str, value: &Text, origin: &Location) -> Text {
-        if value.variables().next().is_none() {
+        if name == PROJECT_NAME && self.name_variable.is_some() {
+            // Names and aliases have it as text, so no variable may change it elsewhere.
+            value.clone()
+        } else if value.variables().next().is_none() {
             self.variables.input(name, Some(value.as_str()), origin)
         } else if is_secret(name, value.as_str()) {
             self.variables.conceal(value, name, origin)

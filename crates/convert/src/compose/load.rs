@@ -1,12 +1,22 @@
-//! Finds and reads the files of a project.
+//! Reads the files of a project, and makes one document of them.
 
+mod cache;
+mod extends;
+mod include;
+mod origin;
+
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+use std::rc::Rc;
 
-use super::Result;
+pub(super) use cache::Cache;
+
 use super::context::Context;
 use super::merge::merge;
+use super::{Result, naming};
 use crate::report::{Diagnostic, Location};
-use crate::yaml::{self, Node};
+use crate::yaml::Node;
+use origin::{Origin, normalize};
 
 /// The names that Compose looks for, in its order.
 const NAMES: [&str; 4] = [
@@ -23,9 +33,29 @@ const OVERRIDE_NAMES: [&str; 4] = [
     "docker-compose.override.yaml",
 ];
 
+/// Each merge copies the mappings that it changes, so the time grows with the number of documents.
+const MAX_DOCUMENTS: usize = 32;
+
+/// The limit for a chain of `include`, and for one of `extends`.
+const MAX_DEPTH: usize = 16;
+
+/// The limits for what `include` and `extends` add to a project. Each use of a file counts.
+const MAX_SIZE: usize = 4 << 20;
+const MAX_READS: usize = 2000;
+
 /// Returns the Compose file of a folder, if it has one.
-pub fn find_file(folder: &Path) -> Option<PathBuf> {
+pub(super) fn find_file(folder: &Path) -> Option<PathBuf> {
     first_file(folder, NAMES)
+}
+
+pub(super) fn has_default_name(file: &Path) -> bool {
+    NAMES.iter().any(|name| file.ends_with(name))
+}
+
+/// Returns the same path for all ways to name a file.
+pub(super) fn identity(path: &Path) -> PathBuf {
+    let absolute = || normalize(&std::path::absolute(path).unwrap_or_else(|_| path.to_owned()));
+    path.canonicalize().unwrap_or_else(|_| absolute())
 }
 
 fn first_file(folder: &Path, names: [&str; 4]) -> Option<PathBuf> {
@@ -35,46 +65,138 @@ fn first_file(folder: &Path, names: [&str; 4]) -> Option<PathBuf> {
         .find(|path| path.is_file())
 }
 
-/// Reads the main file and its overrides, and merges them.
-pub(super) fn document(context: &mut Context<'_>) -> Result<Node> {
-    let options = context.options;
-    let main = Location::of_file(&options.file);
-    let has_default_name = NAMES.iter().any(|name| options.file.ends_with(name));
-    let automatic = first_file(context.folder, OVERRIDE_NAMES)
-        .filter(|_| has_default_name && options.overrides.is_empty());
-    if let Some(path) = &automatic {
-        context.report.guess(
-            &Location::of_file(path),
-            "The converter applied this override file, as `docker compose up` does.",
-        );
-    }
-    if context.setting("COMPOSE_FILE").is_some() && options.overrides.is_empty() {
-        context.report.warn(
-            &main,
-            "The converter doesn't read COMPOSE_FILE. Name its files on the command line.",
-        );
-    }
-    let mut documents = Vec::new();
-    for path in [&options.file]
-        .into_iter()
-        .chain(&options.overrides)
-        .chain(&automatic)
-    {
-        documents.extend(yaml::read(path)?);
-    }
-    if let Some(extra) = documents.get(MAX_DOCUMENTS) {
-        return Err(extra.error(format!(
-            "The project has more than the limit of {MAX_DOCUMENTS} YAML documents."
-        )));
-    }
-    for document in &documents {
-        document.entries()?;
-    }
-    let merged = documents
-        .into_iter()
-        .reduce(|base, change| merge("", &base, &change));
-    merged.ok_or_else(|| Diagnostic::error(&main, "The file is empty."))
+/// The other files that a project reads, each by its [`identity`].
+#[derive(Default)]
+pub(super) struct References {
+    /// Also the override files.
+    pub(super) included: BTreeSet<PathBuf>,
+    pub(super) extended: BTreeSet<PathBuf>,
 }
 
-/// Each merge copies the mappings that it changes, so the time grows with the number of documents.
-const MAX_DOCUMENTS: usize = 32;
+/// Reads a project, and names it. Returns no document if the report has got an error.
+pub(super) fn document(context: &mut Context<'_>, cache: &mut Cache) -> (Option<Node>, References) {
+    let mut loader = Loader {
+        open: vec![identity(&context.options.file)],
+        context,
+        cache,
+        references: References::default(),
+        depth: 0,
+        size: 0,
+        reads: 0,
+    };
+    let (document, references) = (loader.main(), loader.references);
+    let document = context.report.ok(document);
+    (
+        document.filter(|_| !context.report.has_errors()),
+        references,
+    )
+}
+
+struct Loader<'l, 'a> {
+    context: &'l mut Context<'a>,
+    cache: &'l mut Cache,
+    references: References,
+    /// The files whose `include` the loader is following.
+    open: Vec<PathBuf>,
+    depth: usize,
+    size: usize,
+    reads: usize,
+}
+
+impl Loader<'_, '_> {
+    fn main(&mut self) -> Result<Node> {
+        let options = self.context.options;
+        let main = Location::of_file(&options.file);
+        let automatic = first_file(self.context.folder, OVERRIDE_NAMES)
+            .filter(|_| has_default_name(&options.file) && options.overrides.is_empty());
+        if let Some(path) = &automatic {
+            self.context.report.guess(
+                &Location::of_file(path),
+                "The converter applied this override file, as `docker compose up` does.",
+            );
+        }
+        if self.context.setting("COMPOSE_FILE").is_some() && options.overrides.is_empty() {
+            self.context.report.warn(
+                &main,
+                "The converter doesn't read COMPOSE_FILE. Name its files on the command line.",
+            );
+        }
+        let mut documents = self.cache.read(&options.file)?.to_vec();
+        for path in options.overrides.iter().chain(&automatic) {
+            self.references.included.insert(identity(path));
+            documents.extend_from_slice(&self.cache.read(path)?);
+        }
+        // The paths of `include` and `extends` may use the name.
+        let declared = documents.iter().rev().find_map(|one| one.get("name"));
+        naming::name_project(declared, self.context)?;
+        self.resolve(&documents, &Origin::default())?
+            .ok_or_else(|| Diagnostic::error(&main, "The file is empty."))
+    }
+
+    /// Follows `include` and `extends` in each document, and then merges the documents.
+    fn resolve(&mut self, documents: &[Node], origin: &Origin) -> Result<Option<Node>> {
+        if let Some(extra) = documents.get(MAX_DOCUMENTS) {
+            return Err(extra.error(format!(
+                "The project has more than the limit of {MAX_DOCUMENTS} YAML documents."
+            )));
+        }
+        let mut merged = None;
+        for document in documents {
+            document.entries()?;
+            let document = self.include(document, origin)?;
+            let document = self.extend(&document, origin)?;
+            merged = Some(match merged {
+                Some(base) => merge("", &base, &document),
+                None => document,
+            });
+        }
+        Ok(merged)
+    }
+
+    /// Reads a path of `include` or `extends`, and returns it as seen from the folder of the main file.
+    fn path(&mut self, node: &Node, origin: &Origin) -> Result<PathBuf> {
+        let path = self.context.value(node)?;
+        if path.contains("://") || path.starts_with("git@") {
+            return Err(node.error(
+                "The converter downloads nothing. Save the file, and write its path here.",
+            ));
+        }
+        Ok(origin.join(&path))
+    }
+
+    fn on_disk(&self, path: &Path) -> PathBuf {
+        normalize(&self.context.folder.join(path))
+    }
+
+    /// Reads the file that `setting` names.
+    fn read_for(&mut self, path: &Path, setting: &Node) -> Result<Rc<[Node]>> {
+        self.reads += 1;
+        self.charge(0, setting)?;
+        if !path.is_file() {
+            return Err(setting.error(format!("{} is no file. Check the path.", path.display())));
+        }
+        self.cache.read(path)
+    }
+
+    fn charge(&mut self, size: usize, setting: &Node) -> Result<()> {
+        self.size += size;
+        if self.is_exhausted() {
+            return Err(setting.error(format!(
+                "`include` and `extends` add more than the limit of {MAX_READS} files or 4 MiB to the project. Split it."
+            )));
+        }
+        Ok(())
+    }
+
+    fn is_exhausted(&self) -> bool {
+        self.size > MAX_SIZE || self.reads > MAX_READS
+    }
+
+    /// Reports an error and goes on, unless the project is above a limit.
+    fn recover<T>(&mut self, result: Result<T>) -> Result<Option<T>> {
+        if self.is_exhausted() || self.context.is_exhausted() {
+            return result.map(Some);
+        }
+        Ok(self.context.report.ok(result))
+    }
+}

@@ -4,8 +4,8 @@ use super::app::{App, host_label};
 use super::context::Context;
 use super::variables::VariableKind;
 use super::{
-    Layout, Result, dependencies, devices, isolation, jobs, limits, network, ports, privileges,
-    process, routes, select, settings, storage,
+    Layout, Result, dependencies, devices, health, isolation, jobs, limits, network, ports,
+    privileges, process, routes, select, settings, storage,
 };
 use crate::hcl::{Block, Expr, Names, Object, identifier};
 use crate::report::Location;
@@ -14,12 +14,6 @@ use crate::yaml::{Fields, Node};
 /// Returns the blocks of `main.tf`.
 pub(super) fn convert(document: &Node, context: &mut Context<'_>) -> Result<Vec<Block>> {
     let mut fields = Fields::of(document)?;
-    if let Some(include) = fields.take("include") {
-        return Err(include.error(format!(
-            "The converter doesn't follow `include`. {}.",
-            settings::FLATTEN
-        )));
-    }
     let services = fields.take("services").ok_or_else(|| {
         document.error("The file has no `services`. For a fleet repository, name its folder.")
     })?;
@@ -29,13 +23,17 @@ pub(super) fn convert(document: &Node, context: &mut Context<'_>) -> Result<Vec<
             "`version` has no effect in Compose either.",
         );
     }
-    let name = project_name(fields.take("name"), context)?;
+    // The loader has read the name.
+    fields.take("name");
+    let name = context.project.clone();
     if context.options.layout == Layout::Shared {
         context.namespace = Some(name.clone());
         context.variables.set_prefix(context.qualify(""));
     }
+    routes::publish_entry_points(services, context);
     let selection = select::select(services, context)?;
     let mut apps = name_apps(&name, &selection.services, context);
+    network::avoid_taken(&mut apps, context);
     jobs::choose(&mut apps, services, context);
 
     // The secrets come first, so that all later steps know which variables are secret.
@@ -59,15 +57,16 @@ pub(super) fn convert(document: &Node, context: &mut Context<'_>) -> Result<Vec<
     }
     let has_stack = apps.len() > 1 || !volumes.is_empty() || !routes.is_empty();
     let stack = has_stack.then(|| format!("homelab_stack.{}", identifier(&name)));
-    network::convert(
+    let mut topology = network::convert(
         &mut apps,
         stack.as_deref(),
         fields.take("networks"),
         context,
     );
     ports::convert(&mut apps, context);
-    routes.connect(&mut apps, context);
-    dependencies::convert(&mut apps, &selection.absent, context);
+    routes.connect(&mut apps, &mut topology, context);
+    dependencies::convert(&mut apps, &topology.owners, &selection.absent, context);
+    health::add_defaults(&mut apps, context);
     fields.finish(&mut context.report);
 
     let mut blocks = Vec::new();
@@ -103,37 +102,6 @@ pub(super) fn convert(document: &Node, context: &mut Context<'_>) -> Result<Vec<
     }
     context.report.todo(&file, "Compose also keeps the data in each VOLUME of an image, but the converter reads no images. Add a volume for each path that `tofu plan` warns of.");
     Ok(blocks)
-}
-
-fn project_name(declared: Option<&Node>, context: &mut Context<'_>) -> Result<String> {
-    let declared = declared.map(|node| context.value(node)).transpose()?;
-    let folder = || {
-        Some(
-            context
-                .folder
-                .canonicalize()
-                .ok()?
-                .file_name()?
-                .to_string_lossy()
-                .into_owned(),
-        )
-    };
-    let name = context
-        .setting("COMPOSE_PROJECT_NAME")
-        .map(str::to_owned)
-        .or(declared)
-        .or_else(folder);
-    let wanted = name.unwrap_or_default();
-    let name = host_label(&wanted, "project");
-    if !wanted.is_ascii() {
-        let message = format!(
-            "The project is called {name}, because names must be ASCII. Set `name` in the file to choose another one."
-        );
-        context
-            .report
-            .guess(&Location::of_file(&context.options.file), message);
-    }
-    Ok(name)
 }
 
 /// Names each app `PROJECT-SERVICE`, because names are unique in the fleet and many projects have a `db`.
@@ -179,7 +147,7 @@ fn stack_block(name: &str, member: Option<Expr>, volumes: Object, isolated: Opti
         body.set("member", member);
     }
     let others = match &isolated {
-        Some(Expr::Bool(_)) => "Nothing else reaches them.",
+        Some(Expr::Bool(_)) => "Only the apps of their private networks reach them too.",
         Some(_) => {
             "Until you set the variables that `isolated` names, other instances and the LAN can reach them too."
         }

@@ -11,8 +11,6 @@ use super::text::Text;
 use crate::hcl::Object;
 use crate::yaml::Node;
 
-pub(super) const FLATTEN: &str = "Copy the services that it names into this file";
-
 /// The settings that need no equivalent, and why.
 const HARMLESS: [(&str, &str); 10] = [
     ("annotations", "Annotations have no effect on a workload."),
@@ -42,7 +40,7 @@ const HARMLESS: [(&str, &str); 10] = [
 const NO_TERMINAL: &str = "A workload needs no terminal. Use `homelabctl exec` for a shell.";
 
 /// The settings that are left out although they have an effect, and what the user should know.
-const DROPPED: [(&str, &str); 14] = [
+const DROPPED: [(&str, &str); 13] = [
     ("cgroup", OWN_NAMESPACES),
     ("cgroup_parent", OWN_NAMESPACES),
     ("ipc", OWN_NAMESPACES),
@@ -53,7 +51,7 @@ const DROPPED: [(&str, &str); 14] = [
     ("domainname", "Incus sets no domain name."),
     (
         "external_links",
-        "An app reaches those outside its stack through their `service`.",
+        "An app reaches those outside its stack by their names on a shared private network. Add further names to their `private_aliases`.",
     ),
     (
         "extra_hosts",
@@ -71,21 +69,12 @@ const DROPPED: [(&str, &str); 14] = [
         "pre_stop",
         "No hooks run. Put the command into the entrypoint.",
     ),
-    (
-        "mac_address",
-        "Incus chooses the MAC address. Set `hwaddr` in a device of type `nic` to keep yours.",
-    ),
 ];
 
 const OWN_NAMESPACES: &str = "The workload has namespaces and a cgroup of its own, so it sees neither the host nor other apps there.";
 
 /// The settings that can't work, with the reason and the alternative.
-const REFUSED: [(&str, &str, &str); 5] = [
-    (
-        "extends",
-        "uses `extends`, which the converter doesn't follow",
-        FLATTEN,
-    ),
+const REFUSED: [(&str, &str, &str); 4] = [
     (
         "volumes_from",
         "uses `volumes_from`",
@@ -163,8 +152,6 @@ fn image(app: &mut App<'_>, context: &mut Context<'_>) {
             build.inspect(|build| context.report.todo(&build.location, "Incus builds nothing. Build the image and push it, unless its registry has it."));
         }),
         (None, Some(build)) => Err(app.refuse(&build.location, "has `build` and no `image`, and Incus builds nothing", "Push the image to a registry and name it in `image`")),
-        // That key has its own error.
-        (None, None) if app.node.get("extends").is_some() => Ok(()),
         (None, None) => Err(app.refuse(&app.node.location, "has no `image`", "Add one")),
     };
     context.report.ok(result);

@@ -68,7 +68,7 @@ const SETTINGS: &[&str] = &[
     "unknown: 1",
 ];
 
-const REST: &str = "  db: {image: a}\nconfigs: {c: {content: a}}\nsecrets: {s: {environment: S}}\n";
+const REST: &str = "  db: {image: a, environment: [INHERITED=a], cap_drop: [MKNOD]}\nconfigs: {c: {content: a}}\nsecrets: {s: {environment: S}}\n";
 
 /// Text from the pieces that the readers treat specially.
 fn text() -> impl Strategy<Value = String> {

@@ -1,0 +1,177 @@
+//! Formats the short report for several projects: what failed, and what most of the others need.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write as _;
+
+use convert::compose::Batch;
+use convert::{Diagnostic, Report, Severity};
+
+use super::report;
+use crate::output::{Palette, plain};
+
+/// The kinds of entries that a section shows.
+const SHOWN: usize = 8;
+
+/// Lists the first error of each project, and the most frequent warnings and tasks.
+pub(super) fn short(batch: &Batch, palette: &Palette) -> String {
+    let (failed, converted): (Vec<_>, Vec<_>) = batch
+        .projects
+        .iter()
+        .partition(|(_, report)| report.has_errors());
+    let mut text = String::new();
+    let mut section = |heading: String, lines: Vec<String>| {
+        if !lines.is_empty() {
+            let lines = Vec::from_iter(lines.iter().map(|line| plain(line).to_string()));
+            let _ = writeln!(text, "{heading}\n  {}\n", lines.join("\n  "));
+        }
+    };
+    let errors = failed.iter().filter_map(|(file, report)| {
+        let mut errors = of(report, Severity::Error);
+        let first = errors.next()?;
+        let project = if file.ends_with(&*first.location.file) {
+            String::new()
+        } else {
+            format!("{}: ", file.display())
+        };
+        Some(project + &line(first, errors.count(), "in this project"))
+    });
+    section(
+        palette.bad.apply_to("Not converted").to_string(),
+        errors.collect(),
+    );
+    let (general, reports) = (
+        &batch.conversion.report,
+        Vec::from_iter(converted.iter().map(|(_, report)| report)),
+    );
+    for (heading, style, severity) in [
+        ("Warnings", &palette.note, Severity::Warning),
+        ("To do", &palette.heading, Severity::Todo),
+        ("Guesses", &palette.heading, Severity::Guess),
+    ] {
+        // What the search has left out or renamed comes first. The guesses of a project are comments in its HCL.
+        let mut lines = ranked(&[general], severity);
+        if severity != Severity::Guess {
+            lines.extend(ranked(&reports, severity));
+        }
+        section(style.apply_to(heading).to_string(), lines);
+    }
+    text
+}
+
+/// Lists everything, project by project.
+pub(super) fn full(batch: &Batch, palette: &Palette) -> String {
+    let mut text = report::format(&batch.conversion.report, palette);
+    for (file, own) in &batch.projects {
+        let heading = format!("== {}", plain(&file.to_string_lossy()));
+        let _ = write!(
+            text,
+            "{}\n\n{}",
+            palette.heading.apply_to(heading),
+            report::format(own, palette)
+        );
+    }
+    text
+}
+
+pub(super) fn counts(batch: &Batch) -> String {
+    let new = batch.projects.len();
+    let converted = batch
+        .projects
+        .iter()
+        .filter(|(_, report)| !report.has_errors())
+        .count();
+    let mut text = format!(
+        "Converted {converted} of {new} new project{}.",
+        if new == 1 { "" } else { "s" }
+    );
+    if batch.unchanged > 0 {
+        let _ = write!(
+            text,
+            " The output folder keeps the {} that it had.",
+            batch.unchanged
+        );
+    }
+    if converted < new {
+        text.push_str(" Fix the errors and run the command again to add the rest.");
+    }
+    text
+}
+
+fn of(report: &Report, severity: Severity) -> impl Iterator<Item = &Diagnostic> {
+    report.iter().filter(move |one| one.severity == severity)
+}
+
+fn line(first: &Diagnostic, more: usize, what: &str) -> String {
+    let more = if more == 0 {
+        String::new()
+    } else {
+        format!(" ({more} more {what})")
+    };
+    format!("{}: {}{more}", first.location, first.message)
+}
+
+/// Returns one example of each kind of entry. What blocks the plan comes first, and then what most projects have.
+fn ranked(reports: &[&Report], severity: Severity) -> Vec<String> {
+    let mut kinds = BTreeMap::<_, (BTreeSet<usize>, Vec<&Diagnostic>)>::new();
+    for (project, report) in reports.iter().enumerate() {
+        for entry in of(report, severity) {
+            let (projects, entries) = kinds.entry(kind(&entry.message)).or_default();
+            projects.insert(project);
+            entries.push(entry);
+        }
+    }
+    let mut kinds = Vec::from_iter(kinds.into_values());
+    kinds.sort_by_key(|(projects, entries)| {
+        (
+            !blocks_plan(entries[0]),
+            Reverse(projects.len()),
+            entries[0],
+        )
+    });
+    let rest: usize = kinds
+        .iter()
+        .skip(SHOWN)
+        .map(|(_, entries)| entries.len())
+        .sum();
+    let lines = kinds
+        .iter()
+        .take(SHOWN)
+        .map(|(_, entries)| line(entries[0], entries.len() - 1, "like it"));
+    lines
+        .chain((rest > 0).then(|| format!("The full report has {rest} more.")))
+        .collect()
+}
+
+/// Whether the entry asks for a variable without a default.
+fn blocks_plan(entry: &Diagnostic) -> bool {
+    ["Export TF_VAR_", "Set the variable "]
+        .iter()
+        .any(|start| entry.message.starts_with(start))
+}
+
+/// Returns the last plain words of a message outside of code. Messages begin with names, and end with the same advice.
+fn kind(message: &str) -> Vec<&str> {
+    let prose = message.rsplit('`').step_by(2);
+    prose
+        .flat_map(|part| part.rsplit(' '))
+        .map(|word| word.trim_end_matches(['.', ',']))
+        .filter(|word| !word.is_empty() && word.bytes().all(|letter| letter.is_ascii_lowercase()))
+        .take(4)
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::kind;
+
+    #[test]
+    fn messages_that_differ_only_in_names_are_of_one_kind() {
+        let unset = kind("Set the variable `a_tz`. TZ has no value here.");
+        assert_eq!(
+            unset,
+            kind("Set the variable `b_id`. ID has no value here.")
+        );
+        assert_ne!(unset, kind("Set the variable `c`. The file is missing."));
+    }
+}

@@ -1,0 +1,218 @@
+//! Converts projects in passes, until each has seen what the others share, and collects their files.
+
+use std::collections::{BTreeMap, HashMap};
+use std::fs;
+use std::path::Path;
+
+use super::context::Context;
+use super::earlier::{self, Earlier};
+use super::load::{self, Cache};
+use super::neighbours::{Index, Neighbours, Shared};
+use super::{Layout, Options, project};
+use crate::report::{Diagnostic, Location, Report};
+use crate::{Conversion, FileCopy, TfFile, hcl};
+
+/// Two or three passes are usual.
+const MAX_PASSES: usize = 10;
+
+/// From this pass on, a project that fails stays out. Otherwise two projects could push each other out in turns.
+const FINAL_ERRORS: usize = 3;
+
+/// One project after one pass.
+#[derive(Default)]
+struct Attempt {
+    name: String,
+    /// Its report may have errors.
+    conversion: Conversion,
+    shared: Shared,
+}
+
+/// Returns the files of all projects without errors, and the report of each project.
+pub(super) fn convert(
+    projects: &[Options],
+    earlier: &Earlier,
+    cache: &mut Cache,
+) -> Result<(Conversion, Vec<Report>), Report> {
+    let mut neighbours = Neighbours {
+        all: earlier.facts.clone(),
+        ..Neighbours::default()
+    };
+    let mut attempts = Vec::from_iter(projects.iter().map(|_| Attempt::default()));
+    for pass in 1..=MAX_PASSES {
+        neighbours.before = earlier.facts.clone();
+        let (mut failed, mut declarations) = (Index::default(), earlier.declarations.clone());
+        for (options, attempt) in projects.iter().zip(&mut attempts) {
+            if pass <= FINAL_ERRORS || !attempt.conversion.report.has_errors() {
+                *attempt = convert_project(options, &neighbours, cache);
+                if options.layout == Layout::Shared {
+                    claim_names(&mut attempt.conversion, options, earlier, &mut declarations);
+                }
+            }
+            let index = if attempt.conversion.report.has_errors() {
+                &mut failed
+            } else {
+                &mut neighbours.before
+            };
+            for fact in &attempt.shared.facts {
+                index.add(&attempt.name, fact, false);
+            }
+        }
+        if neighbours.all == neighbours.before && neighbours.failed == failed {
+            return Ok(collect(attempts, earlier));
+        }
+        neighbours.all = std::mem::take(&mut neighbours.before);
+        neighbours.failed = failed;
+    }
+    let first = projects.first().map_or(Path::new("."), |first| &first.file);
+    let message =
+        "The converter can't settle what the projects share. Convert fewer of them at once.";
+    Err(Diagnostic::error(&Location::of_file(first), message).into())
+}
+
+fn convert_project(options: &Options, neighbours: &Neighbours, cache: &mut Cache) -> Attempt {
+    let mut attempt = Attempt::default();
+    let Some(mut context) = attempt
+        .conversion
+        .report
+        .ok(Context::new(options, neighbours, cache))
+    else {
+        return attempt;
+    };
+    let (document, _) = load::document(&mut context, cache);
+    let blocks = document.map(|document| project::convert(&document, &mut context));
+    let mut report = context.report;
+    let blocks = blocks
+        .and_then(|blocks| report.ok(blocks))
+        .unwrap_or_default();
+    let secrets = context.variables.secrets();
+    let variables = context.variables.into_blocks(&mut report);
+    let files = match &context.namespace {
+        _ if report.has_errors() => Vec::new(),
+        Some(name) => {
+            let blocks = Vec::from_iter(variables.into_iter().chain(blocks));
+            let mut file = hcl::file(&format!("{name}.tf"), &blocks);
+            let out = options.out.as_deref().unwrap_or(Path::new("."));
+            file.text += &earlier::comments(name, &options.file, out, &context.shared.facts);
+            vec![file]
+        }
+        None => {
+            let mut files = vec![hcl::versions()];
+            files.extend((!variables.is_empty()).then(|| hcl::file("variables.tf", &variables)));
+            files.push(hcl::file("main.tf", &blocks));
+            files
+        }
+    };
+    let copies = context
+        .copies
+        .into_iter()
+        .map(|(path, content)| FileCopy { path, content })
+        .collect();
+    Attempt {
+        name: context.project,
+        conversion: Conversion {
+            files,
+            copies,
+            updates: Vec::new(),
+            secrets,
+            report,
+        },
+        shared: context.shared,
+    }
+}
+
+/// Reports the files and the names of a project that are taken. If there is none, adds its names to `taken`.
+fn claim_names(
+    conversion: &mut Conversion,
+    options: &Options,
+    earlier: &Earlier,
+    taken: &mut HashMap<String, String>,
+) {
+    const RENAME: &str = "convert it alone with `--name NAME`";
+    let [TfFile { name, text }] = &conversion.files[..] else {
+        return;
+    };
+    let (location, report) = (Location::of_file(&options.file), &mut conversion.report);
+    if earlier.files.contains(name) {
+        return report.error(&location, format!(
+            "The output folder has {name} already, and the converter changes no file. If this is another project, {RENAME}."
+        ));
+    }
+    // OpenTofu merges `override.tf` into the other files.
+    if matches!(name.as_str(), "override.tf" | "secrets.tf" | "versions.tf") {
+        return report.error(
+            &location,
+            format!("The name {name} is reserved. To rename the project, {RENAME}."),
+        );
+    }
+    let mut declared = earlier::declarations(text);
+    declared.extend(
+        conversion
+            .secrets
+            .iter()
+            .map(|secret| format!("the secret {}", secret.name)),
+    );
+    for (what, file) in declared.iter().filter_map(|what| taken.get_key_value(what)) {
+        report.error(
+            &location,
+            format!("{file} has {what} too. To rename this project, {RENAME}."),
+        );
+    }
+    conversion.copies.retain(|copy| {
+        let path = options.out.as_ref().map(|out| out.join(&copy.path));
+        let Some(path) = path.filter(|path| fs::symlink_metadata(path).is_ok()) else {
+            return true;
+        };
+        if !crate::input::read_bytes(&path).is_ok_and(|content| content == copy.content) {
+            report.error(
+                &location,
+                format!(
+                    "{} exists with other content. To rename this project, {RENAME}.",
+                    path.display()
+                ),
+            );
+        }
+        false
+    });
+    if !report.has_errors() {
+        taken.extend(declared.into_iter().map(|what| (what, name.clone())));
+    }
+}
+
+fn collect(attempts: Vec<Attempt>, earlier: &Earlier) -> (Conversion, Vec<Report>) {
+    let (mut all, mut reports, mut shared_files) =
+        (Conversion::default(), Vec::new(), BTreeMap::new());
+    for Attempt {
+        conversion, shared, ..
+    } in attempts
+    {
+        if !conversion.report.has_errors() {
+            all.files.extend(conversion.files);
+            all.secrets.extend(conversion.secrets);
+            all.copies.extend(conversion.copies);
+            for (name, blocks) in shared.files {
+                shared_files.entry(name).or_insert(blocks);
+            }
+        }
+        reports.push(conversion.report);
+    }
+    // The user may have moved the blocks of a shared file into another one.
+    let is_new = |file: &TfFile| {
+        let is_declared = |what: &String| earlier.declarations.contains_key(what);
+        let declared = earlier::declarations(&file.text);
+        !earlier.files.contains(&file.name)
+            && (declared.is_empty() || !declared.iter().all(is_declared))
+    };
+    for (name, blocks) in shared_files {
+        let file = hcl::file(&name, &blocks);
+        if is_new(&file) {
+            all.files.push(file);
+        } else if earlier
+            .generated
+            .get(&name)
+            .is_some_and(|old| *old != file.text)
+        {
+            all.updates.push(file);
+        }
+    }
+    (all, reports)
+}

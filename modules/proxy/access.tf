@@ -115,6 +115,20 @@ locals {
       [for key, auth in site : "after forward_auth" if key == "forward_auth" ? auth != null : false],
     )
   })
+
+  hosts_with_allow  = flatten([for host, site in var.access : [for key, allow in site : host if key == "allow" ? allow != null : false]])
+  public_by_default = [for host, allow in local.default_allow : host if contains(allow, "everyone") && !contains(local.hosts_with_allow, host)]
+}
+
+check "public_sites" {
+  assert {
+    condition = length(local.public_by_default) == 0
+    error_message = join("\n", concat(
+      ["These sites are open to the internet, because they have no `allow`. Add it in `access`, with \"lan\" or \"everyone\":", ""],
+      # A sensitive `access` would hide the message, which has only host names.
+      [for host in nonsensitive(sensitive(local.public_by_default)) : "  ${jsonencode(host)} = { allow = [\"lan\"] }"],
+    ))
+  }
 }
 
 # This only shows the sites in the plan. The Caddyfile can't, because one unknown endpoint makes all of it unknown.

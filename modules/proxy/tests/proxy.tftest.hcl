@@ -1,7 +1,7 @@
 # Run with `tofu test` in the module's folder. These tests only plan, and need no cluster.
 
 variables {
-  sites = { "feeds.example.org" = ["192.168.1.211:8080", "192.168.1.210:8080"] }
+  sites = { "feeds.home.arpa" = ["192.168.1.211:8080", "192.168.1.210:8080"] }
 }
 
 provider "homelab" {
@@ -11,6 +11,11 @@ provider "homelab" {
 run "a_public_name_uses_the_default_authorities" {
   command = plan
 
+  variables {
+    sites  = { "feeds.example.org" = ["192.168.1.211:8080", "192.168.1.210:8080"] }
+    access = { "feeds.example.org" = { allow = ["everyone"] } }
+  }
+
   assert {
     condition     = strcontains(local.caddyfile, "feeds.example.org {\n\troute {\n\t\treverse_proxy 192.168.1.210:8080 192.168.1.211:8080 {")
     error_message = "The site has settings for TLS or for access, or doesn't list its endpoints in order."
@@ -19,6 +24,22 @@ run "a_public_name_uses_the_default_authorities" {
     condition     = alltrue([for file in homelab_app.this.files : file.reload != null]) && length(homelab_stack.this) == 0
     error_message = "A file of the proxy restarts it, or it has a stack."
   }
+}
+
+run "a_site_that_is_public_only_by_default_gets_a_warning" {
+  command = plan
+
+  variables {
+    sites  = { "a.example.org" = [], "b.example.org" = [], "c.home.arpa" = [] }
+    access = { "b.example.org" = { allow = ["lan"] } }
+  }
+
+  assert {
+    condition     = join(" ", local.public_by_default) == "a.example.org"
+    error_message = "The warning names other sites."
+  }
+
+  expect_failures = [check.public_sites]
 }
 
 run "a_private_name_without_endpoints" {
@@ -99,14 +120,18 @@ run "a_site_of_the_dns_challenge_is_private_and_its_stack_has_the_standby" {
     condition     = homelab_stack.this[0].standby.every == "5m" && homelab_app.this.standby == null
     error_message = "The stack doesn't have the standby."
   }
+
+  expect_failures = [check.public_sites]
 }
 
 run "a_domain_without_its_wildcard" {
   command = plan
 
   variables {
-    email = "admin@example.org"
-    dns   = { provider = "cloudflare", domains = ["example.org"] }
+    sites  = { "feeds.example.org" = [] }
+    access = { "feeds.example.org" = { allow = ["lan"] } }
+    email  = "admin@example.org"
+    dns    = { provider = "cloudflare", domains = ["example.org"] }
   }
 
   expect_failures = [check.each_domain_has_a_site]
@@ -136,7 +161,7 @@ run "a_misspelled_key_of_access" {
   command = plan
 
   variables {
-    access = { "feeds.example.org" = { alow = ["lan"] } }
+    access = { "feeds.home.arpa" = { alow = ["lan"] } }
   }
 
   expect_failures = [var.access]
@@ -146,7 +171,7 @@ run "an_unknown_network" {
   command = plan
 
   variables {
-    access = { "feeds.example.org" = { allow = ["office"] } }
+    access = { "feeds.home.arpa" = { allow = ["office"] } }
   }
 
   expect_failures = [homelab_app.this]
@@ -156,7 +181,7 @@ run "a_password_instead_of_a_hash" {
   command = plan
 
   variables {
-    access = { "feeds.example.org" = { users = { anna = "secret" } } }
+    access = { "feeds.home.arpa" = { users = { anna = "secret" } } }
   }
 
   expect_failures = [var.access]
@@ -166,7 +191,7 @@ run "a_forward_auth_with_a_directive" {
   command = plan
 
   variables {
-    access = { "feeds.example.org" = { forward_auth = { endpoint = "192.168.1.5:80", uri = "/ }" } } }
+    access = { "feeds.home.arpa" = { forward_auth = { endpoint = "192.168.1.5:80", uri = "/ }" } } }
   }
 
   expect_failures = [var.access]
@@ -196,7 +221,8 @@ run "the_dns_challenge_without_an_email" {
   command = plan
 
   variables {
-    dns = { provider = "cloudflare", domains = ["*.example.org"] }
+    sites = { "feeds.example.org" = [] }
+    dns   = { provider = "cloudflare", domains = ["*.example.org"] }
   }
 
   expect_failures = [homelab_stack.this]
@@ -410,6 +436,7 @@ run "lego_waits_in_place_of_its_check" {
   command = plan
 
   variables {
+    sites = { "feeds.example.org" = [] }
     email = "admin@example.org"
     dns   = { provider = "cloudflare", domains = ["*.example.org", "feeds.example.org"], skip_propagation_check = true }
   }
@@ -452,4 +479,6 @@ run "the_plan_shows_who_may_open_each_site_and_no_hash" {
     condition     = issensitive(local.caddyfile) && !issensitive(terraform_data.sites.input["b.example.org"])
     error_message = "The plan shows the hash, or hides the site."
   }
+
+  expect_failures = [check.public_sites]
 }

@@ -278,7 +278,7 @@ pub(super) fn modules(context: &Context) -> Result<()> {
     }
     // Run only `tofu test` for `modules/proxy`. Another scenario applies the example in that module's README.
     let tested = workspace.run(&["-chdir=modules/proxy", "test", "-no-color"])?;
-    tested.succeeded()?.says("38 passed, 0 failed")?;
+    tested.succeeded()?.says("39 passed, 0 failed")?;
     let tested = workspace.run(&["-chdir=modules/nats", "test", "-no-color"])?;
     tested.succeeded()?.says("5 passed, 0 failed")?;
     let formatted = workspace.run(&["fmt", "-check", "-recursive", "-no-color"])?;
@@ -316,7 +316,8 @@ module "proxy" {{
         .says(
             r#""a.home.arpa" = "open to everyone, with the password of anna, after forward_auth""#,
         )?
-        .says(r#""b.example.org" = "open to everyone""#)?;
+        .says(r#""b.example.org" = "open to everyone""#)?
+        .says(r#""b.example.org" = { allow = ["lan"] }"#)?;
     for endpoints in [r#"["a:80", "a:81"]"#, r#"["a:53/udp", "a:80"]"#] {
         plan(endpoints)?
             .failed()?

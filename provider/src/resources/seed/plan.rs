@@ -35,6 +35,7 @@ pub(super) fn plan(plan: &mut Plan<'_>) {
             Err(diagnostic) => plan.diagnostics.push(diagnostic),
         }
         warn_of_plain_text(plan);
+        warn_of_monthly_incus(plan);
     }
     plan.set("written", written);
 }
@@ -121,18 +122,35 @@ fn warn_of_plain_text(plan: &mut Plan<'_>) {
     let (output, recipients) = (plan.config.attr("output"), plan.config.attr("encrypt_to"));
     let touched = plan.attr_changed("output") || plan.attr_changed("encrypt_to");
     let plain = !output.is_null() && recipients.is_null();
-    if !plain || !touched || !holds_secrets(&declared(plan.config)) {
+    if !plain || !touched {
         return;
     }
+    let content = if holds_secrets(&declared(plan.config)) {
+        "secrets"
+    } else {
+        "the machine's settings and the certificates that it trusts"
+    };
     let name = machine_name(plan.config);
     plan.diagnostics.push(
         Diagnostic::warning(format!("The seed of machine {name} is written in plain text"))
-            .detail(
-                "The seed contains secrets, and `encrypt_to` is not set. Set `encrypt_to` to your age recipient, which \
-                 `age-keygen -y` prints. Later, `homelabctl image write --identity` decrypts the seed.",
-            )
+            .detail(format!(
+                "The seed contains {content}, and `encrypt_to` is not set. Save the output of `age-keygen -y KEY_FILE`, and \
+                 set:\n\n  encrypt_to = [file(\"keys/recipient.txt\")]\n\nLater, `homelabctl image write --identity` decrypts the seed."
+            ))
             .at("encrypt_to"),
     );
+}
+
+fn warn_of_monthly_incus(plan: &mut Plan<'_>) {
+    let is_new = plan.is_create() || plan.attr_changed("applications");
+    if !is_new || !plan.config.attr("applications").is_null() {
+        return;
+    }
+    // The summary has no name, so OpenTofu merges the warnings of all machines.
+    plan.diagnostics.push(Diagnostic::warning("The seed installs the monthly Incus").detail(
+        "`applications` is not set. The monthly release has no way back to the one with long-term support. For a new cluster, \
+         set:\n\n  applications = [\"incus-lts-7.0\"]\n\nIf your members run the monthly release, set:\n\n  applications = [\"incus\"]",
+    ));
 }
 
 fn warning(name: &str, advice: Advice) -> Diagnostic {

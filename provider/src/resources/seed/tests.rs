@@ -354,8 +354,11 @@ async fn a_seed_that_cannot_be_written_is_in_the_state() {
 async fn warns_about_plain_text_and_encrypts_for_recipients() {
     let world = Fixture::new();
     let config = with(&seed(), "output", world.output("a.tar"));
-    let said = summaries(&world.plan(&config, &Value::Null).diagnostics);
-    assert_eq!(said, ["The seed of machine a is written in plain text"]);
+    let config = with(&config, "applications", Value::List(vec!["incus".into()]));
+    for config in [&config, &with(&config, "wireguard", Value::Null)] {
+        let said = summaries(&world.plan(config, &Value::Null).diagnostics);
+        assert_eq!(said, ["The seed of machine a is written in plain text"]);
+    }
     let recipient = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p";
     let config = with(&config, "encrypt_to", Value::List(vec![recipient.into()]));
     assert_eq!(
@@ -366,6 +369,22 @@ async fn warns_about_plain_text_and_encrypts_for_recipients() {
     let written = fs::read(world.path("a.tar")).expect("the file");
     assert!(written.starts_with(b"age-encryption.org/v1\n"));
     assert!(!written.windows(12).any(|part| part == b"network.json"));
+}
+
+#[test]
+fn warns_of_the_monthly_incus_unless_it_was_chosen() {
+    let said = |config: &Value| summaries(&Fixture::new().plan(config, &Value::Null).diagnostics);
+    assert_eq!(said(&seed()), ["The seed installs the monthly Incus"]);
+    for chosen in ["incus", "incus-lts-7.0"] {
+        assert_eq!(
+            said(&with(
+                &seed(),
+                "applications",
+                Value::List(vec![chosen.into()])
+            )),
+            [""; 0]
+        );
+    }
 }
 
 /// Silently generating new keys would disconnect an installed machine.

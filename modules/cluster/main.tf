@@ -19,6 +19,7 @@ resource "homelab_cluster_member" "this" {
   config              = try(var.members[each.key].config, null)
   failure_domain      = try(var.members[each.key].failure_domain, null)
   state               = try(var.members[each.key].state, null)
+  allow_lockout       = try(var.members[each.key].allow_lockout, null)
   storage             = var.storage
   metrics_certificate = lookup(var.metrics_certificates, each.key, null)
   os                  = try(local.os_with_syslog[each.key], var.os)

@@ -18,6 +18,7 @@ variable "members" {
   description = <<-EOT
     Settings of single members, by machine name. The provider doesn't change settings that you leave out.
     `server_fingerprint` is the machine's fingerprint before it joins. `state` is `online` or `evacuated`.
+    `allow_lockout` lets an apply in strict mode remove a member that runs IncusOS.
   EOT
   type = map(object({
     server_fingerprint = optional(string)
@@ -25,6 +26,7 @@ variable "members" {
     config             = optional(map(string))
     failure_domain     = optional(string)
     state              = optional(string)
+    allow_lockout      = optional(bool)
   }))
   default  = {}
   nullable = false

@@ -36,6 +36,8 @@ resource "homelab_app" "this" {
   volumes    = { data = { path = "/data" } }
   on_destroy = var.on_destroy
 
+  start_without = var.start_without
+
   backup                    = var.backup
   backup_secrets_wo         = var.backup_secrets
   backup_secrets_wo_version = var.backup == null ? null : var.backup_secrets_version

@@ -96,6 +96,12 @@ variable "member" {
   default     = null
 }
 
+variable "start_without" {
+  description = "The data that an apply may leave behind in strict mode, as `start_without` of homelab_app."
+  type        = list(string)
+  default     = null
+}
+
 variable "on_destroy" {
   description = "`{ delete_volumes = true }` deletes the server's data with the app."
   type        = object({ delete_volumes = bool })

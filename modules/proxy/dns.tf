@@ -122,6 +122,8 @@ resource "homelab_stack" "this" {
   volumes    = { certificates = {} }
   on_destroy = var.on_destroy
 
+  start_without = var.start_without
+
   standby                   = var.standby
   backup                    = var.backup
   backup_secrets_wo         = var.backup_secrets

@@ -152,6 +152,12 @@ variable "private_networks" {
   default     = null
 }
 
+variable "start_without" {
+  description = "The data that an apply may leave behind in strict mode, as `start_without` of homelab_app."
+  type        = list(string)
+  default     = null
+}
+
 variable "on_destroy" {
   description = "Whether a destroy deletes the certificates. It takes effect only after an apply."
   type        = object({ delete_volumes = optional(bool) })

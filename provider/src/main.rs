@@ -20,6 +20,7 @@ mod keys;
 mod log;
 mod owner;
 mod spelling;
+mod strict;
 
 mod diagnose;
 

@@ -21,6 +21,7 @@ use crate::resources::{
 };
 use crate::session::{NoCluster, Session};
 use crate::spelling::Spelling;
+use crate::strict;
 
 #[derive(Default)]
 pub(crate) struct Homelab {
@@ -29,7 +30,15 @@ pub(crate) struct Homelab {
     outputs: Arc<Outputs>,
     outlook: Arc<MemberPlanTracker>,
     changes: Arc<Changes>,
-    spelling: OnceLock<Spelling>,
+    spelling: OnceLock<Arc<Spelling>>,
+}
+
+impl Homelab {
+    fn spelling(&self) -> &Arc<Spelling> {
+        // OpenTofu starts providers in the folder of the root module, also with `-chdir`.
+        self.spelling
+            .get_or_init(|| Arc::new(Spelling::read(".".into(), self)))
+    }
 }
 
 #[async_trait]
@@ -39,7 +48,7 @@ impl Provider for Homelab {
             0,
             "Describe your machines and the apps on them in HCL. The provider plans addresses, prepares install media, and \
              runs the apps on your Incus cluster with health-checked upgrades.\n\n\
-             You can also set each attribute except `registries` and `nats` with an environment variable: `HOMELAB_` and its name in \
+             You can also set each attribute except `strict`, `registries` and `nats` with an environment variable: `HOMELAB_` and its name in \
              capitals, with commas between the entries of a list. If you set `endpoints` or `remote`, the provider ignores both `HOMELAB_ENDPOINTS` \
              and `HOMELAB_REMOTE`. The provider uses `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY` for image servers, and \
              ignores them when it connects to a member. Networks, machines, \
@@ -93,6 +102,7 @@ impl Provider for Homelab {
                 "The storage pool for replicated volumes. All members must share this pool, so its driver must be \
                  `linstor`, `truenas`, `lvmcluster` or `ceph`.",
             ),
+            strict::attribute(),
             registries::attribute(),
             nats_block::attribute(),
         ])
@@ -105,11 +115,7 @@ impl Provider for Homelab {
     }
 
     fn validate_resource(&self, type_name: &str, config: &Value, diagnostics: &mut Diagnostics) {
-        // OpenTofu starts providers in the folder of the root module, also with `-chdir`.
-        let spelling = self
-            .spelling
-            .get_or_init(|| Spelling::read(".".into(), self));
-        diagnostics.extend(spelling.take_diagnostics(type_name, config));
+        diagnostics.extend(self.spelling().take_diagnostics(type_name, config));
     }
 
     async fn configure(&self, mut config: Value, _call: &Call) -> Diagnostics {
@@ -118,8 +124,13 @@ impl Provider for Homelab {
         let variable = |name: &str| env::var_os(name);
         self.nats
             .configure(nats_block::read(config.attr("nats"), &variable));
-        // The cluster doesn't depend on `nats`, so an unknown value there must not keep it from connecting.
+        let is_strict = config.attr("strict").as_bool() == Some(true);
+        self.session
+            .strict
+            .configure(is_strict.then(|| Arc::clone(self.spelling())));
+        // The cluster doesn't depend on these, so an unknown value there must not keep it from connecting.
         config.set_attr("nats", Value::Null);
+        config.set_attr("strict", Value::Null);
         let connection = Connection::read(&config, &variable);
         let diagnostics = connection.check();
         self.session.configure(match config.is_wholly_known() {
@@ -133,7 +144,7 @@ impl Provider for Homelab {
     }
 
     fn resources(&self) -> Vec<(&'static str, Arc<dyn Resource>)> {
-        vec![
+        let all: Vec<(_, Arc<dyn Resource>)> = vec![
             ("homelab_network", Arc::new(Network)),
             ("homelab_instance", Arc::new(Instance)),
             (
@@ -170,7 +181,9 @@ impl Provider for Homelab {
                 "homelab_device_app",
                 Arc::new(RecordResource::<DeviceApp>::new(Arc::clone(&self.nats))),
             ),
-        ]
+        ];
+        let guard = |(name, one)| (name, strict::settings::guard(&self.session, name, one));
+        all.into_iter().map(guard).collect()
     }
 
     fn data_sources(&self) -> Vec<(&'static str, Arc<dyn DataSource>)> {
@@ -193,6 +206,7 @@ impl Provider for Homelab {
         vec![
             ("homelab_join_token", Arc::new(JoinToken::new(session))),
             ("homelab_keypair", Arc::new(Keypair)),
+            ("homelab_secrets", Arc::new(crate::ephemeral::Secrets)),
         ]
     }
 

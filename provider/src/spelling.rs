@@ -40,8 +40,11 @@ const STRICT_TYPES: [&str; 4] = [
     "homelab_device_app",
 ];
 
-/// The typos in a configuration that haven't been reported yet.
-pub(crate) struct Spelling(Mutex<Typos>);
+/// The typos in a configuration.
+pub(crate) struct Spelling {
+    all: Typos,
+    unreported: Mutex<Typos>,
+}
 
 impl Spelling {
     /// Checks the spelling in all resource blocks of `provider`. Reads the module in `folder` and its local submodules.
@@ -54,29 +57,50 @@ impl Spelling {
         let check = move || send.send(check::all(&files::read(&folder), &types));
         // If the thread can't start or panics, the channel closes and there are no warnings.
         let _ = thread::Builder::new().stack_size(STACK_SIZE).spawn(check);
-        Self(Mutex::new(
-            receive.recv_timeout(TIME_LIMIT).unwrap_or_default(),
-        ))
+        let all: Typos = receive.recv_timeout(TIME_LIMIT).unwrap_or_default();
+        Self {
+            unreported: Mutex::new(all.clone()),
+            all,
+        }
     }
 
-    /// Removes and returns the diagnostics of the resource block with this `config`, so each is reported only once.
-    ///
-    /// OpenTofu doesn't say which block it is validating. The block is therefore found by its `name` attribute, which
-    /// works only if `name` is a literal.
+    /// Returns the diagnostics of the resource block with this `config`.
+    pub(crate) fn diagnostics(&self, type_name: &str, config: &Value) -> Vec<Diagnostic> {
+        let typos = self
+            .all
+            .get(&self.block(type_name, config))
+            .into_iter()
+            .flatten();
+        let used = typos.filter(|typo| !config.attr(&typo.attribute).is_null());
+        used.map(|typo| diagnostic(type_name, typo.clone()))
+            .collect()
+    }
+
+    /// Like [`Self::diagnostics`], but returns each only once.
     pub(crate) fn take_diagnostics(&self, type_name: &str, config: &Value) -> Vec<Diagnostic> {
-        let mut blocks = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut key = (
-            type_name.to_owned(),
-            config.attr("name").as_str().map(str::to_owned),
-        );
-        if !blocks.contains_key(&key) {
-            key.1 = None;
-        }
-        let Some(typos) = blocks.get_mut(&key) else {
+        let mut blocks = self
+            .unreported
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        let Some(typos) = blocks.get_mut(&self.block(type_name, config)) else {
             return Vec::new();
         };
         let used = typos.extract_if(.., |typo| !config.attr(&typo.attribute).is_null());
         used.map(|typo| diagnostic(type_name, typo)).collect()
+    }
+
+    /// OpenTofu doesn't say which block it is validating. The block is therefore found by its `name` attribute, which
+    /// works only if `name` is a literal.
+    fn block(&self, type_name: &str, config: &Value) -> (String, Option<String>) {
+        let key = (
+            type_name.to_owned(),
+            config.attr("name").as_str().map(str::to_owned),
+        );
+        if self.all.contains_key(&key) {
+            key
+        } else {
+            (key.0, None)
+        }
     }
 }
 

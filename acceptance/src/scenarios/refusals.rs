@@ -1,6 +1,8 @@
 //! Tests that a plan refuses invalid input at the right attribute. Each case is a small configuration in which a
 //! comment marks the line that the diagnostic must point at.
 
+mod strict;
+
 use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::Value;
 
@@ -35,6 +37,25 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 1,
         tier: Tier::Test,
         run: all_at_once,
+    },
+    Scenario {
+        name: "strict_refuses_lost_data_and_typos_but_no_destroy",
+        proves: "An apply refuses an undeclared VOLUME, a renamed or lost volume and a typo, and leaves the app as it is. \
+                 The printed consent works and restarts nothing. A destroy still works.",
+        group: "refusals",
+        needs: &[],
+        seconds: 60,
+        tier: Tier::Scenarios,
+        run: strict::data,
+    },
+    Scenario {
+        name: "strict_refuses_to_remove_an_incusos_member",
+        proves: "A removal and `-replace` fail until `allow_lockout` is applied.",
+        group: "refusals",
+        needs: &[],
+        seconds: 40,
+        tier: Tier::Scenarios,
+        run: strict::lockout,
     },
 ];
 

@@ -15,6 +15,7 @@ mod planned;
 mod private;
 mod reachability;
 mod refresh;
+mod refusals;
 pub(super) mod schema;
 mod service;
 mod state;
@@ -33,7 +34,7 @@ use super::deposed::Deposed;
 use super::{secret_check, standby};
 use crate::resources::private_state::cluster_in_fields;
 use crate::session::{NoCluster, Session};
-use crate::{diagnose, first_plan};
+use crate::{diagnose, first_plan, strict};
 
 pub(crate) struct App {
     session: Arc<Session>,
@@ -67,7 +68,6 @@ impl Resource for App {
         let config = &defaults::fill(config, &Value::Null);
         diagnostics.extend(defaults::check(config));
         diagnostics.extend(diagnose::issues(&model::declared(config).check()));
-        diagnostics.extend(diagnose::plain_http(config.attr("image")));
     }
 
     fn plan(&self, plan: &mut Plan<'_>) {
@@ -100,6 +100,7 @@ impl Resource for App {
         let mut found = secret_check::of_app(&self.session, config, prior).await;
         found.extend(super::image_home::of_app(&self.session, config).await);
         found.extend(super::networking::check_unchanged(&self.session, config).await);
+        found.extend(strict::consent::leftover_warning(config));
         found
     }
 
@@ -126,7 +127,16 @@ impl Resource for App {
             spec.as_ref(),
             model::declared(prior).spec().ok(),
         );
-        let of_volumes = data_checks::check(&self.session, spec.as_ref(), config, prior);
+        let of_volumes = async {
+            let found = data_checks::check(&self.session, spec.as_ref(), config, prior).await;
+            if self.session.first_plan.has_ended() {
+                return found;
+            }
+            strict::announce(
+                found,
+                refusals::of_volumes(&self.session, config, prior).await,
+            )
+        };
         let of_secrets = secret_check::of_app(&self.session, config, prior);
         let of_standby = async {
             let mut found =
@@ -175,6 +185,16 @@ impl Resource for App {
         match self.session.cluster() {
             Ok(cluster) => {
                 self.session.about_to_write().await;
+                let refusals = refusals::of_apply(
+                    &self.session,
+                    &request.config,
+                    &Value::Null,
+                    &Value::Unknown,
+                )
+                .await;
+                if refusals.has_errors() {
+                    return strict::refused(Value::Null, Vec::new(), refusals);
+                }
                 let mut applied = change::create(&self.changes, &cluster, request, call).await;
                 let warnings = self.reachability.check_applied(
                     &self.session,
@@ -209,6 +229,13 @@ impl Resource for App {
         {
             Ok(cluster) => {
                 self.session.about_to_write().await;
+                let digest = request.planned.attr("image_digest");
+                let refusals =
+                    refusals::of_apply(&self.session, &request.config, &request.prior, digest)
+                        .await;
+                if refusals.has_errors() {
+                    return strict::refused(request.prior, request.private, refusals);
+                }
                 let prior = request.prior.clone();
                 let mut applied = change::update(&self.changes, &cluster, request, call).await;
                 let warnings = self.reachability.check_applied(
@@ -233,6 +260,11 @@ impl Resource for App {
         {
             Ok(cluster) => {
                 self.session.about_to_write().await;
+                let refusals =
+                    refusals::of_successor(&self.session, &request.prior, &request.private).await;
+                if refusals.has_errors() {
+                    return strict::refused(request.prior, request.private, refusals);
+                }
                 change::delete(&self.changes, &self.deposed, &cluster, request, call).await
             }
             Err(none) => Applied::failed(request.prior, none.diagnostic()).private(request.private),
@@ -264,6 +296,11 @@ impl App {
         plan.diagnostics.extend(self.planned.check_rename(plan));
         self.deposed.record(plan);
         plan::plan(plan, is_isolated);
+        refusals::note_successor(&self.session, plan);
+        if plan.attr_changed("image") {
+            plan.diagnostics
+                .extend(diagnose::plain_http(plan.config.attr("image")));
+        }
         plan.diagnostics
             .extend(self.session.stacks.add_app(plan.config));
         plan.diagnostics

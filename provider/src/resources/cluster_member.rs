@@ -2,6 +2,7 @@
 //! submodules. The membership decisions are in the domain crate.
 
 mod change;
+mod lockout;
 mod model;
 mod os;
 mod pending;
@@ -18,7 +19,7 @@ use domain_machines::member::claim;
 use domain_machines::member::observation::Status;
 use domain_spec::value::name;
 use reconcile::cluster::Cluster;
-use reconcile::member::{Changes, ClusterSnapshot, MembersSnapshot};
+use reconcile::member::{Changes, MembersSnapshot};
 use tfplugin::{
     Applied, Call, CreateRequest, DeleteRequest, Diagnostic, Diagnostics, ImportRequest, Imported,
     Plan, ReadRequest, ReadState, Resource, Schema, UpdateRequest, Value,
@@ -76,7 +77,16 @@ impl Resource for ClusterMember {
         self.session.planned_members.add(plan.config);
         plan::plan(plan);
         let warnings = self.outlook.warnings(plan);
-        plan.diagnostics.extend(warnings);
+        let is_removed = plan.is_destroy() || plan.is_update() && !plan.requires_replace.is_empty();
+        let refusal =
+            lockout::as_last_seen(&self.session, plan.prior, &plan.private).filter(|_| is_removed);
+        plan.diagnostics.extend(crate::strict::announce(
+            warnings.into_iter().collect(),
+            refusal.into_iter().collect(),
+        ));
+        if plan.is_update() && plan::is_change(&plan.planned) {
+            self.warn_two_members(&private::members(&plan.private), &mut plan.diagnostics);
+        }
     }
 
     async fn check_plan(&self, config: &Value, prior: &Value, _call: &Call) -> Diagnostics {
@@ -160,6 +170,11 @@ impl Resource for ClusterMember {
         {
             Ok(cluster) => {
                 self.session.about_to_write().await;
+                if let Some(refusal) =
+                    lockout::check(&self.session, &request.prior, &request.private).await
+                {
+                    return Applied::failed(request.prior, refusal).private(request.private);
+                }
                 change::delete(&self.change_context(&cluster, call), request).await
             }
             Err(none) => Applied::failed(request.prior, none.diagnostic()).private(request.private),
@@ -202,7 +217,6 @@ impl ClusterMember {
             return;
         };
         self.outlook.record_members(view.members.keys());
-        self.warn_two_members(view, &mut read.diagnostics);
         let (entry, owner) = (entries.get(name), model::owner(&read.state));
         let join = entry.and_then(|entry| entry.current(joins.get(name)));
         if entry.is_some_and(|entry| entry.is_pending() && Some(&entry.owner) == owner.as_ref()) {
@@ -288,9 +302,8 @@ impl ClusterMember {
     }
 
     /// Warns about a two-member cluster, at most once per process, even if `homelab_cluster` gives the same warning.
-    fn warn_two_members(&self, view: &ClusterSnapshot, diagnostics: &mut Diagnostics) {
-        let names: Vec<&String> = view.members.keys().collect();
-        if let [one, other] = names.as_slice()
+    fn warn_two_members(&self, names: &[String], diagnostics: &mut Diagnostics) {
+        if let [one, other] = names
             && self.session.first_time("two members")
         {
             diagnostics.push(diagnose::two_members(one, other));

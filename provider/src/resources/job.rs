@@ -97,13 +97,16 @@ impl Resource for Job {
         if let Err(SpecError::Refused(issues)) = model::declared(config).spec() {
             diagnostics.extend(diagnose::issues(&issues));
         }
-        diagnostics.extend(diagnose::plain_http(config.attr("image")));
         let ambiguous = config.attr("schedule").as_str().and_then(Schedule::warning);
         diagnostics.extend(diagnose::warnings(ambiguous.as_slice()));
     }
 
     fn plan(&self, plan: &mut Plan<'_>) {
         plan::plan(plan);
+        if plan.attr_changed("image") {
+            plan.diagnostics
+                .extend(diagnose::plain_http(plan.config.attr("image")));
+        }
         plan.diagnostics
             .extend(self.session.stacks.add_app(plan.config));
     }

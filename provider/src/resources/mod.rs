@@ -8,6 +8,7 @@ mod image_home;
 mod instance;
 mod interruptions;
 mod job;
+mod lost_volumes;
 mod network;
 mod networking;
 mod private_network;

@@ -21,9 +21,9 @@ use tfplugin::{
 };
 
 use super::deposed::Deposed;
-use super::secret_check;
-use crate::diagnose;
+use super::{lost_volumes, secret_check};
 use crate::session::{NoCluster, Session};
+use crate::{diagnose, strict};
 use model::{Private, name_of};
 pub(crate) use planned::PlannedStacks;
 
@@ -88,7 +88,9 @@ impl Resource for Stack {
     }
 
     async fn check_unchanged(&self, config: &Value, prior: &Value, _call: &Call) -> Diagnostics {
-        secret_check::of_backup(&self.session, Unit::Stack, config, prior).await
+        let mut found = secret_check::of_backup(&self.session, Unit::Stack, config, prior).await;
+        found.extend(strict::consent::leftover_warning(config));
+        found
     }
 
     async fn check_plan(&self, config: &Value, prior: &Value, _call: &Call) -> Diagnostics {
@@ -144,7 +146,13 @@ impl Resource for Stack {
         diagnostics.extend(diagnose::warnings(&warnings));
         diagnostics
             .extend(secret_check::of_backup(&self.session, Unit::Stack, config, prior).await);
-        diagnostics
+        if self.session.first_plan.has_ended() {
+            return diagnostics;
+        }
+        strict::announce(
+            diagnostics,
+            lost_volumes::refusals(&self.session, Unit::Stack, config, prior).await,
+        )
     }
 
     async fn create(&self, request: CreateRequest, call: &Call) -> Applied {
@@ -192,7 +200,19 @@ impl Resource for Stack {
             return Applied::new(request.planned).private(request.private);
         }
         match self.cluster_to_write(&request.private).await {
-            Ok(cluster) => change::update(&cluster, request, call).await,
+            Ok(cluster) => {
+                let refusals = lost_volumes::refusals(
+                    &self.session,
+                    Unit::Stack,
+                    &request.config,
+                    &request.prior,
+                )
+                .await;
+                if refusals.has_errors() {
+                    return strict::refused(request.prior, request.private, refusals);
+                }
+                change::update(&cluster, request, call).await
+            }
             Err(diagnostic) => Applied::failed(request.prior, diagnostic).private(request.private),
         }
     }

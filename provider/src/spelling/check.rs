@@ -11,7 +11,7 @@ use super::files::File;
 use super::follow::{LocatedExpr, References, key_name};
 
 /// An unknown key, which OpenTofu ignores.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Typo {
     pub(super) file: String,
     pub(super) line: usize,

@@ -15,12 +15,7 @@ fn read(files: &[(&str, &str)]) -> Spelling {
 }
 
 fn typos(files: &[(&str, &str)]) -> Vec<String> {
-    let typos = read(files)
-        .0
-        .into_inner()
-        .expect("no panic")
-        .into_values()
-        .flatten();
+    let typos = read(files).all.into_values().flatten();
     typos
         .map(|typo| format!("{}:{} {}.{}", typo.file, typo.line, typo.parent, typo.name))
         .collect()
@@ -135,4 +130,15 @@ fn a_warning_appears_once_at_its_own_resource() {
         .detail("`image` has no setting `trak`, so OpenTofu ignores it. Did you mean `track`?");
     assert_eq!(warnings("web"), [expected]);
     assert_eq!(warnings("web"), []);
+}
+
+/// Strict mode would refuse them.
+#[test]
+fn our_modules_have_no_unknown_setting() {
+    for module in ["cluster/examples/three", "fleet", "nats", "proxy"] {
+        let folder = format!("{}/../modules/{module}", env!("CARGO_MANIFEST_DIR"));
+        let blocks = Spelling::read(folder.into(), &Homelab::default()).all;
+        assert!(!blocks.is_empty(), "{module}");
+        assert_eq!(blocks.values().flatten().count(), 0, "{module}");
+    }
 }

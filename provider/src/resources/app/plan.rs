@@ -58,7 +58,7 @@ pub(super) fn plan(plan: &mut Plan<'_>, is_isolated: Option<bool>) {
     let environment = not_oci.flat_map(|spec| &spec.workload.environment);
     let empty = environment.filter(|(_, value)| value.is_empty());
     let empty: Vec<&str> = empty.map(|(name, _)| name.as_str()).collect();
-    if !empty.is_empty() {
+    if !empty.is_empty() && plan.attr_changed("workload") {
         plan.diagnostics.push(diagnose::empty_variables(&empty));
     }
     if !plan.config.attr("status_page").is_null() && plan.prior.attr("status_page").is_null() {

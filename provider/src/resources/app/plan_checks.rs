@@ -9,6 +9,7 @@ use domain_workloads::preflight::image_volumes::{Loss, losses};
 use domain_workloads::preflight::{changed_mounts, process, unsupported};
 use reconcile::app::preflight;
 use reconcile::cluster::Cluster;
+use reconcile::error::Error;
 use reconcile::{image, store};
 use tfplugin::{Diagnostic, Diagnostics, Value};
 use tokio::time::timeout;
@@ -18,6 +19,7 @@ use crate::diagnose;
 use crate::image_cache::LookupResult;
 use crate::resources::image_home;
 use crate::session::Session;
+use crate::strict::{self, consent};
 
 /// The timeout of each plan check. A check that times out is skipped, because the apply checks the server again.
 const TIME_LIMIT: Duration = Duration::from_secs(15);
@@ -56,7 +58,12 @@ pub(super) async fn check(
                 process::unused_healthcheck(&spec).as_slice(),
             ));
         }
-        found.extend(volumes(&cluster, &spec).await.into_iter().flatten());
+        found.extend(
+            volumes(session, &cluster, &spec, config)
+                .await
+                .into_iter()
+                .flatten(),
+        );
         if let (Some(before), Ok(facts)) = (&before, preflight::known_facts(&cluster).await) {
             found.extend(diagnose::warnings(&changed_mounts::first_kept(
                 &spec, before, &facts,
@@ -133,7 +140,7 @@ async fn expiry(
 }
 
 /// Returns the spec with the digest and the configuration of its OCI image.
-async fn with_image_config(
+pub(super) async fn with_image_config(
     session: &Session,
     cluster: &Cluster,
     spec: &AppSpec,
@@ -155,12 +162,34 @@ async fn with_image_config(
     Some(spec)
 }
 
-async fn volumes(cluster: &Cluster, spec: &AppSpec) -> Option<Diagnostics> {
-    let facts = preflight::known_facts(cluster).await.ok()?;
+/// Returns the VOLUMEs whose data the app doesn't keep, except those of `start_without`.
+pub(super) async fn unaccepted_losses(
+    cluster: &Cluster,
+    spec: &AppSpec,
+    config: &Value,
+) -> Result<Vec<Loss>, Error> {
+    let facts = preflight::known_facts(cluster).await?;
+    let find = |before: Option<&AppSpec>| {
+        let mut found = losses(spec, before, &facts);
+        found.retain(|loss| loss.is_refused() || !consent::is_given(config, &loss.path));
+        found
+    };
     // Most apps have no loss, and their plan needn't read the fleet.
-    losses(spec, None, &facts).first()?;
-    let record = store::read_fleet(cluster).await.ok()?.app(&spec.name);
-    let diagnose = |loss: Loss| {
+    if find(None).is_empty() {
+        return Ok(Vec::new());
+    }
+    let record = store::read_fleet(cluster).await?.app(&spec.name);
+    Ok(find(record.last_good().filter(|_| !record.is_destroyed())))
+}
+
+async fn volumes(
+    session: &Session,
+    cluster: &Cluster,
+    spec: &AppSpec,
+    config: &Value,
+) -> Option<Diagnostics> {
+    let losses = unaccepted_losses(cluster, spec, config).await.ok()?;
+    let diagnose = |loss: &Loss| {
         let issue = loss.issue(&spec.name);
         let diagnostic = if loss.is_refused() {
             Diagnostic::error(issue.summary)
@@ -169,11 +198,12 @@ async fn volumes(cluster: &Cluster, spec: &AppSpec) -> Option<Diagnostics> {
         };
         diagnostic.detail(issue.detail).at("image")
     };
-    let last_good = record.last_good().filter(|_| !record.is_destroyed());
-    Some(
-        losses(spec, last_good, &facts)
-            .into_iter()
-            .map(diagnose)
-            .collect(),
-    )
+    let found = losses.iter().map(diagnose).collect();
+    if !session.strict.is_on() {
+        return Some(found);
+    }
+    Some(strict::announce(
+        found,
+        super::refusals::of_image(spec, config, &losses),
+    ))
 }

@@ -70,6 +70,9 @@ pub(super) struct Private {
     /// If a destroy sees this field, OpenTofu is replacing a tainted app, and the new app can reuse the old workloads.
     #[serde(default)]
     pub(super) taken_up_by: Option<(String, String)>,
+    /// In strict mode, the known attributes of the app that replaces this one. It has no write-only value.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) successor: Option<serde_json::Value>,
     /// The certificate fingerprint of the app's cluster. The provider accepts no other cluster for this app.
     #[serde(default)]
     pub(super) cluster: Option<String>,
@@ -149,6 +152,7 @@ impl Private {
             with_agent: record.progress() == Progress::WithAgent,
             replaced: false,
             taken_up_by: None,
+            successor: None,
             cluster: cluster.as_ref().map(|known| known.certificate.to_string()),
             cluster_host: cluster.and_then(|known| known.host),
         }

@@ -59,6 +59,9 @@ fn inputs() -> Vec<Attribute> {
         type_specific::placement(),
         type_specific::live_migration(),
         type_specific::wait(),
+        crate::strict::consent::attribute(
+            "An entry is the path of a VOLUME of the image, or the name in Incus of a lost or renamed volume, such as `db-data`.",
+        ),
         Attribute::single("on_destroy", [Attribute::bool("delete_volumes").optional().describe(
             "Whether a destroy deletes the app's volumes. By default they are kept, and a new app with the same name \
              reuses them.",

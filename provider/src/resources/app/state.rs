@@ -28,13 +28,13 @@ pub(super) fn declaration(object: &Value) -> Json {
     let schema = schema();
     let names: Vec<&str> = declared(&schema)
         .map(|attribute| attribute.name.as_str())
-        .filter(|name| !object.attr(name).is_null())
+        .filter(|name| !object.attr(name).is_null() && *name != crate::strict::consent::ATTRIBUTE)
         .collect();
     attributes_json(object, &names)
 }
 
 /// Returns the attributes that a user can set, except the write-only ones.
-fn declared(schema: &Schema) -> impl Iterator<Item = &Attribute> {
+pub(super) fn declared(schema: &Schema) -> impl Iterator<Item = &Attribute> {
     let attributes = schema.attributes.iter();
     attributes
         .filter(|attribute| (attribute.required || attribute.optional) && !attribute.write_only)

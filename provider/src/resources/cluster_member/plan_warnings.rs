@@ -116,7 +116,7 @@ fn waiting_warning(plan: &Plan<'_>) -> Diagnostic {
     ))
 }
 
-fn lockout_warning(member: &str) -> Diagnostic {
+pub(super) fn lockout_warning(member: &str) -> Diagnostic {
     Diagnostic::warning(format!("The removal of member {member} locks you out of that machine")).detail(format!(
         "Incus forgets all trusted certificates when it leaves a cluster, and IncusOS has no shell. The machine can join again \
          only after a reset, which erases it. {RESET_ADVICE}."

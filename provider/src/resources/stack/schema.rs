@@ -33,6 +33,7 @@ pub(super) fn schema() -> Schema {
              an `address`. A change starts a new generation of each app. Needs Incus 7.0.2.",
         ),
         volumes(),
+        crate::strict::consent::attribute("An entry is the name in Incus of a lost volume, such as `stack.media.films`."),
         Attribute::single("on_destroy", [Attribute::bool("delete_volumes").optional().describe(
             "Whether a destroy deletes the shared volumes. By default they are kept, and a new stack with the same \
              name reuses them.",

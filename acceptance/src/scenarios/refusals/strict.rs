@@ -1,0 +1,155 @@
+//! Tests what `strict = true` refuses, that each printed line works, and that a destroy always does.
+
+use anyhow::{Result, ensure};
+
+use crate::lab::{Incus, Kind, Lab, POOL};
+use crate::scenario::Context;
+use crate::scenarios::provider_for;
+use crate::workspace::Workspace;
+
+const REFUSES: &str = "the apply refuses";
+
+fn workspace(context: &Context, lab: &Lab) -> Result<Workspace> {
+    let block = provider_for(lab, "homelab").replacen('{', "{\n  strict = true", 1);
+    let mut workspace = context.workspace(lab.id())?.with_provider_block(block);
+    workspace.inside(lab.first().namespace());
+    Ok(workspace)
+}
+
+/// Expects a warning of the plan, and an error of the apply that prints `line`.
+fn expect_refusal(workspace: &Workspace, text: &str, line: &str) -> Result<()> {
+    workspace.main(text)?;
+    let run = workspace
+        .apply()?
+        .failed()?
+        .says_not("creates it again, empty")?;
+    let words = Vec::from_iter(run.output.split_whitespace()).join(" ");
+    let (plan, error) = words.split_once("Error:").unwrap_or_default();
+    ensure!(
+        plan.contains(REFUSES) && error.contains(REFUSES) && error.contains(line),
+        "expected {line}: {}",
+        run.output
+    );
+    Ok(())
+}
+
+pub(super) fn data(context: &Context) -> Result<()> {
+    let lab = Lab::up_with("strict", 1, Incus::Os)?;
+    lab.connect_default_profile()?;
+    let (registry, observer, workspace) =
+        (lab.registry()?, lab.observer(), workspace(context, &lab)?);
+    registry.push_as("db", "1", Kind::WithVolume("/srv"), "v1")?;
+    let app = |name: &str, volume: &str, more: &str| {
+        format!(
+            r#"resource "homelab_app" "db" {{
+  name     = "{name}"
+  replicas = 1
+  image    = {{ reference = "{}/db:1" }}
+  volumes  = {{ {volume} = {{ path = "/kept" }} }}
+  health   = {{ min_healthy_time = "1s" }}
+  workload = {{ stop_grace_period = "1s" }}
+  {more}
+}}
+"#,
+            registry.server()
+        )
+    };
+    let [of_path, of_data, of_files] = ["", r#", "db-data""#, r#", "db-files""#]
+        .map(|more| format!(r#"start_without = ["/srv"{more}]"#));
+    let typo = "on_destroy = { delete_volume = true }";
+    let lose = |volume: &str| {
+        observer.remove(&format!(
+            "/1.0/storage-pools/{POOL}/volumes/custom/{volume}"
+        ))
+    };
+    let running = || -> Result<_> {
+        Ok((
+            observer.pid(&observer.only_workload("db")?.name)?,
+            workspace.attributes("homelab_app.db")?["revision"].take(),
+        ))
+    };
+
+    expect_refusal(&workspace, &app("db", "data", ""), &of_path)?;
+    ensure!(observer.workloads("db")?.is_empty(), "a refused app runs");
+    workspace.deploy(&app("db", "data", &format!("{of_path}\non_destroy = {{}}")))?;
+    let before = running()?;
+    // OpenTofu sees no change in this typo.
+    expect_refusal(
+        &workspace,
+        &app("db", "data", &format!("{of_path}\n{typo}")),
+        "`delete_volumes`",
+    )?;
+    expect_refusal(&workspace, &app("db", "files", &of_path), &of_data)?;
+    expect_refusal(&workspace, &app("pg", "data", &of_path), &of_data)?;
+    workspace.deploy(&app("db", "data", &of_data))?;
+    workspace
+        .expect_empty_plan()?
+        .says("no longer needs \"db-data\"")?;
+    workspace.deploy(&app("db", "data", &of_path))?;
+    workspace.expect_empty_plan()?.says_not("with homelab_")?;
+    ensure!(
+        running()? == before,
+        "a refusal or a consent has changed the app"
+    );
+    workspace.deploy(&app("db", "files", &of_data))?;
+
+    let stack = |more: &str| {
+        format!(
+            "resource \"homelab_stack\" \"s\" {{\n  name = \"s\"\n  volumes = {{ media = {{}} }}\n  {more}\n}}\n"
+        )
+    };
+    let lose_files = || {
+        observer.delete(&observer.only_workload("db")?.name)?;
+        lose("db-files")
+    };
+    lose_files()?;
+    expect_refusal(&workspace, &app("db", "files", &of_path), &of_files)?;
+    let (emptied, of_media) = (
+        app("db", "files", &of_files),
+        r#"start_without = ["stack.s.media"]"#,
+    );
+    workspace.deploy(&(stack("") + &emptied))?;
+    lose("stack.s.media")?;
+    expect_refusal(&workspace, &(stack("") + &emptied), of_media)?;
+    workspace.deploy(&(stack(of_media) + &emptied))?;
+
+    lose_files()?;
+    workspace.main(&(stack("") + &app("pg", "files", typo)))?;
+    workspace.apply_fails_with("Error: Unknown setting")?;
+    workspace
+        .destroy()?
+        .succeeded()?
+        .says("2 destroyed")
+        .map(drop)
+}
+
+pub(super) fn lockout(context: &Context) -> Result<()> {
+    let lab = Lab::up_with("lockout", 2, Incus::Os)?.through_first();
+    let (workspace, address) = (workspace(context, &lab)?, lab.member("m2")?.address());
+    let member = |more: &str| {
+        format!(
+            "resource \"homelab_cluster_member\" \"m2\" {{\n  name = \"m2\"\n  address = \"{address}\"\n  storage = {{ pool = \"local\", driver = \"dir\" }}\n  {more}\n}}\n"
+        )
+    };
+    let is_member = || lab.observer().exists("/1.0/cluster/members/m2");
+    let consent = "allow_lockout = true";
+    workspace.deploy(&member(""))?;
+    workspace.expect_empty_plan()?.says_not("two members")?;
+    workspace
+        .run(&[
+            "apply",
+            "-no-color",
+            "-auto-approve",
+            "-replace=homelab_cluster_member.m2",
+        ])?
+        .failed()?
+        .says(consent)?;
+    expect_refusal(&workspace, "", consent)?;
+    ensure!(is_member()?, "a refusal has removed the member");
+    workspace.deploy(&member(&format!(
+        "{consent}\non_destroy = {{ force = true }}"
+    )))?;
+    workspace.destroy()?.succeeded()?;
+    ensure!(!is_member()?, "the member has stayed");
+    Ok(())
+}

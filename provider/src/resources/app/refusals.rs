@@ -1,0 +1,207 @@
+//! Finds what strict mode refuses in a change of an app. The plan and the apply both ask here.
+
+use std::collections::BTreeSet;
+
+use domain_fleet::data::renames::Layout;
+use domain_fleet::unit::Unit;
+use domain_spec::app::{AppSpec, volume_name};
+use domain_spec::stack;
+use domain_workloads::preflight::image_volumes::Loss;
+use tfplugin::{Diagnostic, Diagnostics, Plan, Value};
+
+use super::data_checks::layout;
+use super::model::declared;
+use super::private::Private;
+use super::{plan_checks, schema};
+use crate::given::{attributes_json, from_declaration};
+use crate::resources::lost_volumes;
+use crate::session::Session;
+use crate::strict::{Rule, consent};
+
+/// Returns the refusals about volumes that the app has had.
+pub(super) async fn of_volumes(session: &Session, config: &Value, prior: &Value) -> Diagnostics {
+    let mut found = lost_volumes::refusals(session, Unit::App, config, prior).await;
+    if session.strict.is_on() {
+        found.extend(of_rename(config, prior));
+    }
+    found
+}
+
+/// Returns the refusals of a create or an update. `digest` is that of the plan.
+pub(super) async fn of_apply(
+    session: &Session,
+    config: &Value,
+    prior: &Value,
+    digest: &Value,
+) -> Diagnostics {
+    let mut found = of_volumes(session, config, prior).await;
+    let (true, Ok(cluster), Ok(spec)) = (
+        session.strict.is_on(),
+        session.cluster(),
+        declared(config).spec(),
+    ) else {
+        return found;
+    };
+    let is_repair = digest == prior.attr("image_digest")
+        && declared(prior)
+            .spec()
+            .is_ok_and(|before| before.declares_same(&spec));
+    if !is_repair
+        && let Some(spec) = Box::pin(plan_checks::with_image_config(
+            session,
+            &cluster,
+            &spec,
+            digest.as_str(),
+        ))
+        .await
+    {
+        match Box::pin(plan_checks::unaccepted_losses(&cluster, &spec, config)).await {
+            Ok(losses) => found.extend(of_image(&spec, config, &losses)),
+            Err(error) => found.push(crate::diagnose::cluster(&error)),
+        }
+    }
+    found
+}
+
+/// Leaves out the losses that an apply refuses in any mode.
+pub(super) fn of_image(spec: &AppSpec, config: &Value, losses: &[Loss]) -> Diagnostics {
+    let losses = losses.iter().filter(|loss| !loss.is_refused());
+    let paths = Vec::from_iter(losses.clone().map(|loss| loss.path.clone()));
+    let keys = (1..).map(|number| {
+        if number == 1 {
+            "data".to_owned()
+        } else {
+            format!("data{number}")
+        }
+    });
+    let free =
+        keys.filter(|key| !spec.volumes.contains_key(key) && !spec.stack_volumes.contains_key(key));
+    let refuse = |(loss, key): (&Loss, String)| {
+        let remedy = format!(
+            "To keep the data, add this to `volumes`:\n\n  {key} = {{ path = {} }}\n\nTo accept the loss, set:\n\n  {}",
+            consent::quote(&loss.path),
+            consent::line(config, &paths)
+        );
+        Rule::UndeclaredVolume.refuse(
+            crate::diagnose::warning(loss.issue(&spec.name)).at("image"),
+            &remedy,
+        )
+    };
+    losses.zip(free).map(refuse).collect()
+}
+
+fn of_rename(config: &Value, prior: &Value) -> Option<Diagnostic> {
+    let (new, before) = (layout(config)?, layout(prior)?);
+    let mut left = exchanged(&new, &before);
+    left.retain(|name| !consent::is_given(config, name));
+    left.first()?;
+    let details = Vec::from_iter(
+        new.warnings(&before, &[])
+            .into_iter()
+            .map(|issue| issue.detail),
+    );
+    let warning = Diagnostic::warning(before.left_behind())
+        .detail(details.join("\n\n"))
+        .at("volumes");
+    let remedy = format!(
+        "Change the name back, or set:\n\n  {}",
+        consent::line(config, &left)
+    );
+    Some(Rule::RenamedVolume.refuse(warning, &remedy))
+}
+
+/// Returns the names of the volumes that the app gives up while it gets others. A mere removal is no exchange.
+fn exchanged(new: &Layout, before: &Layout) -> Vec<String> {
+    let name = |of: &Layout, key: &str| match of.stack.as_ref().zip(of.volumes[key].1.as_ref()) {
+        Some((stack, shared)) => stack::volume_name(stack, shared),
+        None => volume_name(&of.app, None, key),
+    };
+    let names = |of: &Layout| BTreeSet::from_iter(of.volumes.keys().map(|key| name(of, key)));
+    let kept = names(new);
+    if kept.is_subset(&names(before)) {
+        return Vec::new();
+    }
+    // A shared volume stays with its stack, so it counts only if another one takes its place.
+    let counted = before.volumes.iter().filter(|(key, (path, shared))| {
+        shared.is_none()
+            || new.volumes.contains_key(*key)
+            || new.volumes.values().any(|(other, _)| other == path)
+    });
+    counted
+        .map(|(key, _)| name(before, key))
+        .filter(|name| !kept.contains(name))
+        .collect()
+}
+
+/// Passes a new app's declaration to the destroy of the app that it may replace. That destroy comes first, and would
+/// leave no app if the create were refused.
+pub(super) fn note_successor(session: &Session, plan: &mut Plan<'_>) {
+    if !session.strict.is_on() || plan.is_update() {
+        return;
+    }
+    let Some(mut private) = Private::read(&plan.private) else {
+        return;
+    };
+    private.successor = plan.is_create().then(|| {
+        let schema = schema::schema();
+        let names = super::state::declared(&schema).map(|one| one.name.as_str());
+        let known = names.filter(|name| plan.config.attr(name).is_wholly_known());
+        attributes_json(plan.config, &Vec::from_iter(known))
+    });
+    plan.private = private.write();
+}
+
+/// Returns the refusals of the app that replaces `prior`. A plain destroy has none.
+pub(super) async fn of_successor(session: &Session, prior: &Value, private: &[u8]) -> Diagnostics {
+    let Some(noted) = Private::read(private).and_then(|private| private.successor) else {
+        return Diagnostics::new();
+    };
+    // What the plan didn't know is taken to stay as it is.
+    let (mut config, known) = (prior.clone(), from_declaration(&schema::schema(), &noted));
+    for (name, _) in noted.as_object().into_iter().flatten() {
+        config.set_attr(name, known.attr(name).clone());
+    }
+    let mut found = session.strict.check_settings("homelab_app", &config);
+    found.extend(of_apply(session, &config, prior, &Value::Unknown).await);
+    found
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Parses `APP KEY:PATH[:SHARED]…`.
+    fn parse(text: &str) -> Layout {
+        let words = Vec::from_iter(text.split(' '));
+        let volume = |word: &&str| {
+            let parts = Vec::from_iter(word.split(':').map(str::to_owned));
+            (parts[0].clone(), (parts[1].clone(), parts.get(2).cloned()))
+        };
+        Layout {
+            app: words[0].to_owned(),
+            stack: Some("s".to_owned()),
+            has_one_replica: true,
+            volumes: words[1..].iter().map(volume).collect(),
+        }
+    }
+
+    #[test]
+    fn strict_mode_refuses_an_exchange_of_volumes_and_no_other_change() {
+        for (before, after, left) in [
+            ("db a:/x b:/y", "pg a:/x b:/y", "db-a db-b"),
+            ("db a:/x b:/y", "db c:/z b:/y", "db-a"),
+            ("db a:/x", "db a:/x:files", "db-a"),
+            ("db a:/x:files", "db b:/x:media", "stack.s.files"),
+            ("db a:/x:files", "pg b:/x:files", ""),
+            ("db a:/x:files", "db b:/y", ""),
+            ("db a:/x b:/y", "db b:/y", ""),
+            ("db a:/x", "db a:/z b:/y", ""),
+        ] {
+            assert_eq!(
+                exchanged(&parse(after), &parse(before)).join(" "),
+                left,
+                "{before} to {after}"
+            );
+        }
+    }
+}

@@ -1,0 +1,144 @@
+//! Refuses to create or update a resource that has an unknown setting.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use serde_json::Value as Json;
+use tfplugin::{
+    Applied, Call, CreateRequest, DeleteRequest, Diagnostic, Diagnostics, IdentitySchema,
+    ImportRequest, Imported, MoveRequest, Moved, Plan, ReadRequest, ReadState, Resource, Schema,
+    UpdateRequest, Value,
+};
+
+use super::{announce, refused};
+use crate::session::Session;
+
+/// The resources in which `validate` only warns of a typo, each with a computed attribute that others rarely use.
+///
+/// OpenTofu drops an unknown setting, so a new typo alone is no change, and no apply would see it. The plan therefore
+/// makes that attribute unknown.
+pub(super) const MARKERS: [(&str, &str); 6] = [
+    ("homelab_app", "last_error"),
+    ("homelab_cluster_member", "join_state"),
+    ("homelab_instance", "clusterable"),
+    ("homelab_private_network", "steps"),
+    ("homelab_seed", "written"),
+    ("homelab_trust", "steps"),
+];
+
+/// Adds the check to a resource that needs it.
+pub(crate) fn guard(
+    session: &Arc<Session>,
+    type_name: &str,
+    inner: Arc<dyn Resource>,
+) -> Arc<dyn Resource> {
+    match MARKERS.into_iter().find(|(name, _)| *name == type_name) {
+        Some((type_name, marker)) => Arc::new(Guarded {
+            session: Arc::clone(session),
+            type_name,
+            marker,
+            inner,
+        }),
+        None => inner,
+    }
+}
+
+struct Guarded {
+    session: Arc<Session>,
+    type_name: &'static str,
+    marker: &'static str,
+    inner: Arc<dyn Resource>,
+}
+
+impl Guarded {
+    fn refusals(&self, config: &Value) -> Diagnostics {
+        self.session.strict.check_settings(self.type_name, config)
+    }
+}
+
+#[async_trait]
+#[deny(clippy::missing_trait_methods)]
+impl Resource for Guarded {
+    fn plan(&self, plan: &mut Plan<'_>) {
+        self.inner.plan(plan);
+        let refusals = self.refusals(plan.config);
+        if plan.is_update() && !refusals.is_empty() {
+            plan.set_unknown(self.marker);
+        }
+        // OpenTofu would hide these behind the warnings of `validate`, which have the same summaries.
+        let renamed = refusals.into_iter().map(|one| Diagnostic {
+            summary: format!("{} stops the apply", one.summary),
+            ..one
+        });
+        plan.diagnostics
+            .extend(announce(Diagnostics::new(), renamed.collect()));
+    }
+
+    async fn create(&self, request: CreateRequest, call: &Call) -> Applied {
+        let refusals = self.refusals(&request.config);
+        if refusals.has_errors() {
+            return refused(Value::Null, Vec::new(), refusals);
+        }
+        self.inner.create(request, call).await
+    }
+
+    async fn update(&self, request: UpdateRequest, call: &Call) -> Applied {
+        let refusals = self.refusals(&request.config);
+        if refusals.has_errors() {
+            return refused(request.prior, request.private, refusals);
+        }
+        self.inner.update(request, call).await
+    }
+
+    fn schema(&self) -> Schema {
+        self.inner.schema()
+    }
+
+    fn validate(&self, config: &Value, diagnostics: &mut Diagnostics) {
+        self.inner.validate(config, diagnostics);
+    }
+
+    async fn check_plan(&self, config: &Value, prior: &Value, call: &Call) -> Diagnostics {
+        self.inner.check_plan(config, prior, call).await
+    }
+
+    async fn check_unchanged(&self, config: &Value, prior: &Value, call: &Call) -> Diagnostics {
+        self.inner.check_unchanged(config, prior, call).await
+    }
+
+    async fn check_destroy(&self, prior: &Value, call: &Call) -> Diagnostics {
+        self.inner.check_destroy(prior, call).await
+    }
+
+    async fn read(&self, request: ReadRequest, call: &Call) -> ReadState {
+        self.inner.read(request, call).await
+    }
+
+    async fn delete(&self, request: DeleteRequest, call: &Call) -> Applied {
+        self.inner.delete(request, call).await
+    }
+
+    async fn import(&self, request: ImportRequest, call: &Call) -> Imported {
+        self.inner.import(request, call).await
+    }
+
+    fn upgrade(&self, version: i64, raw: Json) -> Result<Json, Diagnostic> {
+        self.inner.upgrade(version, raw)
+    }
+
+    fn identity(&self) -> Option<IdentitySchema> {
+        self.inner.identity()
+    }
+
+    fn identity_of(&self, state: &Value) -> Value {
+        self.inner.identity_of(state)
+    }
+
+    fn upgrade_identity(&self, version: i64, raw: Json) -> Result<Json, Diagnostic> {
+        self.inner.upgrade_identity(version, raw)
+    }
+
+    fn move_state(&self, request: MoveRequest) -> Option<Result<Moved, Diagnostic>> {
+        self.inner.move_state(request)
+    }
+}

@@ -1,6 +1,8 @@
 //! Finds the Incus of a new project, and reads what the project's files depend on.
 
+use std::collections::BTreeSet;
 use std::env;
+use std::net::Ipv4Addr;
 use std::path::Path;
 
 use incus::{ClientPaths, Endpoint};
@@ -17,6 +19,8 @@ const BREAK_GLASS: [&str; 2] = ["keys/break-glass.crt", "keys/break-glass.key"];
 pub(super) struct Target {
     pub(super) config: ClusterConfig,
     pub(super) agent: Agent,
+    /// The names under which a browser may open the status page. Addresses always work.
+    pub(super) hosts: BTreeSet<String>,
     /// A sentence about the Incus.
     pub(super) description: String,
 }
@@ -42,6 +46,7 @@ pub(super) fn new_cluster(config: ClusterConfig) -> Result<Target> {
         config.endpoints.join(", ")
     );
     Ok(Target {
+        hosts: hosts(&config.endpoints, []),
         config,
         agent: Agent::AfterCluster,
         description,
@@ -105,10 +110,35 @@ pub(super) async fn existing(mut config: ClusterConfig) -> Result<Target> {
         snapshot.listing.machine_names().join(", ")
     );
     Ok(Target {
+        hosts: hosts(
+            &config.endpoints,
+            snapshot.listing.machine_names().iter().map(AsRef::as_ref),
+        ),
         config,
         agent,
         description,
     })
+}
+
+/// Returns the host names among the endpoints and the machines.
+fn hosts<'a>(
+    endpoints: &'a [String],
+    machines: impl IntoIterator<Item = &'a str>,
+) -> BTreeSet<String> {
+    let of_endpoints = endpoints
+        .iter()
+        .filter_map(|url| url.strip_prefix("https://")?.split([':', '/']).next());
+    let is_label = |label: &str| {
+        (1..=63).contains(&label.len())
+            && label
+                .bytes()
+                .all(|one| one.is_ascii_alphanumeric() || one == b'-')
+    };
+    of_endpoints
+        .chain(machines)
+        .filter(|name| name.split('.').all(is_label) && name.parse::<Ipv4Addr>().is_err())
+        .map(str::to_ascii_lowercase)
+        .collect()
 }
 
 pub(super) fn uses_https(config: &ClusterConfig) -> bool {
@@ -124,4 +154,22 @@ fn with_break_glass(mut config: ClusterConfig) -> ClusterConfig {
             BREAK_GLASS.map(|file| Some(file.to_owned()));
     }
     config
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_status_page_gets_only_valid_host_names() {
+        let endpoints = [
+            "https://Nas.lan:8443",
+            "https://10.0.0.1",
+            "https://[fd00::1]:8443",
+            "unix:///a",
+        ]
+        .map(str::to_owned);
+        assert_eq!(
+            Vec::from_iter(super::hosts(&endpoints, ["m1", "m_2"])),
+            ["m1", "nas.lan"]
+        );
+    }
 }

@@ -41,8 +41,8 @@ impl Scaffold {
         let config = serde_json::to_string_pretty(&target.config)? + "\n";
         for (name, purpose, text, obstacle) in [
             ("versions.tf", "the source of the provider", include_str!("versions.tf"), hcl.contains("required_providers{").then_some("you have `required_providers`. It needs `homelab = { source = \"homelab-ops/homelab\" }`")),
-            ("providers.tf", "the connection to Incus", &provider(&target.config), hcl.contains("provider\"homelab\"").then_some("you have a provider block. Check that homelab.json names the same cluster")),
-            ("agent.tf", "the agent, with its status page on port 9440", &agent(target.agent), no_agent),
+            ("providers.tf", "the connection to Incus", &provider(&target.config), hcl.contains("provider\"homelab\"").then_some("you have a provider block. Add `strict = true` to it, and check that homelab.json names the same cluster")),
+            ("agent.tf", "the agent, with its status page on port 9440", &agent(target), no_agent),
             (ENCRYPTION_FILE, "the encryption of the state", include_str!("encryption.tf"), declared("encryption{").or(plain_state)),
             (".gitignore", "keeps the state and private keys out of git", include_str!("gitignore"), exists(".gitignore").then_some("it exists. Make sure that it lists .terraform/, *.tfstate* and your private keys")),
             (project::FILE, "the cluster for homelabctl in this folder", &config, None),
@@ -134,29 +134,36 @@ fn provider(config: &ClusterConfig) -> String {
             ),
             ("project", text(&config.project)),
             ("fleet_project", text(&config.fleet_project)),
+            ("strict", Some("true".to_owned())),
         ],
     );
     format!(
-        "# {} has the same settings for homelabctl.\n{block}",
+        "# {} has the same connection for homelabctl.\n# With `strict`, an apply refuses to lose a volume or to ignore a misspelled setting.\n{block}",
         project::FILE
     )
 }
 
-fn agent(agent: Agent) -> String {
+fn agent(target: &Target) -> String {
+    let hosts = Vec::from_iter(target.hosts.iter().map(|host| quote(host))).join(", ");
     let block = block(
         "resource \"homelab_app\" \"agent\"",
         [
             ("name", Some(quote("agent"))),
             ("type", Some(quote("agent"))),
             ("replicas", Some(quote("per-node"))),
-            ("status_page", Some("{ port = 9440 }".to_owned())),
+            (
+                "status_page",
+                Some(format!("{{ port = 9440, hosts = [{hosts}] }}")),
+            ),
             (
                 "depends_on",
-                (agent == Agent::AfterCluster).then(|| "[module.cluster]".to_owned()),
+                (target.agent == Agent::AfterCluster).then(|| "[module.cluster]".to_owned()),
             ),
         ],
     );
-    format!("# The agent keeps your apps running between applies.\n{block}")
+    format!(
+        "# The agent keeps your apps running between applies.\n# Its status page answers to IP addresses, and to the names in `hosts`.\n{block}"
+    )
 }
 
 /// Aligns the attributes that are set, as `tofu fmt` does.

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use super::Result;
 use super::context::Context;
 use super::dotenv::{self, Format};
+use super::load::identity;
 use super::secrets::is_secret;
 use super::text::Text;
 use crate::input;
@@ -96,8 +97,11 @@ impl Context<'_> {
         local: &Scope,
         location: &Location,
     ) -> Result<Option<Definition>> {
+        // People start Compose in the folder of the project, and the converter elsewhere.
+        let folder = (name == "PWD").then(|| identity(self.folder).display().to_string());
         let of_project = self.name_variable.as_ref().filter(|_| name == PROJECT_NAME);
         let of_shell = of_project
+            .or(folder.as_ref())
             .or(self.options.environment.get(name))
             .map(|value| (Text::from(value.as_str()), location.clone()));
         let definition = of_shell.or_else(|| {

@@ -81,12 +81,13 @@ pub(super) fn convert(document: &Node, context: &mut Context<'_>) -> Result<Vec<
             isolated.flatten(),
         ));
     }
-    for mut app in apps {
+    for (position, mut app) in apps.into_iter().enumerate() {
         let needs_placement = app.member_setting.is_some() && app.body.get("stack").is_none();
         if let Some(member) = member.clone().filter(|_| needs_placement) {
             app.body.child("placement").set("member", member);
         }
-        let hint = stateless_hint(&app);
+        let has_clients = topology.owners.values().any(|owner| *owner == position);
+        let hint = stateless_hint(&app).filter(|_| !has_clients);
         let mut block = app.finish(context);
         block.comments.extend(hint.map(str::to_owned));
         blocks.push(block);
@@ -147,7 +148,7 @@ fn stack_block(name: &str, member: Option<Expr>, volumes: Object, isolated: Opti
         body.set("member", member);
     }
     let others = match &isolated {
-        Some(Expr::Bool(_)) => "Only the apps of their private networks reach them too.",
+        Some(Expr::Bool(_)) => "Other apps need a private network for that.",
         Some(_) => {
             "Until you set the variables that `isolated` names, other instances and the LAN can reach them too."
         }

@@ -93,6 +93,19 @@ fn a_long_folder_does_not_crowd_out_the_name_of_a_project() {
 }
 
 #[test]
+fn pwd_is_the_folder_of_each_project() {
+    let text = "services: {web: {image: a, environment: [HERE=$PWD]}}";
+    runs_with(
+        &[&[("a/compose.yaml", text), ("b/compose.yaml", text)]],
+        |options| {
+            options.environment.insert("PWD".into(), "/shell".into());
+        },
+    )
+    .has(r#"default = "/demo/a""#)
+    .has(r#"default = "/demo/b""#);
+}
+
+#[test]
 fn a_folder_called_docker_does_not_name_its_project() {
     folder(&[
         ("wiki/docker/compose.yaml", WEB),

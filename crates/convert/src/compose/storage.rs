@@ -3,8 +3,13 @@
 mod classify;
 mod content;
 mod folders;
+mod losses;
+mod member;
 mod parse;
+mod places;
+mod projects;
 mod shares;
+mod sharing;
 
 use std::collections::HashMap;
 
@@ -16,7 +21,7 @@ use super::context::{Context, last_wins};
 use super::files::{self, Declarations};
 use super::secrets::KnownSecrets;
 use super::variables::VariableKind;
-use super::{Result, devices, settings::clean_path};
+use super::{Result, devices};
 use crate::hcl::{Expr, Names, Object};
 use crate::report::Location;
 use crate::yaml::Fields;
@@ -24,9 +29,6 @@ use classify::{Purpose, classify};
 use content::Content;
 use parse::Mount;
 pub(super) use shares::Shares;
-
-/// How many parents of a folder are compared with the other folders.
-const MAX_DEPTH: usize = 32;
 
 /// The volumes of a project.
 #[derive(Default)]
@@ -69,7 +71,13 @@ pub(super) fn convert(
                 .map(|mount| (classify(&mount, context), mount)),
         );
         folders::trim(&mut mounts);
+        folders::set_large_files_aside(&mut mounts, context);
         all.push(mounts);
+    }
+    let services = apps.iter().map(|app| app.service).zip(&mut all);
+    for mut group in places::groups(services, context) {
+        sharing::keep(&mut group, context);
+        losses::of_folders(&group, context);
     }
     for (purpose, _) in all.iter().flatten() {
         if let Purpose::Volume { key, .. } = purpose {
@@ -79,6 +87,7 @@ pub(super) fn convert(
     let declarations = Declarations::read(top, context);
     for (app, mounts) in apps.iter_mut().zip(all) {
         for (purpose, mount) in mounts {
+            losses::of_volume(app.service, &mount, context);
             let result = add(app, purpose, &mount, &mut volumes, known, context);
             context.report.ok(result);
         }
@@ -112,12 +121,9 @@ fn add(
                 "Remove the line if the app works without Docker",
             ));
         }
-        Purpose::DataFile => {
-            return Err(app.refuse(
-                location,
-                "mounts a single file with data, but a volume is a folder",
-                "Mount the folder of the file",
-            ));
+        Purpose::DataFile(source) => {
+            let why = "is a single file with data, and a volume is a folder. For snapshots, backups or IncusOS, give the app a volume for the file's folder instead";
+            member::user_file(app, &source, why, mount, context)?;
         }
         Purpose::Share(share) => share.add(app, mount, context)?,
         Purpose::TimeZone => time_zone(app, mount, context),
@@ -154,40 +160,13 @@ fn add(
             );
             folders::add(app, &found, guess, mount, known, context)?;
         }
-        Purpose::HostFile(source) => {
-            let device = Object::default()
-                .with("type", "disk")
-                .with("source", context.public(&source, location)?)
-                .with("path", target.as_str());
-            let note = "The file comes from the member, which must have it.";
-            app.device(
-                last_name(target),
-                device.with("readonly", is_read_only.to_string()),
-            )
-            .comment(note);
-            app.bind_to_member(location);
-            context.report.guess(location, note);
+        Purpose::HostFile(source) => member::system_file(app, &source, mount, context)?,
+        Purpose::LargeFile(source) => {
+            let why = "doesn't fit into the 1 MiB of an app's `files`. On IncusOS, put it into a volume with `homelabctl cp` instead";
+            member::user_file(app, &source, why, mount, context)?;
         }
         Purpose::HostFolder { source, is_system } => {
-            let mut folder = Object::default()
-                .with("source", context.public(&clean_path(&source), location)?)
-                .with("path", target.as_str());
-            if *is_read_only {
-                folder.set("read_only", true);
-            }
-            // Docker shows the owners of the host. The provider's default does that only for a writable folder.
-            folder.set("shift", !is_system);
-            let guess = "The folder stays a folder of the member, which must have it. For a folder of a NAS, replace `source` and `shift` with `nfs` or `smb`, and set `owner`. On FUSE, it needs `shift = false`. IncusOS has only shares and volumes.";
-            let name = app
-                .device_names
-                .claim(&host_label(last_name(target), "host"), '-');
-            app.body
-                .child("mounts")
-                .set(&name, folder)
-                .comment(guess)
-                .origin(location);
-            app.bind_to_member(location);
-            context.report.guess(location, guess);
+            member::folder(app, &source, is_system, mount, context)?
         }
         Purpose::Volume { key, name, content } => {
             let volume = volumes.add(app, &key, &name, &content, mount, context);
@@ -240,22 +219,15 @@ impl Volumes<'_> {
             .child("volumes")
             .set(&name, volume)
             .origin(&mount.location);
-        if let Some(folder) = key.strip_prefix(classify::FOLDER) {
-            if !matches!(content, Content::Config(_)) {
-                let guess = format!(
-                    "{} seems to hold the app's own data, so it becomes a volume. If people or other programs fill it, use `mounts`.",
-                    mount.target
-                );
-                attribute.comment(&guess);
-                context.report.guess(&mount.location, guess);
-            }
-            let mut parents = folder
-                .match_indices('/')
-                .take(MAX_DEPTH)
-                .map(|(end, _)| &key[..classify::FOLDER.len() + end]);
-            if parents.any(|parent| self.users.contains_key(parent)) {
-                context.report.warn(&mount.location, "The folder is inside another one of this project, but the two volumes share no files.");
-            }
+        if key.starts_with(classify::FOLDER)
+            && matches!(content, Content::Unknown | Content::LeftBehind)
+        {
+            let guess = format!(
+                "{} seems to hold the app's own data, so it becomes a volume. If people or other programs fill it, use `mounts`.",
+                mount.target
+            );
+            attribute.comment(&guess);
+            context.report.guess(&mount.location, guess);
         }
         in_incus
     }
@@ -265,6 +237,7 @@ impl Volumes<'_> {
 fn report_content(content: &Content, volume: &str, mount: &Mount, context: &mut Context<'_>) {
     let (report, location, target) = (&mut context.report, &mount.location, &mount.target);
     match content {
+        Content::OfOtherMount => return,
         Content::Unknown => report.todo(location, format!("Copy the existing data into the volume {volume}.")),
         Content::Config(_) => report.warn(location, format!("Each upgrade resets your config files in {target}, and the app can't rename them. If the app edits them, remove them from `files` and copy them into the volume {volume}.")),
         Content::LeftBehind => report.warn(location, format!("The app starts without your files in {target}, so it may run with its default settings and without a login. Copy them into the volume {volume} before you open its ports.")),

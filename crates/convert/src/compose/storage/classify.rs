@@ -5,6 +5,7 @@ use std::path::Path;
 use super::content::{ConfigFile, Content, has_word, is_data_file, looks_like_file};
 use super::last_name;
 use super::parse::{Mount, Source};
+use super::places::place;
 use super::shares::Share;
 use crate::compose::context::Context;
 use crate::compose::files::local_path;
@@ -70,10 +71,12 @@ const MEDIA: [&str; 18] = [
 pub(super) enum Purpose {
     DockerSocket,
     /// A single file to which the app writes its data.
-    DataFile,
+    DataFile(Text),
     TimeZone,
     Device(Text),
     File(Text),
+    /// A file for which `files` has no room.
+    LargeFile(Text),
     ConfigFolder(Vec<ConfigFile>),
     Share(Share),
     HostFile(Text),
@@ -89,6 +92,36 @@ pub(super) enum Purpose {
     },
 }
 
+impl Purpose {
+    /// Whether the app gets its own copy in `files`.
+    pub(super) fn is_copy(&self) -> bool {
+        matches!(self, Self::File(_) | Self::ConfigFolder(_))
+    }
+
+    /// Whether a file or a folder of the user stays on the member.
+    pub(super) fn is_on_member(&self) -> bool {
+        matches!(
+            self,
+            Self::DataFile(_)
+                | Self::LargeFile(_)
+                | Self::HostFolder {
+                    is_system: false,
+                    ..
+                }
+        )
+    }
+
+    /// Whether the app mounts a whole folder.
+    pub(super) fn is_folder(&self) -> bool {
+        matches!(self, Self::Volume { .. } | Self::HostFolder { .. })
+    }
+
+    /// Whether the source has the user's files, and not those of the host's operating system.
+    pub(super) fn is_of_user(&self) -> bool {
+        self.is_copy() || self.is_on_member() || matches!(self, Self::Volume { .. })
+    }
+}
+
 pub(super) fn classify(mount: &Mount, context: &Context<'_>) -> Purpose {
     match &mount.source {
         Source::Anonymous(service) => Purpose::Volume {
@@ -97,7 +130,10 @@ pub(super) fn classify(mount: &Mount, context: &Context<'_>) -> Purpose {
             content: Content::Unknown,
         },
         Source::Named(name) => Purpose::Volume {
-            key: format!("named {name}"),
+            key: format!(
+                "named {}",
+                mount.volume.as_ref().map_or(name, |volume| &volume.name)
+            ),
             name: name.clone(),
             content: Content::Unknown,
         },
@@ -145,21 +181,18 @@ fn of_user(source: &Text, mount: &Mount, context: &Context<'_>) -> Purpose {
     );
     if is_file {
         return if is_data_file(target) && !mount.is_read_only {
-            Purpose::DataFile
+            Purpose::DataFile(source.clone())
         } else {
             Purpose::File(source.clone())
         };
     }
-    let is_relative = source.as_str().starts_with('.');
     let content = match Content::of(source, local.as_deref(), mount) {
         Content::Config(files) if mount.is_read_only || is_only_for_config(target, &files) => {
             return Purpose::ConfigFolder(files);
         }
         content => content,
     };
-    let described = context.variables.describe_unknown(&path);
-    let is_media = has_word(&described, &MEDIA) || has_word(last_name(target), &MEDIA);
-    if !is_relative && !source.as_str().starts_with('~') && (is_media || mount.is_read_only) {
+    if is_absolute(source) && (is_media(source, mount, context) || mount.is_read_only) {
         return Purpose::HostFolder {
             source: path,
             is_system: false,
@@ -169,10 +202,20 @@ fn of_user(source: &Text, mount: &Mount, context: &Context<'_>) -> Purpose {
         .filter(|name| name.contains(char::is_alphanumeric))
         .unwrap_or(last_name(target));
     Purpose::Volume {
-        key: format!("{FOLDER}{}", described.trim_start_matches("./")),
+        key: format!("{FOLDER}{}", place(source, context)),
         name: name.to_owned(),
         content,
     }
+}
+
+/// Whether a path means the same on the member. One that begins with an unset variable is taken to.
+pub(super) fn is_absolute(source: &Text) -> bool {
+    !source.as_str().starts_with(['.', '~'])
+}
+
+pub(super) fn is_media(source: &Text, mount: &Mount, context: &Context<'_>) -> bool {
+    has_word(&context.variables.describe_unknown(source), &MEDIA)
+        || has_word(last_name(&mount.target), &MEDIA)
 }
 
 /// Whether an app is unlikely to store anything next to these files.

@@ -67,6 +67,8 @@ pub(super) enum Content {
     Config(Vec<ConfigFile>),
     /// Files that the user must copy.
     LeftBehind,
+    /// Another mount of the same volume reports the files.
+    OfOtherMount,
 }
 
 pub(super) struct ConfigFile {

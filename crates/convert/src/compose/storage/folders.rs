@@ -51,6 +51,36 @@ pub(super) fn trim(mounts: &mut [(Purpose, Mount)]) {
     }
 }
 
+/// Leaves the largest single files on the member, until the rest fits into `files`.
+pub(super) fn set_large_files_aside(mounts: &mut [(Purpose, Mount)], context: &Context<'_>) {
+    let (mut singles, mut bytes) = (Vec::new(), 0_u64);
+    for (purpose, _) in mounts {
+        match purpose {
+            Purpose::File(source) => {
+                let path = files::local_path(source, context);
+                if let Some(metadata) = path.and_then(|path| path.metadata().ok()) {
+                    singles.push((metadata.len(), source.clone(), purpose));
+                }
+            }
+            Purpose::ConfigFolder(files)
+            | Purpose::Volume {
+                content: Content::Config(files),
+                ..
+            } => {
+                bytes += files.iter().map(|file| file.metadata.len()).sum::<u64>();
+            }
+            _ => {}
+        }
+    }
+    singles.sort_by_key(|(size, ..)| *size);
+    for (size, source, purpose) in singles {
+        bytes = bytes.saturating_add(size);
+        if bytes > MAX_FILE_BYTES as u64 {
+            *purpose = Purpose::LargeFile(source);
+        }
+    }
+}
+
 /// Adds the files of one folder. `guess` becomes the comment of the first.
 pub(super) fn add(
     app: &mut App<'_>,

@@ -17,6 +17,15 @@ pub(super) struct Mount {
     pub(super) target: String,
     pub(super) is_read_only: bool,
     pub(super) location: Location,
+    /// The entry of the top-level `volumes` that the mount names.
+    pub(super) volume: Option<DockerVolume>,
+}
+
+/// A named volume, as the other projects on the Docker host see it.
+#[derive(Clone)]
+pub(super) struct DockerVolume {
+    pub(super) name: String,
+    pub(super) is_external: bool,
 }
 
 #[derive(Clone)]
@@ -38,7 +47,7 @@ pub(super) enum Declaration {
     Unsupported,
 }
 
-pub(super) type NamedVolumes = HashMap<String, Declaration>;
+pub(super) type NamedVolumes = HashMap<String, (Declaration, DockerVolume)>;
 
 pub(super) fn declarations(
     node: Option<&Node>,
@@ -51,14 +60,25 @@ pub(super) fn declarations(
         .unwrap_or_default()
     {
         let source = declaration(name, volume, shares, context);
-        declared.extend(
-            context
-                .report
-                .ok(source)
-                .map(|source| (name.to_string(), source)),
-        );
+        let in_docker = docker_volume(name, volume, context);
+        let both = context.report.ok(source).zip(context.report.ok(in_docker));
+        declared.extend(both.map(|both| (name.to_string(), both)));
     }
     declared
+}
+
+fn docker_volume(key: &str, volume: &Node, context: &mut Context<'_>) -> Result<DockerVolume> {
+    let [name, external] =
+        ["name", "external"].map(|key| volume.get(key).filter(|node| !node.is_null()));
+    // Old files have `external: { name: … }`.
+    let name = name.or_else(|| external?.get("name"));
+    let is_external = external.is_some_and(|node| context.flag(node).unwrap_or(true));
+    let name = match name.map(|node| context.text(node)).transpose()? {
+        Some(name) => context.variables.describe_unknown(&name),
+        None if is_external => key.to_owned(),
+        None => format!("{}_{key}", context.compose_name),
+    };
+    Ok(DockerVolume { name, is_external })
 }
 
 fn declaration(
@@ -68,8 +88,9 @@ fn declaration(
     context: &mut Context<'_>,
 ) -> Result<Declaration> {
     let mut fields = Fields::of(volume)?;
+    fields.take("external");
     fields.ignore(
-        &["name", "external", "labels"],
+        &["name", "labels"],
         "The provider creates each volume, and names it after its app or its stack.",
         &mut context.report,
     );
@@ -91,7 +112,7 @@ fn declaration(
         .and_then(|node| node.text().ok())
         .is_some_and(|list| list.split(',').any(|option| option.ends_with("bind")));
     Ok(match options.get("device").filter(|_| is_bind) {
-        Some(device) => Declaration::Usable(Source::Path(context.text(device)?)),
+        Some(device) => Declaration::Usable(path_source(context.text(device)?)),
         None => Declaration::Unsupported,
     })
 }
@@ -117,10 +138,14 @@ pub(super) fn mount(
     else {
         return Ok(None);
     };
+    let named = source
+        .as_ref()
+        .filter(|_| !is_path)
+        .and_then(|name| declared.get(name.as_str()));
     let source = match source {
         None => Source::Anonymous(app.label.clone()),
-        Some(path) if is_path => Source::Path(path),
-        Some(name) => match declared.get(name.as_str()) {
+        Some(path) if is_path => path_source(path),
+        Some(name) => match named.map(|(declaration, _)| declaration) {
             Some(Declaration::Usable(source)) => source.clone(),
             Some(Declaration::Faulty(error)) => return Err(error.clone()),
             Some(Declaration::Unsupported) => {
@@ -153,7 +178,21 @@ pub(super) fn mount(
         target,
         is_read_only,
         location: node.location.clone(),
+        volume: named.map(|(_, volume)| volume.clone()),
     }))
+}
+
+/// Begins each relative path with a dot, which the long form doesn't require.
+fn path_source(path: Text) -> Source {
+    Source::Path(if path.as_str().starts_with(['/', '.', '~', HIDDEN]) {
+        path
+    } else {
+        Text::join([&".".into(), &path], "/")
+    })
+}
+
+fn looks_like_path(source: &Text) -> bool {
+    source.as_str().starts_with(['.', '~', HIDDEN]) || source.as_str().contains('/')
 }
 
 struct Parts {
@@ -190,9 +229,7 @@ fn short_form(node: &Node, context: &mut Context<'_>) -> Result<Parts> {
             .ok_or_else(|| node.error(MALFORMED))?,
         parts.pop(),
     );
-    let is_path = source.as_ref().is_some_and(|text| {
-        text.as_str().starts_with(['.', '~', HIDDEN]) || text.as_str().contains('/')
-    });
+    let is_path = source.as_ref().is_some_and(looks_like_path);
     Ok(Parts {
         source,
         is_path,
@@ -271,6 +308,8 @@ fn long_form(
         _ => return Err(node.error("The `type` of a mount must be bind, volume or tmpfs.")),
     };
     let source = source.map(|node| context.text(node)).transpose()?;
+    // `docker compose config --no-interpolate` gives the type `volume` to each source that begins with a variable.
+    let is_path = is_path || source.as_ref().is_some_and(looks_like_path);
     Ok(Some(Parts {
         source,
         is_path,

@@ -97,3 +97,48 @@ fn a_private_file_keeps_its_mode_with_its_owner() {
     converted("./config:/config").has(r#"mode = "0640""#);
     converted("./config:/config:ro").lacks("0640");
 }
+
+#[test]
+fn a_path_stays_a_path_whatever_its_type() {
+    let typed = |source| {
+        mounted(
+            &format!("{{type: volume, source: '{source}', target: /tv}}"),
+            &[],
+        )
+    };
+    typed("/mnt/tv").has(r#"source = "/mnt/tv""#);
+    typed("${TV_DIR}").has("source = var.tv_dir");
+    typed("/run/docker.sock").reports(Severity::Error, 4, "Docker socket");
+    mounted(
+        "{type: bind, source: conf, target: /c, read_only: true}",
+        &["conf/a.yml"],
+    )
+    .has("files/conf/a.yml");
+}
+
+#[test]
+fn a_file_that_is_too_large_comes_from_the_member() {
+    let compose = web("volumes: ['./init.sql:/init.sql:ro', './b.sql:/b.sql:ro']");
+    for sizes in [[2 << 20, 1], [700_000, 400_000]] {
+        let [large, small] = sizes.map(|size| "\n".repeat(size));
+        project(
+            &[
+                ("compose.yaml", &compose),
+                ("init.sql", &large),
+                ("b.sql", &small),
+            ],
+            |_| {},
+        )
+        .has("source = var.init_sql_path")
+        .has("files/b.sql")
+        .reports(Severity::Warning, 4, "doesn't fit");
+    }
+}
+
+#[test]
+fn a_single_file_with_data_stays_on_the_member() {
+    mounted("/srv/app.db:/app.db", &[])
+        .has(r#"source = "/srv/app.db""#)
+        .has(r#"readonly = "false""#)
+        .reports(Severity::Warning, 4, "single file with data");
+}

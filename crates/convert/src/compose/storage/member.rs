@@ -1,0 +1,102 @@
+//! Mounts the files and folders that stay on the member.
+
+use super::classify::is_absolute;
+use super::last_name;
+use super::parse::Mount;
+use crate::compose::Result;
+use crate::compose::app::{App, host_label};
+use crate::compose::context::Context;
+use crate::compose::settings::clean_path;
+use crate::compose::text::Text;
+use crate::compose::variables::VariableKind;
+use crate::hcl::{Expr, Object};
+
+pub(super) fn folder(
+    app: &mut App<'_>,
+    source: &Text,
+    is_system: bool,
+    mount: &Mount,
+    context: &mut Context<'_>,
+) -> Result<()> {
+    let Mount {
+        target,
+        is_read_only,
+        location,
+        ..
+    } = mount;
+    let mut folder = Object::default()
+        .with("source", context.public(&clean_path(source), location)?)
+        .with("path", target.as_str());
+    if *is_read_only {
+        folder.set("read_only", true);
+    }
+    // Docker shows the owners of the host. The provider's default does that only for a writable folder.
+    folder.set("shift", !is_system);
+    let guess = "The folder stays a folder of the member, which must have it. For a folder of a NAS, replace `source` and `shift` with `nfs` or `smb`, and set `owner`. On FUSE, it needs `shift = false`. IncusOS has only shares and volumes.";
+    let name = app
+        .device_names
+        .claim(&host_label(last_name(target), "host"), '-');
+    app.body
+        .child("mounts")
+        .set(&name, folder)
+        .comment(guess)
+        .origin(location);
+    app.bind_to_member(location);
+    context.report.guess(location, guess);
+    Ok(())
+}
+
+/// Adds a file of the member's operating system.
+pub(super) fn system_file(
+    app: &mut App<'_>,
+    source: &Text,
+    mount: &Mount,
+    context: &mut Context<'_>,
+) -> Result<()> {
+    let device = disk(context.public(source, &mount.location)?, mount);
+    attach(app, device, mount);
+    context.report.guess(&mount.location, FILE_NOTE);
+    Ok(())
+}
+
+/// Adds a file that suits neither `files` nor a volume. `why` continues "It …".
+pub(super) fn user_file(
+    app: &mut App<'_>,
+    source: &Text,
+    why: &str,
+    mount: &Mount,
+    context: &mut Context<'_>,
+) -> Result<()> {
+    let (shown, location) = (context.variables.describe_unknown(source), &mount.location);
+    let path = if is_absolute(source) {
+        context.public(&clean_path(source), location)?
+    } else {
+        let name = format!("{} path", shown.trim_start_matches(['.', '/']));
+        let description = format!("It is the absolute path of {shown} on the member.");
+        context
+            .variables
+            .ask(&name, VariableKind::Required(description), location)
+    };
+    attach(app, disk(path, mount).with("shift", "true"), mount);
+    context.report.warn(
+        location,
+        format!("The app mounts {shown} from the member, so copy it there. It {why}."),
+    );
+    Ok(())
+}
+
+const FILE_NOTE: &str = "The file comes from the member, which must have it.";
+
+fn disk(source: Expr, mount: &Mount) -> Object {
+    Object::default()
+        .with("type", "disk")
+        .with("source", source)
+        .with("path", mount.target.as_str())
+        .with("readonly", mount.is_read_only.to_string())
+}
+
+fn attach(app: &mut App<'_>, device: Object, mount: &Mount) {
+    app.device(last_name(&mount.target), device)
+        .comment(FILE_NOTE);
+    app.bind_to_member(&mount.location);
+}

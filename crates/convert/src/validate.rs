@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 
 use domain_spec::app::declared::{
     Declared, DeclaredCheck, DeclaredExec, DeclaredFile, DeclaredHealth, DeclaredImage,
-    DeclaredMount, DeclaredService, DeclaredShare, DeclaredTmpfs, DeclaredVolume, DeclaredWorkload,
+    DeclaredLan, DeclaredMount, DeclaredNetworking, DeclaredService, DeclaredShare, DeclaredTcp,
+    DeclaredTmpfs, DeclaredVolume, DeclaredWorkload,
 };
 use domain_spec::value::given::Given;
 use domain_spec::value::issue::Step;
@@ -46,6 +47,7 @@ fn declared(app: Reader<'_>) -> Declared {
         replicas: app.text("replicas"),
         stack: app.text("stack"),
         aliases: app.texts("aliases"),
+        networking: networking(app),
         image: app.object("image", |image| DeclaredImage {
             reference: image.text("reference"),
             server: image.text("server"),
@@ -81,6 +83,24 @@ fn declared(app: Reader<'_>) -> Declared {
         }),
         secrets_version: app.text("secrets_wo_version").map(|_| 1),
         ..Declared::default()
+    }
+}
+
+fn networking(app: Reader<'_>) -> DeclaredNetworking {
+    DeclaredNetworking {
+        private_networks: app.texts("private_networks"),
+        private_aliases: app.object("private_aliases", |all| all.map(texts)),
+        lan: app.object("lan", |lan| DeclaredLan {
+            address: lan.text("address"),
+            gateway: lan.text("gateway"),
+            dns: lan.texts("dns"),
+            network: Given::Absent,
+            ipv6_address: lan.text("ipv6_address"),
+            mac: lan.text("mac"),
+            parent: lan.text("parent"),
+            ports: lan.texts("ports"),
+        }),
+        network_of: app.text("network_of"),
     }
 }
 
@@ -140,6 +160,12 @@ fn health(health: Reader<'_>) -> DeclaredHealth {
                 timeout: exec.text("timeout"),
             }),
             image: check.object("image", |_| ()),
+            tcp: check.object("tcp", |tcp| DeclaredTcp {
+                port: tcp.read("port", |port| match port {
+                    Expr::Number(port) => Given::Known(*port),
+                    _ => Given::Unknown,
+                }),
+            }),
             ..DeclaredCheck::default()
         }),
         healthy_deadline: health.text("healthy_deadline"),
@@ -167,10 +193,7 @@ impl Reader<'_> {
     }
 
     fn texts(self, key: &str) -> Given<Vec<Given<String>>> {
-        self.read(key, |value| match value {
-            Expr::List(items) => Given::Known(items.iter().map(text).collect()),
-            _ => Given::Unknown,
-        })
+        self.read(key, texts)
     }
 
     fn object<T>(self, key: &str, read: impl FnOnce(Reader<'_>) -> T) -> Given<T> {
@@ -198,6 +221,13 @@ fn text(value: &Expr) -> Given<String> {
         Expr::String(text) => Given::Known(text.clone()),
         Expr::Number(number) => Given::Known(number.to_string()),
         Expr::Bool(flag) => Given::Known(flag.to_string()),
+        _ => Given::Unknown,
+    }
+}
+
+fn texts(value: &Expr) -> Given<Vec<Given<String>>> {
+    match value {
+        Expr::List(items) => Given::Known(items.iter().map(text).collect()),
         _ => Given::Unknown,
     }
 }

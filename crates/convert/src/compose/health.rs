@@ -1,5 +1,8 @@
 //! Converts `healthcheck`.
 
+mod default;
+mod images;
+
 use std::time::Duration;
 
 use domain_spec::app::HEALTHY_DEADLINE;
@@ -14,6 +17,7 @@ use super::text::Text;
 use crate::hcl::{Expr, Object};
 use crate::report::Location;
 use crate::yaml::{Fields, Node};
+pub(super) use default::add_defaults;
 
 /// The shortest `timeout` and `interval` that the provider accepts.
 const SHORTEST: Duration = Duration::from_secs(1);

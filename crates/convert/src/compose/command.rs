@@ -16,6 +16,8 @@ use crate::yaml::Node;
 /// The path of a script that can't be an argument.
 const SCRIPT: &str = "/etc/homelab/command.sh";
 
+const TUNNEL_TOKEN: &str = "TUNNEL_TOKEN";
+
 pub(super) struct CommandLine {
     /// The entrypoint, followed by the command.
     words: Vec<Text>,
@@ -61,6 +63,7 @@ impl CommandLine {
         for word in &mut self.words {
             *word = known.conceal(word, &self.location, &mut context.variables);
         }
+        self.move_tunnel_token(app, context);
         let comment = self.move_secrets(app, context)?;
         if let Some(index) = shell::script_index(&self.words)
             .filter(|index| argument_error(self.words[*index].as_str()).is_some())
@@ -92,6 +95,29 @@ impl CommandLine {
             }
         }
         Ok(())
+    }
+
+    /// Cloudflare's instructions put the token into the command. The image has no shell, but reads a variable too.
+    fn move_tunnel_token(&mut self, app: &mut App<'_>, context: &mut Context<'_>) {
+        if !app.raw_image().contains("cloudflare/cloudflared")
+            || app.environment.contains_key(TUNNEL_TOKEN)
+        {
+            return;
+        }
+        let start = self.entrypoint.unwrap_or(0);
+        let found = (start..self.words.len()).find_map(|at| match self.words[at].split_once('=') {
+            Some((option, token)) if option.as_str() == "--token" => Some((at..at + 1, token)),
+            _ if self.words[at].as_str() == "--token" => {
+                Some((at..at + 2, self.words.get(at + 1)?.clone()))
+            }
+            _ => None,
+        });
+        if let Some((words, token)) = found {
+            self.words.drain(words);
+            app.secrets()
+                .set(TUNNEL_TOKEN, context.variables.expr(&token));
+            context.report.guess(&self.location, "The variable TUNNEL_TOKEN replaces `--token`, so that OpenTofu doesn't store the token.");
+        }
     }
 
     /// OpenTofu stores a command, so a shell must fill in its secrets. Returns the comment that says so.

@@ -62,11 +62,11 @@ pub(super) fn run(context: &Context) -> Result<()> {
     let mut address = String::new();
     let workload = observer.only_workload("nets-lan")?.name;
     wait_until(
-        "the macvlan card has an address",
+        "the LAN card has an address",
         Duration::from_secs(30),
         || {
             let state = observer.instance_state(&workload)?;
-            address = state["network"]["eth1"]["addresses"][0]["address"]
+            address = state["network"]["eth0"]["addresses"][0]["address"]
                 .as_str()
                 .unwrap_or_default()
                 .to_owned();

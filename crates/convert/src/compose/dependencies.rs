@@ -22,8 +22,10 @@ pub(super) enum Condition {
     Completed,
 }
 
+/// `owners` has the positions of the apps that `network_of` names, for which their clients wait too.
 pub(super) fn convert(
     apps: &mut [App<'_>],
+    owners: &BTreeMap<usize, usize>,
     absent: &BTreeMap<&str, Absence>,
     context: &mut Context<'_>,
 ) {
@@ -51,6 +53,7 @@ pub(super) fn convert(
             );
             apps[index].body.set("depends_on", addresses);
         }
+        needed.extend(owners.get(&index));
         graph.push(needed);
     }
     let circle = Vec::from_iter(unsorted(graph).into_iter().map(|index| &apps[index]));

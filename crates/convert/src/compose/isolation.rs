@@ -35,7 +35,7 @@ pub(super) fn convert(apps: &mut [App<'_>], context: &mut Context<'_>) -> Option
     })
 }
 
-fn add_address(app: &mut App<'_>, context: &mut Context<'_>) -> Expr {
+pub(super) fn add_address(app: &mut App<'_>, context: &mut Context<'_>) -> Expr {
     let description = format!(
         "With a free IPv4 address of your LAN for {}, its stack can be isolated. Without one, it uses the address of its member.",
         app.name
@@ -50,6 +50,9 @@ fn add_address(app: &mut App<'_>, context: &mut Context<'_>) -> Expr {
 }
 
 fn has_own_card(app: &App<'_>) -> bool {
+    if app.body.get("lan").is_some() {
+        return true;
+    }
     let devices = child(&app.body, "workload").and_then(|workload| child(workload, "devices"));
     devices.into_iter().flat_map(Object::iter).any(|device| {
         let kind = match &device.value {

@@ -1,9 +1,13 @@
 //! Converts `ports`. Only a port that Docker opens on all addresses of its host goes into `service`.
 
+mod rivals;
+
 use std::collections::HashMap;
 use std::net::IpAddr;
 
 use domain_spec::service::MAX_PORTS;
+
+pub(super) use rivals::web_server;
 
 use super::Result;
 use super::app::App;
@@ -44,7 +48,13 @@ pub(super) fn convert(apps: &mut [App<'_>], context: &mut Context<'_>) {
             let result = add(app, &mapping, &mut ports, context);
             context.report.ok(result);
         }
-        if !ports.is_empty() {
+        if !ports.is_empty() && app.body.get("lan").is_some() {
+            app.body
+                .child("lan")
+                .set("ports", Expr::List(ports))
+                .origin(&list.location);
+            context.report.warn(&list.location, "The app answers at its own LAN address on the ports of its container, and not at the member's address.");
+        } else if !ports.is_empty() {
             app.body
                 .child("service")
                 .set("ports", Expr::List(ports))
@@ -105,6 +115,12 @@ pub(super) fn parse(node: &Node, context: &mut Context<'_>) -> Result<Mapping> {
             .is_some_and(|text| text.known().is_some() && ip(text).is_err())
     {
         return Err(node.error(MALFORMED));
+    }
+    if address
+        .as_ref()
+        .is_some_and(|text| ip(text).is_ok_and(|ip| ip.is_ipv6() && ip.is_unspecified()))
+    {
+        context.report.warn(&node.location, "A `service` answers only over IPv4, and not over IPv6. Give the app `lan` if it needs IPv6.");
     }
     let address = address.filter(|text| !ip(text).is_ok_and(|ip| ip.is_unspecified()));
     Ok(Mapping {
@@ -179,6 +195,11 @@ fn add(
         _ => vec![text.clone()],
     };
     for (published, target) in numbers(&published).iter().zip(numbers(target)) {
+        let suffix = Text::from(if *is_udp { "/udp" } else { "" });
+        if app.body.get("lan").is_some() {
+            ports.push(context.public(&Text::join([&target, &suffix], ""), location)?);
+            continue;
+        }
         if published.as_str() == "22" && !is_udp {
             let description = format!(
                 "Port 22 of a member is for its own SSH, so {} needs a free IPv4 address of your LAN.",
@@ -190,12 +211,15 @@ fn add(
                 location,
             );
             app.body.child("service").set("address", address);
+        } else if let Some(number) = published.known() {
+            let protocol = if *is_udp { "udp" } else { "tcp" };
+            rivals::claim(app, &format!("{number}/{protocol}"), location, context);
         }
         if published.as_str() == "8443" && !is_udp {
             context.report.warn(location, "Incus usually listens on port 8443, and the plan then refuses it. Publish another port, or give the app a `service.address`.");
         }
         let mut port = Text::join([published, &target], ":");
-        port.push_str(if *is_udp { "/udp" } else { "" });
+        port.push(&suffix);
         ports.push(context.public(&port, location)?);
     }
     Ok(())

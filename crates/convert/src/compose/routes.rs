@@ -1,17 +1,23 @@
-//! Converts the labels of Traefik and of caddy-docker-proxy to entries for `sites` of the module `proxy`.
+//! Converts the labels of Traefik and of caddy-docker-proxy to sites of the module `proxy`.
 
 mod caddy;
+mod private;
+mod proxy;
 mod site;
 mod traefik;
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, HashMap};
+
+pub(super) use proxy::has_proxy;
+pub(super) use traefik::publish_entry_points;
 
 use super::app::App;
 use super::context::{Context, entries};
+use super::network::Topology;
 use super::ports;
 use super::text::Text;
 use super::variables::VariableKind;
-use crate::hcl::{Block, Expr, Object};
+use crate::hcl::{Block, Expr};
 use crate::report::Location;
 use site::Site;
 
@@ -20,17 +26,29 @@ struct Route {
     host: Text,
     port: Option<Text>,
     /// What the proxy does besides forwarding, such as a login. The converter doesn't translate that.
-    restriction: Option<&'static str>,
+    restriction: Option<(Protection, &'static str)>,
     location: Location,
+}
+
+/// What stands in for the restrictions of the old proxy.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Protection {
+    /// The route had none.
+    Unneeded,
+    /// Only a proxy that admits nothing but the LAN may serve the site.
+    LanOnly,
+    /// The user must choose an `access` first.
+    Closed,
 }
 
 #[derive(Default)]
 pub(super) struct Routes {
-    found: Vec<Site>,
-    sites: Object,
-    /// The entries that would lose a restriction.
-    restricted: Object,
-    hosts: HashSet<String>,
+    /// The sites by the label of their app.
+    found: HashMap<String, Vec<Site>>,
+    /// A host name → the app that has it.
+    hosts: HashMap<String, String>,
+    private: private::Sites,
+    direct: site::Direct,
     /// The label of the first entry.
     first: Option<Location>,
 }
@@ -40,8 +58,9 @@ impl Routes {
         self.first.is_none()
     }
 
+    /// Whether a route always leads to a workload's address on the bridge.
     pub(super) fn has_restricted(&self) -> bool {
-        !self.restricted.is_empty()
+        self.direct.has_restricted()
     }
 
     pub(super) fn read(&mut self, app: &mut App<'_>, context: &mut Context<'_>) {
@@ -50,34 +69,28 @@ impl Routes {
         };
         let labels = context.pairs(node);
         context.report.ignore(&node.location, "Labels have no effect on a workload. The converter reads only the routes of Traefik and Caddy.");
-        let mut routes = traefik::routes(&labels, &mut context.report);
+        let mut routes = traefik::routes(&labels, context);
         routes.extend(caddy::routes(&labels));
-        // One restricted route is enough to leave its host out, because an open one would also serve the restricted paths.
-        let restricted: HashSet<String> = routes
-            .iter()
-            .filter(|route| route.restriction.is_some())
-            .map(|route| host_name(route, context))
-            .collect();
+        for route in routes.extract_if(.., |route| !private::is_site_name(&route.host)) {
+            context.report.warn(&route.location, "The route is left out. A site needs a host name with a domain, and without a wildcard, a port or a path.");
+        }
+        let protections = protections(&routes, context);
         let default_port = only_port(app, context);
         for route in routes {
             let host = host_name(&route, context);
-            if let Some(restriction) = route.restriction {
-                let message = format!(
-                    "The route for {host} has {restriction}, which the converter doesn't translate. So it is in `restricted_sites`, and no proxy serves it."
-                );
-                context.report.warn(&route.location, message);
+            if let Some(other) = self.hosts.get(&host) {
+                if *other != app.name {
+                    context
+                        .report
+                        .warn(&route.location, private::taken(&host, other));
+                }
+                continue;
             }
-            let is_restricted = restricted.contains(&host);
-            if self.hosts.insert(host) {
-                let result = self.add(
-                    app,
-                    &route,
-                    route.port.as_ref().or(default_port.as_ref()),
-                    is_restricted,
-                    context,
-                );
-                context.report.ok(result);
-            }
+            let protection = *protections.get(&host).unwrap_or(&Protection::Unneeded);
+            self.hosts.insert(host, app.name.clone());
+            let port = route.port.as_ref().or(default_port.as_ref());
+            let result = self.add(app, &route, port, protection, context);
+            context.report.ok(result);
         }
     }
 
@@ -86,11 +99,12 @@ impl Routes {
         app: &App<'_>,
         route: &Route,
         port: Option<&Text>,
-        is_restricted: bool,
+        protection: Protection,
         context: &mut Context<'_>,
     ) -> super::Result<()> {
         let location = &route.location;
-        let port = match port {
+        let is_port = |text: &str| text.parse::<std::num::NonZeroU16>().is_ok();
+        let port = match port.filter(|port| port.known().is_none_or(is_port)) {
             Some(port) => context.public(port, location)?,
             None => {
                 let description = format!(
@@ -104,11 +118,15 @@ impl Routes {
                 )
             }
         };
-        self.found.push(Site {
-            app: app.label.clone(),
-            host: context.public(&route.host, location)?,
+        let mut host = context.public(&route.host, location)?;
+        if route.host.as_str().contains(char::is_uppercase) {
+            host = Expr::Call("lower", vec![host]);
+        }
+        self.found.entry(app.label.clone()).or_default().push(Site {
+            name: host_name(route, context),
+            host,
             port,
-            is_restricted,
+            protection,
             location: location.clone(),
         });
         self.first.get_or_insert_with(|| location.clone());
@@ -116,46 +134,71 @@ impl Routes {
     }
 
     /// Gives each route its endpoint. Call this after the `ports` are converted.
-    pub(super) fn connect(&mut self, apps: &mut [App<'_>], context: &mut Context<'_>) {
-        for app in apps {
-            let own = self.found.iter().filter(|site| site.app == app.label);
-            // A restricted route gets no `service`, which would open it to the LAN.
-            let (restricted, open): (Vec<&Site>, Vec<&Site>) =
-                own.partition(|site| site.is_restricted);
-            for site in restricted {
-                self.restricted
-                    .push(site.host.clone(), Expr::List(vec![site.on_bridge(app)]));
+    pub(super) fn connect(
+        &mut self,
+        apps: &mut [App<'_>],
+        topology: &mut Topology,
+        context: &mut Context<'_>,
+    ) {
+        // An app with `network_of` answers at the address of the other app.
+        let mut by_owner = BTreeMap::<usize, Vec<Site>>::new();
+        for (position, app) in apps.iter().enumerate() {
+            if let Some(sites) = self.found.remove(&app.label) {
+                let owner = *topology.owners.get(&position).unwrap_or(&position);
+                by_owner.entry(owner).or_default().extend(sites);
             }
-            for (site, endpoint) in open.iter().zip(site::connect(app, &open, context)) {
-                self.sites
-                    .push(site.host.clone(), Expr::List(vec![endpoint]));
+        }
+        for (owner, sites) in by_owner {
+            let app = &mut apps[owner];
+            if app.body.get("stack").is_none() {
+                context.report.warn(
+                    &app.node.location,
+                    "The routes are left out, because the service has no network.",
+                );
+                continue;
+            }
+            for site in &sites {
+                self.private.add(site, app, &mut topology.private, context);
+            }
+            if !proxy::is_connected(context) {
+                self.direct.add(&sites, app, context);
             }
         }
     }
 
     pub(super) fn into_blocks(self, stack: &str, context: &mut Context<'_>) -> Vec<Block> {
-        let Some(location) = self.first else {
-            return Vec::new();
-        };
-        let mut locals = Object::default();
-        if !self.sites.is_empty() {
-            let name = context.qualify("proxy_sites");
-            let task = format!(
-                "Give the module `proxy` the input `sites = local.{name}`. Add `member = {stack}.member`, unless each of these apps has an address."
-            );
-            context.report.todo(&location, &task);
-            locals.set(&name, self.sites).comment(task);
-        }
-        if !self.restricted.is_empty() {
-            let advice = "The old proxy restricted these routes. Before you serve one, give it an entry in `access` of the module `proxy`.";
-            locals
-                .set(&context.qualify("restricted_sites"), self.restricted)
-                .comment(advice);
-        }
-        let mut block = Block::new("locals", &[], locals);
-        block.comments.push("The routes from the labels. The route to an app without an address works only while the proxy runs on the stack's member.".to_owned());
-        vec![block]
+        let private = self
+            .first
+            .and_then(|location| self.private.into_block(&location, context));
+        private
+            .into_iter()
+            .chain(self.direct.into_block(stack, context))
+            .collect()
     }
+}
+
+/// Reports the restrictions. The strictest one counts for a host, because an open route would also serve the restricted paths.
+fn protections(routes: &[Route], context: &mut Context<'_>) -> HashMap<String, Protection> {
+    let mut strictest = HashMap::new();
+    let restricted = routes
+        .iter()
+        .filter_map(|route| Some((route, route.restriction?)));
+    for (route, (protection, _)) in restricted.clone() {
+        let known = strictest
+            .entry(host_name(route, context))
+            .or_insert(protection);
+        *known = protection.max(*known);
+    }
+    let local = context.qualify("routes");
+    for (route, (_, what)) in restricted {
+        let host = host_name(route, context);
+        let effect = match strictest.get(&host) {
+            Some(Protection::Closed) => "The site stays closed until you set",
+            _ => "The whole LAN can open the site without them. To add a login, change",
+        };
+        context.report.warn(&route.location, format!("The route for {host} has {what}, which the converter doesn't translate. {effect} its `access` in `local.{local}`."));
+    }
+    strictest
 }
 
 fn host_name(route: &Route, context: &Context<'_>) -> String {

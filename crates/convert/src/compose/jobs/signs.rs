@@ -69,6 +69,9 @@ impl<'a> Neighbours<'a> {
                 };
                 users.entry(other).or_insert(service);
             }
+            if let Some(owner) = network_owner(node) {
+                all.needed.entry(owner.to_owned()).or_insert(service);
+            }
             let values = items("environment")
                 .into_iter()
                 .filter_map(|(_, value)| value.text().ok());
@@ -149,9 +152,19 @@ fn own_sign(node: &Node) -> Option<String> {
         (has_check, "it has a `healthcheck`"),
         (has_route, "a proxy has a route to it"),
         (is_on_host, "it has `network_mode: host`"),
+        (
+            network_owner(node).is_some(),
+            "it uses the network of another service",
+        ),
     ]
     .into_iter()
     .find_map(|(is_true, sign)| is_true.then(|| sign.to_owned()))
+}
+
+fn network_owner(service: &Node) -> Option<&str> {
+    let mode = service.get("network_mode")?.text().ok()?;
+    mode.strip_prefix("service:")
+        .or(mode.strip_prefix("container:"))
 }
 
 /// Only the first and the last word count: `init-db` and `db-init` are tasks, and `my-seed-box` isn't.

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use super::Route;
+use super::{Protection, Route};
 use crate::compose::dotenv::Pair;
 use crate::compose::text::Text;
 
@@ -47,10 +47,17 @@ pub(super) fn routes(labels: &[Pair]) -> Vec<Route> {
                 .as_str()
                 .contains(['*', ':', '/', '('])
                 .then_some("a wildcard, a port or a path"));
+            // The restriction of a path must also count for an open route of the same host.
+            let host = host.slice(
+                0..host
+                    .as_str()
+                    .find([':', '/'])
+                    .unwrap_or(host.as_str().len()),
+            );
             routes.push(Route {
                 host,
                 port: port.clone(),
-                restriction,
+                restriction: restriction.map(|what| (Protection::Closed, what)),
                 location: location.clone(),
             });
         }

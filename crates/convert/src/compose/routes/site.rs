@@ -1,36 +1,93 @@
-//! Connects a route to its app. By default it leads to the workload's address on the bridge, which opens no port to the
-//! LAN. With the variable `<app>_address` it leads to a `service`, which follows the app to another member.
+//! Connects a route to its app for a proxy that is on no private network.
+//!
+//! By default the route leads to the workload's address on the bridge, which opens no port to the LAN. With the variable
+//! `<app>_address` it leads to a `service`, which follows the app to another member.
 
+use super::Protection;
 use crate::compose::app::App;
 use crate::compose::context::Context;
 use crate::compose::variables::VariableKind;
-use crate::hcl::{Expr, Object};
+use crate::hcl::{Block, Expr, Object};
 use crate::report::Location;
 
 /// A route whose host and port are known.
 pub(super) struct Site {
-    /// The label of the app.
-    pub(super) app: String,
+    /// The host name, as messages show it.
+    pub(super) name: String,
     pub(super) host: Expr,
     pub(super) port: Expr,
-    pub(super) is_restricted: bool,
+    pub(super) protection: Protection,
     pub(super) location: Location,
 }
 
 impl Site {
-    pub(super) fn on_bridge(&self, app: &App<'_>) -> Expr {
+    fn on_bridge(&self, app: &App<'_>) -> Expr {
         let address = Expr::Code(format!("{}.workloads[\"0\"].addresses[0]", app.address()));
         Expr::Template(vec![address, ":".into(), self.port.clone()])
     }
 }
 
+/// The locals `proxy_sites` and `restricted_sites`.
+#[derive(Default)]
+pub(super) struct Direct {
+    open: Object,
+    /// The entries that would lose a restriction.
+    restricted: Object,
+}
+
+impl Direct {
+    pub(super) fn has_restricted(&self) -> bool {
+        !self.restricted.is_empty()
+    }
+
+    pub(super) fn add(&mut self, sites: &[Site], app: &mut App<'_>, context: &mut Context<'_>) {
+        // A restricted route gets no `service`, which would open it to the LAN.
+        let (open, restricted): (Vec<&Site>, Vec<&Site>) = sites
+            .iter()
+            .partition(|site| site.protection == Protection::Unneeded);
+        for site in restricted {
+            self.restricted
+                .push(site.host.clone(), Expr::list([site.on_bridge(app)]));
+        }
+        for (site, endpoint) in open.iter().zip(connect(app, &open, context)) {
+            self.open.push(site.host.clone(), Expr::list([endpoint]));
+        }
+    }
+
+    pub(super) fn into_block(self, stack: &str, context: &Context<'_>) -> Option<Block> {
+        let mut locals = Object::default();
+        for (name, sites, advice) in [
+            (
+                "proxy_sites",
+                self.open,
+                "Without an entry in `access`, the module opens a public host name to everyone.",
+            ),
+            (
+                "restricted_sites",
+                self.restricted,
+                "The old proxy restricted these routes. Before you serve one, give it an entry in `access` of the module `proxy`.",
+            ),
+        ] {
+            if !sites.is_empty() {
+                locals.set(&context.qualify(name), sites).comment(advice);
+            }
+        }
+        let mut block = Block::new("locals", &[], locals);
+        block.comments.push(format!("The same routes for a proxy without `private_networks`. It needs `member = {stack}.member`, unless each of these apps has an address."));
+        (!block.body.is_empty()).then_some(block)
+    }
+}
+
 /// Gives `app` an optional address for its `sites`. Returns the endpoint of each.
-pub(super) fn connect(app: &mut App<'_>, sites: &[&Site], context: &mut Context<'_>) -> Vec<Expr> {
+fn connect(app: &mut App<'_>, sites: &[&Site], context: &mut Context<'_>) -> Vec<Expr> {
     let Some(first) = sites.first() else {
         return Vec::new();
     };
+    if app.body.get("lan").is_some() {
+        return sites.iter().map(|site| site.on_bridge(app)).collect();
+    }
     let description = format!(
-        "With a free IPv4 address of your LAN, the proxy reaches {} on any member. The LAN then reaches its port too.",
+        "With a free IPv4 address of your LAN, a proxy without `private_networks` reaches {} on any member. The LAN then reaches its port too.",
         app.name
     );
     let address = context.variables.ask(

@@ -2,10 +2,11 @@
 
 use std::collections::HashMap;
 
-use super::Route;
+use super::{Protection, Route};
+use crate::compose::context::{Context, entries};
 use crate::compose::dotenv::Pair;
 use crate::compose::text::Text;
-use crate::report::Report;
+use crate::yaml::Node;
 
 /// The middlewares whose job Caddy does by default, by a word in their name.
 const HARMLESS: [&str; 3] = ["redirect", "compress", "gzip"];
@@ -14,7 +15,46 @@ const HARMLESS: [&str; 3] = ["redirect", "compress", "gzip"];
 const PUBLIC_ENTRY_POINTS: [&str; 6] =
     ["web", "websecure", "web-secure", "http", "https", "secure"];
 
-pub(super) fn routes(labels: &[Pair], report: &mut Report) -> Vec<Route> {
+/// The middlewares that harden a site for the internet and admit every visitor, by a word in their name.
+const HARDENING: [&str; 5] = ["headers", "hsts", "ratelimit", "rate-limit", "crowdsec"];
+
+/// The fact that an entry point has middlewares, which apply to the routes of all projects.
+const ENTRY_POINT: (&str, &str) = ("proxy", "entry-point-middlewares");
+
+/// Looks for middlewares on an entry point. `services` also has those that aren't converted, as Traefik rarely is.
+pub(in crate::compose) fn publish_entry_points(services: &Node, context: &mut Context<'_>) {
+    let services = services.entries().unwrap_or_default().iter();
+    let settings =
+        services.flat_map(|(_, node)| ["command", "environment"].map(|key| node.get(key)));
+    for (key, value) in settings.flatten().flat_map(entries) {
+        let text = format!(
+            "{}={}",
+            key.unwrap_or_default(),
+            value.text().unwrap_or_default()
+        );
+        for word in text.to_lowercase().split_whitespace() {
+            if let Some((option, list)) = word.split_once("middlewares")
+                && option.contains("entrypoints")
+                && !list.split(',').all(is_harmless)
+            {
+                context.shared.publish(ENTRY_POINT.0, ENTRY_POINT.1, "");
+            }
+        }
+    }
+}
+
+fn is_harmless(middleware: &str) -> bool {
+    is_one_of(&HARMLESS, middleware)
+}
+
+fn is_one_of(words: &[&str], middleware: &str) -> bool {
+    !middleware.contains("auth") && words.iter().any(|word| middleware.contains(word))
+}
+
+pub(super) fn routes(labels: &[Pair], context: &mut Context<'_>) -> Vec<Route> {
+    let is_entry_point_guarded = [&context.neighbours.all, &context.neighbours.failed]
+        .iter()
+        .any(|index| !index.users(ENTRY_POINT.0, ENTRY_POINT.1).is_empty());
     let labels = Vec::from_iter(labels.iter().filter_map(|pair| {
         Some((
             pair.key.to_lowercase(),
@@ -47,7 +87,7 @@ pub(super) fn routes(labels: &[Pair], report: &mut Report) -> Vec<Route> {
             .and_then(|rest| rest.strip_suffix(".rule"));
         let (hosts, has_only_hosts) = hosts(rule);
         let Some(router) = router.filter(|_| !hosts.is_empty()) else {
-            report.warn(
+            context.report.warn(
                 location,
                 "The route is left out. The module `proxy` serves only HTTP, by exact host names.",
             );
@@ -70,7 +110,7 @@ pub(super) fn routes(labels: &[Pair], report: &mut Report) -> Vec<Route> {
             (!has_only_hosts, "a rule with more than host names"),
             (
                 has_other("middlewares", |name| {
-                    !name.contains("auth") && HARMLESS.iter().any(|word| name.contains(word))
+                    is_harmless(name) || is_one_of(&HARDENING, name)
                 }),
                 "middlewares",
             ),
@@ -90,7 +130,13 @@ pub(super) fn routes(labels: &[Pair], report: &mut Report) -> Vec<Route> {
         ];
         let restriction = restrictions
             .into_iter()
-            .find_map(|(applies, what)| applies.then_some(what));
+            .find_map(|(applies, what)| applies.then_some((Protection::Closed, what)))
+            .or(is_entry_point_guarded.then_some((
+                Protection::LanOnly,
+                "middlewares on Traefik's entry point, such as a login",
+            )))
+            .or(has_other("middlewares", is_harmless)
+                .then_some((Protection::LanOnly, "middlewares")));
         routes.extend(hosts.into_iter().map(|host| Route {
             host,
             port: server("port").cloned(),

@@ -72,7 +72,7 @@ fn raw_keys_and_devices_take_what_has_no_attribute() {
         ("devices: ['/dev/dri:/dev/dri']", r#"type = "gpu""#),
         (
             "network_mode: host\nports: ['80']",
-            r#"nictype = "macvlan""#,
+            "lan = { parent = var.lan_interface }",
         ),
         ("user: www-data", r#"user = "www-data""#),
     ] {

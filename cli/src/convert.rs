@@ -1,5 +1,6 @@
 //! `homelabctl convert`: chooses the converter, writes its files, and prints its report.
 
+mod destination;
 mod report;
 mod save;
 mod summary;
@@ -8,6 +9,7 @@ use std::error::Error;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::sync::Arc;
 
 use clap::Args;
 use convert::compose::{self, Batch, Input, Layout, Options};
@@ -33,6 +35,9 @@ pub(crate) struct Convert {
     /// Print the full report of each project, instead of a summary of all
     #[arg(long)]
     details: bool,
+    /// Ask neither Incus nor a registry. The result then has no snapshots, and no volumes for the VOLUMEs of the images
+    #[arg(long)]
+    offline: bool,
     /// Also convert the services of this Compose profile; repeatable
     #[arg(long = "profile", value_name = "NAME")]
     profiles: Vec<String>,
@@ -69,10 +74,14 @@ pub(crate) fn run(arguments: Convert) -> Outcome {
                 overrides,
                 ..options
             };
+            let options = arguments.with_destination(options, compose::convert)?;
             finish_one(compose::convert(&options), out, import)
         }
         Ok(Input::Projects(found)) => {
             let (options, import) = arguments.options()?;
+            let options = arguments.with_destination(options, |options| {
+                Ok(compose::convert_all(found.clone(), options)?.conversion)
+            })?;
             match compose::convert_all(found, &options) {
                 Ok(batch) => finish_all(batch, &arguments, import),
                 Err(errors) => refuse(&errors),
@@ -87,6 +96,23 @@ impl Convert {
         self.name.is_some()
             || !self.env_files.is_empty()
             || names.iter().any(|names| !names.is_empty())
+    }
+
+    /// In a project of `init`, converts once to learn the images, and adds what the cluster and the registries say.
+    fn with_destination(
+        &self,
+        mut options: Options,
+        convert: impl FnOnce(&Options) -> Result<Conversion, Report>,
+    ) -> io::Result<Options> {
+        if let Some(project) = self
+            .out
+            .as_deref()
+            .filter(|out| !self.offline && project::exists(out))
+            && let Ok(trial) = convert(&options)
+        {
+            options.destination = Arc::new(destination::read(project, trial.images)?);
+        }
+        Ok(options)
     }
 
     /// Returns the options without the files, and opens the secrets file of the output folder.

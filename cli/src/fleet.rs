@@ -54,6 +54,7 @@ use reconcile::store::{self, hold};
 
 use apps::Apps;
 use connection::Connection;
+pub(crate) use connection::cluster_of;
 
 type Result<T, E = Box<dyn Error>> = std::result::Result<T, E>;
 

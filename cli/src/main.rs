@@ -41,10 +41,11 @@ struct Cli {
 enum Command {
     #[command(flatten)]
     Fleet(fleet::Command),
-    /// Convert a Compose project or a fleet repository to HCL
+    /// Convert Compose projects or a fleet repository to HCL
     ///
-    /// The report on stderr lists what was guessed and what you must still do. After an error, the command writes
-    /// nothing. It never overwrites a file, leaves out the secrets that it recognises, and doesn't contact Incus.
+    /// The report on stderr lists what was guessed and what you must still do. A project with an error is left out,
+    /// and the exit code is then 1. The command never changes the file of an app, and keeps the secrets that it
+    /// recognises out of the HCL. In a project of `init`, it reads from Incus and from the registries of the images.
     Convert(convert::Convert),
     /// Edit the encrypted secrets file of the project in this folder
     ///

@@ -31,13 +31,21 @@ pub(crate) fn exists(folder: &Path) -> bool {
 }
 
 impl ClusterConfig {
-    /// Reads the file of the working folder. Without one, nothing is set.
-    pub(crate) fn read() -> Result<Self, String> {
-        match fs::read_to_string(FILE) {
+    /// Reads the file of `folder`. Without one, nothing is set.
+    pub(crate) fn read(folder: &Path) -> Result<Self, String> {
+        let mut config: Self = match fs::read_to_string(folder.join(FILE)) {
             Ok(text) => serde_json::from_str(text.trim_start_matches('\u{feff}')).map_err(|error| format!("{FILE} is not valid: {error}. Correct it, or delete it and run `homelabctl init`")),
-            Err(error) if error.kind() == io::ErrorKind::NotFound || !exists(Path::new(".")) => Ok(Self::default()),
+            Err(error) if error.kind() == io::ErrorKind::NotFound || !exists(folder) => Ok(Self::default()),
             Err(error) => Err(format!("can't read {FILE}: {error}")),
+        }?;
+        for file in config
+            .client_certificate_file
+            .iter_mut()
+            .chain(&mut config.client_key_file)
+        {
+            *file = folder.join(&*file).to_string_lossy().into_owned();
         }
+        Ok(config)
     }
 
     pub(crate) fn names_server(&self) -> bool {

@@ -6,6 +6,7 @@ mod media;
 mod neighbours;
 mod networks;
 mod programs;
+mod safe;
 mod storage;
 
 use std::fs;
@@ -96,6 +97,16 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 60,
         tier: Tier::Scenarios,
         run: storage::run,
+    },
+    Scenario {
+        name: "a_converted_app_keeps_its_data_and_secret_through_an_upgrade",
+        proves: "Without an edit, a VOLUME has a volume, an upgrade on btrfs takes a snapshot, and a plan needs only the \
+                 passphrase. A missing image or cluster doesn't stop a conversion.",
+        group: "convert",
+        needs: &[Need::Images, Need::OpenTofu],
+        seconds: 90,
+        tier: Tier::Scenarios,
+        run: safe::run,
     },
 ];
 

@@ -2,6 +2,7 @@
 //! project's file. The default is the local Incus socket.
 
 use std::io::{self, Write as _};
+use std::path::Path;
 use std::{env, fs};
 
 use clap::Args;
@@ -12,7 +13,7 @@ use reconcile::image;
 use super::Result;
 use crate::project::ClusterConfig;
 
-#[derive(Args, Clone)]
+#[derive(Args, Clone, Default)]
 #[command(next_help_heading = "Connection")]
 pub(crate) struct Connection {
     /// Connect to this remote of your Incus client [env: HOMELAB_REMOTE]
@@ -46,6 +47,10 @@ impl Connection {
 
     /// Merges the flags, the variables and the project's file.
     pub(super) fn config(self) -> Result<ClusterConfig> {
+        self.config_in(Path::new(""))
+    }
+
+    fn config_in(self, folder: &Path) -> Result<ClusterConfig> {
         let (remote, endpoints) = match (self.remote, self.endpoint) {
             (None, written) if written.is_empty() => (variable("remote"), list("endpoints")),
             flags => flags,
@@ -58,8 +63,13 @@ impl Connection {
             fleet_project: self.fleet_project.or_else(|| variable("fleet_project")),
             ..ClusterConfig::default()
         };
-        Ok(given.or(ClusterConfig::read()?))
+        Ok(given.or(ClusterConfig::read(folder)?))
     }
+}
+
+/// Builds the client for the project in `folder`, without sending a request.
+pub(crate) fn cluster_of(folder: &Path) -> Result<Cluster> {
+    connect(Connection::default().config_in(folder)?)
 }
 
 pub(super) fn local_socket() -> Option<Endpoint> {

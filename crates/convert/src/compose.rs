@@ -27,6 +27,7 @@ mod ports;
 mod privileges;
 mod process;
 mod project;
+mod protection;
 mod routes;
 mod run;
 mod secrets;
@@ -45,6 +46,7 @@ use std::sync::Arc;
 pub use batch::{Batch, convert_all};
 pub use discover::{Found, Input, discover};
 pub use naming::valid_name;
+pub use protection::Destination;
 pub(crate) use secrets::has_secret;
 pub use variables::Secret;
 
@@ -79,6 +81,7 @@ pub struct Options {
     pub name: Option<String>,
     /// The names in the secrets file of the output folder. If unset, secrets become variables.
     pub stored_secrets: Option<Arc<BTreeSet<String>>>,
+    pub destination: Arc<Destination>,
 }
 
 /// What the output folder holds besides the result.

@@ -8,6 +8,7 @@ mod report;
 mod validate;
 mod yaml;
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 pub use hcl::quote;
@@ -24,6 +25,8 @@ pub struct Conversion {
     pub updates: Vec<TfFile>,
     /// The new entries for the secrets file of the output folder.
     pub secrets: Vec<compose::Secret>,
+    /// The images of the converted Compose services.
+    pub images: BTreeSet<String>,
     /// It has no errors.
     pub report: Report,
 }

@@ -87,7 +87,7 @@ impl Diagnostic {
 }
 
 /// The diagnostics of a conversion, without repetitions.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct Report(BTreeSet<Diagnostic>);
 
 impl Report {

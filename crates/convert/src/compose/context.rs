@@ -1,6 +1,6 @@
 //! The state of one conversion, and the readers for the kinds of values that Compose has.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -32,6 +32,7 @@ pub(super) struct Context<'a> {
     pub(super) has_chosen_name: bool,
     pub(super) variables: Variables,
     pub(super) report: Report,
+    pub(super) images: BTreeSet<String>,
     /// The config files for the output folder, by their path in it.
     pub(super) copies: BTreeMap<PathBuf, Vec<u8>>,
     /// The name of the project, if the result shares its folder with other HCL.
@@ -65,6 +66,7 @@ impl<'a> Context<'a> {
             has_chosen_name: false,
             variables: Variables::new(options.stored_secrets.clone()),
             report: Report::default(),
+            images: BTreeSet::new(),
             copies: BTreeMap::new(),
             namespace: None,
             project: String::new(),

@@ -25,7 +25,7 @@ pub enum Input {
 }
 
 /// The files that may be projects.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct Found {
     pub(super) candidates: Vec<Candidate>,
     /// The files that look like variants of a project in their folder.
@@ -35,7 +35,7 @@ pub struct Found {
     entries: usize,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct Candidate {
     pub(super) file: PathBuf,
     pub(super) overrides: Vec<PathBuf>,

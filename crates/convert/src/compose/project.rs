@@ -5,7 +5,7 @@ use super::context::Context;
 use super::variables::VariableKind;
 use super::{
     Layout, Result, dependencies, devices, health, isolation, jobs, limits, network, ports,
-    privileges, process, routes, select, settings, storage,
+    privileges, process, protection, routes, select, settings, storage,
 };
 use crate::hcl::{Block, Expr, Names, Object, identifier};
 use crate::report::Location;
@@ -53,6 +53,7 @@ pub(super) fn convert(document: &Node, context: &mut Context<'_>) -> Result<Vec<
         limits::convert(app, context);
         privileges::convert(app, context);
         devices::convert(app, context);
+        protection::add_image_volumes(app, context);
         routes.read(app, context);
     }
     let has_stack = apps.len() > 1 || !volumes.is_empty() || !routes.is_empty();
@@ -71,6 +72,7 @@ pub(super) fn convert(document: &Node, context: &mut Context<'_>) -> Result<Vec<
 
     let mut blocks = Vec::new();
     let member = member(&apps, context);
+    let wants_snapshots = protection::wants_snapshots(&apps, context);
     if has_stack {
         // A restricted route leads to the workload's address on the bridge.
         let isolated = (!routes.has_restricted()).then(|| isolation::convert(&mut apps, context));
@@ -92,6 +94,10 @@ pub(super) fn convert(document: &Node, context: &mut Context<'_>) -> Result<Vec<
         block.comments.extend(hint.map(str::to_owned));
         blocks.push(block);
     }
+    // The first block is the stack, or else the only app.
+    if let Some(owner) = blocks.first_mut().filter(|_| wants_snapshots) {
+        owner.body.set("snapshot_before_upgrade", true);
+    }
     blocks.extend(
         stack
             .map(|stack| routes.into_blocks(&stack, context))
@@ -101,7 +107,6 @@ pub(super) fn convert(document: &Node, context: &mut Context<'_>) -> Result<Vec<
     if context.options.layout == Layout::Alone {
         context.report.todo(&file, "Run `homelabctl init` in the folder of the HCL. It adds the provider block, and the agent, which restarts apps.");
     }
-    context.report.todo(&file, "Compose also keeps the data in each VOLUME of an image, but the converter reads no images. Add a volume for each path that `tofu plan` warns of.");
     Ok(blocks)
 }
 

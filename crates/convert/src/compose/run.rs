@@ -114,6 +114,7 @@ fn convert_project(options: &Options, neighbours: &Neighbours, cache: &mut Cache
             copies,
             updates: Vec::new(),
             secrets,
+            images: context.images,
             report,
         },
         shared: context.shared,
@@ -188,6 +189,7 @@ fn collect(attempts: Vec<Attempt>, earlier: &Earlier) -> (Conversion, Vec<Report
         if !conversion.report.has_errors() {
             all.files.extend(conversion.files);
             all.secrets.extend(conversion.secrets);
+            all.images.extend(conversion.images);
             all.copies.extend(conversion.copies);
             for (name, blocks) in shared.files {
                 shared_files.entry(name).or_insert(blocks);

@@ -1,7 +1,7 @@
 //! Chooses a check for a service without `healthcheck`.
 //!
-//! A wrong check fails the apply of an app that works. `image = {}` is refused without a HEALTHCHECK, and the converter
-//! reads no images. A published port may belong to a sidecar, or open only after a setup. So only known images get one.
+//! A wrong check fails the apply of an app that works. A published port may belong to a sidecar, or open only after a
+//! setup. So an app gets the HEALTHCHECK of its image, or else a check only if its image is well known.
 
 use super::images::{self, Server};
 use crate::compose::app::App;
@@ -28,7 +28,10 @@ pub(in crate::compose) fn add_defaults(apps: &mut [App<'_>], context: &mut Conte
             continue;
         }
         let location = &app.node.location;
-        if let Some((port, check)) = choose(app, context) {
+        if can_use_healthcheck(app, context) {
+            super::require(app, location);
+            context.report.guess(location, "The service has no `healthcheck`, so the app gets the HEALTHCHECK of its image. If Docker calls the container unhealthy, remove `health`.");
+        } else if let Some((port, check)) = choose(app, context) {
             let comment = format!("The app is healthy while it listens on port {port}.");
             app.body
                 .child("health")
@@ -40,6 +43,19 @@ pub(in crate::compose) fn add_defaults(apps: &mut [App<'_>], context: &mut Conte
             context.report.todo(location, "The app counts as healthy while its program runs. Once it is set up, give it a `health.check`, such as `{ tcp = { port = 80 } }`.");
         }
     }
+}
+
+/// A worker often runs from the image of its server, with another command, and never passes that image's check.
+fn can_use_healthcheck(app: &App<'_>, context: &mut Context<'_>) -> bool {
+    let image = app
+        .node
+        .get("image")
+        .and_then(|node| context.value(node).ok());
+    let config = image.and_then(|image| context.options.destination.images.get(&image));
+    config.is_some_and(|config| config.healthcheck.is_some())
+        && ["entrypoint", "command"]
+            .iter()
+            .all(|key| app.node.get(key).is_none())
 }
 
 fn choose(app: &App<'_>, context: &mut Context<'_>) -> Option<(u16, Object)> {

@@ -1,0 +1,109 @@
+//! Keeps data through upgrades: adds a volume for each VOLUME of an image, and a snapshot where that is cheap.
+
+use std::collections::BTreeMap;
+
+use domain_spec::app::mount::is_within;
+use domain_spec::image::ImageConfig;
+
+use super::app::{App, host_label};
+use super::context::Context;
+use crate::hcl::{Expr, Object};
+use crate::report::Location;
+
+/// What the caller has read from the cluster and the registries.
+#[derive(Debug, Default)]
+pub struct Destination {
+    /// Whether a snapshot in the pool copies no data. `None` if the pool is unknown.
+    pub has_cheap_snapshots: Option<bool>,
+    /// Each of [`Conversion::images`](crate::Conversion::images) that could be read.
+    pub images: BTreeMap<String, ImageConfig>,
+}
+
+/// Adds the volumes that Docker would create without a name. A job starts empty in each run, so it gets none.
+pub(super) fn add_image_volumes(app: &mut App<'_>, context: &mut Context<'_>) {
+    let Some(node) = app.node.get("image").filter(|_| !app.is_job()) else {
+        return;
+    };
+    let image = context.value(node).ok();
+    let known = &context.options.destination.images;
+    let config = image.as_ref().and_then(|image| known.get(image));
+    context.images.extend(image);
+    let Some(config) = config else {
+        return context.report.todo(&node.location, "Compose also keeps the data in each VOLUME of an image, but the converter has not read this one. Add a volume for each path that `tofu plan` warns of.");
+    };
+    let mut mounted = mount_points(&app.body);
+    for written in &config.volumes {
+        let names = Vec::from_iter(written.split('/').filter(|name| !matches!(*name, "" | ".")));
+        let path = format!("/{}", names.join("/"));
+        let Some(last) = names
+            .last()
+            .filter(|_| !mounted.iter().any(|point| is_within(&path, point)))
+        else {
+            continue;
+        };
+        let name = app.device_names.claim(&host_label(last, "data"), '-');
+        let guess = format!(
+            "{path} is a VOLUME of the image, so it gets a volume. Docker has its data in a volume without a name."
+        );
+        let volume = Object::default().with("path", path.as_str());
+        app.body
+            .child("volumes")
+            .set(&name, volume)
+            .origin(&node.location)
+            .comment(&guess);
+        context.report.guess(&node.location, guess);
+        mounted.push(path);
+    }
+}
+
+/// Whether the app, or the stack of these apps, takes a snapshot before each upgrade.
+pub(super) fn wants_snapshots(apps: &[App<'_>], context: &mut Context<'_>) -> bool {
+    if apps.iter().all(|app| app.body.get("volumes").is_none()) {
+        return false;
+    }
+    let advice = match context.options.destination.has_cheap_snapshots {
+        Some(true) => return true,
+        Some(false) => {
+            "No snapshot protects the data in an upgrade, because the pool is neither btrfs nor ZFS. If the app may pause for a full copy, set `snapshot_before_upgrade = true`."
+        }
+        None => {
+            "If the pool is btrfs or ZFS, set `snapshot_before_upgrade = true`. You can then undo what a failed upgrade has written."
+        }
+    };
+    context
+        .report
+        .todo(&Location::of_file(&context.options.file), advice);
+    false
+}
+
+fn mount_points(app: &Object) -> Vec<String> {
+    let of_workload = |key| object(object(app, "workload")?, key);
+    let with_paths = [
+        object(app, "volumes"),
+        object(app, "mounts"),
+        of_workload("devices"),
+    ];
+    let entries = with_paths.into_iter().flatten().flat_map(Object::iter);
+    let paths = entries.filter_map(|entry| match &entry.value {
+        Expr::Object(entry) => Some(&entry.get("path")?.value),
+        _ => None,
+    });
+    let by_path = [of_workload("tmpfs"), object(app, "files")];
+    let keys = by_path
+        .into_iter()
+        .flatten()
+        .flat_map(Object::iter)
+        .map(|entry| &entry.key);
+    let text = |path: &Expr| match path {
+        Expr::String(path) => Some(path.clone()),
+        _ => None,
+    };
+    paths.chain(keys).filter_map(text).collect()
+}
+
+fn object<'a>(parent: &'a Object, key: &str) -> Option<&'a Object> {
+    match &parent.get(key)?.value {
+        Expr::Object(child) => Some(child),
+        _ => None,
+    }
+}

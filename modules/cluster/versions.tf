@@ -4,7 +4,7 @@ terraform {
   required_providers {
     homelab = {
       source  = "homelab-ops/homelab"
-      version = ">= 0.1"
+      version = ">= 0.4"
     }
   }
 }

@@ -35,6 +35,11 @@ pub(super) fn convert(apps: &mut [App<'_>], context: &mut Context<'_>) -> Option
     })
 }
 
+/// Whether only the services on its networks reach this one. It needs a stack even alone, because only a stack is isolated.
+pub(super) fn is_internal(app: &App<'_>) -> bool {
+    !app.is_job() && app.node.get("networks").is_some() && app.node.get("ports").is_none()
+}
+
 pub(super) fn add_address(app: &mut App<'_>, context: &mut Context<'_>) -> Expr {
     let description = format!(
         "With a free IPv4 address of your LAN for {}, its stack can be isolated. Without one, it uses the address of its member.",

@@ -56,7 +56,10 @@ pub(super) fn convert(document: &Node, context: &mut Context<'_>) -> Result<Vec<
         protection::add_image_volumes(app, context);
         routes.read(app, context);
     }
-    let has_stack = apps.len() > 1 || !volumes.is_empty() || !routes.is_empty();
+    let has_stack = apps.len() > 1
+        || !volumes.is_empty()
+        || !routes.is_empty()
+        || apps.iter().any(isolation::is_internal);
     let stack = has_stack.then(|| format!("homelab_stack.{}", identifier(&name)));
     let mut topology = network::convert(
         &mut apps,

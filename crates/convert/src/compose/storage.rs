@@ -115,10 +115,19 @@ fn add(
     }
     match purpose {
         Purpose::DockerSocket => {
+            let is_proxy = app
+                .raw_image()
+                .split(['/', ':'])
+                .any(|name| matches!(name, "traefik" | "caddy-docker-proxy"));
+            let alternative = if is_proxy {
+                "The module `proxy` takes over its routes. Remove the service"
+            } else {
+                "Remove the line if the app works without Docker"
+            };
             return Err(app.refuse(
                 location,
                 "mounts the Docker socket, and Incus has no Docker engine",
-                "Remove the line if the app works without Docker",
+                alternative,
             ));
         }
         Purpose::DataFile(source) => {

@@ -201,3 +201,14 @@ fn a_fleet_repository_may_have_compose_files_below_it() {
         Ok(Input::Fleet(_))
     ));
 }
+
+#[test]
+fn a_project_that_an_earlier_release_has_named_docker_gets_no_second_copy() {
+    folder(&[
+        ("wiki/docker/compose.yaml", WEB),
+        ("shop/compose.yaml", WEB),
+        ("../out/docker.tf", ""),
+    ])
+    .has(r#""shop-web""#)
+    .lacks("wiki-web");
+}

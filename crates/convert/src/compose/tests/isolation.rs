@@ -22,3 +22,9 @@ fn published_ports_need_addresses_before_the_stack_is_isolated() {
 fn a_card_on_the_lan_keeps_the_stack_open() {
     file(&(web("network_mode: host") + DB)).lacks("isolated");
 }
+
+#[test]
+fn a_lone_database_on_a_shared_network_is_isolated() {
+    file(&(web("networks: [backend]") + "networks: {backend: {external: true}}"))
+        .has("isolated = true");
+}

@@ -207,3 +207,9 @@ fn the_dns_server_of_docker_gets_a_warning() {
         .has("HOST")
         .lacks("no DNS server");
 }
+
+#[test]
+fn a_refused_traefik_names_its_successor() {
+    file("services:\n  t:\n    image: traefik:3\n    volumes: ['/var/run/docker.sock:/var/run/docker.sock']")
+        .reports(Severity::Error, 4, "module `proxy`");
+}

@@ -30,17 +30,20 @@ pub(crate) fn check(files: &[(PathBuf, &[u8])]) -> Result<(), WriteError> {
     Ok(())
 }
 
-/// Gives a generated file a new text in one step.
+/// Leaves either the old or the new file, also after a power cut. Follows a link, and keeps the permissions.
 pub(crate) fn replace(path: &Path, content: &[u8]) -> Result<(), WriteError> {
-    let draft = path.with_extension(format!("{}.tmp", std::process::id()));
-    write(&[(draft.clone(), content)])?;
-    fs::rename(&draft, path).map_err(|cause| {
-        let _ = fs::remove_file(&draft);
-        WriteError::Unwritable {
-            path: path.to_owned(),
-            cause,
+    let path = path.canonicalize().unwrap_or_else(|_| path.to_owned());
+    let write = || -> io::Result<()> {
+        let mut file = tempfile::NamedTempFile::new_in(path.with_file_name("."))?;
+        file.write_all(content)?;
+        if let Ok(old) = fs::metadata(&path) {
+            file.as_file().set_permissions(old.permissions())?;
         }
-    })
+        file.as_file().sync_all()?;
+        file.persist(&path)?;
+        Ok(())
+    };
+    write().map_err(|cause| WriteError::Unwritable { path, cause })
 }
 
 pub(crate) fn write(files: &[(PathBuf, &[u8])]) -> Result<(), WriteError> {

@@ -9,6 +9,7 @@ use std::error::Error;
 use std::path::Path;
 
 use clap::Subcommand;
+use secrets::Secrets;
 
 use configuration::Configuration;
 pub(crate) use import::Import;
@@ -92,16 +93,33 @@ fn set(
     value: String,
 ) -> Result<String> {
     let report = match store.secrets.get(name) {
-        Some(old) if old == value => format!("{name} has this value already."),
-        Some(_) => format!(
-            "Changed {name}. `tofu plan` shows which apps restart.\n\
-             Warning: a database or a backup repository keeps its old password. Change it there before you apply."
-        ),
+        // `convert` stores a file with its line ending.
+        Some(old) if old == value || old.lines().eq([value.as_str()]) => {
+            store.save()?;
+            return Ok(format!("{name} has this value already."));
+        }
+        Some(old) => describe_change(&store.secrets, name, old),
         None => format!("Added {name}.{}", usage(configuration, name)),
     };
     store.secrets.set(name, value)?;
     store.save()?;
     Ok(report)
+}
+
+fn describe_change(secrets: &Secrets, name: &str, old: &str) -> String {
+    let mut text = format!(
+        "Changed {name}. `tofu plan` shows which apps restart.\n\
+         Warning: a database or a backup repository keeps its old password. If this is one, change it there before you apply."
+    );
+    let equal = secrets.iter().filter(|(other, value)| {
+        *other != name && !old.is_empty() && value.trim_end() == old.trim_end()
+    });
+    for (other, _) in equal {
+        text += &format!(
+            "\nWarning: {other} still has the old value. If it is the same password, run `homelabctl secret get {name} | homelabctl secret set {other}`."
+        );
+    }
+    text
 }
 
 fn generate(

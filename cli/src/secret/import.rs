@@ -1,6 +1,7 @@
 //! Adds the secrets that `convert` has found to the secrets file.
 
 use std::collections::BTreeSet;
+use std::io::{self, IsTerminal as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -13,10 +14,19 @@ pub(crate) struct Import {
 }
 
 impl Import {
-    /// Returns `None` if the project has no secrets file, and the user has exported no passphrase for one.
+    /// Returns `None` if the project has no secrets file, and a script has exported no passphrase for one.
     pub(crate) fn open(folder: &Path) -> Result<Option<Self>> {
         let names = Arc::new(store::names(folder)?);
-        let is_wanted = !names.is_empty() || input::exported(input::VARIABLE).is_some();
+        let is_wanted = !names.is_empty()
+            || input::exported(input::VARIABLE).is_some()
+            || io::stderr().is_terminal();
+        if !is_wanted {
+            writeln!(
+                io::stderr(),
+                "Warning: secrets become variables, because {} is unset. To get them into {FILE}, export it, delete the new .tf files, and convert again.",
+                input::VARIABLE
+            )?;
+        }
         Ok(is_wanted.then(|| Self {
             folder: folder.to_owned(),
             names,

@@ -1,8 +1,8 @@
 //! Reads and replaces the secrets file. Only encrypted text reaches the disk.
 
 use std::collections::BTreeSet;
-use std::fs::{self, File};
-use std::io::{self, Read as _, Write as _};
+use std::fs::File;
+use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
 use secrets::{MAX_FILE_BYTES, Passphrase, SealedFile, Secrets};
@@ -70,22 +70,11 @@ impl Store {
 
     fn write(&self) -> Result<()> {
         let text = self.secrets.seal(&self.passphrase)?;
-        replace(&self.folder.join(FILE), &text)
-            .map_err(|error| format!("{FILE} can't be written: {error}").into())
+        Ok(new_files::replace(
+            &self.folder.join(FILE),
+            text.as_bytes(),
+        )?)
     }
-}
-
-/// Leaves either the old or the new file, also after a power cut. Follows a link, and keeps the permissions.
-fn replace(path: &Path, text: &str) -> io::Result<()> {
-    let path = path.canonicalize().unwrap_or_else(|_| path.to_owned());
-    let mut file = tempfile::NamedTempFile::new_in(path.with_file_name("."))?;
-    file.write_all(text.as_bytes())?;
-    if let Ok(old) = fs::metadata(&path) {
-        file.as_file().set_permissions(old.permissions())?;
-    }
-    file.as_file().sync_all()?;
-    file.persist(path)?;
-    Ok(())
 }
 
 /// Returns `None` if the folder has no secrets file.

@@ -27,6 +27,11 @@ pub(super) fn run(context: &Context) -> Result<()> {
 
     for (variable, flag, printed) in [
         (
+            "TF_VAR_state_key=",
+            "--offline",
+            ["secrets become variables", "Wrote typo.tf"],
+        ),
+        (
             "",
             "",
             ["has not read 1 of 1 images", "neither btrfs nor ZFS"],

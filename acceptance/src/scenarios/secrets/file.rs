@@ -86,6 +86,10 @@ pub(super) fn survives_mistakes(context: &Context) -> Result<()> {
         .shell("TF_VAR_state_key= $CTL secret list")?
         .says_all(&["first", "main.tf", "second"])?;
 
+    workspace
+        .shell("$CTL secret get first | $CTL secret set second; echo new | $CTL secret set first")?
+        .says("second still has the old value")?;
+
     let read = || fs::read_to_string(workspace.folder().join("secrets.json"));
     let refuses = |command: &str, reason: &str| {
         let before = read().ok();

@@ -282,6 +282,7 @@ async fn exclusive_apps_with_volumes_keep_to_every_rule() {
 
 /// Sets valid values for the attributes that protect data, or leaves them out.
 fn protection(run: Conformance, name: &str, is_allowed: bool) -> Conformance {
+    let run = run.hint(name, "start_without.*", ["/cache", "db-data"]);
     let run = run.hint(name, "backup_secrets_wo", [Value::Null]).hint(
         name,
         "backup_secrets_wo_version",

@@ -153,6 +153,14 @@ impl Object {
             .map(|position| &self.attributes[*position])
     }
 
+    /// Returns the value at `key`, if it is an object.
+    pub(crate) fn get_object(&self, key: &str) -> Option<&Object> {
+        match &self.get(key)?.value {
+            Expr::Object(child) => Some(child),
+            _ => None,
+        }
+    }
+
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Attribute> {
         self.attributes.iter()
     }

@@ -19,7 +19,9 @@ pub(super) fn convert(apps: &mut [App<'_>], context: &mut Context<'_>) -> Option
         let address = match app.body.get("service").map(|one| &one.value) {
             None => continue,
             Some(Expr::IfNull(parts)) => Some(parts[0].clone()),
-            Some(_) => child(&app.body, "service")?
+            Some(_) => app
+                .body
+                .get_object("service")?
                 .get("address")
                 .map(|one| one.value.clone()),
         };
@@ -58,7 +60,10 @@ fn has_own_card(app: &App<'_>) -> bool {
     if app.body.get("lan").is_some() {
         return true;
     }
-    let devices = child(&app.body, "workload").and_then(|workload| child(workload, "devices"));
+    let devices = app
+        .body
+        .get_object("workload")
+        .and_then(|workload| workload.get_object("devices"));
     devices.into_iter().flat_map(Object::iter).any(|device| {
         let kind = match &device.value {
             Expr::Object(settings) => settings.get("type"),
@@ -66,11 +71,4 @@ fn has_own_card(app: &App<'_>) -> bool {
         };
         kind.is_some_and(|kind| kind.value.is_same(&"nic".into()))
     })
-}
-
-fn child<'a>(object: &'a Object, key: &str) -> Option<&'a Object> {
-    match &object.get(key)?.value {
-        Expr::Object(child) => Some(child),
-        _ => None,
-    }
 }

@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
-use super::Result;
 use super::app::host_label;
 use super::context::Context;
 use super::load::identity;
+use super::{Result, earlier};
 use crate::report::Location;
 use crate::yaml::Node;
 
@@ -85,8 +85,8 @@ pub(super) fn name_project(declared: Option<&Node>, context: &mut Context<'_>) -
 /// Whether release 0.3 may have converted this project under `name`. Under a better name, its apps would run twice.
 fn has_older_result(name: &str, context: &Context<'_>) -> bool {
     context.options.out.as_ref().is_some_and(|out| {
-        crate::input::read_text(&out.join(valid_name(name) + ".tf"))
-            .is_ok_and(|text| !text.contains("# convert:"))
+        earlier::read_text(&out.join(valid_name(name) + ".tf"))
+            .is_ok_and(|text| !text.contains(earlier::MARK))
     })
 }
 

@@ -77,10 +77,10 @@ pub(super) fn wants_snapshots(apps: &[App<'_>], context: &mut Context<'_>) -> bo
 }
 
 fn mount_points(app: &Object) -> Vec<String> {
-    let of_workload = |key| object(object(app, "workload")?, key);
+    let of_workload = |key| app.get_object("workload")?.get_object(key);
     let with_paths = [
-        object(app, "volumes"),
-        object(app, "mounts"),
+        app.get_object("volumes"),
+        app.get_object("mounts"),
         of_workload("devices"),
     ];
     let entries = with_paths.into_iter().flatten().flat_map(Object::iter);
@@ -88,7 +88,7 @@ fn mount_points(app: &Object) -> Vec<String> {
         Expr::Object(entry) => Some(&entry.get("path")?.value),
         _ => None,
     });
-    let by_path = [of_workload("tmpfs"), object(app, "files")];
+    let by_path = [of_workload("tmpfs"), app.get_object("files")];
     let keys = by_path
         .into_iter()
         .flatten()
@@ -99,11 +99,4 @@ fn mount_points(app: &Object) -> Vec<String> {
         _ => None,
     };
     paths.chain(keys).filter_map(text).collect()
-}
-
-fn object<'a>(parent: &'a Object, key: &str) -> Option<&'a Object> {
-    match &parent.get(key)?.value {
-        Expr::Object(child) => Some(child),
-        _ => None,
-    }
 }

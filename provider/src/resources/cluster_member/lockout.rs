@@ -1,4 +1,4 @@
-//! Refuses in strict mode to remove a member that runs IncusOS, because nobody can log in to it afterwards.
+//! Strict mode refuses to remove a member that runs IncusOS. The removal would lock the user out of that machine.
 
 use domain_machines::member::claim;
 use tfplugin::{Diagnostic, Value};

@@ -2,6 +2,7 @@
 
 mod backups;
 mod copies;
+mod declared_once;
 mod failover;
 mod rename;
 mod restic;
@@ -36,6 +37,16 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 90,
         tier: Tier::Smoke,
         run: restic::changes_and_retention,
+    },
+    Scenario {
+        name: "one_declaration_backs_up_all_and_a_new_cluster_restores_all",
+        proves: "A stack and an app take their backup from one local value with the secrets file. A new server gets \
+                 their data back with one apply and `restore --all`, and its empty volumes displace no backup.",
+        group: "data",
+        needs: WITH_BACKUPS,
+        seconds: 150,
+        tier: Tier::Scenarios,
+        run: declared_once::run,
     },
     Scenario {
         name: "a_renamed_app_gets_its_data_from_its_volume_and_over_sftp",

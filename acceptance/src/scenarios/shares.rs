@@ -1,22 +1,35 @@
 //! Tests NFS and SMB shares against real servers, on an emulated Debian 13 with AppArmor and without mount helpers.
 
+mod backups;
+
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 
 use super::agent::site::{Site, agent};
-use crate::lab::{Incus, Lab, Machines};
+use crate::lab::{Incus, Lab, Machines, Mirror};
 use crate::scenario::{Context, Need, Scenario, Tier};
 
-pub(super) const SCENARIOS: &[Scenario] = &[Scenario {
-    name: "an_app_uses_shares_and_waits_for_its_nas",
-    proves: "User 1000 reads and writes over NFS and SMB. The app waits for a NAS that is off at a boot, and a NAS that hangs blocks nothing else.",
-    group: "shares",
-    needs: &[Need::Images, Need::X86],
-    seconds: 1200,
-    tier: Tier::Soak,
-    run,
-}];
+pub(super) const SCENARIOS: &[Scenario] = &[
+    Scenario {
+        name: "an_app_uses_shares_and_waits_for_its_nas",
+        proves: "User 1000 reads and writes over NFS and SMB. The app waits for a NAS that is off at a boot, and a NAS that hangs blocks nothing else.",
+        group: "shares",
+        needs: &[Need::Images, Need::X86],
+        seconds: 1200,
+        tier: Tier::Soak,
+        run,
+    },
+    Scenario {
+        name: "backups_go_to_a_share_and_fail_without_it",
+        proves: "Backups, `files`, a restore and its test work with a repository on NFS and SMB. A NAS that is away, and a share that has lost its repository, fail the backup and get no new repository.",
+        group: "shares",
+        needs: &[Need::Images, Need::X86],
+        seconds: 900,
+        tier: Tier::Soak,
+        run: backups::run,
+    },
+];
 
 const PASSWORD: &str = r#"horse,battery "a,b" \,c\d '$(id)' #é=\"#;
 
@@ -36,14 +49,15 @@ struct Home {
     site: Site,
 }
 
-fn run(context: &Context) -> Result<()> {
+/// Starts the machine with its NAS, and applies nothing.
+fn up(context: &Context) -> Result<(Home, Mirror)> {
     let (machines, lab) = (
         Machines::new("stock")?,
         Lab::up_with("shares", 1, Incus::V7)?,
     );
     machines.enable_apparmor()?;
     machines.control("start 1")?;
-    let _mirror = lab.mirror()?;
+    let mirror = lab.mirror()?;
     machines.wait_for_boot(1)?;
     machines.join_lan(1, &lab, "10.99.0.50")?;
     let nas = include_str!("shares/nas.sh");
@@ -56,7 +70,11 @@ fn run(context: &Context) -> Result<()> {
     site.observer = machines.observer(1)?;
     site.workspace.enter(&site.lab);
     site.workspace.set_timeout(Duration::from_secs(900));
-    let home = Home { machines, site };
+    Ok((Home { machines, site }, mirror))
+}
+
+fn run(context: &Context) -> Result<()> {
+    let (home, _mirror) = up(context)?;
     home.add_shares().context("adding the shares")?;
     home.boot_without_nas()
         .context("with the NAS off at a boot")?;

@@ -1,5 +1,7 @@
 //! `homelabctl snapshots`, `backup` and `allow-image`, and what all commands about data share.
 
+pub(super) mod all;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use clap::Args;
@@ -55,8 +57,11 @@ pub(crate) struct Snapshots {
 #[derive(Args)]
 pub(crate) struct Backup {
     #[command(flatten)]
-    subject: Subject,
-    /// Back up the current data although the repository has only backups of other data. Those backups stay
+    subject: Option<Subject>,
+    /// Do it for each app and stack that has a `backup`, instead of NAME
+    #[arg(long, conflicts_with_all = ["name", "stack", "start_again", "json"])]
+    all: bool,
+    /// Back up the current data although the repository has only backups of other data, which stay. Create a lost repository again
     #[arg(long)]
     start_again: bool,
     /// Make no backup. Take over those of a fleet that this one has replaced, so that they expire too
@@ -202,45 +207,80 @@ pub(super) async fn snapshots(args: Snapshots) -> Result<String> {
 }
 
 pub(super) async fn backup(args: Backup) -> Result<String> {
-    let (context, unit) = args.subject.resolve(&args.connection).await?;
+    let Some(subject) = &args.subject else {
+        let (context, units) = all::units(&args.connection).await?;
+        return if args.take_over {
+            take_over(&context, &units, all::NAME, args.yes).await
+        } else {
+            all::back_up(&context, &units).await
+        };
+    };
+    let (context, unit) = subject.resolve(&args.connection).await?;
     if args.take_over {
-        return take_over(&context, &unit, args.yes).await;
+        return take_over(
+            &context,
+            core::slice::from_ref(&unit),
+            unit.name(),
+            args.yes,
+        )
+        .await;
     }
+    let point = request(&context, &unit, args.start_again).await?;
+    if args.json {
+        return Ok(output::json(&to_json(&point))?);
+    }
+    Ok(describe_backup(&unit, &point))
+}
+
+async fn request(context: &Context, unit: &Unit, starts_again: bool) -> Result<Point> {
     let _steps = Steps::begin(&format!("Waiting for the agent to back up {unit}"));
-    let made = backup::request(&context, &unit, args.start_again).await;
+    let made = backup::request(context, unit, starts_again).await;
     let point = made.map_err(|error| match error {
         Error::Stopped { .. } | Error::TimedOut { .. } => format!(
             "the backup of {unit} has not finished yet. The agent continues it, and `homelabctl status` shows the result"
         ),
         error => format!("no backup of {unit} was made: {}", output::plain(&error.describe())),
     })?;
-    if args.json {
-        return Ok(output::json(&to_json(&point))?);
-    }
-    Ok(format!("The agent has made backup {} of {unit}.", point.id))
+    Ok(point)
 }
 
-async fn take_over(context: &Context, unit: &Unit, has_yes: bool) -> Result<String> {
-    let mut catalog = catalog::read(&context.cluster, unit, None).await?;
-    catalog
-        .site
-        .fleet
-        .backup(unit)
-        .ok_or_else(|| format!("{unit} has no `backup`"))?;
-    add_backups(context, &mut catalog).await?;
-    let ids = Vec::from_iter(catalog.foreign_backups().map(|point| point.id.clone()));
-    let Some(newest) = catalog.foreign_backups().last() else {
-        return Ok(format!(
-            "No other fleet has a backup of {unit} in the repository."
-        ));
-    };
-    text::print([
-        format!("Other fleets have made {} of the backups of {unit}, and the newest is {} old.", ids.len(), in_seconds(clock::now(), newest.at)),
-        "After this command, they expire like the backups of this fleet. Continue only if no other fleet still needs them.".to_owned(),
-    ])?;
-    text::confirm(unit.name(), has_yes)?;
-    backup::take_over(&context.cluster, unit, ids).await?;
-    Ok(format!("The backups of {unit} belong to this fleet now."))
+fn describe_backup(unit: &Unit, point: &Point) -> String {
+    format!("The agent has made backup {} of {unit}.", point.id)
+}
+
+/// The user confirms with `name`.
+async fn take_over(context: &Context, units: &[Unit], name: &str, has_yes: bool) -> Result<String> {
+    let (mut foreign, mut lines) = (Vec::new(), Vec::new());
+    for unit in units {
+        let mut catalog = catalog::read(&context.cluster, unit, None).await?;
+        catalog
+            .site
+            .fleet
+            .backup(unit)
+            .ok_or_else(|| format!("{unit} has no `backup`"))?;
+        add_backups(context, &mut catalog).await?;
+        let Some(newest) = catalog.foreign_backups().last() else {
+            lines.push(format!(
+                "No other fleet has a backup of {unit} in the repository."
+            ));
+            continue;
+        };
+        let ids = Vec::from_iter(catalog.foreign_backups().map(|point| point.id.clone()));
+        let (count, age) = (ids.len(), in_seconds(clock::now(), newest.at));
+        text::print([format!(
+            "Other fleets have made {count} of the backups of {unit}, and the newest is {age} old."
+        )])?;
+        foreign.push((unit, ids));
+    }
+    if !foreign.is_empty() {
+        text::print(["After this command, they expire like the backups of this fleet. Continue only if no other fleet still needs them.".to_owned()])?;
+        text::confirm(name, has_yes)?;
+    }
+    for (unit, ids) in foreign {
+        backup::take_over(&context.cluster, unit, ids).await?;
+        lines.push(format!("The backups of {unit} belong to this fleet now."));
+    }
+    Ok(lines.join("\n"))
 }
 
 pub(super) async fn allow_image(args: AllowImage) -> Result<String> {

@@ -1,5 +1,7 @@
 //! `homelabctl restore`: brings earlier data back, or with `--test` proves that it would.
 
+mod all;
+
 use clap::Args;
 use domain_fleet::data::point::{Point, PointKind};
 use domain_fleet::unit::Unit;
@@ -18,7 +20,10 @@ use crate::output;
 #[derive(Args)]
 pub(crate) struct Restore {
     #[command(flatten)]
-    subject: Subject,
+    subject: Option<Subject>,
+    /// On a new cluster: restore the newest backup of each app and stack, instead of NAME. Those that have their data stay as they are
+    #[arg(long, conflicts_with_all = ["name", "stack", "id", "from", "into", "test", "json"])]
+    all: bool,
     /// An id from `homelabctl snapshots`. By default the newest backup, or the snapshot before the last upgrade if that is newer or the upgrade has broken the app
     id: Option<String>,
     #[command(flatten)]
@@ -49,7 +54,10 @@ pub(crate) struct Restore {
 }
 
 pub(super) async fn run(args: Restore) -> Result<String> {
-    let (context, unit) = args.subject.resolve(&args.connection).await?;
+    let Some(subject) = &args.subject else {
+        return Box::pin(all::run(&args)).await;
+    };
+    let (context, unit) = subject.resolve(&args.connection).await?;
     let (id, from) = (args.id.as_deref(), args.origin.from.as_deref());
     let mut catalog = catalog::read(&context.cluster, &unit, from).await?;
     if catalog.needs_backups(id) || args.test && id.is_none() {
@@ -65,7 +73,7 @@ pub(super) async fn run(args: Restore) -> Result<String> {
         into: args
             .into
             .clone()
-            .or_else(|| catalog.recipient(point, args.subject.app()?)),
+            .or_else(|| catalog.recipient(point, subject.app()?)),
         keeps_images: args.keep_image,
         skips_space_check: args.skip_space_check,
     };
@@ -83,12 +91,7 @@ pub(super) async fn run(args: Restore) -> Result<String> {
         return Ok(end);
     }
     text::confirm(unit.name(), args.yes)?;
-    let steps = Steps::begin(&format!("Restoring {unit}"));
-    restore::run(&context, &unit, point, &options, &|activity| {
-        steps.show(activity)
-    })
-    .await
-    .map_err(|error| error.describe())?;
+    execute(&context, &unit, point, &options).await?;
     let (name, after) = (
         unit.argument(),
         catalog::read(&context.cluster, &unit, None).await?,
@@ -110,6 +113,21 @@ pub(super) async fn run(args: Restore) -> Result<String> {
     }));
     lines.extend(is_foreign.then(|| format!("If this fleet replaces the other one, run `homelabctl backup {name} --take-over`, so that the old backups expire.")));
     Ok(text::wrap(lines))
+}
+
+async fn execute(
+    context: &Context,
+    unit: &Unit,
+    point: &Point,
+    options: &RestoreOptions,
+) -> Result<()> {
+    let steps = Steps::begin(&format!("Restoring {unit}"));
+    restore::run(context, unit, point, options, &|activity| {
+        steps.show(activity)
+    })
+    .await
+    .map_err(|error| error.describe())?;
+    Ok(())
 }
 
 impl Restore {

@@ -163,6 +163,14 @@ pub fn patch_config(
         .json(json!({ "config": config, "description": description }))
 }
 
+/// Lets Incus delete an instance when it stops. Resends the description, like [`patch_config`].
+pub fn make_ephemeral(project: &str, name: &str, description: &str) -> Request<()> {
+    let doing = format!("making instance {name} ephemeral");
+    Request::patch(path(&["instances", name]), doing, envelope::nothing)
+        .project(project)
+        .json(json!({ "ephemeral": true, "description": description }))
+}
+
 /// Adds or replaces the given devices and config keys of an instance, even while it runs, and keeps the others. An
 /// empty value removes a key. Resends the description, like [`patch_config`]. To remove a device, use
 /// [`remove_devices`].

@@ -16,6 +16,7 @@ mod private_state;
 mod protection;
 mod secret_check;
 mod seed;
+mod share;
 mod stack;
 mod standby;
 mod trust;

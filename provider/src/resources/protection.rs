@@ -19,6 +19,7 @@ use reconcile::observe::snapshot::Snapshot;
 use tfplugin::{Attribute, Diagnostics, Type, Value, same_duration};
 use tokio::time::timeout;
 
+use super::share::{nfs, share, smb};
 use crate::diagnose;
 use crate::given::{flag, given, text, validate_no_nulls, validate_whole, whole};
 use crate::session::Session;
@@ -67,7 +68,9 @@ pub(super) fn attributes(subject: &str) -> [Attribute; 5] {
              runs the {subject} there from its copy. The agent, not Incus, then starts its workloads after a boot."
         )),
         Attribute::single("backup", [
-            Attribute::string("repository").required().describe("A remote repository of restic, such as `s3:https://s3.example.net/homelab`. The agent creates it if it is missing."),
+            Attribute::string("repository").required().describe("A remote repository of restic, such as `s3:https://s3.example.net/homelab`. With `nfs` or `smb`, a folder in that share, such as `homelab`. The first backup creates it. Apps and stacks can share it."),
+            nfs().describe("The NFS share that has the repository. The NAS must map all users to one (`all_squash`). A backup fails if its member can't mount the share."),
+            smb().describe("The SMB share that has the repository. A backup fails if its member can't mount the share."),
             every("The time between two backups; at least `1m`."),
             Attribute::string("at").optional().describe("The time of day of the backups, such as `03:00`. `every` must then divide a day, or be whole days. The first backup and a missed one begin at once."),
             Attribute::string("timezone").optional().describe("The time zone of `at`, such as `Europe/Vienna`; UTC if unset."),
@@ -75,10 +78,15 @@ pub(super) fn attributes(subject: &str) -> [Attribute; 5] {
             Attribute::single("keep", keep.into_iter().chain([within])).optional().describe("Which backups to keep; 7 daily, 4 weekly and 6 monthly ones if no count is set."),
             Attribute::single("image", [Attribute::string("reference").required().describe("A public OCI image with the programs `restic` (0.17 or later), `sleep` and `timeout`. A restore test also needs `wget` and `nc` of BusyBox.")])
                 .optional().describe("The image that runs restic; `restic/restic:0.18.0` if unset."),
-        ]).optional().describe(format!("Lets the agent make encrypted, incremental backups of the {subject}'s volumes with restic. Needs `backup_secrets_wo`.")),
+            // A module gets `ephemeralasnull(local.backup)`, which has null elements here.
+            Attribute::map("secrets_wo", Type::String).optional().write_only().describe(
+                "The environment of restic: `RESTIC_PASSWORD`, and the login for the repository, such as `AWS_ACCESS_KEY_ID`. A name that is an \
+                 absolute path becomes a file, such as `/root/.ssh/id_ed25519`. A null value counts as unset. The provider stores the values in the fleet project.",
+            ),
+            Attribute::number("secrets_wo_version").optional().validate(validate_whole).describe("Change this number whenever you change `secrets_wo`. That starts no rollout."),
+        ]).optional().describe(format!("Lets the agent make encrypted, incremental backups of the {subject}'s volumes with restic. Declare it once in `locals`, and write `backup = local.backup`.")),
         Attribute::map("backup_secrets_wo", Type::String).optional().write_only().validate(validate_no_nulls).describe(
-            "The environment of restic: `RESTIC_PASSWORD`, and the login for the repository, such as `AWS_ACCESS_KEY_ID`. A name that is an \
-             absolute path becomes a file, such as `/root/.ssh/id_ed25519`. The provider stores the values in the fleet project.",
+            "Like `backup.secrets_wo`. restic gets the secrets of both. If both have a name, this value counts.",
         ),
         Attribute::number("backup_secrets_wo_version").optional().validate(validate_whole).describe("Raise this number whenever you change `backup_secrets_wo`. That starts no rollout."),
     ]
@@ -108,6 +116,10 @@ pub(super) fn declared(object: &Value) -> DeclaredProtection {
         }),
         backup: given(object.attr("backup"), |backup| DeclaredBackup {
             repository: text(backup.attr("repository")),
+            nfs: given(backup.attr("nfs"), |nfs| share(nfs, "export")),
+            smb: given(backup.attr("smb"), |smb| share(smb, "share")),
+            secrets: given(backup.attr("secrets_wo"), names),
+            secrets_version: whole(backup.attr("secrets_wo_version")),
             every: text(backup.attr("every")),
             at: text(backup.attr("at")),
             timezone: text(backup.attr("timezone")),
@@ -120,13 +132,7 @@ pub(super) fn declared(object: &Value) -> DeclaredProtection {
                 text(backup.attr("image").attr("reference"))
             },
         }),
-        secrets: given(object.attr("backup_secrets_wo"), |map| {
-            map.as_map()
-                .into_iter()
-                .flatten()
-                .map(|(name, _)| name.clone())
-                .collect()
-        }),
+        secrets: given(object.attr("backup_secrets_wo"), names),
         secrets_version: whole(object.attr("backup_secrets_wo_version")),
         volumes: volumes
             .map(|(name, volume)| (name.clone(), flag(volume.attr("backup"))))
@@ -135,14 +141,28 @@ pub(super) fn declared(object: &Value) -> DeclaredProtection {
     }
 }
 
-/// Returns the values of `backup_secrets_wo`. They must never reach the state or a log.
+fn names(map: &Value) -> BTreeSet<String> {
+    let elements = map.as_map().into_iter().flatten();
+    elements
+        .filter(|(_, value)| !value.is_null())
+        .map(|(name, _)| name.clone())
+        .collect()
+}
+
+/// Returns `backup.secrets_wo` and `backup_secrets_wo`.
+pub(super) fn secret_maps(config: &Value) -> [&Value; 2] {
+    [
+        config.attr("backup").attr("secrets_wo"),
+        config.attr("backup_secrets_wo"),
+    ]
+}
+
+/// Returns the secrets of the backup. They must never reach the state or a log.
 pub(super) fn secrets(config: &Value) -> SecretMap {
-    let values = config
-        .attr("backup_secrets_wo")
-        .as_map()
+    secret_maps(config)
         .into_iter()
-        .flatten();
-    values
+        .filter_map(Value::as_map)
+        .flatten()
         .filter_map(|(name, value)| Some((name.clone(), Secret::new(value.as_str()?))))
         .collect()
 }

@@ -9,7 +9,6 @@ use tfplugin::{Diagnostics, Value};
 use super::app::model;
 use super::protection::{self, look};
 use crate::diagnose;
-use crate::given::whole;
 use crate::session::Session;
 
 /// Uses the read of the refresh, so it sends no request.
@@ -41,7 +40,7 @@ pub(super) async fn of_app(session: &Session, config: &Value, prior: &Value) -> 
     warnings
 }
 
-/// Checks the `backup_secrets_wo` of an app or a stack.
+/// Checks the secrets of the backup of an app or a stack.
 pub(super) async fn of_backup(
     session: &Session,
     unit: fn(String) -> Unit,
@@ -50,16 +49,24 @@ pub(super) async fn of_backup(
 ) -> Diagnostics {
     let find = async {
         let given = protection::secrets(config);
+        let [inner, outer] = protection::secret_maps(config);
         if prior.is_null()
             || given.is_empty()
-            || !config.attr("backup_secrets_wo").is_wholly_known()
+            || !inner.is_wholly_known()
+            || !outer.is_wholly_known()
         {
             return None;
         }
         let unit = unit(config.attr("name").as_str()?.to_owned());
-        let version = *whole(config.attr("backup_secrets_wo_version")).known()?;
+        let declared = protection::declared(config).read(None, &mut Vec::new())?;
+        let version = declared.backup?.secrets_version;
+        let name = if outer.is_null() {
+            "backup.secrets_wo"
+        } else {
+            "backup_secrets_wo"
+        };
         let (_, look) = look(session).await?;
-        unapplied_secrets::unapplied_for_backup(&look.fleet, &unit, &given, version)
+        unapplied_secrets::unapplied_for_backup(&look.fleet, &unit, name, &given, version)
     };
     diagnose::warnings(find.await.as_slice())
 }

@@ -307,6 +307,17 @@ fn protection(run: Conformance, name: &str, is_allowed: bool) -> Conformance {
         .hint(name, "backup.at", ["03:00", "23:30"])
         .hint(name, "backup.timezone", [Value::Null])
         .hint(name, "backup.test_every", ["168h", "24h"])
+        .hint(name, "backup.nfs", [Value::Null])
+        .hint(name, "backup.smb", [Value::Null])
+        .hint(
+            name,
+            "backup.secrets_wo",
+            [
+                Value::Null,
+                Value::Map([("RESTIC_PASSWORD".to_owned(), "of-the-backups".into())].into()),
+            ],
+        )
+        .hint(name, "backup.secrets_wo_version", [1_u64, 2])
         .hint(name, "backup.keep", [Value::Null])
         .hint(name, "backup.image.reference", ["restic/restic:0.18.1"])
         .always(name, ["backup_secrets_wo_version"])

@@ -21,7 +21,7 @@ on)
     ip netns exec nas "$0" serve </dev/null >/root/nas.log 2>&1 || { cat /root/nas.log >&2; exit 1; }
     ;;
 serve)
-    install -d -o 1000 -g 1000 -m 770 '/srv/nas/my media' '/srv/nas/scans/in box'
+    install -d -o 1000 -g 1000 -m 770 '/srv/nas/my media' '/srv/nas/scans/in box' /srv/nas/scans/backups
     install -d -m 755 /srv/nas/public /srv/nas/{state,etc,work}
     echo hello >/srv/nas/public/readme
     mount -t overlay -o lowerdir=/opt/nas/usr:/usr overlay /usr
@@ -33,6 +33,7 @@ serve)
     grep -q ^scan: /etc/passwd || printf '%s\n' scan:x:1000:1000::/:/bin/false _rpc:x:990:65534::/:/bin/false >>/etc/passwd
 
     printf '%s *(rw,no_subtree_check)\n' '"/srv/nas/my media"' /srv/nas/public >/etc/exports
+    echo '/srv/nas/scans/backups *(rw,no_subtree_check,all_squash,anonuid=1000,anongid=1000)' >>/etc/exports
     mount -t nfsd nfsd /proc/fs/nfsd
     rpcbind
     exportfs -r

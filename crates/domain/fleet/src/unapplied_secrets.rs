@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use domain_spec::app::declared::Declared;
 use domain_spec::app::secret::{PreviousRevision, SecretMap, Secrets};
 use domain_spec::value::given::Given;
-use domain_spec::value::issue::{Issue, attribute};
+use domain_spec::value::issue::{Issue, Step};
 
 use crate::store::Fleet;
 use crate::unit::Unit;
@@ -33,10 +33,11 @@ pub fn unapplied(declared: &Declared, given: &Secrets, stored: PreviousRevision<
     shared.into_iter().chain(of_machines).collect()
 }
 
-/// Like [`unapplied`], for `backup_secrets_wo` with its declared `version`.
+/// Like [`unapplied`], for the secrets of a backup in the attribute `name`.
 pub fn unapplied_for_backup(
     fleet: &Fleet,
     unit: &Unit,
+    name: &'static str,
     given: &SecretMap,
     version: u64,
 ) -> Option<Issue> {
@@ -44,12 +45,7 @@ pub fn unapplied_for_backup(
         .backup_secrets
         .get(unit)
         .filter(|stored| stored.version == version)?;
-    warning(
-        unit,
-        "backup_secrets_wo",
-        differing(given, &stored.values.shared),
-        version,
-    )
+    warning(unit, name, differing(given, &stored.values.shared), version)
 }
 
 pub fn warning<'a>(
@@ -59,7 +55,7 @@ pub fn warning<'a>(
     version: u64,
 ) -> Option<Issue> {
     let secrets = Vec::from_iter(BTreeSet::from_iter(secrets)).join(", ");
-    (!secrets.is_empty()).then(|| Issue::new(attribute(name), format!("The {unit} has other secrets than the configuration: {secrets}"), format!(
+    (!secrets.is_empty()).then(|| Issue::new(Vec::from_iter(name.split('.').map(Step::Attribute)), format!("The {unit} has other secrets than the configuration: {secrets}"), format!(
             "It keeps its stored secrets. Check the values of your variables. If you have changed `{name}` on purpose, set \
              `{name}_version = {}`. A database or a backup repository must get a new password first.",
             version.saturating_add(1)

@@ -45,6 +45,18 @@ pub fn check(protection: &Protection, members: &BTreeSet<String>, facts: &Facts)
             detail,
         ));
     }
+    let has_share = protection
+        .backup
+        .as_ref()
+        .is_some_and(|backup| backup.nas.is_some());
+    if has_share && facts.forbids_low_level() {
+        let project = &facts.project;
+        issues.push(Issue::new(
+            attribute("backup"),
+            format!("The project {project:?} forbids raw.lxc"),
+            format!("A backup needs `raw.lxc` to mount its share. Run `incus project set {project} restricted.containers.lowlevel=allow`."),
+        ));
+    }
     issues
 }
 

@@ -207,6 +207,16 @@ impl Catalog {
         }
     }
 
+    /// Whether any backup is of the data that the unit has now. On a new cluster, none is until the restore.
+    pub fn has_backup_of_current_data(&self) -> bool {
+        let Self { site, unit, .. } = self;
+        let (mut volumes, excluded) = (site.data_volumes(unit), site.excluded_volumes(unit));
+        volumes.retain(|volume| !excluded.contains(&volume.name));
+        let record = site.fleet.data_of(unit).cloned().unwrap_or_default();
+        let current = record.data_id(&volumes);
+        self.backups.iter().any(|one| one.data_id == current)
+    }
+
     /// Returns `app` if it alone gets the data of `point`: the user has named it, and one other app as the origin.
     pub fn recipient(&self, point: &Point, app: &str) -> Option<String> {
         let mut owners =

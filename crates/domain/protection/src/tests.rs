@@ -1,5 +1,6 @@
 //! Tests of the declarations, of the data id, and of restic's commands. The simulator tests the rest.
 
+mod location;
 mod retention;
 
 use core::time::Duration;

@@ -10,6 +10,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::app::Setting;
+use crate::app::share::{Protocol, Share};
 use crate::image::Image;
 use crate::value::issue::{Issue, Step as PathStep};
 use schedule::TimeOfDay;
@@ -64,8 +65,11 @@ pub enum Failover {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Backup {
-    /// A remote repository of restic.
+    /// A remote repository of restic, or the share and the folder of `nas`. It identifies the repository.
     pub repository: String,
+    /// The place of a repository on a NAS.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub nas: Option<Box<NasFolder>>,
     /// The time between two backups.
     pub every_seconds: u64,
     /// The time of day of the backups.
@@ -81,8 +85,17 @@ pub struct Backup {
     pub keep: BTreeMap<String, u64>,
     /// The image that has restic.
     pub image: Image,
-    /// The value of `backup_secrets_wo_version`.
+    /// The sum of `backup.secrets_wo_version` and `backup_secrets_wo_version`.
     pub secrets_version: u64,
+}
+
+/// A folder in a share.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct NasFolder {
+    pub share: Share,
+    /// A relative path, or `.` for the whole share.
+    pub folder: String,
 }
 
 impl Failover {
@@ -118,6 +131,10 @@ impl Standby {
 }
 
 impl Backup {
+    pub fn share(&self) -> Option<&Share> {
+        self.nas.as_ref().map(|nas| &nas.share)
+    }
+
     pub fn every(&self) -> Duration {
         Duration::from_secs(self.every_seconds)
     }
@@ -161,12 +178,23 @@ impl Protection {
                 (backup.keep_within_seconds.is_some(), "backup.keep.within"),
             ]
         });
-        let all = of_standby.chain(of_backup);
-        all.filter(|(is_set, _)| *is_set).map(|(_, name)| Setting {
-            name,
+        let share = self.backup.as_ref().and_then(Backup::share);
+        let of_share = share.map(|share| Setting {
+            name: match share.protocol {
+                Protocol::Nfs => "backup.nfs",
+                Protocol::Smb => "backup.smb",
+            },
             extension: None,
-            since: "0.3.0",
-        })
+            since: "0.4.0",
+        });
+        let all = of_standby.chain(of_backup);
+        all.filter(|(is_set, _)| *is_set)
+            .map(|(_, name)| Setting {
+                name,
+                extension: None,
+                since: "0.3.0",
+            })
+            .chain(of_share)
     }
 
     /// Takes the values that the user doesn't declare from `published`. So restic's image keeps its digest.

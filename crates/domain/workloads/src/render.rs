@@ -37,6 +37,7 @@ pub use alloy::Api;
 pub use cards::{Cards, PrivateCard};
 pub use files::{File, Files, parents};
 pub use root::root_disk;
+pub use shares::hooks::{ShareMount, share_hooks};
 pub use target::Target;
 
 /// The key for the cluster group in which Incus keeps an instance during an evacuation.

@@ -12,7 +12,7 @@ use domain_fleet::data::backup::stored::StoredBackup;
 use domain_fleet::data::point::Point;
 use domain_fleet::site::Site;
 use domain_fleet::unit::Unit;
-use domain_protection::backup::restic;
+use domain_protection::backup::location;
 use domain_protection::duty;
 use tokio::time::{Instant, sleep};
 
@@ -21,7 +21,7 @@ use super::restic::Container;
 use crate::context::fence::Fence;
 use crate::context::retry::retry_transient;
 use crate::context::{Context, clock};
-use crate::error::{Error, RolloutError};
+use crate::error::Error;
 use crate::observe;
 
 pub use repository::take_over;
@@ -41,18 +41,14 @@ pub(super) async fn list(
     let restic = Container::new(fence, site, unit, (LIST_OF, unit.key()))
         .start()
         .await?;
-    let listed = match restic.list(None).await {
-        Err(Error::Rollout(RolloutError::Restic {
-            code: restic::NO_REPOSITORY,
-            ..
-        })) => Ok(Vec::new()),
-        listed => listed,
-    };
+    let declared = site.fleet.backup(unit);
+    let has_existed = declared.is_some_and(|backup| location::has_existed(&site.fleet, backup));
+    let listed = restic.list_existing(None, has_existed).await;
     restic.end(listed).await
 }
 
 /// Asks the agent for a backup now, and waits for it. `starts_again` allows it although the repository has only backups
-/// of other data.
+/// of other data, or is lost.
 pub async fn request(context: &Context, unit: &Unit, starts_again: bool) -> Result<Point, Error> {
     let cluster = &context.cluster;
     let (mut request, began) = (None, Instant::now());
@@ -83,7 +79,8 @@ pub async fn request(context: &Context, unit: &Unit, starts_again: bool) -> Resu
         if request.is_none() {
             let ask = |record: &mut domain_fleet::data::DataRecord| {
                 let state = record.backup_mut(&backup.repository);
-                state.starts_again |= starts_again;
+                state.starts_again =
+                    starts_again || state.starts_again && state.request != state.answered;
                 state.request = Some(state.request.map_or(clock::now(), |last| {
                     clock::now().max(last.plus(Duration::from_millis(1)))
                 }));

@@ -52,8 +52,13 @@ pub(crate) async fn prepare(
         .collect();
     let mut issues = advice::check(protection, &members, facts);
     issues.extend(admit::check_fleet(unit, protection, &members, fleet));
-    if secrets.is_empty() && new_secrets_version(fleet, unit, protection).is_some() {
+    let is_new = new_secrets_version(fleet, unit, protection).is_some();
+    if secrets.is_empty() && is_new {
         issues.push(declared::missing_password());
+    } else if let Some(backup) = &protection.backup {
+        let kept = fleet.backup_secrets.get(unit).filter(|_| !is_new);
+        let secrets = kept.map_or(secrets, |kept| &kept.values.shared);
+        issues.extend(declared::check_share_password(backup, secrets));
     }
     if let Some(backup) = protection
         .backup

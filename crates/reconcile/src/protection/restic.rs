@@ -1,6 +1,7 @@
 //! Runs restic in a short-lived container. The secrets reach it as the environment of each command, and as files.
 
 mod command;
+mod share;
 
 use core::time::Duration;
 use std::collections::BTreeMap;
@@ -8,6 +9,7 @@ use std::collections::BTreeMap;
 use domain_fleet::helper::Helper;
 use domain_fleet::site::Site;
 use domain_fleet::unit::Unit;
+use domain_protection::backup::location::{self, Access};
 use domain_protection::backup::restic;
 use domain_spec::app::keys::EVACUATE;
 use domain_spec::app::secret::Secrets;
@@ -43,6 +45,7 @@ pub(super) struct Container<'a> {
     /// `None` leaves the network to the profile `default`.
     pub(super) nic: Option<Device>,
     pub(super) disks: Vec<Device>,
+    pub(super) access: Access,
 }
 
 /// A running container with restic.
@@ -92,6 +95,7 @@ impl<'a> Container<'a> {
             member: restic::member(site, unit),
             nic: restic::nic(site),
             disks: Vec::new(),
+            access: Access::Read,
         }
     }
 
@@ -105,7 +109,7 @@ impl<'a> Container<'a> {
             .backup(unit)
             .ok_or_else(|| Error::refused(format!("{unit} has no `backup`")))?;
         let lost = || {
-            Error::refused("the secrets of the backup are missing. Raise `backup_secrets_wo_version`, and run `tofu apply`".to_owned())
+            Error::refused("the secrets of the backup are missing. Change `backup.secrets_wo_version` or `backup_secrets_wo_version`, and run `tofu apply`".to_owned())
         };
         let secrets = &site.fleet.backup_secrets.get(unit).ok_or_else(lost)?.values;
         let pull = PullContext {
@@ -137,12 +141,12 @@ impl<'a> Container<'a> {
                 .collect(),
         );
         let started = async {
-            fence
-                .finish(on(
-                    instance::create(&fence.cluster().project, &post),
-                    &self.member,
-                ))
-                .await?;
+            match location::mount(backup, self.access) {
+                Some(mount) => {
+                    Box::pin(restic.create_with_share(post, &self.member, mount)).await?
+                }
+                None => restic.create(&post, &self.member).await?,
+            }
             execute::write_files(fence, &restic.name, &files).await
         };
         match started.await {
@@ -190,6 +194,11 @@ impl<'a> Container<'a> {
 }
 
 impl Restic<'_> {
+    async fn create(&self, post: &InstancePost, member: &str) -> Result<(), Error> {
+        let request = instance::create(&self.fence.cluster().project, post);
+        self.fence.finish(on(request, member)).await.map(drop)
+    }
+
     /// Deletes the container, and returns `result`. If that fails, the next attempt or the container's time limit does it.
     pub(super) async fn end<T>(self, result: Result<T, Error>) -> Result<T, Error> {
         super::snapshot::log_leftover(

@@ -21,7 +21,7 @@ const OPEN: Duration = Duration::from_millis(300);
 
 #[derive(Default)]
 pub(super) struct Repository {
-    exists: bool,
+    pub(super) exists: bool,
     pub(super) is_unreachable: bool,
     pub(super) has_stale_lock: bool,
     pub(super) is_append_only: bool,

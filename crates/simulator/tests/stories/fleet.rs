@@ -112,6 +112,7 @@ impl Setup {
                 ..Standby::new(60)
             }),
             backup: Some(Backup {
+                nas: None,
                 repository: "rest:http://backups.example/".to_owned(),
                 every_seconds: 300,
                 keep: [("daily".to_owned(), 7)].into(),

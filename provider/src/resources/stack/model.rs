@@ -45,7 +45,7 @@ pub(super) fn deletes_volumes(object: &Value) -> bool {
     object.attr("on_destroy").attr("delete_volumes").as_bool() == Some(true)
 }
 
-/// Returns the configured attributes as JSON. The fleet project stores them for later imports.
+/// Returns the configured attributes as JSON, without secrets. The fleet project stores them for later imports.
 pub(super) fn declaration(config: &Value) -> Json {
     let own = [
         "name",
@@ -56,10 +56,14 @@ pub(super) fn declaration(config: &Value) -> Json {
         "on_destroy",
         "timeouts",
     ];
-    attributes_json(
+    let mut declaration = attributes_json(
         config,
         &[&own[..], &crate::resources::protection::STORED].concat(),
-    )
+    );
+    if let Some(secrets) = declaration.pointer_mut("/backup/secrets_wo") {
+        *secrets = Json::Null;
+    }
+    declaration
 }
 
 /// Builds the state of an imported stack, before its first refresh.

@@ -1,5 +1,7 @@
 //! Validates `snapshot_before_upgrade`, `standby` and `backup`, which apps and stacks share.
 
+mod repository;
+mod secrets;
 mod standby;
 
 use core::time::Duration;
@@ -7,12 +9,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::schedule::TimeOfDay;
 use super::{Backup, Protection};
-use crate::app::declared::parse;
+use crate::app::declared::{DeclaredShare, parse};
 use crate::image::Image;
 use crate::value::duration;
 use crate::value::given::Given;
-use crate::value::issue::{Issue, Step, attribute, element};
+use crate::value::issue::{Issue, Step, attribute};
 
+pub use secrets::{check_share_password, missing_password};
 pub use standby::DeclaredStandby;
 
 pub const MIN_INTERVAL: Duration = Duration::from_secs(60);
@@ -20,10 +23,6 @@ const DEFAULT_IMAGE: &str = "restic/restic:0.18.0";
 const DEFAULT_KEEP: [(&str, u64); 3] = [("daily", 7), ("weekly", 4), ("monthly", 6)];
 /// The counts in `backup.keep`.
 pub const KEEP_RULES: [&str; 6] = ["last", "hourly", "daily", "weekly", "monthly", "yearly"];
-/// The prefixes of restic's remote repositories.
-const BACKENDS: [&str; 8] = ["s3", "rest", "sftp", "b2", "azure", "gs", "swift", "rclone"];
-const SECRETS: &str = "backup_secrets_wo";
-const VERSION: &str = "backup_secrets_wo_version";
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DeclaredProtection {
@@ -40,6 +39,8 @@ pub struct DeclaredProtection {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DeclaredBackup {
     pub repository: Given<String>,
+    pub nfs: Given<DeclaredShare>,
+    pub smb: Given<DeclaredShare>,
     pub every: Given<String>,
     pub at: Given<String>,
     pub timezone: Given<String>,
@@ -50,6 +51,9 @@ pub struct DeclaredBackup {
     pub keep: Given<BTreeMap<String, Given<u64>>>,
     /// The attribute `image.reference`.
     pub image: Given<String>,
+    /// The names in `secrets_wo`.
+    pub secrets: Given<BTreeSet<String>>,
+    pub secrets_version: Given<u64>,
 }
 
 impl DeclaredProtection {
@@ -61,7 +65,7 @@ impl DeclaredProtection {
             .optional(|backup| self.read_backup(backup, issues));
         if !self.backup.is_set() && self.secrets.known().is_some() {
             issues.push(Issue::new(
-                attribute(SECRETS),
+                attribute("backup_secrets_wo"),
                 "Backup secrets have no backup",
                 "Add `backup`, or remove `backup_secrets_wo`.",
             ));
@@ -95,10 +99,7 @@ impl DeclaredProtection {
     }
 
     fn read_backup(&self, backup: &DeclaredBackup, issues: &mut Vec<Issue>) -> Option<Backup> {
-        let repository = backup
-            .repository
-            .known()
-            .and_then(|text| repository(text, issues));
+        let repository = repository::read(backup, issues);
         let every = backup
             .every
             .known()
@@ -118,7 +119,7 @@ impl DeclaredProtection {
         if !backup.image.is_set()
             && repository
                 .as_ref()
-                .is_some_and(|text| text.starts_with("rclone:"))
+                .is_some_and(|(text, nas)| nas.is_none() && text.starts_with("rclone:"))
         {
             issues.push(Issue::new(
                 at("backup", "repository"),
@@ -132,61 +133,20 @@ impl DeclaredProtection {
             at("backup", "image"),
             issues,
         );
-        self.check_secrets(issues);
+        let secrets_version = secrets::read(self, backup, issues);
+        let (repository, nas) = repository?;
         Some(Backup {
-            repository: repository?,
+            repository,
+            nas: nas.map(Box::new),
             every_seconds: every?,
             at: time?,
             test_every_seconds: test_every?,
             keep_within_seconds: within?,
             keep: keep?,
             image: image?.or_else(|| DEFAULT_IMAGE.parse().ok())?,
-            secrets_version: *self.secrets_version.known()?,
+            secrets_version: secrets_version?,
         })
     }
-
-    /// The state has no write-only values, so only a missing version shows that the secrets are missing.
-    fn check_secrets(&self, issues: &mut Vec<Issue>) {
-        if !self.secrets_version.is_set() {
-            let detail = format!(
-                "Set `{SECRETS} = {{ RESTIC_PASSWORD = … }}` and `{VERSION} = 1`. Raise the version whenever you change a secret."
-            );
-            issues.push(Issue::new(
-                attribute(VERSION),
-                "The backup has no version of its secrets",
-                detail,
-            ));
-        }
-        let Some(names) = self.secrets.known() else {
-            return;
-        };
-        if !names.iter().any(|name| name.starts_with("RESTIC_PASSWORD")) {
-            issues.push(missing_password());
-        }
-        for name in names {
-            let is_variable = !name.is_empty()
-                && name
-                    .chars()
-                    .all(|letter| letter.is_ascii_alphanumeric() || letter == '_');
-            if name.starts_with('/') {
-                parse::absolute_path(name, element(SECRETS, name), issues);
-            } else if !is_variable || name.starts_with("RESTIC_REPOSITORY") {
-                let detail = "Expected an environment variable of restic other than its repository, or the absolute path of a file.";
-                issues.push(Issue::new(
-                    element(SECRETS, name),
-                    "The name of a backup secret is not valid",
-                    detail,
-                ));
-            }
-        }
-    }
-}
-
-pub fn missing_password() -> Issue {
-    let detail = format!(
-        "Set RESTIC_PASSWORD in `{SECRETS}`. Keep that password outside the cluster too: no backup opens without it."
-    );
-    Issue::new(attribute(SECRETS), "The backup has no password", detail)
 }
 
 pub fn at(object: &'static str, name: &'static str) -> Vec<Step> {
@@ -211,32 +171,6 @@ fn interval(path: Vec<Step>, text: &str, least: Duration, issues: &mut Vec<Issue
         ));
     }
     Some(every)
-}
-
-/// The issues never quote the repository, which may contain a password.
-fn repository(text: &str, issues: &mut Vec<Issue>) -> Option<String> {
-    let location = text
-        .split_once(':')
-        .filter(|(backend, rest)| BACKENDS.contains(backend) && !rest.is_empty());
-    let has_password = |rest: &str| {
-        let rest = rest.split_once("//").map_or(rest, |(_, after)| after);
-        rest.split_once('@')
-            .is_some_and(|(user, _)| user.contains(':') && !user.contains(":/"))
-    };
-    let (summary, detail) = match location {
-        None => (
-            "The repository is not remote",
-            format!("A local path would vanish with restic's container. Expected a repository that begins with one of {} and a colon, such as \"s3:https://s3.example.net/homelab\".", BACKENDS.join(", ")),
-        ),
-        Some((_, rest)) if has_password(rest) => (
-            "The repository contains a password",
-            format!("Plans and the state show `repository`. Put the login into `{SECRETS}`, for example as RESTIC_REST_USERNAME and RESTIC_REST_PASSWORD."),
-        ),
-        Some(_) if text.contains(char::is_control) => ("The repository is not valid", "It contains a line break or another control character. Remove that, for example with `trimspace`.".to_owned()),
-        Some(_) => return Some(text.to_owned()),
-    };
-    issues.push(Issue::new(at("backup", "repository"), summary, detail));
-    None
 }
 
 fn keep(backup: &DeclaredBackup, issues: &mut Vec<Issue>) -> Option<BTreeMap<String, u64>> {

@@ -23,7 +23,13 @@ pub(super) fn render(
     if !spec.has_shares() {
         return;
     }
-    let lines = hooks::render(spec, secrets, &target.project, instance);
+    let mounts = spec.shares().map(|(name, mount, share)| hooks::ShareMount {
+        name,
+        share,
+        path: &mount.path,
+        is_read_only: mount.read_only,
+    });
+    let lines = hooks::share_hooks(mounts.collect(), secrets, &target.project, instance);
     rendered.append_raw_lxc(target, &lines);
     let config = rendered.expanded_config(target);
     let own = config.get(id_map::KEY).map_or("", String::as_str);

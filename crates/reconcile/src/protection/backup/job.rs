@@ -7,6 +7,7 @@ use domain_fleet::operation::{self, Kind, Target};
 use domain_fleet::store::upload::Upload;
 use domain_fleet::unit::Unit;
 use domain_fleet::volume_copy::{Role, VolumeCopy};
+use domain_protection::backup::location::{self, Access};
 use domain_protection::backup::repository::Ownership;
 use domain_protection::backup::restic;
 use domain_spec::protection::Backup;
@@ -92,13 +93,14 @@ impl Job<'_> {
         }
         let (fence, site) = (&self.fence, &subject.site);
         let mut container = Container::new(fence, site, unit, (BACKUP_OF, unit.key()));
+        container.access = Access::Write;
         container
             .disks
             .extend(cache::prepare(fence, site, unit, &container.member).await);
         let restic = container.start().await?;
         let result = async {
             // Open the repository first, so that a backup that can't work freezes nothing.
-            let stored = self.open(&restic, &subject).await?;
+            let stored = self.open(&restic, &subject, is_requested).await?;
             let new = Box::pin(self.back_up(&restic, &stored, began)).await?;
             let maintain = repository::maintain(context, unit, self.backup, &restic, &stored, &new);
             // The backup itself is good, and `status` shows this failure separately.
@@ -187,18 +189,16 @@ impl Job<'_> {
         Ok(new)
     }
 
-    /// Returns the unit's backups. Creates the repository, unless it has been opened before.
+    /// Returns the unit's backups. Creates the repository if it is new, or if a person has asked to start again.
     async fn open(
         &self,
         restic: &Restic<'_>,
         subject: &Subject,
+        is_requested: bool,
     ) -> Result<Vec<StoredBackup>, Error> {
         let repository = &self.backup.repository;
-        if !subject
-            .record
-            .backup_in(repository)
-            .is_some_and(|state| state.is_initialized)
-        {
+        let starts_again = is_requested && subject.record.backup.starts_again;
+        if starts_again || !location::has_existed(&subject.site.fleet, self.backup) {
             // Don't look first: restic would wait for a bucket that only `init` creates.
             match restic.run(restic::init()).await {
                 Err(Error::Rollout(RolloutError::Restic { output, .. }))
@@ -207,8 +207,10 @@ impl Job<'_> {
             }
         }
         // A killed prune or check leaves a lock that blocks all backups. A server that forbids deletions still gets one.
-        let (stored, unlocked) =
-            tokio::join!(restic.list(Some(self.unit)), restic.run(restic::unlock()));
+        let (stored, unlocked) = tokio::join!(
+            restic.list_existing(Some(self.unit), true),
+            restic.run(restic::unlock())
+        );
         let stored = stored?;
         log_leftover(self.unit, unlocked.map(drop));
         record::update(self.context, self.unit, |record| {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use domain_fleet::data::backup::stored::{ResticSnapshot, StoredBackup};
 use domain_fleet::unit::Unit;
-use domain_protection::backup::restic;
+use domain_protection::backup::{location, restic};
 use domain_spec::app::secret::redact;
 use incus::exec::{ExecOutcome, exec_recorded, exec_recorded_up_to, exec_streamed};
 use incus::instance::Command;
@@ -64,7 +64,7 @@ impl Restic<'_> {
             .extend(variables.map(|(name, secret)| (name.clone(), secret.expose().to_owned())));
         environment.insert(
             "RESTIC_REPOSITORY".to_owned(),
-            self.backup.repository.clone(),
+            location::in_container(self.backup),
         );
         Command {
             environment,
@@ -100,9 +100,35 @@ impl Restic<'_> {
             code => Err(RolloutError::Restic {
                 command: verb.cloned().unwrap_or_default(),
                 code,
-                output: quote(code, &redact(&outcome.stderr, self.secrets)),
+                output: self.explain(code, &outcome.stderr),
             }
             .into()),
+        }
+    }
+
+    fn explain(&self, code: i64, stderr: &str) -> String {
+        let cause = quote(code, &redact(stderr, self.secrets));
+        match location::advise(self.backup, &cause) {
+            Some(remedy) => format!("{cause}. {remedy}"),
+            None => cause,
+        }
+    }
+
+    /// Like [`list`](Self::list). A missing repository is empty, unless it `has_existed`.
+    pub(crate) async fn list_existing(
+        &self,
+        unit: Option<&Unit>,
+        has_existed: bool,
+    ) -> Result<Vec<StoredBackup>, Error> {
+        match self.list(unit).await {
+            Err(Error::Rollout(RolloutError::Restic {
+                code: restic::NO_REPOSITORY,
+                ..
+            })) => {
+                let loss = || Error::refused(location::describe_loss(self.unit, self.backup));
+                (!has_existed).then(Vec::new).ok_or_else(loss)
+            }
+            listed => listed,
         }
     }
 
@@ -154,7 +180,7 @@ fn quote(code: i64, stderr: &str) -> String {
         lines.drain(1..=lines.len() - QUOTED_LINES);
     }
     if code == restic::WRONG_PASSWORD {
-        "wrong password or no key found. Correct RESTIC_PASSWORD, raise `backup_secrets_wo_version`, and run `tofu apply`".to_owned()
+        "wrong password or no key found. Correct RESTIC_PASSWORD with `homelabctl secret set`, or change it and the `secrets_wo_version` of the backup. Then run `tofu apply`".to_owned()
     } else if lines.is_empty() && code > 128 {
         format!("signal {} has killed it", code - 128)
     } else if lines.is_empty() {

@@ -45,4 +45,11 @@ impl Control {
             backup.tags.retain(|tag| !tag.starts_with(FLEET_TAG));
         }
     }
+
+    /// Deletes the repository, while its server still answers.
+    pub fn lose_repository(&self) {
+        let repository = &mut self.0.state().repository;
+        repository.exists = false;
+        repository.backups.clear();
+    }
 }

@@ -1,5 +1,7 @@
 //! Tests the agent's backups and restore tests.
 
+mod location;
+
 use domain_fleet::data::point::Point;
 use domain_protection::moves::RestoreOptions;
 use domain_spec::app::AppSpec;
@@ -19,6 +21,7 @@ use crate::site::{Site, seconds, spec};
 pub(super) fn declare(test_every_seconds: Option<u64>) -> AppSpec {
     let mut spec = spec("db", "v1");
     spec.protection.backup = Some(Backup {
+        nas: None,
         repository: "rest:http://backups.example/".to_owned(),
         every_seconds: 86_400,
         keep: [("last".to_owned(), 2)].into(),

@@ -5,6 +5,7 @@ use tfplugin::{Attribute, Type};
 use super::duration;
 use super::type_specific::same_size;
 use crate::given::validate_no_nulls;
+use crate::resources::share;
 
 /// Returns the attributes of `workload` that configure the process and the in-memory file systems.
 pub(super) fn process() -> [Attribute; 11] {
@@ -65,6 +66,10 @@ pub(super) fn files() -> Attribute {
         ),
         Attribute::string("mode").optional().describe("The permission bits in octal. The default is `0644`."),
         Attribute::string("owner").optional().describe("The numeric user and group, such as `472:473`. The default is `0:0`."),
+        Attribute::bool("write_once").optional().describe(
+            "Set `true` for a file that the program edits. The path must be inside a writable volume. A start writes the \
+             file only if it is missing or empty there, so a later change of the content doesn't reach it.",
+        ),
         reload(),
     ])
     .optional()
@@ -96,8 +101,8 @@ fn reload() -> Attribute {
 pub(super) fn mounts() -> Attribute {
     Attribute::nested_map("mounts", [
         Attribute::string("source").optional().describe("The folder on the member, such as `/srv/media`. It must exist."),
-        nfs(),
-        smb(),
+        share::nfs().describe("An NFS share. The container starts only if its member can mount it."),
+        share::smb().describe("An SMB share. The container starts only if its member can mount it."),
         Attribute::string("owner").optional().describe(
             "The numeric user and group in the container that use a share, such as `1000:1000`. The files of an SMB share \
              appear as theirs; without `owner`, every user there may write. An NFS server sees this user under \
@@ -122,53 +127,6 @@ pub(super) fn mounts() -> Attribute {
          one of `source`, `nfs` and `smb` for each. With a `source` in a cluster, also set one of `placement.member`, \
          `stack`, `replicas = \"per-node\"` or the mount's `same_everywhere`.",
     )
-}
-
-fn server() -> Attribute {
-    Attribute::string("server")
-        .required()
-        .describe("The host name or the IP address of the NAS.")
-}
-
-fn nfs() -> Attribute {
-    Attribute::single(
-        "nfs",
-        [
-            server(),
-            Attribute::string("export")
-                .required()
-                .describe("The folder on the NAS, such as `/volume1/media`."),
-            Attribute::string("version").optional().describe(
-                "`3`, `4`, `4.0`, `4.1` or `4.2`. The default is the newest that the server has.",
-            ),
-        ],
-    )
-    .optional()
-    .describe("An NFS share. The container starts only if its member can mount it.")
-}
-
-fn smb() -> Attribute {
-    Attribute::single("smb", [
-        server(),
-        Attribute::string("share").required().describe(
-            "The name of the share, such as `scans`, or a folder in it, such as `scans/inbox`.",
-        ),
-        Attribute::string("username").optional().describe("The account on the NAS. Without it, the member connects as a guest."),
-        Attribute::string("password_secret").optional().describe(
-            "The name of the secret in `secrets_wo` that holds the password. That secret doesn't become an environment \
-             variable.",
-        ),
-        Attribute::string("domain").optional().describe("The domain or workgroup of the account."),
-        Attribute::bool("server_inodes").optional().describe(
-            "Whether the files get their inode numbers from the server; `true` if unset. Set it to `false` if reads fail \
-             with \"Stale file handle\", as on a FRITZ!Box. That is the mount option `noserverino`.",
-        ),
-        Attribute::string("version").optional().describe(
-            "`2.0`, `2.1`, `3`, `3.0`, `3.02` or `3.1.1`. The default is the newest that the server has, from `2.1` on.",
-        ),
-    ])
-    .optional()
-    .describe("An SMB share. The container starts only if its member can mount it.")
 }
 
 pub(super) fn stack() -> [Attribute; 2] {

@@ -46,6 +46,12 @@ pub fn explain(spec: &AppSpec, log: &str) -> Option<String> {
     })
 }
 
+/// Like [`explain`], for a container that mounts only `share`.
+pub fn explain_one(share: &Share, log: &str) -> Option<String> {
+    let cause = cause(share, report(log)?.1);
+    Some(format!("{SUBJECT}{share} can't be mounted: {cause}"))
+}
+
 fn report(log: &str) -> Option<(&str, &str)> {
     let line = log.lines().find_map(|line| line.strip_prefix(MARK))?;
     line.split_once(' ')

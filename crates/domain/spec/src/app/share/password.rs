@@ -28,7 +28,7 @@ pub fn check(spec: &AppSpec, secrets: &Secrets) -> Vec<Issue> {
 pub(crate) const LINE_BREAK: &str =
     "has a line break or a NUL. If it comes from a file, use `chomp(file(\"…\"))`";
 
-fn fault(password: &str) -> Option<&'static str> {
+pub(crate) fn fault(password: &str) -> Option<&'static str> {
     if password.is_empty() {
         Some("is empty. Set it, or remove `password_secret`")
     } else if password.contains(['\n', '\r', '\0']) {
@@ -58,7 +58,7 @@ pub(crate) fn missing(mount: &str, name: &str) -> Issue {
     Issue::new(
         path(mount),
         "The password of a share is missing",
-        format!("`secrets_wo` has no secret {name:?}. Add it, and raise `secrets_wo_version`."),
+        format!("`secrets_wo` has no secret {name:?}. Add it, and change `secrets_wo_version`."),
     )
 }
 

@@ -1,9 +1,9 @@
 //! Writes the lines of `raw.lxc` that mount shares. The hooks run as root on the member, and contain no text of a user:
 //! they read each share from a comment, in which all such text is escaped.
 
+use domain_spec::app::Owner;
 use domain_spec::app::secret::SecretMap;
 use domain_spec::app::share::{Protocol, Share, password};
-use domain_spec::app::{AppSpec, Owner};
 use domain_spec::hook::{Event, Hook, Script};
 use domain_spec::value::hex::hex;
 use sha2::{Digest as _, Sha256};
@@ -18,22 +18,36 @@ const NFS_OPTIONS: &str = "soft,timeo=200,retrans=2,proto=tcp,nosharecache";
 /// Like [`NFS_OPTIONS`]. The kernel gives a connection up after three intervals without an answer.
 const SMB_OPTIONS: &str = "soft,echo_interval=15,nosharesock,iocharset=utf8";
 
-/// Returns the lines for the workload `instance`.
-pub(crate) fn render(spec: &AppSpec, secrets: &SecretMap, project: &str, instance: &str) -> String {
+/// A share at its place in a container.
+#[derive(Debug)]
+pub struct ShareMount<'a> {
+    pub name: &'a str,
+    pub share: &'a Share,
+    pub path: &'a str,
+    pub is_read_only: bool,
+}
+
+/// Returns the lines of `raw.lxc` that mount the shares into `instance`.
+pub fn share_hooks(
+    mut mounts: Vec<ShareMount<'_>>,
+    secrets: &SecretMap,
+    project: &str,
+    instance: &str,
+) -> String {
     let id = hex(&Sha256::digest(format!("{project}/{instance}"))[..8]);
     let link = format!("/run/homelab-shares/{id}");
-    let mut shares = Vec::from_iter(spec.shares());
     // A share inside another one comes after it.
-    shares.sort_by_key(|(_, mount, _)| &mount.path);
+    mounts.sort_by_key(|mount| mount.path);
     let mut lines = Vec::new();
-    for (name, mount, share) in shares {
+    for mount in mounts {
+        let ShareMount { name, share, .. } = mount;
         let (uid, gid) = share.owner.unwrap_or(Owner::ROOT).ids();
         let (server, versions) = (&share.server, versions(share));
-        let fstab = fstab_fields(share, mount.read_only, secrets);
+        let fstab = fstab_fields(share, mount.is_read_only, secrets);
         lines.push(format!(
             "{MARK} {name} {server} {uid} {gid} {versions} {fstab}"
         ));
-        let path = crate::render::files::fstab_path(&mount.path);
+        let path = crate::render::files::fstab_path(mount.path);
         lines.push(format!(
             "lxc.mount.entry = {link}/{name} {path} none bind,create=dir 0 0"
         ));

@@ -21,6 +21,7 @@ mod drift;
 mod exclusive;
 mod functions;
 mod health;
+mod household;
 mod https;
 mod images;
 mod init;
@@ -131,6 +132,7 @@ pub fn all() -> Vec<Scenario> {
         stacks::SCENARIOS,
         privacy::SCENARIOS,
         networks::SCENARIOS,
+        household::SCENARIOS,
         newcomer::SCENARIOS,
         chores::SCENARIOS,
         jobs::SCENARIOS,

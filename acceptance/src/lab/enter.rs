@@ -35,6 +35,11 @@ if [ -n "$2" ]; then
     for shared in dev proc sys; do
         mount --rbind "/$shared" "$1/root/$shared"
     done
+    # On a real machine, udev opens this device to all users, and thus to containers.
+    if [ -c /dev/net/tun ]; then
+        mknod -m 666 "$1/tun" c 10 200
+        mount --bind "$1/tun" "$1/root/dev/net/tun"
+    fi
     mkdir -p "$1/root$3"
     mount --bind "$3" "$1/root$3"
     # Resolve the names of public registries to the lab's mirror.

@@ -38,6 +38,12 @@ impl Mirror {
         let missing = format!("{} (acceptance/images/build makes it)", images.display());
         Err(Missing(missing).into())
     }
+
+    /// Builds the large images of a folder of `acceptance/images`, unless they are up to date.
+    pub fn add(folder: &str) -> Result<()> {
+        let build = repository().join("acceptance/images/build");
+        process::run(Command::new(build).arg(folder)).map(drop)
+    }
 }
 
 pub(crate) fn images() -> PathBuf {

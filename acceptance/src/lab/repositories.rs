@@ -1,6 +1,7 @@
 //! Runs servers for restic's `rest:` and `sftp:` repositories on a lab's LAN.
 
 use std::fs;
+use std::path::Path;
 
 use anyhow::{Context as _, Result};
 use serde_json::{Value, json};
@@ -42,7 +43,12 @@ impl Repository {
 
 impl Lab {
     pub fn rest_server(&self) -> Result<Repository> {
-        let (folder, address) = (self.public("rest"), format!("{ADDRESS}:8000"));
+        self.rest_server_in(&self.public("rest"))
+    }
+
+    /// Keeps the backups in `folder`, which may outlast the lab.
+    pub fn rest_server_in(&self, folder: &Path) -> Result<Repository> {
+        let address = format!("{ADDRESS}:8000");
         let arguments = [
             "--no-auth",
             "--listen",

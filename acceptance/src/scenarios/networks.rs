@@ -13,7 +13,7 @@ mod mistakes;
 mod one_server;
 pub(crate) mod site;
 mod table;
-mod vpn;
+pub(crate) mod vpn;
 
 use crate::scenario::{Need, Scenario, Tier};
 

@@ -17,7 +17,7 @@ use crate::scenarios::endpoint;
 use crate::workspace::{Run, Workspace};
 
 /// The address of the operator, who also plays the router and the other hosts of the LAN.
-pub(super) const OPERATOR: &str = "10.99.0.2";
+pub(crate) const OPERATOR: &str = "10.99.0.2";
 
 pub(crate) const QUICK: &str = r#"min_healthy_time = "1s""#;
 
@@ -26,7 +26,7 @@ const TIMEOUT: Duration = Duration::from_secs(300);
 
 pub(crate) struct Site {
     pub(crate) workspace: Workspace,
-    pub(super) observer: Observer,
+    pub(crate) observer: Observer,
     _mirror: Mirror,
     pub(crate) lab: Lab,
     name: &'static str,
@@ -36,8 +36,8 @@ pub(crate) struct Site {
 
 /// A running workload. Its methods don't ask Incus, so they also work while its member has no cable.
 pub(crate) struct Running<'a> {
-    pub(super) name: String,
-    pub(super) member: &'a Member,
+    pub(crate) name: String,
+    pub(crate) member: &'a Member,
     pub(super) pid: u32,
 }
 
@@ -82,7 +82,7 @@ impl Site {
         Ok(())
     }
 
-    pub(super) fn note(&self, text: &str) {
+    pub(crate) fn note(&self, text: &str) {
         eprintln!(
             "{} {:>4} s: {text}",
             self.name,
@@ -146,7 +146,7 @@ impl Running<'_> {
     }
 
     /// Runs commands as the workload's root, and returns their output.
-    pub(super) fn sh(&self, script: &str) -> Result<String> {
+    pub(crate) fn sh(&self, script: &str) -> Result<String> {
         let target = format!("--target={}", self.pid);
         let mut command = tool("nsenter", &[&target, "--user", "--mount", "--net"]);
         command.env_clear().env("PATH", "/usr/sbin:/usr/bin:/bin");

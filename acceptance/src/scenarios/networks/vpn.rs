@@ -120,16 +120,19 @@ pub(super) fn run(context: &Context) -> Result<()> {
     })
 }
 
-/// Starts the server, and writes the files that the apps need.
-fn start_server(site: &Site) -> Result<()> {
-    let (server, app) = (Keypair::generate()?, Keypair::generate()?);
+/// Starts the VPN's server at the operator's address. In the tunnel it is 10.100.0.1, and the app is 10.100.0.2.
+pub(crate) fn serve(lab: &Lab, server: &Keypair, app: &Keypair) -> Result<()> {
     let settings = format!(
         "[Interface]\nPrivateKey = {}\nListenPort = 51820\n[Peer]\nPublicKey = {}\nAllowedIPs = 10.100.0.2/32\n",
         server.private, app.public
     );
-    site.lab
-        .wireguard()?
-        .configure(&settings, "10.100.0.1/24", 1420)?;
+    lab.wireguard()?.configure(&settings, "10.100.0.1/24", 1420)
+}
+
+/// Starts the server, and writes the files that the apps need.
+fn start_server(site: &Site) -> Result<()> {
+    let (server, app) = (Keypair::generate()?, Keypair::generate()?);
+    serve(&site.lab, &server, &app)?;
     site.workspace.write("key", &app.private)?;
     site.workspace.write("vpn.sh", &vpn_script(&server))?;
     site.workspace.write("client.sh", &client_script())

@@ -24,6 +24,7 @@ mod reboot;
 mod recovery_keys;
 mod release;
 mod replica;
+mod rescue;
 mod restore;
 mod run;
 mod shutdown;
@@ -94,7 +95,7 @@ pub(crate) enum Command {
     /// Stop an app or a stack, and keep it off through applies, reboots and failovers
     ///
     /// Its data stays, and its copies and backups go on. With the name of a job, the command ends its current run.
-    Stop(power::Power),
+    Stop(power::Stop),
     /// Start an app or a stack, roll out the changes since its stop, and wait until it is healthy
     Start(power::Power),
     /// Copy a file or a folder into an app, or out of it
@@ -153,6 +154,11 @@ pub(crate) enum Command {
     ///
     /// The command lists a folder, and prints a file. The app keeps running, and its data stays as it is.
     Files(files::Files),
+    /// Delete rescue volumes, which have the data from before a restore, a failover or `cp --replace`
+    ///
+    /// The command first prints what it will delete. It refuses a volume that is in use, and without --force one that may
+    /// have the last data of its app.
+    DeleteRescue(rescue::DeleteRescue),
     /// Allow the images again that a restore has left, or whose automatic update has failed
     AllowImage(data::AllowImage),
     /// Show what happens to each app and to the quorum if a member fails now
@@ -258,7 +264,7 @@ pub(crate) fn run(command: Command) -> Result<ExitCode> {
             },
             Command::Ps(args) => Box::pin(ps::run(args)).await?,
             Command::Restart(args) => Box::pin(power::run(args, Action::Restart)).await?,
-            Command::Stop(args) => Box::pin(power::run(args, Action::Stop)).await?,
+            Command::Stop(args) => Box::pin(power::stop(args)).await?,
             Command::Start(args) => Box::pin(power::run(args, Action::Start)).await?,
             Command::Cp(args) => Box::pin(cp::run(args)).await?,
             Command::PortForward(args) => return Box::pin(port_forward::run(args)).await,
@@ -273,6 +279,7 @@ pub(crate) fn run(command: Command) -> Result<ExitCode> {
             Command::Snapshots(args) => Box::pin(data::snapshots(args)).await?,
             Command::Backup(args) => Box::pin(data::backup(args)).await?,
             Command::Restore(args) => Box::pin(restore::run(args)).await?,
+            Command::DeleteRescue(args) => Box::pin(rescue::run(args)).await?,
             Command::AllowImage(args) => Box::pin(data::allow_image(args)).await?,
             Command::WhatIf(args) => failure::what_if(args).await?,
             Command::FenceConfirm(args) => failure::confirm(args).await?,

@@ -69,7 +69,7 @@ impl Finding {
     /// Returns the commands that change something. The operator deletes no other volume than a rescue volume.
     fn commands(&self) -> Vec<String> {
         let is_remedy = |command: &&str| match Vec::from_iter(command.split(' '))[..] {
-            ["incus", "storage", "volume", "delete", ..] => self.is_rescue(),
+            ["homelabctl", "delete-rescue", ..] => self.is_rescue(),
             ["tofu", "apply"]
             | ["homelabctl", "restore", ..]
             | [
@@ -194,7 +194,7 @@ impl Site {
                 self.restore(unit, self.point_of(&arguments.join(" "))?, None)
             }
             [_, "move", .., "--abort"] => self.abort(unit).map(drop),
-            [_, "move", ..] => self.ctl(&format!("{line} --yes"), None).map(drop),
+            [_, "move" | "delete-rescue", ..] => self.ctl(&format!("{line} --yes"), None).map(drop),
             _ => self.ctl(&line, None).map(drop),
         }
     }

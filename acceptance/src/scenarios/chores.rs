@@ -1,6 +1,7 @@
 //! Tests the daily chores with shell commands, as a user types them.
 
 mod copy;
+mod first_start;
 mod guide;
 mod hard_links;
 mod logs;
@@ -59,6 +60,24 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 60,
         tier: Tier::Scenarios,
         run: hard_links::run,
+    },
+    Scenario {
+        name: "data_arrives_before_the_first_start",
+        proves: "Under `strict`, a new stack stays off until its own, shared and `subpath` volumes have the old files and owners. Empty volumes leave no problem. `delete-rescue` asks, and refuses the last holder of data.",
+        group: "chores",
+        needs: &[Need::Images],
+        seconds: 120,
+        tier: Tier::Scenarios,
+        run: first_start::run,
+    },
+    Scenario {
+        name: "an_apply_finishes_the_switch_of_cp",
+        proves: "An apply that takes over `cp --replace` succeeds, and so does the command.",
+        group: "chores",
+        needs: &[Need::Images],
+        seconds: 70,
+        tier: Tier::Scenarios,
+        run: copy::during_apply,
     },
     Scenario {
         name: "a_kill_for_lack_of_memory_is_named",

@@ -1,15 +1,16 @@
 //! `homelabctl cp`: copies files and folders between this computer and an app.
 
+mod empty;
 mod filesystem;
 mod hard_links;
 mod local;
 mod mounts;
 mod remote;
 mod replace;
+mod subfolder;
 mod transfer;
 
 use clap::Args;
-use domain_protection::moves::check_upload;
 use reconcile::observe::snapshot;
 
 use super::connection::Connection;
@@ -17,7 +18,7 @@ use super::exec::parse_user;
 use super::replica::Selection;
 use super::{Result, text};
 use local::Local;
-use mounts::Mounts;
+use mounts::{Access, Mounts};
 use transfer::Transfer;
 
 #[derive(Args)]
@@ -33,7 +34,7 @@ pub(crate) struct Cp {
     #[arg(long, value_name = "UID[:GID]", value_parser = parse_user)]
     chown: Option<(u32, u32)>,
     /// Replace all data of the volume at APP:/PATH with the content of a local folder. The app stops only for the
-    /// switch, and its old data stays as a rescue volume
+    /// switch, and its old files stay as a rescue volume. A mount with `subpath` must have no files yet
     #[arg(long)]
     replace: bool,
     /// Don't ask for the name before --replace
@@ -74,11 +75,17 @@ pub(super) async fn run(args: Cp) -> Result<String> {
     }
     let cluster = args.connection.clone().cluster()?;
     let look = snapshot::read(&cluster).await?;
-    let workloads = Selection {
+    let selection = Selection {
         app: app.to_owned(),
         replica: args.replica.clone(),
-    }
-    .existing(&cluster, &look)?;
+    };
+    // A stopped app may have no workload, and still mount shared volumes.
+    let workloads = if look.fleet.app(app).must_stay_off() {
+        selection.check(&cluster, &look)?;
+        selection.workloads(&look)
+    } else {
+        selection.existing(&cluster, &look)?
+    };
     if is_upload && workloads.len() > 1 {
         let advice = if args.replace {
             "--replace needs an app with one"
@@ -87,30 +94,39 @@ pub(super) async fn run(args: Cp) -> Result<String> {
         };
         return Err(format!("app {app} has {} replicas. {advice}", workloads.len()).into());
     }
-    let mounts = Mounts::read(&cluster, &look, app, &workloads[0]).await?;
-    if args.replace {
-        return replace::run(
-            &cluster,
-            &look,
-            &look.fleet.unit_of(app),
-            mounts.volume_at(path)?,
-            &args,
-        )
-        .await;
-    }
-    let (remote, inner) = mounts.connect(path).await?;
+    let mounts = Mounts::read(&cluster, &look, app, workloads.first()).await?;
     if !is_upload {
+        let (remote, inner) = mounts.connect(path, Access::Read).await?;
         let transfer = Transfer::scan(&remote, &inner, args.chown).await?;
         let target = transfer.target(path, &Local, &args.destination).await?;
         return Ok(text::wrap(transfer.run(&Local, &target).await?));
     }
-    let transfer = Transfer::scan(&Local, &args.source, args.chown).await?;
-    let target = transfer.target(&args.source, &remote, &inner).await?;
+    let mut transfer = Transfer::scan(&Local, &args.source, args.chown).await?;
+    let (remote, target) = if args.replace {
+        let disk = mounts.volume_at(path)?;
+        if !transfer.is_folder() {
+            return Err(
+                format!("--replace needs a folder, and {:?} is a file", args.source).into(),
+            );
+        }
+        transfer.replaces_top = true;
+        if disk.subpath.is_empty() {
+            let unit = look.fleet.unit_of(app);
+            return replace::run(&cluster, &look, &unit, disk.volume, &transfer, &args).await;
+        }
+        let (remote, inner) = mounts.connect(path, Access::Fill).await?;
+        subfolder::check_empty(&remote, &inner, &args).await?;
+        (remote, inner)
+    } else {
+        let (remote, inner) = mounts.connect(path, Access::Write).await?;
+        let target = transfer.target(&args.source, &remote, &inner).await?;
+        (remote, target)
+    };
     let copied = transfer.run(&remote, &target).await;
     // A move or a restore also explains a transfer that has failed.
-    let after = snapshot::read_basic(&cluster).await;
+    let after = snapshot::read(&cluster).await;
     if let Ok(after) = &after {
-        check_upload(&after.view(&cluster.project), app, &workloads[0])?;
+        mounts.check_unchanged(after)?;
     }
     let mut lines = copied?;
     after?;

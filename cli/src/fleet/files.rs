@@ -167,18 +167,17 @@ impl Files {
             .filter(|volume| mounts.iter().all(|mount| mount.volume != *volume));
         let rows = mounts
             .iter()
-            .map(|mount| [&mount.volume.name, mount.app, mount.path])
-            .chain(unmounted.map(|volume| [&volume.name, "", ""]));
+            .map(|mount| [mount.source(), mount.app.to_owned(), mount.path.to_owned()])
+            .chain(unmounted.map(|volume| [&volume.name, "", ""].map(str::to_owned)));
         let text = if self.json {
             output::json(&Vec::from_iter(rows.map(
                 |[volume, app, path]| json!({ "volume": volume, "app": app, "path": path }),
             )))?
         } else {
             text::table(
-                [["VOLUME", "APP", "PATH"]]
+                [["VOLUME", "APP", "PATH"].map(str::to_owned)]
                     .into_iter()
                     .chain(rows)
-                    .map(|row| row.map(str::to_owned))
                     .collect(),
             )
         };

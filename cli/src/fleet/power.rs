@@ -4,7 +4,7 @@ use clap::Args;
 use domain_fleet::store::Progress;
 use domain_fleet::unit::Unit;
 use domain_workloads::power::Action;
-use reconcile::app::power;
+use reconcile::app::power::{self, first_stop};
 use reconcile::error::{Error, RolloutError};
 use reconcile::moves::TIMEOUT;
 use reconcile::observe::snapshot;
@@ -21,6 +21,29 @@ pub(crate) struct Power {
     connection: Connection,
 }
 
+#[derive(Args)]
+pub(crate) struct Stop {
+    /// The app or the stack doesn't exist yet. The apply creates it stopped, so that you can copy its data in first
+    #[arg(long)]
+    new: bool,
+    #[command(flatten)]
+    power: Power,
+}
+
+pub(super) async fn stop(Stop { new, power }: Stop) -> Result<String> {
+    if !new {
+        return run(power, Action::Stop).await;
+    }
+    let unit = power.apps.unit();
+    first_stop::set(&power.connection.cluster()?, &unit)
+        .await
+        .map_err(|error| reason(&error))?;
+    Ok(text::wrap([format!(
+        "`tofu apply` will create {unit} stopped. Then copy its data with `homelabctl cp --replace`, run `homelabctl start {}`, and apply again.",
+        unit.argument()
+    )]))
+}
+
 pub(super) async fn run(args: Power, action: Action) -> Result<String> {
     let cluster = args.connection.cluster()?;
     let look = snapshot::read_basic(&cluster).await?;
@@ -28,6 +51,13 @@ pub(super) async fn run(args: Power, action: Action) -> Result<String> {
         && look.fleet.has_job(&name)
     {
         return super::run::stop(&cluster, &name).await;
+    }
+    let unit = args.apps.unit();
+    if action == Action::Start
+        && unit.apps(&look.fleet).is_empty()
+        && first_stop::end(&cluster, &look.fleet, &unit).await?
+    {
+        return Ok(format!("The {unit} will start when an apply creates it."));
     }
     let (context, mut apps) = (
         interruptible(&cluster, TIMEOUT),
@@ -98,7 +128,6 @@ pub(super) async fn run(args: Power, action: Action) -> Result<String> {
     if !evacuated.is_empty() {
         return Err(format!("{} can't start on an evacuated member. Run `incus cluster restore MEMBER`, and then this command again", evacuated.join(", ")).into());
     }
-    let unit = args.apps.unit();
     let is_partial = !lines.is_empty();
     lines.push(match action {
         Action::Stop if is_partial => format!(
@@ -114,8 +143,8 @@ pub(super) async fn run(args: Power, action: Action) -> Result<String> {
     Ok(text::wrap(lines))
 }
 
-fn describe(error: &Error, app: &str, action: Action) -> String {
-    let reason = match error {
+fn reason(error: &Error) -> String {
+    match error {
         Error::Preflight { issues, .. } => Vec::from_iter(
             issues
                 .iter()
@@ -125,14 +154,18 @@ fn describe(error: &Error, app: &str, action: Action) -> String {
         Error::Rollout(RolloutError::RolloutFailed { failure, .. }) => {
             format!("{}: {}", failure.candidate, failure.record.error)
         }
-        Error::Stopped { .. } => {
-            return format!(
-                "the {} of app {app} was interrupted. Run the command again, or let the agent finish it",
-                action.verb()
-            );
-        }
         other => other.describe(),
-    };
+    }
+}
+
+fn describe(error: &Error, app: &str, action: Action) -> String {
+    if let Error::Stopped { .. } = error {
+        return format!(
+            "the {} of app {app} was interrupted. Run the command again, or let the agent finish it",
+            action.verb()
+        );
+    }
+    let reason = reason(error);
     format!(
         "the {} of app {app} has failed: {reason}\n`homelabctl status {app}` shows what runs now.",
         action.verb()

@@ -13,6 +13,7 @@ pub(crate) mod freeze;
 pub mod import;
 pub(crate) mod lifecycle;
 pub(crate) mod record;
+pub mod rescue;
 mod restic;
 pub mod restore;
 pub mod restore_test;

@@ -59,11 +59,42 @@ pub(super) fn run(context: &Context) -> Result<()> {
     shell.wait_for("sync; head -c 56000000 /dev/urandom >filler; homelabctl cp filler kv:/data")?;
     shell.wait_for("sync; homelabctl status | grep 'Note: The volume kv-data is .. % full'")?;
     shell.run(
-        "homelabctl status | grep -o 'incus storage volume delete [^`]*' | sh; homelabctl status",
+        "homelabctl status | grep -o 'homelabctl delete-rescue [^`]*' | sed 's/$/ --yes/' | sh -e; homelabctl status",
     )?;
     let ntfy = site.lab.ntfy()?;
     site.deploy(&(notifying_agent(&site.lab, "")? + &app))?;
     let title = expect_message(&site, &ntfy, 1)?;
     ensure!(title.starts_with("The volume kv-data is"), "{title}");
     Ok(())
+}
+
+/// The new data fails its check until the apply has taken the switch over, so both processes roll the app out.
+pub(super) fn during_apply(context: &Context) -> Result<()> {
+    let (site, _mirror) = one_server(context, "cpapply")?;
+    let declared = |size: &str| {
+        let app = App {
+            more: format!(
+                "volumes = {{ data = {{ path = \"/data\", pool = \"data\", size = {size:?} }} }}\n"
+            ),
+            check: r#"exec = { command = ["sh", "-c", "! ls /data/wait"] }"#,
+            ..App::new("kv", 1, VERSION_1)
+        };
+        app.exclusive_hcl().replace("\"30s\"", "\"3m\"")
+    };
+    site.deploy(&declared("64MiB"))?;
+    site.declare(&declared("128MiB"))?;
+    let shell = Shell::new(context, &site);
+    shell
+        .run(
+            r#"mkdir new; touch new/wait new/kept
+        record() { incus profile list --project homelab -f csv -c n | grep '^move'; }
+        homelabctl cp --replace --yes new kv:/data & copy=$!
+        until incus exec kv-g1 -- ls /data/wait 2>/dev/null; do kill -0 $copy; sleep 1; done
+        before=$(record); tofu apply & apply=$!
+        while [ "$(record)" = "$before" ]; do kill -0 $apply; sleep 1; done
+        incus exec kv-g1 -- busybox rm /data/wait; wait $apply; wait $copy"#,
+        )?
+        .says_all(&["has taken the switch over", "has the new data"])?;
+    shell.expect("homelabctl exec kv -- ls /data", "kept")?;
+    shell.run("homelabctl status").map(drop)
 }

@@ -4,7 +4,7 @@ use std::fs;
 
 use anyhow::{Context as _, Result, bail};
 
-use super::Shell;
+use super::{Shell, first_start};
 use crate::scenario::Context;
 use crate::scenarios::agent::site::quick_agent;
 use crate::scenarios::protection::site::{PASSWORD, backup, one_server};
@@ -75,6 +75,11 @@ pub(super) fn run(context: &Context) -> Result<()> {
             "Run a command" => follow("", "grep -x kept dump.sql"),
             "Copy files" => follow("", "homelabctl exec db -- stat -c 'owner %u' /var/lib/postgresql/data/pg_hba.conf")?.says("owner 999"),
             "Replace all data" => follow("db", "")?.says("To undo that"),
+            "Delete a rescue volume" => {
+                let name = "$(homelabctl status | grep -o 'homelab.rescue[.0-9]*[0-9]' | head -n 1)";
+                shell.run(&format!("echo delete | {}", commands.replace("homelab.rescue.1790000000000.0", name)))?.says("Deleted")
+            }
+            first_start::SECTION => continue,
             "Get one file of a backup" => follow("", "cmp old.conf pg_hba.conf"),
             "Reach the database from your laptop" => follow("", "")?.says("PostgreSQL 17"),
             "Change a password" => {

@@ -33,13 +33,17 @@ pub(super) fn run(context: &Context) -> Result<()> {
     let shell = Shell::new(context, &site);
     shell.run(TREE)?;
     for (copy, owner) in [
+        // The empty volume leaves no rescue volume.
+        (
+            "homelabctl cp --replace --yes tree kv:/srv/data; homelabctl status",
+            "33:44",
+        ),
         ("homelabctl cp tree/. kv:/srv/data", "33:44"),
         ("homelabctl cp --chown 5 tree/. kv:/srv/data", "5:5"),
         (
             "homelabctl stop kv; homelabctl cp --chown 6 tree/. kv:/srv/data; homelabctl start kv",
             "6:6",
         ),
-        ("homelabctl cp --replace --yes tree kv:/srv/data", "33:44"),
     ] {
         shell
             .run(copy)?

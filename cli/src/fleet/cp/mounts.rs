@@ -4,20 +4,39 @@ use std::collections::BTreeMap;
 
 use domain_fleet::observation::{Status, Workload};
 use domain_fleet::operation::{self, Kind, Target};
-use domain_fleet::volume_copy::StoredVolume;
+use domain_fleet::volume_copy::{ACTIVATED_BY, StoredVolume};
+use domain_protection::moves::check_upload;
+use domain_spec::app::device::split_source;
+use domain_spec::stack;
 use reconcile::cluster::Cluster;
 use reconcile::observe::snapshot::Snapshot;
 use reconcile::protection::files;
 
 use super::remote::Remote;
+use super::subfolder;
 use crate::fleet::{Result, replica};
 
 pub(super) struct Mounts<'a> {
     cluster: &'a Cluster,
     app: &'a str,
-    workload: &'a Workload,
+    workload: Option<&'a Workload>,
     /// By the parts of their paths. A folder of the member and a share have no volume.
-    disks: BTreeMap<Vec<String>, Option<&'a StoredVolume>>,
+    disks: BTreeMap<Vec<String>, Option<Disk<'a>>>,
+}
+
+/// A mounted volume.
+pub(super) struct Disk<'a> {
+    pub(super) volume: &'a StoredVolume,
+    /// The parts of the mounted folder; none for the whole volume.
+    pub(super) subpath: Vec<String>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Access {
+    Read,
+    Write,
+    /// Write to one disk, whatever is mounted below it.
+    Fill,
 }
 
 impl<'a> Mounts<'a> {
@@ -25,10 +44,13 @@ impl<'a> Mounts<'a> {
         cluster: &'a Cluster,
         look: &'a Snapshot,
         app: &'a str,
-        workload: &'a Workload,
+        workload: Option<&'a Workload>,
     ) -> Result<Self> {
         // A write during a move or a restore could go to the volume that it replaces.
         operation::check(&look.fleet, Kind::FileCopy, &[Target::App(app)], look.at)?;
+        let Some(workload) = workload else {
+            return Ok(Self::declared(cluster, look, app));
+        };
         if !workload.status.is_reachable() || workload.released {
             return Err(format!(
                 "the files of {} are out of reach. `homelabctl status {app}` says why",
@@ -45,12 +67,17 @@ impl<'a> Mounts<'a> {
                 device.get("type").is_some_and(|kind| kind == "disk")
                     && !source.starts_with("tmpfs")
             })?;
+            let (name, subpath) = split_source(source);
             let volume = look.stored_volumes.iter().find(|one| {
-                one.name == *source
+                one.name == name
                     && Some(&one.pool) == device.get("pool")
                     && one.is_on(workload.member.as_deref().unwrap_or_default())
             });
-            Some((parts(device.get("path")?), volume))
+            let subpath = parts(subpath.unwrap_or_default());
+            Some((
+                parts(device.get("path")?),
+                volume.map(|volume| Disk { volume, subpath }),
+            ))
         });
         let spec = look.fleet.apps.get(app).and_then(|record| record.spec());
         let shares = spec.into_iter().flat_map(|spec| spec.shares());
@@ -58,9 +85,55 @@ impl<'a> Mounts<'a> {
         Ok(Self {
             cluster,
             app,
-            workload,
+            workload: Some(workload),
             disks: disks.collect(),
         })
+    }
+
+    /// Returns the shared volumes of an app that has no workload.
+    fn declared(cluster: &'a Cluster, look: &'a Snapshot, app: &'a str) -> Self {
+        let spec = look.fleet.apps.get(app).and_then(|record| record.spec());
+        let mounts = spec
+            .into_iter()
+            .flat_map(|spec| spec.stack_volumes.values());
+        let disks = mounts.filter_map(|mount| {
+            let stack = look.fleet.stack(spec?.stack.as_ref()?)?.spec.as_ref()?;
+            let name = stack::volume_name(&stack.name, &mount.volume);
+            let volume = look.stored_volumes.iter().find(|one| {
+                one.name == name && stack.member.iter().all(|member| one.is_on(member))
+            })?;
+            let subpath = parts(mount.subpath.as_deref().unwrap_or_default());
+            Some((parts(&mount.path), Some(Disk { volume, subpath })))
+        });
+        Self {
+            cluster,
+            app,
+            workload: None,
+            disks: disks.collect(),
+        }
+    }
+
+    /// Fails if a move or a restore may have left an upload behind.
+    pub(super) fn check_unchanged(&self, after: &Snapshot) -> Result<()> {
+        let app = self.app;
+        if let Some(workload) = self.workload {
+            return Ok(check_upload(
+                &after.view(&self.cluster.project),
+                app,
+                workload,
+            )?);
+        }
+        let is_live = |old: &Disk<'_>| {
+            after.stored_volumes.iter().any(|one| {
+                one.name == old.volume.name
+                    && one.config.get(ACTIVATED_BY) == old.volume.config.get(ACTIVATED_BY)
+            })
+        };
+        let other = operation::blocker(&after.fleet, Kind::FileCopy, &[Target::App(app)], after.at);
+        if other.is_none() && self.disks.values().flatten().all(is_live) {
+            return Ok(());
+        }
+        Err(format!("a move or a restore has begun during the copy, so app {app} may lack the files. Copy them again").into())
     }
 
     pub(super) fn persists(&self, path: &str) -> bool {
@@ -69,7 +142,7 @@ impl<'a> Mounts<'a> {
             .any(|point| parts(path).starts_with(point))
     }
 
-    pub(super) fn volume_at(&self, path: &str) -> Result<&'a StoredVolume> {
+    pub(super) fn volume_at(&self, path: &str) -> Result<&Disk<'a>> {
         let all = Vec::from_iter(
             self.disks
                 .iter()
@@ -84,41 +157,40 @@ impl<'a> Mounts<'a> {
         Ok(self
             .disks
             .get(&parts(path))
-            .copied()
-            .flatten()
+            .and_then(Option::as_ref)
             .ok_or_else(|| format!("app {} has no volume at {path}. {advice}", self.app))?)
     }
 
     /// Returns a connection, and what `path` is called there.
-    pub(super) async fn connect(&self, path: &str) -> Result<(Remote, String)> {
-        let (cluster, wanted) = (self.cluster, parts(path));
-        let innermost = self
-            .disks
-            .iter()
-            .rfind(|(point, _)| wanted.starts_with(point) || point.starts_with(&wanted));
-        let (stream, inner) = match innermost.filter(|_| self.workload.status != Status::Running) {
-            None => (
-                cluster
-                    .client
-                    .open_stream(incus::file::sftp(&cluster.project, &self.workload.name))
-                    .await?,
-                path.to_owned(),
-            ),
-            Some((point, Some(volume))) if wanted.starts_with(point) => {
-                let slash = if path.ends_with('/') { "/" } else { "" };
-                (
-                    files::connect(cluster, volume).await?,
-                    format!("/{}{slash}", wanted[point.len()..].join("/")),
-                )
+    pub(super) async fn connect(&self, path: &str, access: Access) -> Result<(Remote, String)> {
+        let (cluster, app, wanted) = (self.cluster, self.app, parts(path));
+        let innermost = self.disks.iter().rfind(|(point, _)| {
+            wanted.starts_with(point) || access != Access::Fill && point.starts_with(&wanted)
+        });
+        let is_running = self
+            .workload
+            .is_some_and(|one| one.status == Status::Running);
+        match (innermost.filter(|_| !is_running), self.workload) {
+        (None, Some(workload)) => {
+            let request = incus::file::sftp(&cluster.project, &workload.name);
+            let stream = cluster.client.open_stream(request).await?;
+            Ok((Remote::open(stream).await?, path.to_owned()))
+        }
+        (None, None) => Err(format!("{path} is in no volume, and the stopped app {app} has no instance. Run `homelabctl start {app}` first").into()),
+        (Some((point, Some(Disk { volume, subpath }))), _) if wanted.starts_with(point) => {
+            let remote = Remote::open(files::connect(cluster, volume).await?).await?;
+            if access != Access::Read {
+                subfolder::create(&remote, subpath).await?;
             }
-            Some((point, _)) => return Err(format!(
-                "/{} is mounted only while app {} runs. Start it, or name a path inside one volume",
-                point.join("/"),
-                self.app
-            )
-            .into()),
-        };
-        Ok((Remote::open(stream).await?, inner))
+            let inner = [subpath, &wanted[point.len()..]].concat().join("/");
+            let slash = if path.ends_with('/') { "/" } else { "" };
+            Ok((remote, format!("/{inner}{slash}")))
+        }
+        (Some((point, _)), _) => Err(format!(
+            "/{} is mounted only while app {app} runs. Start it, or name a path inside one volume",
+            point.join("/")
+        ).into()),
+    }
     }
 }
 

@@ -4,11 +4,13 @@ use domain_fleet::data::point::PointKind;
 use domain_fleet::unit::Unit;
 use domain_fleet::volume_copy::StoredVolume;
 use domain_fleet::{interruption, root_disk};
+use domain_protection::import::with_owner;
 use reconcile::cluster::Cluster;
 use reconcile::moves::TIMEOUT;
 use reconcile::observe::snapshot::Snapshot;
 use reconcile::protection::{catalog, import};
 
+use super::empty::delete_if_empty;
 use super::remote::Remote;
 use super::{Cp, Local, Transfer};
 use crate::fleet::steps::Steps;
@@ -19,13 +21,10 @@ pub(super) async fn run(
     look: &Snapshot,
     unit: &Unit,
     volume: &StoredVolume,
+    transfer: &Transfer<'_, Local>,
     args: &Cp,
 ) -> Result<String> {
-    let mut transfer = Transfer::scan(&Local, &args.source, args.chown).await?;
-    if !transfer.is_folder() {
-        return Err(format!("--replace needs a folder, and {:?} is a file", args.source).into());
-    }
-    transfer.replaces_top = true;
+    let volume = &with_owner(volume, transfer.owner());
     let name = &volume.name;
     import::check(cluster, unit, volume, transfer.bytes())
         .await
@@ -37,7 +36,7 @@ pub(super) async fn run(
             "{} will replace all data of volume {name}. The {unit} stops for the switch.",
             transfer.summary()
         ),
-        "The current data stays as a rescue volume.".to_owned(),
+        "The current files, if any, stay as a rescue volume.".to_owned(),
         look.fleet.stopped_notice(unit).unwrap_or_else(|| {
             format!("If the {unit} fails on the new data, it returns to the current data.")
         }),
@@ -49,25 +48,34 @@ pub(super) async fn run(
     let fill = async |stream| text::print(transfer.run(&Remote::open(stream).await?, "/").await?);
     // The copy has a bar of its own.
     let steps = std::sync::LazyLock::new(|| Steps::begin(&format!("Switching {unit}")));
-    Box::pin(import::run(
-        &interruptible(cluster, TIMEOUT),
-        unit,
-        volume,
-        fill,
-        &|activity| steps.show(activity),
-    ))
+    let context = interruptible(cluster, TIMEOUT);
+    Box::pin(import::run(&context, unit, volume, fill, &|activity| {
+        steps.show(activity)
+    }))
     .await?;
-    let points = catalog::read(cluster, unit, None).await?.local;
-    let undo = points
+    let catalog = catalog::read(cluster, unit, None).await?;
+    let mut rescue = catalog
+        .local
         .iter()
-        .rfind(|one| one.kind == PointKind::Rescue)
-        .map(|rescue| {
-            format!(
-                "To undo that, run `homelabctl restore {} {}`.",
-                unit.argument(),
-                rescue.id
-            )
-        });
+        .rfind(|one| one.kind == PointKind::Rescue);
+    // Only now can no app write to the old volume. After an error it stays, and `status` reports it.
+    if let Some(point) = rescue
+        && let [old] = &point.volumes[..]
+        && old.name == *name
+        && let Some(holder) = point.holder(old, &catalog.site.volumes)
+        && Box::pin(delete_if_empty(&context, holder))
+            .await
+            .unwrap_or(false)
+    {
+        rescue = None;
+    }
+    let undo = rescue.map(|rescue| {
+        format!(
+            "To undo that, run `homelabctl restore {} {}`.",
+            unit.argument(),
+            rescue.id
+        )
+    });
     Ok(text::wrap(
         [format!("Volume {name} has the new data.")]
             .into_iter()

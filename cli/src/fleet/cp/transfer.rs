@@ -80,6 +80,11 @@ impl<'a, S: Filesystem> Transfer<'a, S> {
             .sum()
     }
 
+    /// Returns the uid and the gid of the top folder.
+    pub(super) fn owner(&self) -> (u32, u32) {
+        (self.entries[0].uid, self.entries[0].gid)
+    }
+
     pub(super) fn is_folder(&self) -> bool {
         self.entries[0].r#type == FileType::Folder
     }

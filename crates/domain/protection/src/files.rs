@@ -3,6 +3,7 @@
 use domain_fleet::data::point::Point;
 use domain_fleet::site::Site;
 use domain_fleet::volume_copy::{MOUNT_PATH, Source};
+use domain_spec::app::device::join_source;
 use domain_spec::app::place::Place;
 use domain_spec::app::{is_volume_name, key};
 use domain_spec::stack;
@@ -13,6 +14,15 @@ pub struct Mount<'a> {
     pub app: &'a str,
     pub path: &'a str,
     pub volume: &'a Source,
+    /// The mounted folder of the volume.
+    pub subpath: Option<&'a str>,
+}
+
+impl Mount<'_> {
+    /// Returns the relative path that leads to the same files.
+    pub fn source(&self) -> String {
+        join_source(&self.volume.name, self.subpath)
+    }
 }
 
 /// Returns the paths of that time, or today's where the point has none.
@@ -20,7 +30,12 @@ pub fn mounts<'a>(site: &'a Site, point: &'a Point) -> Vec<Mount<'a>> {
     let mut all = Vec::new();
     for volume in &point.volumes {
         if let Some((app, path)) = volume.keys.get(key::APP).zip(volume.keys.get(MOUNT_PATH)) {
-            all.push(Mount { app, path, volume });
+            all.push(Mount {
+                app,
+                path,
+                volume,
+                subpath: None,
+            });
             continue;
         }
         for (spec, _) in site.specs() {
@@ -34,12 +49,13 @@ pub fn mounts<'a>(site: &'a Site, point: &'a Point) -> Vec<Mount<'a>> {
                     .is_some_and(|name| stack::volume_name(name, &mount.volume) == volume.name)
             });
             let paths = own
-                .map(|(_, one)| &one.path)
-                .chain(shared.map(|mount| &mount.path));
-            all.extend(paths.map(|path| Mount {
+                .map(|(_, one)| (&one.path, None))
+                .chain(shared.map(|mount| (&mount.path, mount.subpath.as_deref())));
+            all.extend(paths.map(|(path, subpath)| Mount {
                 app: &spec.name,
                 path,
                 volume,
+                subpath,
             }));
         }
     }
@@ -61,12 +77,18 @@ pub fn locate<'a>(
             "the path {path:?} contains \"..\". Name the file directly"
         ));
     }
-    let mut found: Vec<((bool, usize), &Source)> = if path.starts_with('/') {
+    let mut found: Vec<((bool, usize), &Source, Option<&str>)> = if path.starts_with('/') {
         let covering = mounts
             .iter()
             .filter(|mount| wanted.starts_with(&parts(mount.path)));
         covering
-            .map(|mount| ((mount.app == app, parts(mount.path).len()), mount.volume))
+            .map(|mount| {
+                (
+                    (mount.app == app, parts(mount.path).len()),
+                    mount.volume,
+                    mount.subpath,
+                )
+            })
             .collect()
     } else {
         let has = |volume: &Source, key: &str, value: &str| {
@@ -78,19 +100,22 @@ pub fn locate<'a>(
                 .is_some_and(|first| one.name == *first || has(one, key::VOLUME, first))
         });
         named
-            .map(|volume| ((has(volume, key::APP, app), 1), volume))
+            .map(|volume| ((has(volume, key::APP, app), 1), volume, None))
             .collect()
     };
-    let best = found.iter().map(|(rank, _)| *rank).max();
-    found.retain(|(rank, _)| Some(*rank) == best);
+    let best = found.iter().map(|(rank, ..)| *rank).max();
+    found.retain(|(rank, ..)| Some(*rank) == best);
     found.dedup();
     let describe = |volume: &Source| match mounts.iter().find(|mount| mount.volume == volume) {
-        Some(mount) => format!("{} at {}", volume.name, mount.path),
+        Some(mount) => format!("{} at {}", mount.source(), mount.path),
         None => volume.name.clone(),
     };
     let volumes = Vec::from_iter(point.volumes.iter().map(describe)).join(", ");
     match &found[..] {
-        [((_, depth), volume)] => Ok(Some((volume, format!("/{}", wanted[*depth..].join("/"))))),
+        [((_, depth), volume, subpath)] => {
+            let inner = [subpath.as_slice(), &wanted[*depth..]].concat();
+            Ok(Some((volume, format!("/{}", inner.join("/")))))
+        }
         [] if wanted.is_empty()
             || mounts
                 .iter()
@@ -132,14 +157,16 @@ mod tests {
             ..Point::new("1".to_owned(), PointKind::Backup, Moment(0))
         };
         let mounts = [
-            ("db", "/srv/data", 0),
-            ("db", "/srv/data/wal", 1),
-            ("kv", "/srv/data/", 2),
+            ("db", "/srv/data", 0, None),
+            ("db", "/srv/data/wal", 1, None),
+            ("kv", "/srv/data/", 2, None),
+            ("tv", "/films", 2, Some("media/films")),
         ]
-        .map(|(app, path, index)| Mount {
+        .map(|(app, path, index, subpath)| Mount {
             app,
             path,
             volume: &point.volumes[index],
+            subpath,
         });
         for (app, path, expected) in [
             ("db", "/srv/data", "db-data /"),
@@ -147,6 +174,8 @@ mod tests {
             ("db", "/srv/data/wallet", "db-data /wallet"),
             ("kv", "/srv/data/wal", "kv-data /wal"),
             ("db", "kv-data/dump", "kv-data /dump"),
+            ("tv", "/films", "kv-data /media/films"),
+            ("tv", "/films/a", "kv-data /media/films/a"),
             ("db", "/srv", "above"),
             ("web", "/srv/data/x", "several volumes"),
             ("db", "/etc/passwd", "is in no volume"),

@@ -2,7 +2,9 @@
 
 use domain_fleet::data::point::{IMPORT_ID, Point, PointKind};
 use domain_fleet::unit::Unit;
-use domain_fleet::volume_copy::{Role, Source, StoredVolume, VolumeCopy};
+use domain_fleet::volume_config::{UID, initial_keys};
+use domain_fleet::volume_copy::{RESTORED_FROM, Role, Source, StoredVolume, VolumeCopy};
+use domain_spec::app::Owner;
 use domain_spec::value::moment::Moment;
 
 use crate::moves::{RestoreOptions, RestoreRequest};
@@ -63,4 +65,24 @@ impl Import {
             request,
         }
     }
+}
+
+/// Whether a restore has given the files of `scratch` to a live volume.
+pub fn has_arrived(scratch: &StoredVolume, live: &StoredVolume) -> bool {
+    let origin = live.config.get(RESTORED_FROM);
+    origin.and_then(|origin| origin.split(' ').next()) == Some(&scratch.name)
+}
+
+/// Returns `live` with the owner of the imported folder, unless it has one. Otherwise the first app that starts with a
+/// shared volume would take the folder. A folder of root still goes to that app.
+pub fn with_owner(live: &StoredVolume, (uid, gid): (u32, u32)) -> StoredVolume {
+    let mut volume = live.clone();
+    if uid != 0 && !volume.config.contains_key(UID) {
+        let owner = Owner {
+            uid,
+            gid: Some(gid),
+        };
+        volume.config.extend(initial_keys(Some(owner), None));
+    }
+    volume
 }

@@ -20,6 +20,7 @@ pub mod network_lease;
 pub mod readiness;
 pub mod recovery;
 pub mod report;
+pub mod rescue;
 pub mod restore_test;
 pub mod snapshot;
 pub mod standby;

@@ -10,7 +10,7 @@ use domain_fleet::volume_copy::{DATA_OF, MOUNT_PATH, Role, StoredVolume};
 use domain_spec::app::key;
 use domain_spec::stack;
 
-use super::{disposal, lost, unused};
+use super::{disposal, lost, rescue, unused};
 
 #[derive(Debug, Clone, Default)]
 pub struct VolumeFindings {
@@ -59,6 +59,7 @@ impl VolumeFindings {
                 volume.delete_command(),
             );
             if disposal::is_rescue(fleet, &unit, volume) && !fleet.moves.contains_key(&unit) {
+                let delete = rescue::delete_command(volume, volumes);
                 let pause = fleet
                     .backup(&unit)
                     .map_or("", |_| " Until then, the agent deletes no old backups.");

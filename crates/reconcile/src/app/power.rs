@@ -1,5 +1,7 @@
 //! Stops, starts and restarts apps. `domain_workloads::power` makes the decisions.
 
+pub mod first_stop;
+
 use domain_fleet::store::entry::Entry;
 use domain_fleet::store::history::EventKind;
 use domain_fleet::unit::Unit;
@@ -9,6 +11,7 @@ use domain_workloads::power::{Action, Skipped};
 
 use super::publish::Purpose;
 use super::{ApplyRequest, agents, apply_for, follow, resume, rollout};
+use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::context::retry::retry_transient;
 use crate::error::{Error, StoreError};
@@ -53,16 +56,15 @@ pub async fn run(context: &Context, app: &str, action: Action) -> Result<Skipped
             "app {app} uses the network of the stopped app {owner}. Run `homelabctl start {owner}` first"
         )));
     }
-    if action == Action::Stop {
-        // An older agent would neither copy nor back up a stopped app.
-        let settings = [("homelabctl stop", "0.3.0")].into();
-        Box::pin(agents::wait_for_settings(
-            cluster,
-            &Unit::App(app.to_owned()),
-            &settings,
-            &snapshot,
-        ))
-        .await?;
+    let own = Unit::App(app.to_owned());
+    match action {
+        Action::Stop => wait_for_agents(cluster, &own, &snapshot).await?,
+        Action::Start => {
+            for unit in [own, snapshot.fleet.unit_of(app)] {
+                first_stop::end(cluster, &snapshot.fleet, &unit).await?;
+            }
+        }
+        Action::Restart => {}
     }
     let result = match before.pending().filter(|_| action == Action::Start) {
         Some(pending) => Box::pin(start_changed(context, &snapshot.fleet, pending, &entry)).await,
@@ -86,6 +88,16 @@ pub async fn run(context: &Context, app: &str, action: Action) -> Result<Skipped
     let after = result.and(retry_transient(|| sync_autostart(context, app)).await)?;
     let (first, last) = (snapshot.app(app), after.app(app));
     Ok(Skipped::after(action, &after.fleet, app, &first, &last))
+}
+
+/// An older agent would neither copy nor back up a stopped app.
+async fn wait_for_agents(cluster: &Cluster, unit: &Unit, snapshot: &Snapshot) -> Result<(), Error> {
+    let settings = [("homelabctl stop", "0.3.0")].into();
+    Box::pin(agents::wait_for_settings(
+        cluster, unit, &settings, snapshot,
+    ))
+    .await
+    .map(drop)
 }
 
 async fn roll_out(context: &Context, app: &str, revision: u64) -> Result<(), Error> {

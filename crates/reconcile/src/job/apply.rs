@@ -94,7 +94,10 @@ async fn publish_and_run(
             && last.trigger == Trigger::Apply
             && last.hash == spec.hash()
     });
-    let needs_run = admit::needs_run(&spec, &before, &fleet, wanted.is_new);
+    let is_due = admit::needs_run(&spec, &before, &fleet, wanted.is_new);
+    // The job would find no data and no database. Its revision stays unapplied, so the next plan has it again.
+    let is_deferred = is_due && fleet.awaits_first_start(&spec);
+    let needs_run = is_due && !is_deferred;
     if let Some(unit) = fleet
         .unit_of_job(&spec)
         .filter(|_| needs_run && inherited.is_none())
@@ -121,15 +124,16 @@ async fn publish_and_run(
         // A scheduled run must not depend on the registry.
         Box::pin(container::pull(&Fence::new(context), container)).await?;
     }
-    let applied = Applied::new(entry.revision, (&wanted.declaration).into());
+    let applied =
+        (!is_deferred).then(|| Applied::new(entry.revision, (&wanted.declaration).into()));
     let created = entry.created.or_else(|| Some(clock::now()));
     let revision = RevisionName {
         kind: Kind::Job,
         name: name.clone(),
         revision: entry.revision,
     };
-    retry_transient(|| store::finish(cluster, &revision, Some(&applied), created)).await?;
-    (entry.applied, entry.created) = (Some(applied), created);
+    retry_transient(|| store::finish(cluster, &revision, applied.as_ref(), created)).await?;
+    (entry.applied, entry.created) = (applied.or(entry.applied), created);
     // The next apply tries again.
     let _ = image::sweep_after_rollout(cluster).await;
     Ok(entry)

@@ -16,12 +16,15 @@ use tokio::time::sleep;
 
 use super::mover::Mover;
 use crate::context::retry::retry_transient;
-use crate::error::Error;
+use crate::error::{Error, StoreError};
 use crate::moves::RolloutError;
 use crate::{observe, store};
 
 /// The longest pause between two looks at a starting app. One slow list must not delay the next app for long.
 const MAX_PAUSE: Duration = PROBE_INTERVAL.saturating_mul(5);
+
+/// How often a person's process begins the rollout of an app while another process writes its records.
+const ATTEMPTS: usize = 10;
 
 impl Mover<'_> {
     /// Starts the apps. Pauses the move if they have lost their volumes, before or meanwhile.
@@ -65,7 +68,7 @@ impl Mover<'_> {
             let pass_turn = move || turn.send_modify(|turn| *turn = (index + 1).max(*turn));
             async move {
                 let _ = turn.subscribe().wait_for(|turn| *turn >= index).await;
-                let mut rollout = Box::pin(self.start_app(app, starter));
+                let mut rollout = Box::pin(self.take_over_app(app, starter));
                 let result = tokio::select! {
                     biased;
                     result = &mut rollout => result,
@@ -82,6 +85,22 @@ impl Mover<'_> {
             .await
             .into_iter()
             .collect()
+    }
+
+    /// Starts an app. The process from which a person has taken the move may still roll it out, and win a record. That
+    /// process ends at the first record that it loses, so the owner of the move tries again.
+    async fn take_over_app(&self, app: &str, starter: Starter) -> Result<(), Error> {
+        for _ in 1..ATTEMPTS {
+            match Box::pin(self.start_app(app, starter)).await {
+                Err(Error::Store(StoreError::RecordTaken { .. }))
+                    if self.context.agent().is_none() =>
+                {
+                    self.fence().check_now().await?;
+                }
+                result => return result,
+            }
+        }
+        Box::pin(self.start_app(app, starter)).await
     }
 
     async fn start_app(&self, app: &str, starter: Starter) -> Result<(), Error> {

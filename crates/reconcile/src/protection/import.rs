@@ -1,21 +1,27 @@
 //! Replaces the data of a volume with files that a person sends.
 
+use core::time::Duration;
+
 use domain_fleet::store::history::Author;
 use domain_fleet::store::scratch::Purpose;
 use domain_fleet::unit::Unit;
 use domain_fleet::volume_copy::{Role, StoredVolume, is_copy_on_write};
-use domain_protection::import::Import;
+use domain_protection::import::{Import, has_arrived};
 use domain_spec::app::Extension;
 use incus::UpgradedStream;
+use tokio::time::sleep;
 
 use super::{files, restore, scratch};
 use crate::cluster::Cluster;
 use crate::context::fence::Fence;
+use crate::context::retry::retry_transient;
 use crate::context::{Context, clock};
 use crate::error::Error;
-use crate::moves::{self, OnProgress};
+use crate::moves::{self, Activity, OnProgress};
 use crate::store::hold;
 use crate::{volume_copy, volume_space};
+
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Fails if files of this size can't replace the volume. Changes nothing.
 pub async fn check(
@@ -92,7 +98,40 @@ pub async fn run<E: From<Error>>(
     let work = async {
         volume_copy::create(&Fence::new(context), &scratch).await?;
         fill(files::connect(&context.cluster, &scratch).await?).await?;
-        Ok(restore::run(context, unit, &request.point, &request.options, on_progress).await?)
+        match restore::run(context, unit, &request.point, &request.options, on_progress).await {
+            Err(error) if error.is_overtaken() => {
+                on_progress(Activity::new(
+                    "Waiting for the apply or the agent that has taken the switch over",
+                ));
+                let following = Box::pin(follow(&context.cluster, unit, &scratch));
+                Ok(context
+                    .deadline
+                    .wait_for(unit.name(), "being switched", following)
+                    .await??)
+            }
+            result => Ok(result?),
+        }
     };
     scratch::with(context, unit, Purpose::Files, &id, work).await
+}
+
+/// Waits until another process has ended the switch. Fails unless the unit then has the files of `scratch`.
+async fn follow(cluster: &Cluster, unit: &Unit, scratch: &StoredVolume) -> Result<(), Error> {
+    loop {
+        let site = retry_transient(|| moves::site(cluster, unit)).await?;
+        match site.fleet.moves.get(unit).map(|(_, record)| record) {
+            Some(record) if record.obstacle.is_none() => sleep(POLL_INTERVAL).await,
+            Some(record) if record.owns_apps() => {
+                return Err(Error::refused(format!(
+                    "the switch of {unit} is paused. `homelabctl status` says why"
+                )));
+            }
+            _ if site.volumes.iter().any(|one| has_arrived(scratch, one)) => return Ok(()),
+            _ => {
+                return Err(Error::refused(format!(
+                    "another command has cancelled the switch, so {unit} doesn't have the new data. Run this command again"
+                )));
+            }
+        }
+    }
 }

@@ -46,6 +46,7 @@ pub fn for_apps(view: &FleetView<'_>, only: Option<&[&str]>) -> Report {
     }
     if only.is_none() {
         report_cluster(view, &mut report);
+        report.notes.extend(view.fleet.first_stop_notes());
     }
     report
         .problems

@@ -70,7 +70,11 @@ pub(super) async fn write(
         ..resume_info(cluster, &fleet)
     };
     resume_info.run.take_if(|_| is_for_agent);
-    if let Some((stopped, current)) = stopped.zip(before.spec()) {
+    let first_stop = fleet.first_stop(&spec).filter(|_| last_good.is_none());
+    let forbids_autostart = before.forbids_autostart || first_stop.is_some();
+    if let Some(stop) = first_stop {
+        resume_info.stopped = Some(Box::new(stop));
+    } else if let Some((stopped, current)) = stopped.zip(before.spec()) {
         let (current, stopped) = stopped.defer(current, spec, &wanted.spec);
         (resume_info.last_good, resume_info.stopped, spec) =
             (Some(current.clone()), Some(Box::new(stopped)), current);
@@ -113,6 +117,7 @@ pub(super) async fn write(
     let mut record = AppRecord {
         entry: Some(entry),
         is_network_stopped: fleet.is_network_stopped(&spec),
+        forbids_autostart,
         ..before
     };
     record

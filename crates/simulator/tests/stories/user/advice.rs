@@ -32,6 +32,7 @@ pub(crate) enum Advice {
         action: String,
         instance: String,
     },
+    DeleteRescue(String),
     DeleteVolume {
         name: String,
         member: String,
@@ -84,7 +85,9 @@ fn parse_command(command: &str, sentence: &str, subject: Option<App>) -> Option<
             action: action.to_owned(),
             instance: instance.to_owned(),
         },
-        [
+        ["homelabctl", "delete-rescue", name] => Advice::DeleteRescue(name.to_owned()),
+        ["homelabctl", "delete-rescue", name, "--member", member]
+        | [
             "incus",
             "storage",
             "volume",
@@ -137,6 +140,12 @@ impl User {
             Advice::Power { action, instance } => {
                 let line = format!("PUT /1.0/instances/{instance}/state");
                 world.control.ask(&line, &json!({ "action": action })).await;
+            }
+            Advice::DeleteRescue(name) => {
+                let volumes = world.control.stored_volumes();
+                if let Some(volume) = volumes.iter().find(|one| one.name == name) {
+                    world.delete_volume(&name, &volume.member).await;
+                }
             }
             Advice::DeleteVolume { name, member } => world.delete_volume(&name, &member).await,
         }

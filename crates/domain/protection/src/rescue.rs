@@ -1,0 +1,267 @@
+//! Decides whether a person may delete a rescue volume.
+
+use domain_fleet::data::point::PointKind;
+use domain_fleet::observation::{Member, MemberStatus};
+use domain_fleet::store::Fleet;
+use domain_fleet::unit::Unit;
+use domain_fleet::volume_copy::{DATA_OF, ORIGIN, StoredVolume, counter};
+
+use crate::{disposal, lost};
+
+/// What a person asks to delete.
+#[derive(Debug, Clone, Default)]
+pub struct Request {
+    pub names: Vec<String>,
+    /// Chooses among volumes with one name.
+    pub member: Option<String>,
+    /// Whether the last holder of some data may go.
+    pub is_forced: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Rescue {
+    pub volume: StoredVolume,
+    pub unit: Unit,
+    /// The name that the volume had while it was live.
+    pub origin: String,
+    /// Why it may be the last holder of the data.
+    pub risk: Option<String>,
+}
+
+/// The cluster, as far as the decision needs it.
+pub struct Inventory<'a> {
+    pub fleet: &'a Fleet,
+    pub members: &'a [Member],
+    pub volumes: &'a [StoredVolume],
+}
+
+/// Returns the command that deletes a rescue volume, in backticks.
+pub(crate) fn delete_command(volume: &StoredVolume, all: &[StoredVolume]) -> String {
+    let StoredVolume { name, member, .. } = volume;
+    if all
+        .iter()
+        .any(|one| one.name == *name && one.member != *member)
+    {
+        format!("`homelabctl delete-rescue {name} --member {member}`")
+    } else {
+        format!("`homelabctl delete-rescue {name}`")
+    }
+}
+
+impl Inventory<'_> {
+    /// Returns the volumes to delete, or the reason for each that must stay.
+    pub fn plan(&self, request: &Request) -> Result<Vec<Rescue>, Vec<String>> {
+        let (mut rescues, mut refusals) = (Vec::new(), Vec::new());
+        for name in &request.names {
+            let found = self.find(name, request.member.as_deref());
+            match found.and_then(|one| self.check(&one, request.is_forced).map(|()| one)) {
+                Ok(rescue) => rescues.push(rescue),
+                Err(reason) => refusals.push(reason),
+            }
+        }
+        if refusals.is_empty() {
+            Ok(rescues)
+        } else {
+            Err(refusals)
+        }
+    }
+
+    /// `name` may begin with the pool, as `status` prints it.
+    fn find(&self, name: &str, member: Option<&str>) -> Result<Rescue, String> {
+        let named = self.volumes.iter().filter(|one| {
+            (one.name == name || name.split_once('/') == Some((&one.pool, &one.name)))
+                && member.is_none_or(|member| one.is_on(member))
+        });
+        let mut found = named.filter_map(|volume| {
+            let unit = Unit::parse(volume.config.get(DATA_OF)?)?;
+            let origin = volume.config.get(ORIGIN)?.clone();
+            disposal::is_rescue(self.fleet, &unit, volume).then(|| Rescue {
+                risk: self.risk(&unit, volume, &origin),
+                volume: volume.clone(),
+                unit,
+                origin,
+            })
+        });
+        match (found.next(), found.next()) {
+            (Some(only), None) => Ok(only),
+            (Some(one), Some(other)) => Err(format!(
+                "both {} and {} have a volume {name}. Choose one with --member",
+                one.volume.member, other.volume.member
+            )),
+            (None, _) => Err(format!(
+                "{name:?} is no rescue volume. `homelabctl status` lists them"
+            )),
+        }
+    }
+
+    fn check(&self, rescue: &Rescue, is_forced: bool) -> Result<(), String> {
+        let Rescue { volume, unit, .. } = rescue;
+        let name = &volume.name;
+        if let Some(record) = self.fleet.unreadable_of(unit) {
+            return Err(record.refusal());
+        }
+        if self.fleet.moving_units().any(|other| other == *unit) {
+            return Err(format!(
+                "a move or a restore of {unit} may need {name}. Try again when `homelabctl status` no longer shows it"
+            ));
+        }
+        if !volume.users.is_empty() {
+            return Err(format!(
+                "{name} is in use by {}. Detach it there first",
+                volume.users.join(", ")
+            ));
+        }
+        if self.is_offline(volume) {
+            return Err(format!(
+                "{name} is on {}, which is offline. Start that member first",
+                volume.member
+            ));
+        }
+        match &rescue.risk {
+            Some(risk) if !is_forced => Err(format!(
+                "{name} may have the last data of {unit}, because {risk}. To give that data up, add --force"
+            )),
+            _ => Ok(()),
+        }
+    }
+
+    fn risk(&self, unit: &Unit, volume: &StoredVolume, origin: &str) -> Option<String> {
+        let mut all = self.volumes.iter();
+        let Some(live) = all.find(|one| one.name == origin && !self.fleet.is_outdated(one)) else {
+            return Some(format!("volume {origin} is gone"));
+        };
+        if self.is_offline(live) {
+            return Some(format!(
+                "volume {origin} is on {}, which is offline",
+                live.member
+            ));
+        }
+        if self.was_recreated(unit, volume, live) {
+            return Some(format!(
+                "volume {origin} was created again without its data"
+            ));
+        }
+        // The volumes of a unit are restored together.
+        lost::problem(self.fleet, unit, self.volumes)
+            .map(|_| "`homelabctl status` reports lost data".to_owned())
+    }
+
+    /// Whether a restore or a failover has retired `volume`, although `live` comes from neither.
+    fn was_recreated(&self, unit: &Unit, volume: &StoredVolume, live: &StoredVolume) -> bool {
+        let record = self.fleet.data_of(unit).into_iter();
+        let mut points = record.flat_map(|record| record.newest(PointKind::Rescue));
+        counter(&live.config) == 0
+            && points.any(|point| {
+                let mut sources = point.volumes.iter();
+                sources.any(|old| point.holder(old, self.volumes) == Some(volume))
+            })
+    }
+
+    fn is_offline(&self, volume: &StoredVolume) -> bool {
+        let mut members = self.members.iter();
+        members.any(|one| one.name == volume.member && one.status == MemberStatus::Offline)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use domain_fleet::data::DataRecord;
+    use domain_fleet::data::point::Point;
+    use domain_fleet::volume_copy::{COUNTER, ROLE};
+    use domain_spec::value::moment::Moment;
+
+    use super::*;
+
+    const NAME: &str = "homelab.rescue.7.0";
+
+    fn volume(name: &str, member: &str, keys: &[(&str, &str)]) -> StoredVolume {
+        StoredVolume {
+            name: name.to_owned(),
+            member: member.to_owned(),
+            config: keys
+                .iter()
+                .map(|&(key, value)| (key.to_owned(), value.to_owned()))
+                .collect(),
+            ..StoredVolume::default()
+        }
+    }
+
+    fn rescue(member: &str) -> StoredVolume {
+        volume(
+            NAME,
+            member,
+            &[(ROLE, "rescue"), (DATA_OF, "app-db"), (ORIGIN, "db-data")],
+        )
+    }
+
+    fn live(member: &str) -> StoredVolume {
+        volume("db-data", member, &[(COUNTER, "1")])
+    }
+
+    /// Returns a fleet that has the rescue volume on m1 on record.
+    fn fleet() -> Fleet {
+        let mut record = DataRecord::default();
+        record.points.push(Point {
+            member: "m1".to_owned(),
+            set: Some("7".to_owned()),
+            volumes: vec![(&volume("db-data", "m1", &[])).into()],
+            ..Point::new("7".to_owned(), PointKind::Rescue, Moment(7))
+        });
+        Fleet {
+            data: [(Unit::App("db".to_owned()), (1, record))].into(),
+            ..Fleet::default()
+        }
+    }
+
+    fn refusal(fleet: &Fleet, volumes: &[StoredVolume], is_forced: bool) -> String {
+        let members = &[Member::with_status("off", MemberStatus::Offline)];
+        let request = Request {
+            names: vec![NAME.to_owned()],
+            member: None,
+            is_forced,
+        };
+        let planned = Inventory {
+            fleet,
+            members,
+            volumes,
+        }
+        .plan(&request);
+        planned.err().unwrap_or_default().concat()
+    }
+
+    #[test]
+    fn the_last_holder_of_data_goes_only_by_force() {
+        assert_eq!(refusal(&fleet(), &[rescue("m1"), live("m2")], false), "");
+        for (other, reason) in [
+            (volume("web-data", "m1", &[]), "db-data is gone"),
+            (live("off"), "which is offline"),
+            (volume("db-data", "m1", &[]), "created again"),
+        ] {
+            let volumes = [rescue("m1"), other];
+            assert!(
+                refusal(&fleet(), &volumes, false).contains(reason),
+                "{reason}"
+            );
+            assert_eq!(refusal(&fleet(), &volumes, true), "");
+        }
+    }
+
+    #[test]
+    fn force_deletes_no_volume_that_is_in_use_or_in_doubt() {
+        let attached = StoredVolume {
+            users: vec!["shell".to_owned()],
+            ..rescue("m1")
+        };
+        let mut moving = fleet();
+        moving.locked.insert(Unit::App("db".to_owned()));
+        for (fleet, volumes, reason) in [
+            (fleet(), vec![attached], "in use by shell"),
+            (moving, vec![rescue("m1")], "may need"),
+            (fleet(), vec![rescue("off")], "Start that member"),
+            (fleet(), vec![rescue("m1"), rescue("m2")], "--member"),
+            (fleet(), vec![volume(NAME, "m1", &[])], "no rescue volume"),
+        ] {
+            assert!(refusal(&fleet, &volumes, true).contains(reason), "{reason}");
+        }
+    }
+}

@@ -1,0 +1,46 @@
+//! Deletes rescue volumes for a person. `domain_protection::rescue` decides which may go.
+
+use domain_fleet::store::history::EventKind;
+use domain_fleet::volume_copy::StoredVolume;
+use domain_protection::rescue::{Inventory, Request, Rescue};
+
+use crate::cluster::Cluster;
+use crate::context::Context;
+use crate::context::fence::Fence;
+use crate::error::Error;
+use crate::observe::snapshot::read_basic;
+use crate::store::history;
+use crate::{observe, volume_copy};
+
+/// Returns the volumes that [`delete`] would delete, and changes nothing.
+pub async fn plan(cluster: &Cluster, request: &Request) -> Result<Vec<Rescue>, Error> {
+    // The records come second, because a move is on record before it renames a volume.
+    let volumes = observe::stored::read(cluster).await?;
+    let snapshot = read_basic(cluster).await?;
+    let inventory = Inventory {
+        fleet: &snapshot.fleet,
+        members: &snapshot.listing.members,
+        volumes: &volumes,
+    };
+    inventory
+        .plan(request)
+        .map_err(|reasons| Error::refused(format!("{}. Nothing was deleted", reasons.join("; "))))
+}
+
+/// Returns the names of the snapshots that go with a volume.
+pub async fn snapshots(cluster: &Cluster, volume: &StoredVolume) -> Result<Vec<String>, Error> {
+    volume_copy::snapshots(cluster, volume_copy::location(volume)).await
+}
+
+/// Plans again, because the person may have taken long to answer, and deletes the volumes.
+pub async fn delete(context: &Context, request: &Request) -> Result<(), Error> {
+    for Rescue { volume, unit, .. } in plan(&context.cluster, request).await? {
+        volume_copy::delete(&Fence::new(context), &volume).await?;
+        let text = format!("no longer has the rescue volume {}", volume.name);
+        let event = context
+            .author()
+            .event(EventKind::Confirmation, unit.to_string(), text);
+        history::add(&context.cluster, event).await;
+    }
+    Ok(())
+}

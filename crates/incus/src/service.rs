@@ -4,6 +4,7 @@
 use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -26,6 +27,14 @@ const BODY_SIZE: usize = 2 << 10;
 
 /// The size limit of a response's headers. It bounds the memory of a probe.
 const HEAD_SIZE: usize = 64 << 10;
+
+static IS_CONFINED: AtomicBool = AtomicBool::new(false);
+
+/// Makes each later probe of another machine time out without sending a packet. Tests with a simulated Incus call this,
+/// because the real network may answer for their invented addresses.
+pub fn confine_to_loopback() {
+    IS_CONFINED.store(true, Ordering::Relaxed);
+}
 
 /// The response to an HTTP probe.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -160,6 +169,9 @@ async fn open(
     let connecting = async {
         if let Via::Socket(path) = via {
             return to_socket(path).await;
+        }
+        if IS_CONFINED.load(Ordering::Relaxed) && !address.ip().is_loopback() {
+            return core::future::pending().await;
         }
         let connected = TcpStream::connect(address).await;
         Ok(Box::new(connected.map_err(TransportError::Connect)?) as _)

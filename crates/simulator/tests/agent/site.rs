@@ -98,6 +98,7 @@ impl Site {
             shared_pool: Some("shared".to_owned()),
             ..Options::default()
         };
+        incus::service::confine_to_loopback();
         let machines = Machines::new(folder, Server::start(&socket, &options).expect("a server"));
         let client = Client::new(vec![Endpoint::Unix(socket)]);
         ensure_images(&client, &["v1", "v2", "v3", "ends", "ends-later"]).await;

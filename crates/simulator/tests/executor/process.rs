@@ -22,6 +22,7 @@ use crate::fixtures::stacks::OWNER;
 const LIMIT: Duration = Duration::from_secs(30 * 60);
 
 pub(crate) fn cluster(socket: &Path) -> Cluster {
+    incus::service::confine_to_loopback();
     let settings = Settings {
         project: "default".to_owned(),
         fleet_project: "homelab".to_owned(),

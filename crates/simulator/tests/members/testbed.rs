@@ -131,6 +131,7 @@ impl Testbed {
             fleet_project: "homelab".to_owned(),
             ..Settings::default()
         };
+        incus::service::confine_to_loopback();
         Cluster::new(Client::new(endpoints), settings)
     }
 

@@ -123,6 +123,7 @@ impl World {
 
     /// Returns a new process on the operator's computer.
     pub(crate) fn user(self: &Rc<Self>) -> User {
+        incus::service::confine_to_loopback();
         let (process, socket) = self.new_process("user", None);
         let cluster = Cluster::new(
             Client::new(vec![Endpoint::Unix(socket)]),

@@ -145,12 +145,24 @@ fn cargo(arguments: &[&str], niceness: &str) -> Result<Tally> {
         println!(
             "cargo {} failed:\n{}",
             arguments.join(" "),
-            combined_output(&output)
+            without_progress(&combined_output(&output))
         );
         // After a compile, format or lint error, cargo reports no failed test. Count at least one failure.
         tally.failed = tally.failed.max(1);
     }
     Ok(tally)
+}
+
+/// Drops the lines about tests that pass. They would push the failures out of a log whose length is limited.
+fn without_progress(output: &str) -> String {
+    let is_progress = |line: &str| {
+        line.chars()
+            .all(|letter| ". /".contains(letter) || letter.is_ascii_digit())
+            || line.starts_with("running ")
+            || line.starts_with("test result: ok.")
+            || line.ends_with("has been running for over 60 seconds")
+    };
+    Vec::from_iter(output.lines().filter(|line| !is_progress(line))).join("\n")
 }
 
 /// Adds up the `test result:` lines of all test programs.
@@ -182,6 +194,13 @@ mod tests {
     fn a_tool_that_could_be_installed_excuses_no_skip() {
         assert!(allowed_skips(true).is_empty());
         assert!(allowed_skips(false).contains("seaweedfs"));
+    }
+
+    #[test]
+    fn the_report_of_a_failed_run_has_only_the_failures() {
+        let output =
+            "running 2 tests\n.. 2/2\ntest result: ok. 2 passed\n\nlate --- FAILED\nleft: 1\n";
+        assert_eq!(without_progress(output), "late --- FAILED\nleft: 1");
     }
 
     #[test]

@@ -4,6 +4,7 @@ mod guards;
 mod messages;
 mod pushes;
 mod repository;
+mod secrets;
 
 use crate::scenario::{Need, Scenario, Tier};
 
@@ -18,6 +19,16 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 45,
         tier: Tier::Test,
         run: pushes::run,
+    },
+    Scenario {
+        name: "sync_rolls_out_a_changed_secret_of_the_file",
+        proves: "A commit that changes only the secrets file waits for a person, or for `--auto-approve`. A wrong \
+                 passphrase changes nothing, and the sync's folder has no value.",
+        group: "sync",
+        needs: &[],
+        seconds: 35,
+        tier: Tier::Scenarios,
+        run: secrets::run,
     },
     Scenario {
         name: "sync_respects_holds_locks_and_failures",

@@ -332,7 +332,7 @@ fn hint(doing: &str, name: &str, error: &Error) -> Option<String> {
                 .to_owned()
         }
         Error::Store(StoreError::LostSecrets { .. }) => {
-            "The secrets were deleted from the fleet project. To store them again, raise `secrets_wo_version` or \
+            "The secrets were deleted from the fleet project. To store them again, change `secrets_wo_version` or \
              `node_secrets_wo_version` and apply."
                 .to_owned()
         }

@@ -10,9 +10,6 @@ use crate::diagnose;
 use crate::session::Session;
 use crate::strict::{Rule, consent};
 
-/// The sentence of the usual warning that strict mode makes untrue.
-const CREATES_EMPTY: &str = "The apply creates it again, empty.";
-
 /// `kind` is the variant of [`Unit`] for the resource.
 pub(super) async fn refusals(
     session: &Session,
@@ -69,7 +66,7 @@ pub(super) async fn refusals(
     let refuse = |warning: Diagnostic| {
         let detail = warning
             .detail
-            .trim_start_matches(CREATES_EMPTY)
+            .trim_start_matches(lost::CREATES_EMPTY)
             .trim_start()
             .to_owned();
         Rule::LostVolume.refuse(warning.detail(detail), &remedy)

@@ -211,6 +211,9 @@ fn recreated(fleet: &Fleet, unit: &Unit, stored: &[StoredVolume]) -> Option<Find
     Some(Finding::new(summary, help).about(Object::Data(unit.clone(), Activity::Copy)))
 }
 
+/// The first sentence of [`warnings`] about a volume without a copy. Strict mode leaves it out.
+pub const CREATES_EMPTY: &str = "The apply creates it again, empty.";
+
 /// Returns the warnings of a plan about the lost volumes of `app`, or with `None` about those of the stack itself.
 pub fn warnings(
     fleet: &Fleet,
@@ -220,7 +223,7 @@ pub fn warnings(
 ) -> Vec<Issue> {
     let warning = |DeclaredVolume { new, .. }| {
         let effect = match check_may_create(fleet, &new.name, stored, Creator::Rollout) {
-            Ok(()) => "The apply creates it again, empty.",
+            Ok(()) => CREATES_EMPTY,
             Err(_) => "The apply refuses to create it empty.",
         };
         let advice = best_point(fleet, unit, stored)

@@ -1,11 +1,7 @@
 //! Finds what strict mode refuses in a change of an app. The plan and the apply both ask here.
 
-use std::collections::BTreeSet;
-
-use domain_fleet::data::renames::Layout;
 use domain_fleet::unit::Unit;
-use domain_spec::app::{AppSpec, volume_name};
-use domain_spec::stack;
+use domain_spec::app::AppSpec;
 use domain_workloads::preflight::image_volumes::Loss;
 use tfplugin::{Diagnostic, Diagnostics, Plan, Value};
 
@@ -92,7 +88,7 @@ pub(super) fn of_image(spec: &AppSpec, config: &Value, losses: &[Loss]) -> Diagn
 
 fn of_rename(config: &Value, prior: &Value) -> Option<Diagnostic> {
     let (new, before) = (layout(config)?, layout(prior)?);
-    let mut left = exchanged(&new, &before);
+    let mut left = new.exchanged(&before);
     left.retain(|name| !consent::is_given(config, name));
     left.first()?;
     let details = Vec::from_iter(
@@ -108,29 +104,6 @@ fn of_rename(config: &Value, prior: &Value) -> Option<Diagnostic> {
         consent::line(config, &left)
     );
     Some(Rule::RenamedVolume.refuse(warning, &remedy))
-}
-
-/// Returns the names of the volumes that the app gives up while it gets others. A mere removal is no exchange.
-fn exchanged(new: &Layout, before: &Layout) -> Vec<String> {
-    let name = |of: &Layout, key: &str| match of.stack.as_ref().zip(of.volumes[key].1.as_ref()) {
-        Some((stack, shared)) => stack::volume_name(stack, shared),
-        None => volume_name(&of.app, None, key),
-    };
-    let names = |of: &Layout| BTreeSet::from_iter(of.volumes.keys().map(|key| name(of, key)));
-    let kept = names(new);
-    if kept.is_subset(&names(before)) {
-        return Vec::new();
-    }
-    // A shared volume stays with its stack, so it counts only if another one takes its place.
-    let counted = before.volumes.iter().filter(|(key, (path, shared))| {
-        shared.is_none()
-            || new.volumes.contains_key(*key)
-            || new.volumes.values().any(|(other, _)| other == path)
-    });
-    counted
-        .map(|(key, _)| name(before, key))
-        .filter(|name| !kept.contains(name))
-        .collect()
 }
 
 /// Passes a new app's declaration to the destroy of the app that it may replace. That destroy comes first, and would
@@ -164,44 +137,4 @@ pub(super) async fn of_successor(session: &Session, prior: &Value, private: &[u8
     let mut found = session.strict.check_settings("homelab_app", &config);
     found.extend(of_apply(session, &config, prior, &Value::Unknown).await);
     found
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Parses `APP KEY:PATH[:SHARED]…`.
-    fn parse(text: &str) -> Layout {
-        let words = Vec::from_iter(text.split(' '));
-        let volume = |word: &&str| {
-            let parts = Vec::from_iter(word.split(':').map(str::to_owned));
-            (parts[0].clone(), (parts[1].clone(), parts.get(2).cloned()))
-        };
-        Layout {
-            app: words[0].to_owned(),
-            stack: Some("s".to_owned()),
-            has_one_replica: true,
-            volumes: words[1..].iter().map(volume).collect(),
-        }
-    }
-
-    #[test]
-    fn strict_mode_refuses_an_exchange_of_volumes_and_no_other_change() {
-        for (before, after, left) in [
-            ("db a:/x b:/y", "pg a:/x b:/y", "db-a db-b"),
-            ("db a:/x b:/y", "db c:/z b:/y", "db-a"),
-            ("db a:/x", "db a:/x:files", "db-a"),
-            ("db a:/x:files", "db b:/x:media", "stack.s.files"),
-            ("db a:/x:files", "pg b:/x:files", ""),
-            ("db a:/x:files", "db b:/y", ""),
-            ("db a:/x b:/y", "db b:/y", ""),
-            ("db a:/x", "db a:/z b:/y", ""),
-        ] {
-            assert_eq!(
-                exchanged(&parse(after), &parse(before)).join(" "),
-                left,
-                "{before} to {after}"
-            );
-        }
-    }
 }

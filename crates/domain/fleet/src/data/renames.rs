@@ -1,6 +1,6 @@
 //! Warns in a plan about a change after which an app gets other volumes, and so starts without its data.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use domain_spec::app::{key, volume_name};
 use domain_spec::stack;
@@ -47,6 +47,29 @@ impl Layout {
             .sources()
             .iter()
             .any(|old| new.iter().all(|one| one.name != old.name))
+    }
+
+    /// Returns the names of the volumes that the app gives up while it gets others. A mere removal is no exchange.
+    pub fn exchanged(&self, before: &Self) -> Vec<String> {
+        let name = |of: &Self, key: &str| match of.stack.as_ref().zip(of.volumes[key].1.as_ref()) {
+            Some((stack, shared)) => stack::volume_name(stack, shared),
+            None => volume_name(&of.app, None, key),
+        };
+        let names = |of: &Self| BTreeSet::from_iter(of.volumes.keys().map(|key| name(of, key)));
+        let kept = names(self);
+        if kept.is_subset(&names(before)) {
+            return Vec::new();
+        }
+        // A shared volume stays with its stack, so it counts only if another one takes its place.
+        let counted = before.volumes.iter().filter(|(key, (path, shared))| {
+            shared.is_none()
+                || self.volumes.contains_key(*key)
+                || self.volumes.values().any(|(other, _)| other == path)
+        });
+        counted
+            .map(|(key, _)| name(before, key))
+            .filter(|name| !kept.contains(name))
+            .collect()
     }
 
     /// Whether this app has another name than `old`, and the same volumes of its own.
@@ -211,6 +234,26 @@ mod tests {
             ("web s a:/x:files", "www s b:/x:files"),
         ] {
             assert_eq!(layout(after).warnings(&layout(before), &[]), []);
+        }
+    }
+
+    #[test]
+    fn only_a_volume_with_a_successor_counts_as_exchanged() {
+        for (before, after, left) in [
+            ("db s a:/x b:/y", "pg s a:/x b:/y", "db-a db-b"),
+            ("db s a:/x b:/y", "db s c:/z b:/y", "db-a"),
+            ("db s a:/x", "db s a:/x:files", "db-a"),
+            ("db s a:/x:files", "db s b:/x:media", "stack.s.files"),
+            ("db s a:/x:files", "pg s b:/x:files", ""),
+            ("db s a:/x:files", "db s b:/y", ""),
+            ("db s a:/x b:/y", "db s b:/y", ""),
+            ("db s a:/x", "db s a:/z b:/y", ""),
+        ] {
+            assert_eq!(
+                layout(after).exchanged(&layout(before)).join(" "),
+                left,
+                "{before} to {after}"
+            );
         }
     }
 }

@@ -4,6 +4,7 @@ mod first_content;
 mod names;
 mod resource;
 mod shared;
+mod subpath;
 
 use anyhow::Result;
 use serde_json::Value;
@@ -62,6 +63,16 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 40,
         tier: Tier::Scenarios,
         run: first_content::run,
+    },
+    Scenario {
+        name: "apps_share_subfolders_and_keep_their_edits_of_a_file",
+        proves: "A reader that starts first doesn't keep a writer out of its `subpath`. A file with `write_once` keeps the app's edit \
+             through an upgrade and a move, and returns after its deletion.",
+        group: "stacks",
+        needs: &[Need::Images],
+        seconds: 40,
+        tier: Tier::Scenarios,
+        run: subpath::run,
     },
 ];
 

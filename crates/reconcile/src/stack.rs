@@ -15,6 +15,7 @@ pub(crate) mod isolation;
 pub(crate) mod locks;
 mod moves;
 pub(crate) mod observe;
+mod subpath;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

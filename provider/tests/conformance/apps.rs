@@ -116,6 +116,8 @@ pub(super) fn app(run: Conformance) -> Conformance {
         "image.min_age",
         "files.content_base64",
         "files.secret",
+        // It needs a volume around the file.
+        "files.write_once",
         // These need an OCI image.
         "workload.command",
         "workload.entrypoint",

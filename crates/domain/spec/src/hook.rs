@@ -13,6 +13,8 @@ const PATH: &str =
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Event {
     PreStart,
+    /// Runs as the container's root, after its mounts and before its program.
+    Mount,
     StartHost,
     Stop,
     PostStop,
@@ -22,6 +24,7 @@ impl Event {
     fn as_str(self) -> &'static str {
         match self {
             Self::PreStart => "pre-start",
+            Self::Mount => "mount",
             Self::StartHost => "start-host",
             Self::Stop => "stop",
             Self::PostStop => "post-stop",
@@ -51,6 +54,7 @@ impl Script {
     pub const OWN_RESOLVER: Self = Self(include_str!("hook/own_resolver.sh"));
     pub const CONFIGURE_DHCP: Self = Self(include_str!("hook/configure_dhcp.sh"));
     pub const RETRY_DHCP: Self = Self(include_str!("hook/retry_dhcp.sh"));
+    pub const WRITE_ONCE: Self = Self(include_str!("hook/write_once.sh"));
     pub const EXIT: Self = Self(include_str!("hook/exit.sh"));
     pub const PREPARE_LEASES: Self = Self(include_str!("hook/prepare_leases.sh"));
 }

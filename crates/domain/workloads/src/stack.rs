@@ -7,5 +7,6 @@ pub mod hosts;
 pub mod isolation;
 pub mod observed;
 pub mod step;
+pub mod subpath;
 #[cfg(test)]
 mod tests;

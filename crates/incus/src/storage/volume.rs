@@ -105,11 +105,16 @@ pub fn get_with_state(project: &str, pool: &str, name: &str) -> Request<Volume> 
 
 /// Reads the entries and the owner of a custom volume's root folder. Incus 6.0.4 lacks this request.
 pub fn top_folder(project: &str, pool: &str, name: &str) -> Request<File> {
+    folder(project, pool, name, "/")
+}
+
+/// Like [`top_folder`], for any folder.
+pub fn folder(project: &str, pool: &str, name: &str, folder: &str) -> Request<File> {
     let doing = format!("listing the files of the custom volume {name} of pool {pool}");
     let path = path(&["storage-pools", pool, "volumes", "custom", name, "files"]);
     Request::get(path, doing, file::read)
         .project(project)
-        .query("path", "/")
+        .query("path", folder)
 }
 
 /// Sets the given config keys of a custom volume and keeps the others. Pass the current `description`, because Incus
@@ -150,6 +155,19 @@ pub fn set_top_folder(
     let doing = format!("setting the owner and mode of the custom volume {name} of pool {pool}");
     let path = path(&["storage-pools", pool, "volumes", "custom", name, "sftp"]);
     crate::sftp::setstat(path, doing, "/", owner, mode).project(project)
+}
+
+/// Sets the user and the group of a folder in a custom volume.
+pub fn chown(
+    project: &str,
+    pool: &str,
+    name: &str,
+    folder: &str,
+    owner: (u32, u32),
+) -> Request<()> {
+    let doing = format!("setting the owner of {folder} in the custom volume {name} of pool {pool}");
+    let path = path(&["storage-pools", pool, "volumes", "custom", name, "sftp"]);
+    crate::sftp::setstat(path, doing, folder, Some(owner), None).project(project)
 }
 
 /// Asks for an SFTP connection to the files of a custom volume; see [`Client::sftp`](crate::Client::sftp).

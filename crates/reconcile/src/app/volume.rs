@@ -96,7 +96,7 @@ pub(crate) async fn set_top_folder(
 ///
 /// Incus shifts a volume's files to host ids when a container first starts with the volume. An SFTP server that was
 /// started earlier doesn't translate ids, so a chown through it would set an owner that no container knows.
-async fn wait_for_id_map(fence: &Fence<'_>, at: Location<'_>) -> Result<(), Error> {
+pub(crate) async fn wait_for_id_map(fence: &Fence<'_>, at: Location<'_>) -> Result<(), Error> {
     let (client, project) = (&fence.cluster().client, &fence.cluster().project);
     let request = volume::top_folder_uid(project, at.pool, at.name);
     if client.send(at.aim(request)).await? >= FIRST_HOST_ID {

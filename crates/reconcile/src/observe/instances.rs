@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use domain_fleet::observation::{ListedInstance, Nics, Power, is_relevant_key};
+use domain_spec::app::device::split_source;
 use domain_spec::app::key;
 use domain_spec::app::keys::{PROTECTION, SHUTDOWN_TIMEOUT};
 use domain_spec::app::oci::Container;
@@ -30,7 +31,9 @@ impl From<Instance> for Listed {
         let volumes = devices.filter_map(|(name, device)| {
             Some((
                 name.clone(),
-                device.get("pool").and(device.get("source"))?.clone(),
+                split_source(device.get("pool").and(device.get("source"))?)
+                    .0
+                    .to_owned(),
             ))
         });
         Self {

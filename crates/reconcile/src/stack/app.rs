@@ -15,7 +15,7 @@ use domain_workloads::stack::step;
 use incus::instance;
 use tokio::sync::OwnedMutexGuard;
 
-use super::{first_content, isolation, location, observe};
+use super::{first_content, isolation, location, observe, subpath};
 use crate::app::volume;
 use crate::cluster::Cluster;
 use crate::context::fence::Fence;
@@ -86,7 +86,7 @@ pub(crate) async fn of_rollout(
 /// Prepares a stopped workload for its start: writes the names of other apps into its hosts file, and gives its shared
 /// volumes their first owner and content.
 ///
-/// If the start will fill a volume, returns the stack's lock. Hold it until the workload runs, so that no other app
+/// If the start may add files to a volume, returns the stack's lock. Hold it until the workload runs, so that no other app
 /// starts with a part of the files, or sets an owner that the copy then replaces.
 pub(crate) async fn before_start(
     fence: &Fence<'_>,
@@ -109,19 +109,26 @@ pub(crate) async fn before_start(
     let user =
         volume::process_user(&instance).filter(|_| render.target.has(Extension::VOLUME_SFTP));
     let can_fill = spec.image.is_oci() && render.target.has(Extension::INITIAL_COPY);
-    if spec.stack_volumes.is_empty() || (user.is_none() && !can_fill) {
+    let has_subpath = spec
+        .stack_volumes
+        .values()
+        .any(|mount| mount.subpath.is_some());
+    if spec.stack_volumes.is_empty() || (user.is_none() && !can_fill && !has_subpath) {
         return Ok(None);
     }
     let guard = cluster.reads.stacks.of(&stack.name).lock_owned().await;
     let mut observed = observe::volumes(cluster, &stack.name).await?;
     let unowned = step::unowned(spec, stack, &observed);
-    if user.is_some() && !unowned.is_empty() {
+    if let Some(owner) = user
+        && !unowned.is_empty()
+    {
         for shared in unowned {
+            subpath::set_first_owner(fence, &stack.name, shared, owner).await?;
             volume::set_owner(fence, location(shared), user, None).await?;
         }
         observed = observe::volumes(cluster, &stack.name).await?;
     }
-    let mut fills = false;
+    let mut fills = subpath::prepare(fence, &instance, stack, &observed).await?;
     for (device, mount) in &spec.stack_volumes {
         if let Some(shared) = observed.volume(stack, &mount.volume)
             && shared.is_new

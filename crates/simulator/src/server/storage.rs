@@ -173,7 +173,8 @@ pub(super) fn rename_volume(incus: &Incus, call: &Call, pool: &str, name: &str) 
         state.change(&of, |instance| {
             let devices = instance.devices.values_mut();
             for device in devices.filter(|device| record::attaches(device, pool, name)) {
-                device.insert("source".to_owned(), post.name.clone());
+                let source = device["source"].replacen(name, &post.name, 1);
+                device.insert("source".to_owned(), source);
             }
         });
     }

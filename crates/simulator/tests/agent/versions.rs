@@ -26,6 +26,7 @@ fn with_new_setting(name: &str) -> AppSpec {
     let mut spec = spec(name, "v2");
     let file = File {
         reload: None,
+        write_once: false,
         source: FileSource::Text("new".to_owned()),
         mode: Mode(0o644),
         owner: "0:0".parse().expect("an owner"),

@@ -9,7 +9,7 @@ use domain_spec::app::declared::{
     Declared, DeclaredAlloy, DeclaredCheck, DeclaredDestination, DeclaredExec, DeclaredFile,
     DeclaredHealth, DeclaredHeartbeatFile, DeclaredHttp, DeclaredImage, DeclaredLan,
     DeclaredLanNetwork, DeclaredMount, DeclaredNetworking, DeclaredPlacement, DeclaredReload,
-    DeclaredService, DeclaredShare, DeclaredTcp, DeclaredTmpfs, DeclaredVolume, DeclaredWorkload,
+    DeclaredService, DeclaredTcp, DeclaredTmpfs, DeclaredVolume, DeclaredWorkload,
 };
 use domain_spec::app::noun::Noun;
 use domain_spec::app::secret::{Secret, SecretMap, Secrets};
@@ -17,6 +17,7 @@ use domain_spec::value::given::Given;
 use tfplugin::Value;
 
 use crate::given::{flag, given, list, text, texts, whole};
+use crate::resources::share::share;
 
 pub(in crate::resources) fn declared(object: &Value) -> Declared {
     Declared {
@@ -208,6 +209,7 @@ fn volume(volume: &Value) -> DeclaredVolume {
         size: text(volume.attr("size")),
         owner: text(volume.attr("owner")),
         from_stack: text(volume.attr("from_stack")),
+        subpath: text(volume.attr("subpath")),
         read_only: flag(volume.attr("read_only")),
     }
 }
@@ -219,6 +221,7 @@ fn file(file: &Value) -> DeclaredFile {
         secret: text(file.attr("secret")),
         mode: text(file.attr("mode")),
         owner: text(file.attr("owner")),
+        write_once: flag(file.attr("write_once")),
         reload: given(file.attr("reload"), |reload| DeclaredReload {
             signal: text(reload.attr("signal")),
             command: given(reload.attr("command"), list),
@@ -236,18 +239,6 @@ fn mount(mount: &Value) -> DeclaredMount {
         read_only: flag(mount.attr("read_only")),
         shift: flag(mount.attr("shift")),
         same_everywhere: flag(mount.attr("same_everywhere")),
-    }
-}
-
-fn share(share: &Value, folder: &str) -> DeclaredShare {
-    DeclaredShare {
-        server: text(share.attr("server")),
-        folder: text(share.attr(folder)),
-        version: text(share.attr("version")),
-        username: text(share.attr("username")),
-        password_secret: text(share.attr("password_secret")),
-        domain: text(share.attr("domain")),
-        server_inodes: flag(share.attr("server_inodes")),
     }
 }
 

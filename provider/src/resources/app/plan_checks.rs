@@ -87,8 +87,15 @@ pub(super) async fn check(
         Some(_) => Some(image_home::of_app(session, config).await),
         None => None,
     };
-    let new_paths =
-        before.map(|before| diagnose::warnings(&changed_mounts::new_paths(spec, &before)));
+    let new_paths = before.map(|before| {
+        diagnose::warnings(
+            &[
+                changed_mounts::new_paths(spec, &before),
+                changed_mounts::ignored_files(spec, &before),
+            ]
+            .concat(),
+        )
+    });
     finished.chain(new_paths).chain(home).flatten().collect()
 }
 

@@ -138,6 +138,7 @@ fn exec() -> Attribute {
 fn volumes() -> Attribute {
     Attribute::nested_map("volumes", [
         Attribute::string("from_stack").required().describe("The name of the volume in the `homelab_stack`."),
+        Attribute::string("subpath").optional().describe("Mounts only this folder of the volume, such as `media/films`."),
         Attribute::string("path").required().describe("The mount path inside the container."),
         Attribute::bool("read_only").optional().describe("Whether to mount the volume read-only. The default is `false`."),
     ])

@@ -12,7 +12,7 @@ use domain_fleet::site::Site;
 use domain_fleet::store::record::Record as _;
 use domain_fleet::store::scratch::Scratch;
 use domain_fleet::volume_copy::Role;
-use domain_spec::app::device::devices_of_profiles;
+use domain_spec::app::device::{devices_of_profiles, join_source, split_source};
 use domain_spec::app::keys::EVACUATE;
 use domain_spec::app::mount::is_within;
 use domain_spec::app::oci::raw_lxc;
@@ -245,13 +245,18 @@ impl Sandbox<'_> {
         {
             return true;
         }
+        let (volume, subpath) = split_source(&source);
         if let Some(index) = copy
             .volumes
             .iter()
-            .position(|one| one.name == source && device.get("pool") == Some(&one.pool))
+            .position(|one| one.name == volume && device.get("pool") == Some(&one.pool))
         {
-            device.insert("source".to_owned(), copy.name(Role::Scratch, index));
+            device.insert(
+                "source".to_owned(),
+                join_source(&copy.name(Role::Scratch, index), subpath),
+            );
             if copies_files
+                && subpath.is_none()
                 && self.plan.restore.origin(&source).is_none()
                 && !device.contains_key("readonly")
             {

@@ -43,6 +43,7 @@ mod track;
 mod type_specific;
 mod volume;
 pub mod workload;
+mod write_once;
 
 /// A map of strings in which each value can be null or unknown.
 pub type GivenMap = BTreeMap<String, Given<String>>;
@@ -105,6 +106,7 @@ pub struct DeclaredVolume {
     pub size: Given<String>,
     pub owner: Given<String>,
     pub from_stack: Given<String>,
+    pub subpath: Given<String>,
     pub read_only: Given<bool>,
 }
 

@@ -83,3 +83,18 @@ pub fn attach_to_bridge(nic: &mut BTreeMap<String, String>, name: &str) {
     nic.retain(|key, _| key != "nictype" && key != "parent");
     nic.insert("network".to_owned(), name.to_owned());
 }
+
+/// Splits the `source` of a disk with a pool into the volume, and the mounted folder in it.
+pub fn split_source(source: &str) -> (&str, Option<&str>) {
+    source
+        .split_once('/')
+        .map_or((source, None), |(volume, subpath)| (volume, Some(subpath)))
+}
+
+/// The reverse of [`split_source`].
+pub fn join_source(volume: &str, subpath: Option<&str>) -> String {
+    subpath.map_or_else(
+        || volume.to_owned(),
+        |subpath| format!("{volume}/{subpath}"),
+    )
+}

@@ -32,6 +32,9 @@ pub struct File {
     /// How the program learns of new content. Without it, a change starts a new generation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reload: Option<Reload>,
+    /// Whether the file is stored in a volume, and written only if it is missing there.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub write_once: bool,
 }
 
 /// The source of a file's content.
@@ -100,7 +103,7 @@ pub(crate) fn missing_secret(path: &str, name: &str) -> Issue {
     Issue::new(
         at,
         "The secret of a file is missing",
-        format!("`secrets_wo` has no secret {name:?}. Add it, and raise `secrets_wo_version`."),
+        format!("`secrets_wo` has no secret {name:?}. Add it, and change `secrets_wo_version`."),
     )
 }
 

@@ -227,6 +227,7 @@ fn hashed_whole(
             mode: _,
             owner: _,
             reload: _,
+            write_once: _,
         },
         Tmpfs { size: _ },
     ): (File, Tmpfs),
@@ -235,6 +236,7 @@ fn hashed_whole(
             volume: _,
             path: _,
             read_only: _,
+            subpath: _,
         },
         Share {
             protocol: _,

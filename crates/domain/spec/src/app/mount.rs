@@ -69,6 +69,9 @@ pub struct StackMount {
     pub path: String,
     /// Whether the mount is read-only.
     pub read_only: bool,
+    /// The mounted folder, relative to the top of the volume. If absent, the workload gets the whole volume.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub subpath: Option<String>,
 }
 
 /// A file system in memory.

@@ -130,6 +130,23 @@ impl AppSpec {
                 !self.stack_volumes.is_empty(),
                 plain("volumes.*.from_stack"),
             ),
+            (
+                self.stack_volumes
+                    .values()
+                    .any(|mount| mount.subpath.is_some()),
+                // An Incus with this extension also creates a missing folder.
+                Setting {
+                    since: "0.4.0",
+                    ..setting("volumes.*.subpath", Some(Extension::INITIAL_COPY))
+                },
+            ),
+            (
+                self.files.values().any(|file| file.write_once),
+                Setting {
+                    since: "0.4.0",
+                    ..plain("files.*.write_once")
+                },
+            ),
             (self.member().is_some(), plain("placement.member")),
             (self.allows_stop(), plain("placement.allow_stop")),
             (self.stack.is_some(), plain("stack")),

@@ -1,9 +1,10 @@
-//! Warns about a change of `volumes` after which an app doesn't find its present data.
+//! Warns about a change of `volumes` after which an app doesn't find its present data, and about a change of
+//! `files` that its volume hides.
 
 use domain_fleet::facts::Facts;
-use domain_spec::app::AppSpec;
 use domain_spec::app::mount::is_within;
-use domain_spec::value::issue::{Issue, attribute};
+use domain_spec::app::{AppSpec, StackMount};
+use domain_spec::value::issue::{Issue, attribute, element};
 
 use super::image_volumes::unkept;
 
@@ -49,5 +50,41 @@ pub fn new_paths(spec: &AppSpec, before: &AppSpec) -> Vec<Issue> {
             )
         })
     });
-    changed.collect()
+    changed.chain(new_subpaths(spec, before)).collect()
+}
+
+fn new_subpaths(spec: &AppSpec, before: &AppSpec) -> impl Iterator<Item = Issue> {
+    let folder = |mount: &StackMount| format!("/{}", mount.subpath.as_deref().unwrap_or_default());
+    spec.stack_volumes.values().filter_map(move |new| {
+        let old = before.stack_volumes.values().find(|old| old.path == new.path && old.volume == new.volume)?;
+        (old.subpath != new.subpath).then(|| {
+            Issue::new(
+                attribute("volumes"),
+                format!("App {} gets other files in {:?}", spec.name, new.path),
+                format!("It mounts {:?} of volume {}, and its present files stay in {:?}. To keep them, change `subpath` back.", folder(new), new.volume, folder(old)),
+            )
+        })
+    })
+}
+
+/// Warns about each change of a file that `write_once` keeps from the app.
+pub fn ignored_files(spec: &AppSpec, before: &AppSpec) -> Vec<Issue> {
+    let ignored = spec.files.iter().filter(|(path, new)| {
+        new.write_once
+            && before
+                .files
+                .get(*path)
+                .is_some_and(|old| old.write_once && old != *new)
+    });
+    let warning = |(path, _): (&String, _)| {
+        let (app, quoted) = (&spec.name, shlex::try_quote(path).unwrap_or_default());
+        Issue::new(
+            element("files", path),
+            format!("App {app} keeps its own version of {path:?}"),
+            format!(
+                "The file has `write_once`. To replace it, run `homelabctl exec {app} -- rm {quoted}` before you apply."
+            ),
+        )
+    };
+    ignored.map(warning).collect()
 }

@@ -130,6 +130,7 @@ fn a_file_inside_a_volume_stays_in_the_root_disk_and_is_bound() {
     spec.volumes.insert("data".to_owned(), data);
     let file = |source| DeclaredFile {
         reload: None,
+        write_once: false,
         source,
         mode: Mode(0o600),
         owner: Owner::ROOT,

@@ -3,6 +3,7 @@
 //! A file goes to its path in the root disk. If a volume or another mount would hide that path, the file is stored in
 //! `BOUND_FILES` and LXC bind-mounts it. Either way the file is on the root disk. So each generation has its own
 //! copy, and a rollback restores the old content. A file that reloads is always mounted.
+//! A file with `write_once` is stored there too, and a hook copies it into its volume.
 
 use core::fmt;
 use std::collections::BTreeSet;
@@ -12,6 +13,7 @@ use domain_spec::app::file::bound_path;
 use domain_spec::app::mount::is_within;
 use domain_spec::app::secret::SecretMap;
 use domain_spec::app::{AppSpec, Owner, reload};
+use domain_spec::hook::{Event, Hook, Script};
 
 use super::{Rendered, Target};
 
@@ -90,12 +92,16 @@ pub(super) fn declared(
             rendered.append_raw_lxc(target, &entry);
         };
         let reloads = file.reload.is_some() && may_reload;
-        if hidden.contains(path.as_str()) || reloads {
+        if !file.write_once && (hidden.contains(path.as_str()) || reloads) {
             stored = bound_path(index);
             mount(&stored, "create=file");
         }
         if reloads {
             mount(&reload::previous_path(&stored), "optional");
+        }
+        if file.write_once {
+            stored = bound_path(index);
+            rendered.append_raw_lxc(target, &copy_once(&stored, path, file.owner).to_string());
         }
         // A declared file replaces a file that the app type has rendered at the same path.
         rendered.files.0.retain(|other| other.path != stored);
@@ -106,6 +112,15 @@ pub(super) fn declared(
             content,
         });
     }
+}
+
+fn copy_once(from: &str, to: &str, owner: Owner) -> Hook {
+    let (uid, gid) = owner.ids();
+    Hook::new(Event::Mount)
+        .set("from", from)
+        .set("to", to)
+        .set("owner", &format!("{uid}:{gid}"))
+        .run(Script::WRITE_ONCE)
 }
 
 /// Returns the path relative to the container's root, escaped as in `/etc/fstab`.

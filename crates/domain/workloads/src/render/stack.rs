@@ -1,6 +1,7 @@
 //! Renders the config keys and shared volumes of a workload in a stack.
 
 use domain_spec::app::AppSpec;
+use domain_spec::app::device::join_source;
 use domain_spec::app::keys::EVACUATE;
 use domain_spec::stack;
 
@@ -29,7 +30,10 @@ pub(super) fn render(rendered: &mut Rendered, spec: &AppSpec, render_context: &R
             ("pool", shared.and_then(|shared| shared.pool.as_deref())),
             ("readonly", mount.read_only.then_some("true")),
         ];
-        let source = stack::volume_name(name, &mount.volume);
+        let source = join_source(
+            &stack::volume_name(name, &mount.volume),
+            mount.subpath.as_deref(),
+        );
         rendered
             .devices
             .insert(device.clone(), disk(&source, &mount.path, settings));

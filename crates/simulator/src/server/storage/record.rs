@@ -157,8 +157,10 @@ impl State {
 
 /// Whether a device attaches the volume with this name.
 pub(super) fn attaches(device: &Config, pool: &str, name: &str) -> bool {
-    let has = |key: &str, value: &str| device.get(key).is_some_and(|set| set == value);
-    has("pool", pool) && has("source", name)
+    let volume = device
+        .get("source")
+        .and_then(|source| source.split('/').next());
+    device.get("pool").is_some_and(|set| set == pool) && volume == Some(name)
 }
 
 impl Volume {

@@ -19,6 +19,7 @@ fn with_file(text: &str) -> AppSpec {
     spec.protection.snapshot_before_upgrade = false;
     let file = File {
         reload: Some(Reload::Command(vec!["true".to_owned()])),
+        write_once: false,
         source: FileSource::Text(text.to_owned()),
         mode: Mode(0o644),
         owner: "0:0".parse().expect("an owner"),

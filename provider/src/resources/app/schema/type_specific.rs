@@ -31,6 +31,10 @@ pub(super) fn volumes() -> Attribute {
             "Mounts the shared volume with this name from the app's stack. Set it instead of `class`, `pool`, `size` \
              and `owner`.",
         ),
+        Attribute::string("subpath").optional().describe(
+            "Mounts only this folder of the stack's volume, such as `media/films`. A missing folder is created with the \
+             owner and the permissions of the volume. Needs `from_stack` and Incus 7.0.2.",
+        ),
         Attribute::bool("read_only").optional().describe(
             "Whether to mount the stack's volume read-only. A stateless app must set this to `true`.",
         ),

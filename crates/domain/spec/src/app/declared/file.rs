@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::Declared;
 use super::parse::{absolute_path, at, parsed, read_each};
 use super::reload::{self, DeclaredReload};
+use super::{Declared, write_once};
 use crate::app::file::{MAX_FILES, check_size, missing_secret};
 use crate::app::mount::is_within;
 use crate::app::secret::SecretMap;
@@ -35,6 +35,7 @@ pub struct DeclaredFile {
     pub mode: Given<String>,
     pub owner: Given<String>,
     pub reload: Given<DeclaredReload>,
+    pub write_once: Given<bool>,
 }
 
 pub fn read(
@@ -69,11 +70,13 @@ pub fn read(
         let mode = parsed(&file.mode, "The mode", at("files", path, "mode"), issues);
         let owner = parsed(&file.owner, "The owner", at("files", path, "owner"), issues);
         let reload = reload::read((declared, image), path, file, issues);
+        let write_once = write_once::read(declared, path, file, issues);
         Some(File {
             source: source?,
             mode: mode?.unwrap_or(DEFAULT_MODE),
             owner: owner?.unwrap_or(Owner::ROOT),
             reload: reload?,
+            write_once: write_once?,
         })
     });
     issues.extend(check_size(total));

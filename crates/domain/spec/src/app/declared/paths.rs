@@ -153,3 +153,12 @@ fn entries<T>(map: &Given<BTreeMap<String, Given<T>>>) -> impl Iterator<Item = (
     let entries = map.known().into_iter().flatten();
     entries.map(|(key, value)| (key.as_str(), value.known()))
 }
+
+/// Returns the path of the innermost volume, mount, tmpfs or disk that contains `file`.
+pub(super) fn mount_point_of<'a>(declared: &'a Declared, file: &str) -> Option<&'a str> {
+    let others = occupants(declared).into_iter().map(|one| one.path);
+    let points = others.chain(disks(declared).map(|(_, path)| path.as_str()));
+    points
+        .filter(|point| *point != file && is_within(file, point))
+        .max_by_key(|point| point.len())
+}

@@ -112,8 +112,12 @@ pub(super) fn read_volumes(
                 shared,
             ));
             check_volume(declared, r#type, name, volume, issues);
+            let subpath = volume
+                .subpath
+                .optional(|text| read_subpath(name, text, issues));
             let path = absolute_path(volume.path.known()?, at("volumes", name, "path"), issues);
             Some(StackMount {
+                subpath: subpath?,
                 volume: shared.clone(),
                 path: path?,
                 read_only: flag(&volume.read_only)?,
@@ -125,6 +129,18 @@ pub(super) fn read_volumes(
             .filter_map(|(name, mount)| Some((name, mount?)))
             .collect(),
     )
+}
+
+fn read_subpath(name: &str, text: &str, issues: &mut Vec<Issue>) -> Option<String> {
+    let is_valid = absolute_path(&format!("/{text}"), Vec::new(), &mut Vec::new()).is_some();
+    if !is_valid {
+        issues.push(Issue::new(
+            at("volumes", name, "subpath"),
+            format!("The subpath {text:?} is not valid"),
+            "Expected a folder of the volume, such as \"media/films\", without \"..\" and without a slash at either end. To mount the whole volume, remove `subpath`.",
+        ));
+    }
+    is_valid.then(|| text.to_owned())
 }
 
 fn check_volume(

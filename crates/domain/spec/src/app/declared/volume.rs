@@ -121,6 +121,13 @@ fn read_one(name: &str, volume: &DeclaredVolume, issues: &mut Vec<Issue>) -> Opt
             "No other app can write to this volume, so it would stay empty. Set `from_stack`, or remove `read_only`.",
         ));
     }
+    if volume.subpath.known().is_some() {
+        issues.push(Issue::new(
+            at(name, "subpath"),
+            "Only a shared volume can have a subpath",
+            "Declare the volume in a `homelab_stack` and set `from_stack`, or remove `subpath`.",
+        ));
+    }
     Some(Volume {
         class: class?,
         pool: pool?,

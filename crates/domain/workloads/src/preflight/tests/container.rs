@@ -67,6 +67,7 @@ fn a_restricted_project_refuses_only_declared_settings_that_need_raw_lxc() {
     facts.project_config = Some(device(&[("restricted", "true")]));
     let file = File {
         reload: None,
+        write_once: false,
         source: FileSource::Text(String::new()),
         mode: Mode(0o644),
         owner: Owner::ROOT,

@@ -17,6 +17,7 @@ fn with_file(image: &str, content: &str) -> AppSpec {
         mode: Mode(0o644),
         owner: Owner::ROOT,
         reload: Some(Reload::Command(vec!["reload".to_owned()])),
+        write_once: false,
     };
     let mut spec = spec(&format!("{image} x1 alone"));
     spec.files = [

@@ -270,3 +270,53 @@ fn another_spelling_of_an_image_keeps_the_hash() {
     assert!(spec.declares_same(&published));
     assert_eq!(spec.with_spelling_of(&published).hash(), published.hash());
 }
+
+#[test]
+fn a_subpath_is_a_folder_inside_a_shared_volume() {
+    let issues = |from_stack, subpath| {
+        issue_paths(&database(|app, _| {
+            app.stack = known("media");
+            app.volumes = map([(
+                "films",
+                DeclaredVolume {
+                    from_stack,
+                    subpath: known(subpath),
+                    ..volume("/films")
+                },
+            )]);
+        }))
+    };
+    assert!(issues(known("data"), "media/old films").is_empty());
+    for subpath in ["", "/media", "media/", "../other", "a/../..", ".", "a\nb"] {
+        assert_eq!(
+            issues(known("data"), subpath),
+            [".volumes[films].subpath"],
+            "{subpath:?}"
+        );
+    }
+    assert_eq!(issues(Given::Absent, "media"), [".volumes[films].subpath"]);
+}
+
+#[test]
+fn a_file_that_is_written_once_must_lie_in_a_volume() {
+    for (path, is_refused) in [
+        ("/config/a/b", false),
+        ("/etc/a", true),
+        ("/configs/a", true),
+        ("/config/host/a", true),
+    ] {
+        let declared = database(|app, _| {
+            app.volumes = map([("config", volume("/config"))]);
+            app.mounts = map([("host", mount("/srv", "/config/host"))]);
+            app.files = map([(
+                path,
+                DeclaredFile {
+                    write_once: Given::Known(true),
+                    ..text("a")
+                },
+            )]);
+        });
+        let expected = is_refused.then(|| format!(".files[{path}].write_once"));
+        assert_eq!(issue_paths(&declared), Vec::from_iter(expected));
+    }
+}

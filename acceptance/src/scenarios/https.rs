@@ -212,7 +212,7 @@ fn other_ways(
     workspace.set("HOMELAB_REMOTE", "lab");
     workspace.main(&format!("{app}{CLUSTER}"))?;
     let plan = workspace.expect_changes()?;
-    plan.says("has two members")?
+    plan.says_not("has two members")?
         .says("cluster.healing_threshold is 600")?;
     let planned = workspace.planned()?;
     let cluster = &planned["planned_values"]["outputs"]["cluster"]["value"];

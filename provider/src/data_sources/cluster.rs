@@ -71,7 +71,7 @@ impl DataSource for ClusterSource {
         let mut diagnostics: Diagnostics = self.session.notices(&cluster).into_iter().collect();
         match seen {
             Ok(seen) => {
-                self.warn(&seen, &mut diagnostics);
+                diagnostics.extend(self.session.warn_conflicting_settings(&seen.server));
                 fill(&mut config, &seen);
                 (config, diagnostics)
             }
@@ -186,15 +186,4 @@ fn tolerance(seen: &ClusterInfo) -> usize {
     };
     let voters: Vec<Voter> = seen.members.iter().map(voter).collect();
     quorum::fault_tolerance(&voters)
-}
-
-impl ClusterSource {
-    fn warn(&self, seen: &ClusterInfo, diagnostics: &mut Diagnostics) {
-        if let [one, other] = seen.members.as_slice()
-            && self.session.first_time("two members")
-        {
-            diagnostics.push(diagnose::two_members(&one.server_name, &other.server_name));
-        }
-        diagnostics.extend(self.session.warn_conflicting_settings(&seen.server));
-    }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::io::{BufReader, Write};
 use std::net::TcpStream;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
@@ -22,6 +23,7 @@ type Served = Arc<Mutex<BTreeMap<String, Arc<Vec<u8>>>>>;
 pub struct FileServer {
     address: String,
     served: Served,
+    is_stalled: Arc<AtomicBool>,
 }
 
 impl FileServer {
@@ -31,14 +33,20 @@ impl FileServer {
         let address = listener.local_addr()?.to_string();
         let served = Served::default();
         let shared = Arc::clone(&served);
+        let is_stalled = Arc::<AtomicBool>::default();
+        let flag = Arc::clone(&is_stalled);
         // The thread runs until this process exits. The port is unreachable once the lab is down.
         thread::spawn(move || {
             for stream in listener.incoming().flatten() {
-                let served = Arc::clone(&shared);
-                thread::spawn(move || answer(&stream, &served));
+                let (served, flag) = (Arc::clone(&shared), Arc::clone(&flag));
+                thread::spawn(move || answer(&stream, &served, &flag));
             }
         });
-        Ok(FileServer { address, served })
+        Ok(FileServer {
+            address,
+            served,
+            is_stalled,
+        })
     }
 
     /// Returns the server's base URL.
@@ -52,6 +60,11 @@ impl FileServer {
         served.insert(format!("/{path}"), Arc::new(content));
     }
 
+    /// While this is on, the download of a `.tar.gz` file stops half-way.
+    pub fn stall_archives(&self, is_on: bool) {
+        self.is_stalled.store(is_on, Ordering::Relaxed);
+    }
+
     pub fn clear(&self) {
         self.served
             .lock()
@@ -60,7 +73,7 @@ impl FileServer {
     }
 }
 
-fn answer(stream: &TcpStream, served: &Served) -> Option<()> {
+fn answer(stream: &TcpStream, served: &Served, is_stalled: &AtomicBool) -> Option<()> {
     stream.set_read_timeout(Some(REQUEST_TIMEOUT)).ok()?;
     let question = Head::read(&mut BufReader::new(stream)).ok()??;
     let path = question.target().split('?').next().unwrap_or_default();
@@ -82,6 +95,13 @@ fn answer(stream: &TcpStream, served: &Served) -> Option<()> {
     stream.write_all(head.as_bytes()).ok()?;
     match question.method() {
         "HEAD" => Some(()),
-        _ => stream.write_all(&content).ok(),
+        _ => {
+            let (first, second) = content.split_at(length / 2);
+            stream.write_all(first).ok()?;
+            while path.ends_with(".tar.gz") && is_stalled.load(Ordering::Relaxed) {
+                thread::sleep(Duration::from_millis(100));
+            }
+            stream.write_all(second).ok()
+        }
     }
 }

@@ -9,6 +9,7 @@ mod proxied;
 mod public;
 mod registry;
 mod site;
+mod watched;
 mod web_proxy;
 
 use crate::scenario::{Need, Scenario, Tier};
@@ -40,7 +41,8 @@ pub(super) const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "every_member_runs_an_image_that_one_has_pulled",
-        proves: "Two apps in one apply share a single pull of their image, and run it on all three members.",
+        proves: "Two apps in one apply share a single pull of their image, and run it on all three members. Five \
+                 other images in one apply need one pull each.",
         group: "images",
         needs: OCI,
         seconds: 30,
@@ -140,5 +142,15 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 60,
         tier: Tier::Scenarios,
         run: killed::pull,
+    },
+    Scenario {
+        name: "a_stalled_download_is_shown_and_delays_no_other_app",
+        proves: "`status --watch` waits for the first apply, and then shows the progress of a download and the trial, in \
+                 a terminal and in a pipe. An app with another image finishes while that download stalls.",
+        group: "images",
+        needs: OCI,
+        seconds: 35,
+        tier: Tier::Scenarios,
+        run: watched::first_apply,
     },
 ];

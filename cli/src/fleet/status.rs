@@ -2,6 +2,7 @@
 
 mod app;
 pub(super) mod format;
+mod waits;
 mod watch;
 
 use std::io::{self, Write as _};
@@ -35,8 +36,9 @@ pub(crate) struct Status {
     /// Print a JSON object, which also lists members, apps, running changes, copies, backups and the history
     #[arg(long)]
     json: bool,
-    /// Keep showing the status until Ctrl-C, also while the cluster doesn't answer. A pipe or a file gets the status
-    /// only when it has changed. With --json, each change is one line
+    /// Keep showing the status and what each rollout waits for, until Ctrl-C. It also waits for a cluster that doesn't
+    /// answer, and for the first apply. A pipe or a file gets the status only when it has changed. With --json, each
+    /// change is one line
     #[arg(long)]
     watch: bool,
     /// The pause between two reads of --watch
@@ -56,6 +58,7 @@ struct Scope {
 }
 
 /// The result of one read of the cluster.
+#[derive(Clone)]
 struct Reading {
     report: Report,
     status: FleetStatus,
@@ -165,11 +168,13 @@ impl Scope {
         let devices = self.devices().await;
         domain_devices::report::add(&mut report, &devices);
         let summary = report.summary(subject.as_deref());
+        let mut status = FleetStatus {
+            devices: devices.iter().flatten().map(Into::into).collect(),
+            ..FleetStatus::new(&view, &report, summary, apps.as_deref())
+        };
+        waits::add(&mut status, cluster, &view).await;
         Ok(Reading {
-            status: FleetStatus {
-                devices: devices.iter().flatten().map(Into::into).collect(),
-                ..FleetStatus::new(&view, &report, summary, apps.as_deref())
-            },
+            status,
             report,
             at: look.at,
         })
@@ -206,11 +211,15 @@ impl Reading {
     }
 
     fn text(&self) -> String {
-        format::text(
+        let text = format::text(
             &self.report,
             &self.status.summary,
             self.at,
             &Palette::stdout(),
-        )
+        );
+        // The waits follow the summary, because a small terminal shows only the first lines.
+        let mut lines = Vec::from_iter(text.lines().map(str::to_owned));
+        lines.splice(1..1, waits::lines(&self.status));
+        lines.join("\n")
     }
 }

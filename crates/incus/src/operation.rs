@@ -115,6 +115,34 @@ impl Operation {
         .contains(&self.description.as_str())
     }
 
+    /// Returns what the operation does to its instance, if that is a step of a rollout.
+    pub fn instance_verb(&self) -> Option<&'static str> {
+        match self.description.as_str() {
+            "Creating instance" => Some("create"),
+            "Starting instance" => Some("start"),
+            "Stopping instance" => Some("stop"),
+            "Restarting instance" => Some("restart"),
+            "Deleting instance" => Some("delete"),
+            "Migrating instance" | "Live-migrating instance" => Some("move"),
+            _ => None,
+        }
+    }
+
+    /// Returns how far the operation has come, such as "rootfs: 45% (3.20MB/s)".
+    pub fn progress_text(&self) -> Option<&str> {
+        // Incus replaces the progress of a download with the fingerprint before it copies the image.
+        if self.description == "Downloading image" && self.metadata.contains_key("fingerprint") {
+            return Some("Copying the image to other members");
+        }
+        let stages = self
+            .metadata
+            .iter()
+            .filter(|(key, _)| key.ends_with("_progress"));
+        stages
+            .filter_map(|(_, text)| text.as_str())
+            .find(|text| !text.is_empty())
+    }
+
     /// Returns the names of the affected instances.
     pub fn instances(&self) -> impl Iterator<Item = &str> {
         let addresses = self.resources.get("instances").into_iter().flatten();

@@ -10,6 +10,7 @@ mod mark;
 mod preload;
 mod shipped;
 mod sweep;
+mod turns;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -29,7 +30,7 @@ pub(crate) use builds::{Builds, known_equivalent};
 pub(crate) use config::Configs;
 pub use config::config;
 pub use config::disk::folder as cache_folder;
-pub(crate) use keep::{PullContext, ensure};
+pub(crate) use keep::{PullContext, ensure, must_pull};
 pub(crate) use locks::{InUse, Pulls};
 pub use login::changed_login;
 pub(crate) use login::check_login;
@@ -126,7 +127,7 @@ pub async fn expiring(cluster: &Cluster) -> Result<Vec<String>, Error> {
 }
 
 /// Lists the cluster's images. Concurrent callers share one request.
-async fn all(cluster: &Cluster) -> Result<Arc<Vec<image::Image>>, Error> {
+pub(crate) async fn all(cluster: &Cluster) -> Result<Arc<Vec<image::Image>>, Error> {
     cluster.reads.images.read(list(cluster)).await
 }
 

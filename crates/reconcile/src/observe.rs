@@ -6,6 +6,7 @@ mod instances;
 mod members;
 pub mod snapshot;
 pub mod stored;
+pub mod waits;
 
 pub(crate) use members::{apis, members};
 

@@ -57,7 +57,7 @@ impl FleetStatus {
                     activity: record.activity(),
                     by: record.by.clone(),
                     since: Some(time(record.since)),
-                    progress: None,
+                    ..Change::default()
                 });
         let reboot = fleet
             .reboot
@@ -68,7 +68,7 @@ impl FleetStatus {
                 activity: domain_automation::reboot::note(record, view).summary,
                 by: record.by.clone(),
                 since: Some(time(record.since)),
-                progress: None,
+                ..Change::default()
             });
         let units = Vec::from_iter(fleet.protected_units().into_iter().filter(has_wanted));
         let transfers = units.iter().flat_map(|unit| {
@@ -79,7 +79,7 @@ impl FleetStatus {
                     activity,
                     by: "the agent".to_owned(),
                     since: None,
-                    progress: None,
+                    ..Change::default()
                 })
         });
         let mut load: BTreeMap<&str, usize> = BTreeMap::new();

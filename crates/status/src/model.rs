@@ -156,7 +156,7 @@ pub struct Endpoint {
     pub url: Option<String>,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Change {
     /// Such as `app web`, `stack wiki` or `fleet`.
     pub object: String,
@@ -167,6 +167,12 @@ pub struct Change {
     pub since: Option<Timestamp>,
     /// The finished and all replicas of a rollout.
     pub progress: Option<Progress>,
+    /// What a rollout waits for, such as `the image redis:8`. Only `homelabctl` reads it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub waits_for: Option<String>,
+    /// How far that has come, such as `20s left`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub wait_detail: Option<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -5,7 +5,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use super::super::provider;
 use super::site::{FLEET, Site, app};
 use crate::lab::{Incus, Registry};
-use crate::proxy::{Proxy, Trap, TrapTiming};
+use crate::proxy::{Fault, Proxy, RequestFilter, Trap, TrapTiming};
 use crate::scenario::Context;
 
 const IMAGES: &str = "/1.0/images";
@@ -19,14 +19,13 @@ fn declare(site: &Site, proxy: &Proxy, registry: &Registry) -> Result<()> {
         .main(&format!("{provider}{}", app("web", 1, &image)))
 }
 
-/// Returns the 1-based positions of the requests to `/1.0/images` among all write requests that `proxy` recorded.
+/// Numbers the recorded writes to `/1.0/images` from 1. Other writes don't count, because a slow pull adds some.
 fn for_images(proxy: &Proxy) -> Vec<usize> {
     let mutations = proxy.mutations();
-    let numbered = (1..).zip(&mutations);
-    numbered
-        .filter(|(_, seen)| seen.target.starts_with(IMAGES))
-        .map(|(number, _)| number)
-        .collect()
+    let writes = mutations
+        .iter()
+        .filter(|seen| seen.target.starts_with(IMAGES));
+    (1..=writes.count()).collect()
 }
 
 pub(super) fn pull(context: &Context) -> Result<()> {
@@ -49,7 +48,12 @@ pub(super) fn pull(context: &Context) -> Result<()> {
     );
 
     let killed = |nth, moment, by: &dyn Fn() -> Result<()>| {
-        proxy.arm(Trap::kill_at_write(nth, moment));
+        proxy.arm(Trap::new(
+            RequestFilter::Below(IMAGES),
+            nth,
+            moment,
+            Fault::KillClient,
+        ));
         by()?;
         proxy
             .fired()

@@ -10,7 +10,7 @@ use crate::scenario::Context;
 const LIST: &str = "streams/v1/images.json";
 
 /// Serves these images as the dated versions of one product.
-fn serve(files: &FileServer, versions: &[(&str, &Archive)]) {
+pub(super) fn serve(files: &FileServer, versions: &[(&str, &Archive)]) {
     let item = |archive: &Archive| {
         let path = format!("images/{}.tar.gz", archive.fingerprint);
         files.put(&path, archive.content.clone());

@@ -134,6 +134,21 @@ pub(super) fn cluster(context: &Context) -> Result<()> {
     let mutations = proxy.mutations();
     let pulls: Vec<&RecordedRequest> = mutations.iter().filter(is_pull).collect();
     ensure!(pulls.len() == 1, "{pulls:?}");
+
+    // Different images download side by side, and none of these pulls needs a second try.
+    let versions = ["v2", "v3", "v4", "v5", "v6"];
+    let mut text = format!("{provider}{one}{two}");
+    for version in versions {
+        registry.push(REPOSITORY, version, version, version)?;
+        text += &app(version, 1, &image.replace(TAG, version));
+    }
+    proxy.clear();
+    site.workspace.deploy(&text)?;
+    for version in versions {
+        site.expect(version, 1, version)?;
+    }
+    let pulls = proxy.mutations().iter().filter(is_pull).count();
+    ensure!(pulls == versions.len(), "{pulls} pulls");
     site.workspace.destroy_after_empty_plan()?;
     site.expect_pulled(&[])?;
     drop(registry);

@@ -13,15 +13,25 @@ use reconcile::observe::snapshot;
 use status::FleetStatus;
 use tokio::time::{sleep, timeout};
 
-use super::{Reading, Scope};
+use super::{Reading, Scope, waits};
 use crate::fleet::Result;
 use crate::output::{self, Palette};
 
 /// The time limit of one read. Without a database leader, Incus lets requests hang.
 const READ_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// The result of a read, or why the cluster has given none.
-type Outcome = Result<Reading, String>;
+/// How often a stream gets a status in which only the progress of a wait has changed.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
+
+type Outcome = Result<Reading, NoStatus>;
+
+#[derive(Clone, PartialEq)]
+enum NoStatus {
+    /// The cluster has given no answer, for this reason.
+    Unreadable(String),
+    /// The fleet lacks the app or the stack, or is empty. An apply may be about to change that.
+    Undeclared(String),
+}
 
 /// Runs until Ctrl-C, or until the reader closes stdout.
 pub(super) async fn run(
@@ -53,12 +63,15 @@ async fn repeat(cluster: &Cluster, scope: &Scope, is_json: bool, interval: Durat
     );
     loop {
         let outcome = match timeout(READ_TIMEOUT, snapshot::read_for_status(cluster)).await {
-            Ok(Ok(look)) => Ok(scope.select(cluster, &look).await?),
-            Ok(Err(error)) => Err(output::plain(&error.describe())),
-            Err(_) => Err(format!(
+            Ok(Ok(look)) => scope
+                .select(cluster, &look)
+                .await
+                .map_err(|error| NoStatus::Undeclared(output::plain(&error.to_string()))),
+            Ok(Err(error)) => Err(NoStatus::Unreadable(output::plain(&error.describe()))),
+            Err(_) => Err(NoStatus::Unreadable(format!(
                 "no answer within {} seconds",
                 READ_TIMEOUT.as_secs()
-            )),
+            ))),
         };
         if redraws {
             screen.draw(outcome)?;
@@ -97,7 +110,11 @@ impl Screen {
         let mut parts = vec![format!("{}  Ctrl-C ends the watch.", time(clock::now()))];
         match outcome {
             Ok(reading) => self.last = Some(reading),
-            Err(error) => {
+            Err(NoStatus::Undeclared(reason)) => {
+                self.last = None;
+                parts.push(format!("Waiting for an apply: {reason}"));
+            }
+            Err(NoStatus::Unreadable(error)) => {
                 let label = Palette::stdout().bad.apply_to("Can't read the cluster:");
                 parts.push(format!("{label} {error}"));
                 let age = self
@@ -138,25 +155,53 @@ fn fit(text: &str, rows: usize, columns: usize) -> String {
 /// A stream that gets each status once.
 struct Log {
     is_json: bool,
-    /// The [`Reading::state`] that was printed last, or the error.
-    last: Option<Result<String, String>>,
+    last: Option<Printed>,
+}
+
+/// What a stream has got, and when.
+struct Printed {
+    /// The [`Reading::state`], or why there is none.
+    state: Result<String, NoStatus>,
+    /// The waits with their progress, but without ages.
+    progress: String,
+    at: Moment,
+}
+
+impl Printed {
+    fn repeats(&self, last: &Self) -> bool {
+        self.state == last.state
+            && (self.progress == last.progress || self.at.since(last.at) < PROGRESS_INTERVAL)
+    }
 }
 
 impl Log {
     fn print(&mut self, outcome: Outcome) -> Result<()> {
-        let state = match &outcome {
-            Ok(reading) => Ok(reading.state(self.is_json)?),
-            Err(error) => Err(error.clone()),
+        let lines = outcome
+            .iter()
+            .flat_map(|reading| waits::lines(&reading.status));
+        let next = Printed {
+            state: match &outcome {
+                Ok(reading) => Ok(reading.clone().state(self.is_json)?),
+                Err(error) => Err(error.clone()),
+            },
+            progress: without_ages(&String::from_iter(lines)),
+            at: clock::now(),
         };
-        if self.last.replace(state.clone()) == Some(state) {
+        if self.last.as_ref().is_some_and(|last| next.repeats(last)) {
             return Ok(());
         }
+        self.last = Some(next);
         match outcome {
             Ok(reading) if self.is_json => {
                 writeln!(io::stdout(), "{}", output::json_line(&reading.status)?)?
             }
             Ok(reading) => writeln!(io::stdout(), "{}\n{}\n", time(reading.at), reading.text())?,
-            Err(error) => writeln!(
+            Err(NoStatus::Undeclared(reason)) => writeln!(
+                io::stderr(),
+                "{} Waiting for an apply: {reason}",
+                time(clock::now())
+            )?,
+            Err(NoStatus::Unreadable(error)) => writeln!(
                 io::stderr(),
                 "{} Can't read the cluster, and will try again: {error}",
                 time(clock::now())
@@ -167,12 +212,15 @@ impl Log {
 }
 
 impl Reading {
-    /// Returns what the output says, without the parts that change only because time passes.
-    fn state(&self, is_json: bool) -> serde_json::Result<String> {
+    /// Returns what the output says, without progress and the parts that change only because time passes.
+    fn state(mut self, is_json: bool) -> serde_json::Result<String> {
+        for change in &mut self.status.changes {
+            change.wait_detail = None;
+        }
         let text = if is_json {
             output::json_line(&FleetStatus {
                 read_at: jiff::Timestamp::UNIX_EPOCH,
-                ..self.status.clone()
+                ..self.status
             })?
         } else {
             self.text()
@@ -198,6 +246,20 @@ fn time(moment: Moment) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_stream_gets_a_new_step_at_once_and_progress_every_ten_seconds() {
+        let printed = |state: &str, progress: &str, millis| Printed {
+            state: Ok(state.to_owned()),
+            progress: progress.to_owned(),
+            at: Moment(millis),
+        };
+        let last = printed("image", "1%", 0);
+        assert!(!printed("start", "1%", 2_000).repeats(&last));
+        assert!(printed("image", "2%", 2_000).repeats(&last));
+        assert!(!printed("image", "2%", 10_000).repeats(&last));
+        assert!(printed("image", "1%", 60_000).repeats(&last));
+    }
 
     #[test]
     fn a_growing_age_is_no_change() {

@@ -4,6 +4,7 @@ pub mod entry;
 pub mod failed_output;
 pub mod failed_upgrades;
 pub mod fence;
+pub mod first_stop;
 pub mod history;
 pub mod hold;
 pub mod join;
@@ -15,6 +16,7 @@ pub mod notify;
 pub mod private_network;
 pub mod project;
 mod protection;
+pub mod pull;
 pub mod read;
 pub mod reboot;
 pub mod record;
@@ -110,6 +112,8 @@ pub struct Fleet {
     pub updates: BTreeMap<String, crate::store::update::UpdateRecord>,
     /// The records of `homelabctl sync`, by the name of the sync.
     pub syncs: BTreeMap<String, crate::store::sync::SyncRecord>,
+    /// The units that an apply creates stopped.
+    pub first_stops: BTreeMap<Unit, first_stop::FirstStop>,
     /// The backups that an agent has begun, and not ended.
     pub uploads: BTreeMap<Unit, crate::store::upload::Upload>,
     /// The number of the last record of each move, reboot, job's runs and unit's data, also if it is unreadable or marks an end.
@@ -220,6 +224,7 @@ pub struct AppRecord {
     /// The error of the last failed change or repair.
     pub status: Option<AppStatus>,
     pub failed_output: Option<Box<crate::store::failed_output::FailedOutput>>,
+    pub pull: Option<Box<pull::PullRecord>>,
     /// Whether Incus must not start the app's workloads at a boot. It follows from the records of the app's unit.
     pub forbids_autostart: bool,
     /// Whether a person has stopped the app whose network this app uses.

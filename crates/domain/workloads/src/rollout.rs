@@ -32,6 +32,7 @@ pub mod step;
 pub mod step_results;
 #[cfg(test)]
 mod tests;
+pub mod waits;
 
 use core::time::Duration;
 use std::collections::BTreeSet;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use domain_fleet::operation;
 use domain_fleet::store::entry::{Entry, Kind, ResumeInfo};
+use domain_fleet::store::pull::PullRecord;
 use domain_spec::app::Volume;
 
 use super::follow;
@@ -117,6 +118,14 @@ pub(super) async fn remove(context: &Context, record: &AppRecord) -> Result<Remo
         return Ok(Removed::default());
     };
     crate::logs::failed::delete(&context.cluster, &spec.name, record).await;
+    if record.pull.is_some() {
+        // A killed apply has left the note, which is only for display.
+        let _ = Box::pin(store::note::delete::<PullRecord>(
+            &context.cluster,
+            &spec.name,
+        ))
+        .await;
+    }
     let volumes = record
         .resume_info()
         .and_then(|resume_info| resume_info.delete_volumes.clone());

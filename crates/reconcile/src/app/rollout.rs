@@ -5,6 +5,7 @@ pub(crate) mod execute;
 mod late;
 mod pass;
 mod permit;
+mod pull_note;
 mod remove;
 pub(crate) mod reservation;
 mod unpack;
@@ -257,7 +258,12 @@ impl<'a> Rollout<'a> {
             kind: self.spec.workload.kind,
             deadline: self.deadline(),
         };
-        let error = match image::ensure(self.cluster(), &self.spec.image, &pull_context).await {
+        let pulling = Box::pin(image::ensure(
+            self.cluster(),
+            &self.spec.image,
+            &pull_context,
+        ));
+        let error = match self.with_pull_note(pulling).await {
             Ok(image) => return Ok(image),
             Err(error @ (Error::Stopped { .. } | Error::TimedOut { .. })) => return Err(error),
             Err(error) => error,

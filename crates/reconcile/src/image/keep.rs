@@ -1,6 +1,7 @@
 //! Ensures that the cluster has an app's image before the rollout stops anything.
 //!
-//! Pulls run one at a time and through one member, because concurrent pulls can fail in Incus.
+//! All pulls go through one member, because Incus can fail if two members download the same image. Different images
+//! download side by side. A pull that fails or collides beside others is repeated alone.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,6 +13,7 @@ use incus::image::{self, Remote};
 
 use super::locks::InUse;
 use super::mark::{self, Mark};
+use super::turns::{Access, Turn};
 use super::{all, check_oci, exact_name, login, no_image, shipped};
 use crate::cluster::Cluster;
 use crate::context::deadline::Deadline;
@@ -40,14 +42,25 @@ pub(super) async fn find(
     image: &Image,
     digest: &str,
 ) -> Result<Option<image::Image>, Error> {
-    let is_match = |existing: &&image::Image| {
-        if is_oci(image) {
-            mark::oci_digest(existing) == Some(digest)
-        } else {
-            existing.fingerprint == digest
-        }
-    };
-    Ok(all(cluster).await?.iter().find(is_match).cloned())
+    Ok(all(cluster)
+        .await?
+        .iter()
+        .find(|one| has_digest(one, image, digest))
+        .cloned())
+}
+
+/// Whether `image` comes from a server, and is not among the cluster's `images`.
+pub(crate) fn must_pull(images: &[image::Image], image: &Image) -> bool {
+    let digest = image.digest.as_deref().unwrap_or_default();
+    image.server.is_some() && !images.iter().any(|one| has_digest(one, image, digest))
+}
+
+fn has_digest(existing: &image::Image, image: &Image, digest: &str) -> bool {
+    if is_oci(image) {
+        mark::oci_digest(existing) == Some(digest)
+    } else {
+        existing.fingerprint == digest
+    }
 }
 
 fn is_oci(image: &Image) -> bool {
@@ -80,17 +93,25 @@ pub(crate) async fn ensure(
             })
         });
     };
+    let digest = image.digest.as_deref().unwrap_or_default();
+    let mut access = Access::Shared;
     loop {
         if let Some(image) = lock_existing(cluster, image).await? {
             return Ok(image);
         }
-        let guard = pull_context
-            .until_deadline(cluster.pulls.pull_lock.lock())
+        let turn = pull_context
+            .until_deadline(cluster.pulls.turns.begin(digest, access))
             .await?;
-        if let Some(image) = find_or_pull(cluster, image, server, pull_context).await? {
-            return Ok(image);
+        match find_or_pull(cluster, image, server, pull_context, &turn).await {
+            Ok(Some(image)) => return Ok(image),
+            Ok(None) => {}
+            // The other downloads may be the cause, for example by filling the disk with their temporary files.
+            Err(Error::Image(ImageError::Pull { cause, .. }))
+                if turn.has_overlapped() && !cause.is_rate_limit() => {}
+            Err(error) => return Err(error),
         }
-        drop(guard);
+        drop(turn);
+        access = Access::Exclusive;
         pull_context
             .until_deadline(tokio::time::sleep(PAUSE))
             .await?;
@@ -115,13 +136,14 @@ async fn lock_existing(cluster: &Cluster, image: &Image) -> Result<Option<InUse>
     Ok(Some(in_use))
 }
 
-/// Finds or pulls the image. The caller must hold the pull lock. Returns `None` if an existing image with the same
-/// layers must be deleted first, but another rollout still uses it.
+/// Finds or pulls the image. Returns `None` if an existing image with the same layers must be deleted first, but
+/// another rollout still uses it, or may just have pulled it.
 async fn find_or_pull(
     cluster: &Cluster,
     image: &Image,
     server: &ImageServer,
     pull_context: &PullContext<'_>,
+    turn: &Turn<'_>,
 ) -> Result<Option<InUse>, Error> {
     let digest = image.digest.as_deref().unwrap_or_default();
     let mut failed = None;
@@ -133,7 +155,7 @@ async fn find_or_pull(
         if attempt == ATTEMPTS {
             break;
         }
-        let existing = match pull(cluster, image, server, pull_context).await {
+        let existing = match pull(cluster, image, server, pull_context, turn).await {
             Ok(existing) => existing,
             Err(Error::Image(ImageError::Pull { cause, .. })) if cause.is_conflict() => {
                 let existing = find_conflicting(cluster, &cause).await?;
@@ -143,6 +165,9 @@ async fn find_or_pull(
             Err(error) => return Err(error),
         };
         let Some(existing) = existing else { continue };
+        if !turn.try_make_exclusive() {
+            return Ok(None);
+        }
         let Some(deletion) = cluster.pulls.lock_for_deletion(&existing.fingerprint) else {
             return Ok(None);
         };
@@ -169,6 +194,7 @@ async fn pull(
     image: &Image,
     server: &ImageServer,
     pull_context: &PullContext<'_>,
+    turn: &Turn<'_>,
 ) -> Result<Option<image::Image>, Error> {
     if cluster.pulls.is_limited(&server.url) {
         return Err(Error::Image(ImageError::RateLimit {
@@ -200,14 +226,23 @@ async fn pull(
             .unwrap_or_default()
     };
     let request = image::pull(&cluster.project, &remote, &properties);
-    // The pull continues after Ctrl-C or a timeout, and the next apply finds its result.
-    let operation = match cluster
-        .client
-        .finish_until(request, pull_context.deadline.expired())
-        .await
-    {
-        Ok(Outcome::Finished(operation)) => operation,
-        Ok(Outcome::Running(_)) => return Err(pull_context.deadline_error()),
+    let download = async {
+        let doing = request.doing().to_owned();
+        let operation = cluster.client.send(request).await?;
+        turn.set_operation(&operation.id);
+        // The pull continues after Ctrl-C or a timeout, and the next apply finds its result.
+        match pull_context
+            .until_deadline(cluster.client.follow(&doing, &operation))
+            .await
+        {
+            Ok(ended) => ended.map(Some),
+            Err(_) => Ok(None),
+        }
+    };
+    let downloaded: Result<_, incus::Error> = download.await;
+    let operation = match downloaded {
+        Ok(Some(operation)) => operation,
+        Ok(None) => return Err(pull_context.deadline_error()),
         Err(mut cause) => {
             if let Some(credentials) = &credentials {
                 credentials.redact(&mut cause);

@@ -7,14 +7,15 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use incus::image::{Image, kernel_name};
 use tokio::time::{Duration, Instant};
 
+use super::turns::Turns;
+
 /// How long pulls from a server are suspended after it reported a rate limit.
 const RATE_LIMIT_PAUSE: Duration = Duration::from_secs(60);
 
-/// The pull lock and the image usage of this process for one cluster.
+/// The running pulls and the image usage of this process for one cluster.
 #[derive(Default)]
 pub(crate) struct Pulls {
-    /// An app holds this lock while it pulls an image, which can take a long time.
-    pub(super) pull_lock: tokio::sync::Mutex<()>,
+    pub(crate) turns: Turns,
     state: Mutex<State>,
 }
 

@@ -127,6 +127,7 @@ impl<'a> App<'a> {
                 .to_owned(),
             since: run.flatten().map(|run| time(run.since)),
             progress: (!self.record.is_destroyed()).then_some(progress),
+            ..Change::default()
         })
     }
 

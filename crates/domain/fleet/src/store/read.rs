@@ -11,6 +11,7 @@ use super::entry::{self, Entry, Kind, RevisionName};
 use super::failed_output::FailedOutput;
 use super::failed_upgrades::FailedUpgrades;
 use super::fence::FenceRecord;
+use super::first_stop::FirstStop;
 use super::history::Event;
 use super::hold::Hold;
 use super::join::JoinRecord;
@@ -19,6 +20,7 @@ use super::lookup::LookupRecord;
 use super::network_lease::LeaseMember;
 use super::notify::NotifyRecord;
 use super::private_network::NetworkRecord;
+use super::pull::PullRecord;
 use super::reboot::RebootRecord;
 use super::record::{self, END_MARK, Keys, Record};
 use super::repository::{FleetId, RepositoryRecord};
@@ -185,6 +187,10 @@ fn add_note(fleet: &mut Fleet, profile: &mut Profile<'_>) -> Option<()> {
             let (app, output) = profile.read::<FailedOutput>(fleet)?;
             fleet.apps.get_mut(&app)?.failed_output = Some(Box::new(output));
         }
+        PullRecord::PROFILE => {
+            let (app, pull) = profile.read::<PullRecord>(fleet)?;
+            fleet.apps.get_mut(&app)?.pull = Some(Box::new(pull));
+        }
         Output::PROFILE => {
             let (job, output) = profile.read::<Output>(fleet)?;
             fleet.jobs.get_mut(&job)?.output = Some(output);
@@ -218,6 +224,7 @@ fn add_note(fleet: &mut Fleet, profile: &mut Profile<'_>) -> Option<()> {
             .failed_upgrades
             .extend(profile.read::<FailedUpgrades>(fleet)),
         FenceRecord::PROFILE => fleet.fences.extend(profile.read::<FenceRecord>(fleet)),
+        FirstStop::PROFILE => fleet.first_stops.extend(profile.read::<FirstStop>(fleet)),
         JoinRecord::PROFILE => fleet.joins.extend(profile.read::<JoinRecord>(fleet)),
         LeaseMember::PROFILE => fleet
             .lease_members

@@ -16,6 +16,7 @@ mod resizes;
 mod services;
 mod situations;
 mod trials;
+mod waits;
 
 use domain_fleet::observation::{Member, MemberStatus, ObservedVolume, Probe};
 use domain_spec::app::{AppType, Volume};

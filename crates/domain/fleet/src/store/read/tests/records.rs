@@ -37,6 +37,8 @@ const LATER: &str = r#"{"profiles": [
         "{\"by\":\"root@nas\",\"since\":1,\"agents\":{\"m1\":\"a\"},\"workloads\":{\"db-g0\":\"b\"}}"}},
     {"name": "network.web.r1", "config": {"user.homelab-ops.network":
         "{\"owner\":\"a\",\"project\":\"default\",\"cidr\":\"10.200.0.0/24\",\"mtu\":1450,\"phase\":\"active\",\"leases\":{\"10.200.0.2\":{\"app\":\"db\",\"holder\":{\"place\":\"0\"}}}}"}},
+    {"name": "first-stop.stack-wiki", "config": {"user.homelab-ops.first-stop": "{\"by\":\"anna\",\"since\":1}"}},
+    {"name": "pull.web", "config": {"user.homelab-ops.pull": "{\"digest\":\"sha256:ab\",\"operation\":\"5d1e\"}"}},
     {"name": "trust-outdated", "config": {"user.homelab-ops.trust-outdated": "[\"m2\"]"}},
     {"name": "failed-output.web", "config": {"user.homelab-ops.failed-output":
         "{\"workload\":\"web-g1\",\"at\":1,\"text\":\"no such file\",\"is_truncated\":false}"}}
@@ -83,6 +85,7 @@ pub(super) fn rewrite(name: &str, keys: &Keys) -> Keys {
         FailedOutput,
         FailedUpgrades,
         FenceRecord,
+        FirstStop,
         FleetId,
         Hold,
         HolderRecord,
@@ -96,6 +99,7 @@ pub(super) fn rewrite(name: &str, keys: &Keys) -> Keys {
         NotifyRecord,
         OutdatedMembers,
         Output,
+        PullRecord,
         RebootRecord,
         RepositoryRecord,
         RolloutRecord,
@@ -196,6 +200,7 @@ fn each_damaged_record_blocks_what_could_lose_data_without_it() {
         ("holder.stack-wiki", wiki()),
         ("repository.stack-wiki", wiki()),
         ("failed-upgrades.db", wiki()),
+        ("first-stop.stack-wiki", wiki()),
         ("runs.dump", wiki()),
         (
             "update.web",
@@ -211,7 +216,7 @@ fn each_damaged_record_blocks_what_could_lose_data_without_it() {
         ),
     ];
     let reported = "backup.stack-wiki fence.m2 identity network.web restore-test.stack-wiki sync.main trust trust-outdated upload.stack-wiki";
-    let ignored = "failed-output.web history images join.m4 lead lease.m2 notify output.dump run.4f2a status.web voter.m1";
+    let ignored = "failed-output.web history images join.m4 lead lease.m2 notify output.dump pull.web run.4f2a status.web voter.m1";
     let reported = reported
         .split(' ')
         .map(|stem| (stem, Some(Blocked::Nothing)));

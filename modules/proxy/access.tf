@@ -7,36 +7,59 @@ variable "access" {
   default  = {}
   nullable = false
 
+  # A message can't read the result of its condition, so it repeats it. It has only host names, also of a sensitive `access`.
   validation {
-    condition     = try(alltrue([for host, site in var.access : length(setsubtract(keys(site), ["allow", "users", "forward_auth"])) == 0]), false)
-    error_message = "An entry of `access` has an unknown key. Expected `allow`, `users` or `forward_auth`, as in { \"nas.example.org\" = { allow = [\"lan\"] } }."
+    condition = try(alltrue([for site in var.access : length(setsubtract(keys(site), ["allow", "users", "forward_auth"])) == 0]), false)
+    error_message = try(nonsensitive(sensitive(join("\n", [
+      for host, site in var.access : "The `access` of ${host} has an unknown key. Expected `allow`, `users` or `forward_auth`, as in { allow = [\"lan\"] }."
+      if !try(length(setsubtract(keys(site), ["allow", "users", "forward_auth"])) == 0, false)
+    ]))), local.access_advice)
   }
 
   validation {
-    condition     = try(alltrue([for site in var.access : try(site.allow, null) == null ? true : length(tolist(site.allow)) > 0]), false)
-    error_message = "An `allow` in `access` is empty, or not a list of names. Write it like [\"lan\"] or [\"everyone\"]."
+    condition = try(alltrue([for site in var.access : try(site.allow, null) == null ? true : length(tolist(site.allow)) > 0]), false)
+    error_message = try(nonsensitive(sensitive(join("\n", [
+      for host, site in var.access : "The `allow` of ${host} is empty, or not a list of names. Write it like [\"lan\"] or [\"everyone\"]."
+      if !try(try(site.allow, null) == null ? true : length(tolist(site.allow)) > 0, false)
+    ]))), local.access_advice)
   }
 
   validation {
-    condition = try(alltrue([
-      for site in var.access : try(site.users, null) == null ? true : length(site.users) > 0 && alltrue([
-        for user, hash in site.users : can(regex("^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$", user)) && can(regex("^\\$2[aby]\\$[0-9]{2}\\$[./A-Za-z0-9]{53}$", hash))
-      ])
-    ]), false)
-    error_message = "`users` in `access` must map at least one user name to a bcrypt hash, and not to a password. `homelabctl exec proxy -- caddy hash-password` makes a hash."
+    condition = try(alltrue([for site in var.access : try(site.users, null) == null ? true : length(site.users) > 0 && alltrue([
+      for user, hash in site.users : can(regex(local.user_pattern, user)) && can(regex(local.hash_pattern, hash))
+    ])]), false)
+    error_message = try(nonsensitive(sensitive(join("\n", [
+      for host, site in var.access : "The `users` of ${host} must map at least one user name to a bcrypt hash, and not to a password. `homelabctl exec proxy -- caddy hash-password` makes a hash."
+      if !try(try(site.users, null) == null ? true : length(site.users) > 0 && alltrue([
+        for user, hash in site.users : can(regex(local.user_pattern, user)) && can(regex(local.hash_pattern, hash))
+      ]), false)
+    ]))), local.access_advice)
   }
 
   validation {
-    condition = try(alltrue([
-      for auth in [for site in var.access : site.forward_auth if try(site.forward_auth, null) != null] : alltrue([
-        length(setsubtract(keys(auth), ["endpoint", "uri", "copy_headers", "path"])) == 0,
-        can(regex("^[a-z0-9][a-z0-9._-]{0,252}:[1-9][0-9]{0,4}$", auth.endpoint)),
-        can(regex("^/[A-Za-z0-9._~/?=&:%-]*$", auth.uri)),
-        can(regex("^/[A-Za-z0-9._~-][A-Za-z0-9._~/-]*\\*?$", try(auth.path, "/x"))),
-        alltrue([for header in try(auth.copy_headers, []) : can(regex("^[A-Za-z][A-Za-z0-9-]*$", header))]),
-      ])
-    ]), false)
-    error_message = "A `forward_auth` in `access` is not valid. Write it like { endpoint = \"authelia:9091\", uri = \"/api/authz/forward-auth\", copy_headers = [\"Remote-User\"] }."
+    condition = try(alltrue([for site in var.access : try(site.forward_auth, null) == null ? true : alltrue([
+      for key, value in merge({ endpoint = "", uri = "" }, site.forward_auth) :
+      key == "copy_headers" ? alltrue([for one in value : can(regex(local.auth_patterns[key], one))]) : can(regex(local.auth_patterns[key], value))
+    ])]), false)
+    error_message = try(nonsensitive(sensitive(join("\n", [
+      for host, site in var.access : "The `forward_auth` of ${host} is not valid. Write it like { endpoint = \"authelia:9091\", uri = \"/api/authz/forward-auth\", copy_headers = [\"Remote-User\"] }."
+      if !try(try(site.forward_auth, null) == null ? true : alltrue([
+        for key, value in merge({ endpoint = "", uri = "" }, site.forward_auth) :
+        key == "copy_headers" ? alltrue([for one in value : can(regex(local.auth_patterns[key], one))]) : can(regex(local.auth_patterns[key], value))
+      ]), false)
+    ]))), local.access_advice)
+  }
+}
+
+locals {
+  access_advice = "`access` must map host names to their settings, as in { \"nas.example.org\" = { allow = [\"lan\"] } }."
+  user_pattern  = "^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$"
+  hash_pattern  = "^\\$2[aby]\\$[0-9]{2}\\$[./A-Za-z0-9]{53}$"
+  auth_patterns = {
+    endpoint     = "^[a-z0-9][a-z0-9._-]{0,252}:[1-9][0-9]{0,4}$"
+    uri          = "^/[A-Za-z0-9._~/?=&:%-]*$"
+    path         = "^/[A-Za-z0-9._~-][A-Za-z0-9._~/-]*\\*?$"
+    copy_headers = "^[A-Za-z][A-Za-z0-9-]*$"
   }
 }
 
@@ -91,8 +114,11 @@ locals {
   default_allow = { for host in keys(var.sites) : host => local.has_private_name[host] || local.certificates[host] != null ? ["lan"] : ["everyone"] }
   allow         = { for host, default in local.default_allow : host => try(var.access[host].allow, null) == null ? tolist(default) : tolist(var.access[host].allow) }
 
-  unknown_hosts    = setsubtract(concat(keys(var.access), keys(var.upstream_tls)), keys(var.sites))
-  unknown_networks = setsubtract(flatten(values(local.allow)), concat(keys(local.networks), ["everyone"]))
+  unknown_hosts = setsubtract(concat(keys(var.access), keys(var.upstream_tls)), keys(var.sites))
+  unknown_networks = flatten([
+    for host, allow in local.allow :
+    [for name in setsubtract(allow, concat(keys(local.networks), ["everyone"])) : "${jsonencode(name)} for ${host}"]
+  ])
 
   access = {
     for host, allow in local.allow : host => {
@@ -120,9 +146,10 @@ locals {
   public_by_default = [for host, allow in local.default_allow : host if contains(allow, "everyone") && !contains(local.hosts_with_allow, host)]
 }
 
+# A warning fails `tofu test`. So a configuration that has only inputs of release 0.3 gets none.
 check "public_sites" {
   assert {
-    condition = length(local.public_by_default) == 0
+    condition = length(local.public_by_default) == 0 || var.private_networks == null && length(var.trusted_proxies) == 0
     error_message = join("\n", concat(
       ["These sites are open to the internet, because they have no `allow`. Add it in `access`, with \"lan\" or \"everyone\":", ""],
       # A sensitive `access` would hide the message, which has only host names.

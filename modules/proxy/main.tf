@@ -104,7 +104,7 @@ resource "homelab_app" "this" {
     }
     precondition {
       condition     = length(local.unknown_networks) == 0
-      error_message = "`allow` names ${jsonencode(local.unknown_networks)}. Expected \"lan\", \"everyone\" or a key of `networks`."
+      error_message = "`allow` names ${join(" and ", local.unknown_networks)}. Expected \"lan\", \"everyone\" or a key of `networks`."
     }
     precondition {
       condition     = alltrue([for host in keys(var.upstream_tls) : lookup(local.is_https, host, true)])

@@ -297,6 +297,9 @@ resource "terraform_data" "unknown" {{}}
 
 module "proxy" {{
   source = "./modules/proxy"
+
+  trusted_proxies = ["lan"]
+
   sites  = {{ "a.home.arpa" = {endpoints}, "b.example.org" = ["b:80"] }}
   access = {{
     "a.home.arpa" = {{
@@ -324,5 +327,10 @@ module "proxy" {{
             .says_all(&["The site a.home.arpa leads to", "endpoints_by_port"])?
             .says_not("The site b.example.org")?;
     }
+    plan("[]")?.succeeded()?;
+    workspace
+        .shell("sed -i 's/allow  /alow   /; s/terraform_data.unknown.id/\"a:1\"/' main.tf; tofu plan -no-color")?
+        .failed()?
+        .says("of a.home.arpa has an unknown key")?;
     Ok(())
 }

@@ -22,7 +22,7 @@ use crate::secret::Import;
 #[derive(Args)]
 pub(crate) struct Convert {
     /// Compose files, folders of Compose projects, or the folder of a fleet repository. A file overrides the one before
-    /// it, unless it is a whole project with another `name`, or the `compose.yaml` of another folder
+    /// it, unless it is the `compose.yaml` of another folder
     #[arg(required = true, value_name = "PATH")]
     paths: Vec<PathBuf>,
     /// Write the HCL and copies of the config files into this folder, instead of printing the HCL. In a project of
@@ -38,6 +38,9 @@ pub(crate) struct Convert {
     /// Ask neither Incus nor a registry. The result then has no snapshots, and no volumes for the VOLUMEs of the images
     #[arg(long)]
     offline: bool,
+    /// In a project of `init` without a proxy, write the module `proxy` for the routes. A folder of projects always gets it
+    #[arg(long, requires = "out")]
+    proxy: bool,
     /// Also convert the services of this Compose profile; repeatable
     #[arg(long = "profile", value_name = "NAME")]
     profiles: Vec<String>,
@@ -53,6 +56,12 @@ pub(crate) struct Convert {
     /// Make this service an app, which keeps running; repeatable
     #[arg(long = "app", value_name = "SERVICE")]
     apps: Vec<String>,
+    /// Leave this absolute folder and its subfolders on the member; repeatable
+    #[arg(long = "mount", value_name = "FOLDER", value_parser = absolute_folder)]
+    mounts: Vec<String>,
+    /// Replace this absolute folder and its subfolders with volumes, also if they hold media; repeatable
+    #[arg(long = "volume", value_name = "FOLDER", value_parser = absolute_folder)]
+    volumes: Vec<String>,
 }
 
 type Outcome = Result<ExitCode, Box<dyn Error>>;
@@ -92,8 +101,16 @@ pub(crate) fn run(arguments: Convert) -> Outcome {
 
 impl Convert {
     fn has_compose_options(&self) -> bool {
-        let names = [&self.profiles, &self.skip, &self.jobs, &self.apps];
+        let names = [
+            &self.profiles,
+            &self.skip,
+            &self.jobs,
+            &self.apps,
+            &self.mounts,
+            &self.volumes,
+        ];
         self.name.is_some()
+            || self.proxy
             || !self.env_files.is_empty()
             || names.iter().any(|names| !names.is_empty())
     }
@@ -130,7 +147,10 @@ impl Convert {
             skip: self.skip.clone(),
             jobs: self.jobs.clone(),
             apps: self.apps.clone(),
+            mounts: self.mounts.clone(),
+            volumes: self.volumes.clone(),
             layout: project.map_or(Layout::Alone, |_| Layout::Shared),
+            writes_proxy: self.proxy,
             out: self.out.clone(),
             stored_secrets: import.as_ref().map(Import::names),
             ..Options::default()
@@ -145,6 +165,14 @@ fn project_name(text: &str) -> Result<String, String> {
         name => Err(format!(
             "write a short name with lower-case letters, digits and dashes, such as {name}"
         )),
+    }
+}
+
+fn absolute_folder(text: &str) -> Result<String, &'static str> {
+    if text.starts_with(['/', '$']) {
+        Ok(text.to_owned())
+    } else {
+        Err("write an absolute path of the Docker host, such as /srv/media")
     }
 }
 

@@ -13,6 +13,7 @@ use secrets::Secrets;
 
 use configuration::Configuration;
 pub(crate) use import::Import;
+pub(crate) use input::{MIN_PASSPHRASE_BYTES, PASSPHRASE_VARIABLE};
 use store::{FILE, Store};
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
@@ -196,10 +197,15 @@ fn rekey(folder: &Path) -> Result<String> {
     if file.open(&new).is_ok() {
         return Ok(format!(
             "{FILE} has this passphrase already. To change it, put the new one into {}.",
-            input::VARIABLE
+            PASSPHRASE_VARIABLE
         ));
     }
-    Store::open_with(folder, input::old_passphrase()?, input::OLD_VARIABLE)?.rekey(new)?;
+    Store::open_with(
+        folder,
+        input::old_passphrase()?,
+        input::OLD_PASSPHRASE_VARIABLE,
+    )?
+    .rekey(new)?;
     Ok(format!(
         "{FILE} has the new passphrase. An encrypted state needs it too, as the guide \"Keep the state safe\" shows.\n\
          The old one still opens the earlier commits. If someone else knows it, also change each secret."

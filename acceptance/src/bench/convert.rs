@@ -1,4 +1,4 @@
-//! Measures how `homelabctl convert` grows with the number of projects. They share a file, a network and a folder.
+//! Measures how `homelabctl convert` grows with the number of projects. They share a file, a network, a folder and a volume.
 
 use std::fs;
 use std::process::Command;
@@ -20,7 +20,7 @@ const PROJECT: &str = r#"services:
     environment: { DB_HOST: db, DB_PASSWORD: secret-NUMBER }
     ports: ["NUMBER:80"]
     networks: [default, shared]
-    volumes: ["/srv/media:/media", "./config:/config"]
+    volumes: ["/srv/media:/media", "/srv/exchange:/exchange", "./config:/config"]
     labels:
       traefik.http.routers.webNUMBER.rule: Host(`webNUMBER.example.com`)
       traefik.http.services.webNUMBER.loadbalancer.server.port: 80

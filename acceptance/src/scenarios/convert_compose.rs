@@ -2,6 +2,7 @@
 
 mod agreement;
 mod folder;
+mod joint;
 mod media;
 mod neighbours;
 mod networks;
@@ -97,6 +98,16 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         seconds: 60,
         tier: Tier::Scenarios,
         run: storage::run,
+    },
+    Scenario {
+        name: "converted_projects_share_a_volume_and_keep_their_names",
+        proves: "Two projects share a volume in one stack, and each reaches its own `db`. A later run adds a third one, \
+                 and replaces no workload. A config file that the app has edited survives an upgrade.",
+        group: "convert",
+        needs: &[Need::Images],
+        seconds: 90,
+        tier: Tier::Scenarios,
+        run: joint::run,
     },
     Scenario {
         name: "a_converted_app_keeps_its_data_and_secret_through_an_upgrade",

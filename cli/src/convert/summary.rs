@@ -111,7 +111,7 @@ fn line(first: &Diagnostic, more: usize, what: &str) -> String {
     format!("{}: {}{more}", first.location, first.message)
 }
 
-/// Returns one example of each kind of entry. What blocks the plan comes first, and then what most projects have.
+/// Returns one example of each kind of entry. What is urgent comes first, and then what most projects have.
 fn ranked(reports: &[&Report], severity: Severity) -> Vec<String> {
     let mut kinds = BTreeMap::<_, (BTreeSet<usize>, Vec<&Diagnostic>)>::new();
     for (project, report) in reports.iter().enumerate() {
@@ -123,11 +123,7 @@ fn ranked(reports: &[&Report], severity: Severity) -> Vec<String> {
     }
     let mut kinds = Vec::from_iter(kinds.into_values());
     kinds.sort_by_key(|(projects, entries)| {
-        (
-            !blocks_plan(entries[0]),
-            Reverse(projects.len()),
-            entries[0],
-        )
+        (!is_urgent(entries[0]), Reverse(projects.len()), entries[0])
     });
     let rest: usize = kinds
         .iter()
@@ -143,11 +139,17 @@ fn ranked(reports: &[&Report], severity: Severity) -> Vec<String> {
         .collect()
 }
 
-/// Whether the entry asks for a variable without a default.
-fn blocks_plan(entry: &Diagnostic) -> bool {
-    ["Export TF_VAR_", "Set the variable "]
-        .iter()
-        .any(|start| entry.message.starts_with(start))
+/// Whether the entry blocks the plan, or says that an app won't see its media or the files of another app.
+fn is_urgent(entry: &Diagnostic) -> bool {
+    let starts = ["Export TF_VAR_", "Set the variable "];
+    let parts = [
+        "to `volumes` of the stack",
+        "seems to hold media",
+        "becomes a new, empty volume",
+        "no longer shares files",
+    ];
+    starts.iter().any(|start| entry.message.starts_with(start))
+        || parts.iter().any(|part| entry.message.contains(part))
 }
 
 /// Returns the last plain words of a message outside of code. Messages begin with names, and end with the same advice.

@@ -13,14 +13,10 @@ use clap::Args;
 use super::Result;
 use super::connection::Connection;
 use crate::output::plain;
+use crate::secret::{MIN_PASSPHRASE_BYTES, PASSPHRASE_VARIABLE};
 use crate::{new_files, project};
 use modules::Module;
 use scaffold::{ENCRYPTION_FILE, Scaffold};
-
-const PASSPHRASE_VARIABLE: &str = "TF_VAR_state_key";
-
-/// The limit of OpenTofu.
-const MIN_PASSPHRASE_BYTES: usize = 16;
 
 #[derive(Args)]
 pub(crate) struct Init {

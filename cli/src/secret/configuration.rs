@@ -1,8 +1,9 @@
 //! Finds what the `.tf` files of a folder say about its secrets file.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
 use std::path::{Path, PathBuf};
+
+use convert::outline;
 
 use super::Result;
 use super::store::FILE;
@@ -22,13 +23,8 @@ pub(super) struct Configuration {
 
 impl Configuration {
     pub(super) fn read(folder: &Path) -> Result<Self> {
-        let paths = fs::read_dir(folder)?.flatten().map(|entry| entry.path());
-        let files = Vec::from_iter(paths.filter(|path| {
-            path.is_file()
-                && path
-                    .extension()
-                    .is_some_and(|end| end == "tf" || end == "tofu")
-        }));
+        let files = outline::read_folder(folder)
+            .map_err(|error| format!("the project can't be read: {error}"))?;
         if files.is_empty() && !crate::project::exists(folder) && !folder.join(FILE).exists() {
             return Err("this folder has no project. Go to the folder of your .tf files, or run `homelabctl init`".into());
         }
@@ -36,23 +32,26 @@ impl Configuration {
             folder: folder.to_owned(),
             ..Self::default()
         };
-        for path in files {
-            let name = path.file_name().unwrap_or_default().to_string_lossy();
-            let text = fs::read(&path).map_err(|error| format!("{name} can't be read: {error}"))?;
-            configuration.add(&plain(&name), &String::from_utf8_lossy(&text));
+        for (name, text) in files {
+            configuration.add(&plain(&name), &text);
         }
         Ok(configuration)
     }
 
     fn add(&mut self, file: &str, text: &str) {
+        for block in outline::blocks(text) {
+            self.has_reader |= block
+                .header()
+                .starts_with(&["ephemeral", "homelab_secrets"]);
+            self.has_passphrase |= block.header() == ["variable", "state_key"];
+        }
+        // An outline has no heredocs, and a secret may be used in one.
         for line in text
             .lines()
             .filter(|line| !line.trim_start().starts_with(['#', '/']))
         {
             let words = line.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_');
             let words = Vec::from_iter(words.filter(|word| !word.is_empty()));
-            self.has_reader |= words.starts_with(&["ephemeral", "homelab_secrets"]);
-            self.has_passphrase |= words.starts_with(&["variable", "state_key"]);
             for three in words.windows(3) {
                 if let ["local", "secrets" | "secret_versions", name] = *three {
                     self.users

@@ -18,13 +18,13 @@ impl Import {
     pub(crate) fn open(folder: &Path) -> Result<Option<Self>> {
         let names = Arc::new(store::names(folder)?);
         let is_wanted = !names.is_empty()
-            || input::exported(input::VARIABLE).is_some()
+            || input::exported(input::PASSPHRASE_VARIABLE).is_some()
             || io::stderr().is_terminal();
         if !is_wanted {
             writeln!(
                 io::stderr(),
                 "Warning: secrets become variables, because {} is unset. To get them into {FILE}, export it, delete the new .tf files, and convert again.",
-                input::VARIABLE
+                input::PASSPHRASE_VARIABLE
             )?;
         }
         Ok(is_wanted.then(|| Self {

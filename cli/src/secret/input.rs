@@ -10,11 +10,11 @@ use secrets::{MAX_VALUE_BYTES, Passphrase};
 use super::Result;
 use super::store::FILE;
 
-pub(super) const VARIABLE: &str = "TF_VAR_state_key";
-pub(super) const OLD_VARIABLE: &str = "TF_VAR_old_state_key";
+pub(crate) const PASSPHRASE_VARIABLE: &str = "TF_VAR_state_key";
+pub(super) const OLD_PASSPHRASE_VARIABLE: &str = "TF_VAR_old_state_key";
 
 /// The limit of OpenTofu for the state.
-const MIN_PASSPHRASE_BYTES: usize = 16;
+pub(crate) const MIN_PASSPHRASE_BYTES: usize = 16;
 
 pub(super) fn exported(variable: &str) -> Option<String> {
     env::var(variable).ok().filter(|text| !text.is_empty())
@@ -25,22 +25,28 @@ pub(super) fn passphrase(folder: &Path) -> Result<Passphrase> {
     if !folder.join(FILE).exists() {
         return new_passphrase();
     }
-    Ok(Passphrase::new(&exported_or_typed(VARIABLE, "Passphrase")?))
+    Ok(Passphrase::new(&exported_or_typed(
+        PASSPHRASE_VARIABLE,
+        "Passphrase",
+    )?))
 }
 
 pub(super) fn old_passphrase() -> Result<Passphrase> {
     Ok(Passphrase::new(&exported_or_typed(
-        OLD_VARIABLE,
+        OLD_PASSPHRASE_VARIABLE,
         "Old passphrase",
     )?))
 }
 
 pub(super) fn new_passphrase() -> Result<Passphrase> {
-    let text = exported_or_typed(VARIABLE, "New passphrase, the same as for the state")?;
+    let text = exported_or_typed(
+        PASSPHRASE_VARIABLE,
+        "New passphrase, the same as for the state",
+    )?;
     if text.len() < MIN_PASSPHRASE_BYTES {
-        return Err(format!("the passphrase is too short. Put at least {MIN_PASSPHRASE_BYTES} characters into {VARIABLE}").into());
+        return Err(format!("the passphrase is too short. Put at least {MIN_PASSPHRASE_BYTES} characters into {PASSPHRASE_VARIABLE}").into());
     }
-    if text != exported_or_typed(VARIABLE, "Repeat it")? {
+    if text != exported_or_typed(PASSPHRASE_VARIABLE, "Repeat it")? {
         return Err("the two passphrases differ. Try again".into());
     }
     Ok(Passphrase::new(&text))

@@ -24,7 +24,7 @@ pub(super) struct Store {
 
 impl Store {
     pub(super) fn open(folder: &Path, passphrase: Passphrase) -> Result<Self> {
-        Self::open_with(folder, passphrase, input::VARIABLE)
+        Self::open_with(folder, passphrase, input::PASSPHRASE_VARIABLE)
     }
 
     /// `variable` is where the user sets this passphrase.

@@ -10,9 +10,9 @@ mod dependencies;
 mod devices;
 mod discover;
 mod dotenv;
-mod earlier;
 mod environment;
 mod files;
+mod grouping;
 mod health;
 mod interpolate;
 mod isolation;
@@ -23,6 +23,7 @@ mod merge;
 mod naming;
 mod neighbours;
 mod network;
+mod output_folder;
 mod ports;
 mod privileges;
 mod process;
@@ -33,6 +34,7 @@ mod run;
 mod secrets;
 mod select;
 mod settings;
+mod stack;
 mod storage;
 #[cfg(test)]
 mod tests;
@@ -44,7 +46,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 pub use batch::{Batch, convert_all};
-pub use discover::{Found, Input, discover};
+pub use discover::{Input, SearchResult, discover};
 pub use naming::valid_name;
 pub use protection::Destination;
 pub(crate) use secrets::has_secret;
@@ -73,10 +75,16 @@ pub struct Options {
     pub jobs: Vec<String>,
     /// The services that become apps, whatever the converter would guess.
     pub apps: Vec<String>,
+    /// The absolute folders that stay on the member with all that is inside them, whatever the converter would guess.
+    pub mounts: Vec<String>,
+    /// The absolute folders that become volumes, whatever the converter would guess.
+    pub volumes: Vec<String>,
     /// The folder that gets the result and copies of the config files. If unset, the HCL reads the original files, by
     /// paths that start at the working folder.
     pub out: Option<PathBuf>,
     pub layout: Layout,
+    /// Whether routes bring the module `proxy` into an output folder without a proxy. Those of several projects always do.
+    pub writes_proxy: bool,
     /// The name of the result. `${COMPOSE_PROJECT_NAME}` keeps the value that it has in Docker.
     pub name: Option<String>,
     /// The names in the secrets file of the output folder. If unset, secrets become variables.
@@ -98,8 +106,8 @@ pub enum Layout {
 /// Converts a project. Fails with all errors at once.
 pub fn convert(options: &Options) -> Result<Conversion, Report> {
     let (mut options, mut cache) = (options.clone(), load::Cache::default());
-    let earlier = earlier::Earlier::read(options.out.as_deref())?;
-    if !earlier.sources.is_empty() {
+    let output = output_folder::OutputFolder::read(options.out.as_deref())?;
+    if !output.sources.is_empty() {
         options.layout = Layout::Shared;
     }
     let survey = batch::survey::Survey::of(options.clone(), &mut cache);
@@ -107,16 +115,22 @@ pub fn convert(options: &Options) -> Result<Conversion, Report> {
     let is_variant = !(options.env_files.is_empty() && options.overrides.is_empty())
         || options.environment.contains_key("COMPOSE_PROJECT_NAME");
     let has_name = options.name.is_some() || survey.has_chosen_name && is_variant;
-    if let Some(name) = earlier.sources.get(&survey.identity).filter(|_| !has_name) {
+    if let Some(name) = output.sources.get(&survey.identity).filter(|_| !has_name) {
         let message = format!(
             "The output folder has this project already, as {name}. To compare them, convert it without `--out`. For a second copy, add `--name NAME`."
         );
         return Err(Diagnostic::error(&Location::of_file(&options.file), message).into());
     }
-    let (conversion, mut reports) = run::convert(&[options], &earlier, &mut cache)?;
+    let (conversion, mut reports) =
+        run::convert(std::slice::from_ref(&options), &output, &mut cache)?;
     let mut report = reports.pop().unwrap_or_default();
     if report.has_errors() {
         return Err(report);
+    }
+    for file in &options.overrides {
+        if options.name.is_none() && discover::is_other_project(file, &options.file) {
+            report.warn(&Location::of_file(file), "The file has another `name`, but it overrides the first file, as with `docker compose -f`. For separate projects, convert their folder.");
+        }
     }
     survey.warn_of_nested(|_| false, &mut report);
     Ok(Conversion {

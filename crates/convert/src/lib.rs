@@ -4,6 +4,7 @@ pub mod compose;
 pub mod fleet;
 mod hcl;
 mod input;
+pub mod outline;
 mod report;
 mod validate;
 mod yaml;

@@ -66,6 +66,7 @@ fn declared(app: Reader<'_>) -> Declared {
         volumes: app.objects("volumes", |volume| DeclaredVolume {
             path: volume.text("path"),
             from_stack: volume.text("from_stack"),
+            subpath: volume.text("subpath"),
             read_only: volume.flag("read_only"),
             ..DeclaredVolume::default()
         }),
@@ -77,6 +78,7 @@ fn declared(app: Reader<'_>) -> Declared {
             mode: file.text("mode"),
             owner: file.text("owner"),
             reload: Given::Absent,
+            write_once: file.flag("write_once"),
         }),
         secrets: app.object("secrets_wo", |secrets| {
             secrets.map(text).into_keys().collect()

@@ -84,7 +84,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
         workspace.write(&format!("{number}.yaml"), text)?;
     }
     workspace
-        .shell("for file in *.yaml; do $CTL convert $file --out .; done; tofu fmt -check -diff; tofu init")?
+        .shell("for file in *.yaml; do $CTL convert $file --out . --proxy; done; tofu fmt -check -diff; tofu init")?
         .succeeded()?
         .says("a-broker gets it")?;
     workspace.apply_to_empty_plan()?;

@@ -1,8 +1,9 @@
 //! Chooses and renders the files of a project. It leaves out each part that the folder has already.
 
-use std::fs;
+use std::io;
 use std::path::Path;
 
+use convert::outline::{self, Block};
 use convert::quote;
 
 use super::discover::{Agent, Target};
@@ -20,30 +21,30 @@ pub(super) struct Scaffold {
 }
 
 impl Scaffold {
-    pub(super) fn add_project(&mut self, target: &Target) -> serde_json::Result<()> {
-        let hcl = existing_hcl();
-        let declared = |text: &str| {
-            hcl.contains(text)
-                .then_some("your .tf files have that part")
-        };
+    pub(super) fn add_project(&mut self, target: &Target) -> io::Result<()> {
+        let blocks = existing_blocks()?;
+        let has = |header: &[&str]| blocks.iter().any(|block| block.header().starts_with(header));
+        let declared = |is_declared: bool| is_declared.then_some("your .tf files have that part");
+        let has_backup = blocks.iter().any(|block| block.header() == ["locals"] && !block.code("backup").is_empty());
         // OpenTofu would refuse the plain state.
         let has_state = ["terraform.tfstate", "terraform.tfstate.d"]
             .iter()
             .any(|path| exists(path))
-            || hcl.contains("backend\"");
+            || has(&["backend"]);
         let plain_state = has_state.then_some(
             "the project has a state. The guide \"Keep the state safe\" shows how to encrypt it",
         );
         let no_agent = match target.agent {
             Agent::Impossible(reason) => Some(reason),
-            Agent::Needed | Agent::AfterCluster => declared("type=\"agent\""),
+            Agent::Needed | Agent::AfterCluster => declared(blocks.iter().any(|block| block.code("type") == "\"agent\"")),
         };
         let config = serde_json::to_string_pretty(&target.config)? + "\n";
         for (name, purpose, text, obstacle) in [
-            ("versions.tf", "the source of the provider", include_str!("versions.tf"), hcl.contains("required_providers{").then_some("you have `required_providers`. It needs `homelab = { source = \"homelab-ops/homelab\" }`")),
-            ("providers.tf", "the connection to Incus", &provider(&target.config), hcl.contains("provider\"homelab\"").then_some("you have a provider block. Add `strict = true` to it, and check that homelab.json names the same cluster")),
+            ("versions.tf", "the source of the provider", include_str!("versions.tf"), has(&["required_providers"]).then_some("you have `required_providers`. It needs `homelab = { source = \"homelab-ops/homelab\" }`")),
+            ("providers.tf", "the connection to Incus", &provider(&target.config), has(&["provider", "homelab"]).then_some("you have a provider block. Add `strict = true` to it, and check that homelab.json names the same cluster")),
             ("agent.tf", "the agent, with its status page on port 9440", &agent(target), no_agent),
-            (ENCRYPTION_FILE, "the encryption of the state", include_str!("encryption.tf"), declared("encryption{").or(plain_state)),
+            (ENCRYPTION_FILE, "the encryption of the state", include_str!("encryption.tf"), declared(has(&["encryption"])).or(plain_state)),
+            ("backup_settings.tf", "the backups of converted apps, which are still off", include_str!("backup_settings.tf"), declared(has_backup)),
             (".gitignore", "keeps the state and private keys out of git", include_str!("gitignore"), exists(".gitignore").then_some("it exists. Make sure that it lists .terraform/, *.tfstate* and your private keys")),
             (project::FILE, "the cluster for homelabctl in this folder", &config, None),
         ] {
@@ -73,7 +74,7 @@ impl Scaffold {
                 .lines
                 .push(format!("Skipped {name}, because {reason}.")),
             None => {
-                self.lines.push(format!("Wrote {name:16} {purpose}"));
+                self.lines.push(format!("Wrote {name:19} {purpose}"));
                 self.files.extend(files);
             }
         }
@@ -84,24 +85,12 @@ fn exists(path: &str) -> bool {
     Path::new(path).symlink_metadata().is_ok()
 }
 
-/// Returns the `.tf` files of the folder as one text, without comment lines and white space.
-fn existing_hcl() -> String {
-    let paths = fs::read_dir(".")
-        .into_iter()
-        .flatten()
-        .flatten()
-        .map(|entry| entry.path());
-    let texts = paths
-        .filter(|path| {
-            path.extension()
-                .is_some_and(|end| end == "tf" || end == "tofu")
-        })
-        .filter_map(|path| fs::read_to_string(path).ok());
-    let all = Vec::from_iter(texts).join("\n");
-    let code = all
-        .lines()
-        .filter(|line| !line.trim_start().starts_with(['#', '/']));
-    code.flat_map(str::split_whitespace).collect()
+/// Returns the blocks of the folder's files, and those inside `terraform`.
+fn existing_blocks() -> io::Result<Vec<Block>> {
+    let files = outline::read_folder(Path::new("."))?;
+    let blocks = files.values().flat_map(|text| outline::blocks(text));
+    let open = |block: Block| if block.header() == ["terraform"] { block.blocks() } else { vec![block] };
+    Ok(blocks.flat_map(open).collect())
 }
 
 fn provider(config: &ClusterConfig) -> String {

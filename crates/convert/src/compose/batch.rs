@@ -6,9 +6,9 @@ use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 
 use super::app::host_label;
-use super::discover::Found;
-use super::earlier::Earlier;
+use super::discover::SearchResult;
 use super::load::Cache;
+use super::output_folder::OutputFolder;
 use super::{Layout, Options, naming, run};
 use crate::report::{Location, Report};
 use crate::{Conversion, hcl};
@@ -29,14 +29,15 @@ pub struct Batch {
 }
 
 /// Converts the projects that the output folder lacks. `options` apply to each of them, but for its files and its name.
-pub fn convert_all(found: Found, options: &Options) -> Result<Batch, Report> {
-    let earlier = Earlier::read(options.out.as_deref())?;
+pub fn convert_all(found: SearchResult, options: &Options) -> Result<Batch, Report> {
+    let output = OutputFolder::read(options.out.as_deref())?;
     let (mut report, mut cache) = (found.report, Cache::default());
     let mut surveys = Vec::from_iter(found.candidates.into_iter().map(|candidate| {
         let mut own = Options {
             file: candidate.file,
             overrides: candidate.overrides,
             name: None,
+            writes_proxy: true,
             layout: Layout::Shared,
             ..options.clone()
         };
@@ -45,7 +46,7 @@ pub fn convert_all(found: Found, options: &Options) -> Result<Batch, Report> {
         Survey::of(own, &mut cache)
     }));
     survey::keep_projects(&mut surveys, &found.variants, &mut report);
-    separate_names(&mut surveys, &earlier, &mut report);
+    separate_names(&mut surveys, &output, &mut report);
     let out = Location::of_file(options.out.as_deref().unwrap_or(Path::new(".")));
     divide_flags(&mut surveys, options, &out, &mut report);
     if report.has_errors() {
@@ -53,13 +54,13 @@ pub fn convert_all(found: Found, options: &Options) -> Result<Batch, Report> {
     }
     let (old, new): (Vec<_>, Vec<_>) = surveys
         .into_iter()
-        .partition(|survey| earlier.sources.contains_key(&survey.identity));
+        .partition(|survey| output.sources.contains_key(&survey.identity));
     let projects = Vec::from_iter(new.into_iter().map(|survey| survey.options));
-    let (mut conversion, reports) = run::convert(&projects, &earlier, &mut cache)?;
+    let (mut conversion, reports) = run::convert(&projects, &output, &mut cache)?;
     let versions = hcl::versions();
     if options.layout == Layout::Alone
         && !conversion.files.is_empty()
-        && !earlier.files.contains(&versions.name)
+        && !output.existing.has_file(&versions.name)
     {
         conversion.files.insert(0, versions);
         report.todo(&out, "Run `homelabctl init` in the folder of the HCL. It adds the provider block, and the agent, which restarts apps.");
@@ -77,15 +78,15 @@ pub fn convert_all(found: Found, options: &Options) -> Result<Batch, Report> {
 }
 
 /// Puts a folder's name before the name of a project if another project has it, or else a number after it.
-fn separate_names(surveys: &mut [Survey], earlier: &Earlier, report: &mut Report) {
+fn separate_names(surveys: &mut [Survey], output: &OutputFolder, report: &mut Report) {
     // An earlier project that this run doesn't find may have moved. Its name stays an error, or its apps would run twice.
     let old = surveys
         .iter()
-        .filter_map(|survey| earlier.sources.get(&survey.identity));
+        .filter_map(|survey| output.sources.get(&survey.identity));
     let mut taken: HashSet<String> = old.cloned().collect();
     let mut losers = Vec::new();
     for survey in surveys {
-        if let Some(name) = earlier.sources.get(&survey.identity) {
+        if let Some(name) = output.sources.get(&survey.identity) {
             survey.name.clone_from(name);
         } else if !survey.name.is_empty() && !taken.insert(survey.name.clone()) {
             losers.push(survey);

@@ -7,9 +7,10 @@ use std::time::Duration;
 use domain_spec::value::duration;
 
 use super::dotenv::Pair;
+use super::grouping::JointStack;
 use super::interpolate::Scope;
 use super::load::Cache;
-use super::neighbours::{Neighbours, Shared};
+use super::neighbours::{Exports, Neighbours};
 use super::text::Text;
 use super::variables::Variables;
 use super::{Options, Result};
@@ -37,12 +38,12 @@ pub(super) struct Context<'a> {
     pub(super) copies: BTreeMap<PathBuf, Vec<u8>>,
     /// The name of the project, if the result shares its folder with other HCL.
     pub(super) namespace: Option<String>,
-    /// The name of the project, and of its stack.
+    /// The name of the project.
     pub(super) project: String,
     /// The name of the project in Docker, with which its networks and volumes begin there.
     pub(super) compose_name: String,
     pub(super) neighbours: &'a Neighbours,
-    pub(super) shared: Shared,
+    pub(super) exports: Exports,
     expansion: usize,
 }
 
@@ -72,7 +73,7 @@ impl<'a> Context<'a> {
             project: String::new(),
             compose_name: String::new(),
             neighbours,
-            shared: Shared::default(),
+            exports: Exports::default(),
             expansion: 0,
         };
         for path in &options.env_files {
@@ -90,6 +91,16 @@ impl<'a> Context<'a> {
             Some(namespace) => format!("{}_{name}", crate::hcl::identifier(namespace)),
             None => name.to_owned(),
         }
+    }
+
+    /// Returns the stack that the project shares with others.
+    pub(super) fn joint_stack(&self) -> Option<&'a JointStack> {
+        self.neighbours.grouping.stack(&self.project)
+    }
+
+    pub(super) fn stack_name(&self) -> &str {
+        self.joint_stack()
+            .map_or(&self.project, |joint| &joint.name)
     }
 
     /// Counts bytes against [`MAX_EXPANSION`].

@@ -19,14 +19,14 @@ const MAX_DEPTH: usize = 8;
 pub enum Input {
     /// One project, by its main file and its override files.
     Project(PathBuf, Vec<PathBuf>),
-    Projects(Found),
+    Projects(SearchResult),
     /// A fleet repository.
     Fleet(PathBuf),
 }
 
 /// The files that may be projects.
 #[derive(Debug, Clone, Default)]
-pub struct Found {
+pub struct SearchResult {
     pub(super) candidates: Vec<Candidate>,
     /// The files that look like variants of a project in their folder.
     pub(super) variants: Vec<PathBuf>,
@@ -43,7 +43,7 @@ pub(super) struct Candidate {
 
 /// Reads the paths. With `is_one_project`, each further file changes the first one, whatever it looks like.
 pub fn discover(paths: &[PathBuf], is_one_project: bool) -> Result<Input, Report> {
-    let mut found = Found::default();
+    let mut found = SearchResult::default();
     let (mut has_searched, mut takes_override) = (false, false);
     for path in paths {
         let file = if path.is_dir() {
@@ -64,7 +64,11 @@ pub fn discover(paths: &[PathBuf], is_one_project: bool) -> Result<Input, Report
             .last_mut()
             .filter(|_| takes_override && !path.is_dir())
         {
-            Some(last) if is_one_project || !is_other_project(&file, &last.file) => {
+            Some(last)
+                if is_one_project
+                    || !is_in_other_folder(&file, &last.file)
+                    || !is_other_project(&file, &last.file) =>
+            {
                 last.overrides.push(file)
             }
             _ => found.add(file)?,
@@ -89,7 +93,7 @@ pub fn discover(paths: &[PathBuf], is_one_project: bool) -> Result<Input, Report
     }
 }
 
-impl Found {
+impl SearchResult {
     fn add(&mut self, file: PathBuf) -> Result<()> {
         if self.candidates.len() == MAX_PROJECTS {
             return Err(excess(&file, &format!("{MAX_PROJECTS} Compose files")));
@@ -232,14 +236,14 @@ fn is_compose_file(path: &Path) -> bool {
 }
 
 /// Whether `file` is a project of its own, and no override file of `main`.
-fn is_other_project(file: &Path, main: &Path) -> bool {
+pub(super) fn is_other_project(file: &Path, main: &Path) -> bool {
     // A pipe can be read only once.
     let read = |path: &Path| {
         path.is_file()
             .then(|| yaml::read(path).ok()?.into_iter().next())
             .flatten()
     };
-    let is_elsewhere = has_default_name(file) && identity(file).parent() != identity(main).parent();
+    let is_elsewhere = is_in_other_folder(file, main);
     let Some(document) = read(file).filter(|_| !is_override(file)) else {
         return is_elsewhere;
     };
@@ -247,6 +251,11 @@ fn is_other_project(file: &Path, main: &Path) -> bool {
         && (services(&document).next().is_some() || document.get("include").is_some());
     let has_other_name = || Some(text_of(&document, "name")? != text_of(&read(main)?, "name")?);
     is_whole && has_other_name().unwrap_or(is_elsewhere)
+}
+
+/// Whether `file` is the `compose.yaml` of another folder than that of `main`.
+fn is_in_other_folder(file: &Path, main: &Path) -> bool {
+    has_default_name(file) && identity(file).parent() != identity(main).parent()
 }
 
 fn text_of<'n>(document: &'n Node, key: &str) -> Option<&'n str> {

@@ -5,16 +5,13 @@ use super::context::Context;
 use super::variables::VariableKind;
 use crate::hcl::{Expr, Object};
 
-/// Returns the value of the stack's `isolated`; `None` if an app has a network card on the LAN.
+/// Returns the variables that the stack's `isolated` needs; `None` if an address is no variable.
 ///
 /// A `service` of an isolated stack needs an address. So each app with one gets a variable, and the stack is isolated
 /// once all of them are set.
-pub(super) fn convert(apps: &mut [App<'_>], context: &mut Context<'_>) -> Option<Expr> {
+pub(super) fn convert(apps: &mut [App<'_>], context: &mut Context<'_>) -> Option<Vec<String>> {
     let is_in_stack = |app: &App<'_>| app.body.get("stack").is_some();
-    if apps.iter().any(|app| is_in_stack(app) && has_own_card(app)) {
-        return None;
-    }
-    let mut conditions = Vec::new();
+    let mut addresses = Vec::new();
     for app in apps.iter_mut().filter(|app| is_in_stack(app)) {
         let address = match app.body.get("service").map(|one| &one.value) {
             None => continue,
@@ -28,13 +25,9 @@ pub(super) fn convert(apps: &mut [App<'_>], context: &mut Context<'_>) -> Option
         let Expr::Code(address) = address.unwrap_or_else(|| add_address(app, context)) else {
             return None;
         };
-        conditions.push(format!("{address} != null"));
+        addresses.push(address);
     }
-    Some(if conditions.is_empty() {
-        Expr::Bool(true)
-    } else {
-        Expr::Code(conditions.join(" && "))
-    })
+    Some(addresses)
 }
 
 /// Whether only the services on its networks reach this one. It needs a stack even alone, because only a stack is isolated.
@@ -42,9 +35,22 @@ pub(super) fn is_internal(app: &App<'_>) -> bool {
     !app.is_job() && app.node.get("networks").is_some() && app.node.get("ports").is_none()
 }
 
+/// Gives each `service` a variable for its address, which the app then keeps in a move.
+pub(super) fn offer_addresses(apps: &mut [App<'_>], context: &mut Context<'_>) {
+    for app in apps {
+        if app
+            .body
+            .get_object("service")
+            .is_some_and(|service| service.get("address").is_none())
+        {
+            add_address(app, context);
+        }
+    }
+}
+
 pub(super) fn add_address(app: &mut App<'_>, context: &mut Context<'_>) -> Expr {
     let description = format!(
-        "With a free IPv4 address of your LAN for {}, its stack can be isolated. Without one, it uses the address of its member.",
+        "With a free IPv4 address of your LAN, {} keeps its address in a move. An isolated stack needs that. Without one, it uses the address of its member.",
         app.name
     );
     let address = context.variables.ask(
@@ -56,7 +62,7 @@ pub(super) fn add_address(app: &mut App<'_>, context: &mut Context<'_>) -> Expr 
     address
 }
 
-fn has_own_card(app: &App<'_>) -> bool {
+pub(super) fn has_own_card(app: &App<'_>) -> bool {
     if app.body.get("lan").is_some() {
         return true;
     }

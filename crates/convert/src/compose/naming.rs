@@ -5,7 +5,7 @@ use std::path::Path;
 use super::app::host_label;
 use super::context::Context;
 use super::load::identity;
-use super::{Result, earlier};
+use super::{Result, output_folder};
 use crate::report::Location;
 use crate::yaml::Node;
 
@@ -85,8 +85,8 @@ pub(super) fn name_project(declared: Option<&Node>, context: &mut Context<'_>) -
 /// Whether release 0.3 may have converted this project under `name`. Under a better name, its apps would run twice.
 fn has_older_result(name: &str, context: &Context<'_>) -> bool {
     context.options.out.as_ref().is_some_and(|out| {
-        earlier::read_text(&out.join(valid_name(name) + ".tf"))
-            .is_ok_and(|text| !text.contains(earlier::MARK))
+        crate::outline::read_file(&out.join(valid_name(name) + ".tf"))
+            .is_ok_and(|text| !text.contains(output_folder::MARK))
     })
 }
 

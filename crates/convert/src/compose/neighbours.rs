@@ -4,6 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
+use super::grouping::{Grouping, Needs};
+use super::stack::Stack;
 use crate::hcl::Block;
 
 /// Something that a project uses. The project's file keeps it for later runs, so it must have no secret.
@@ -68,18 +70,24 @@ pub(super) struct Neighbours {
     pub(super) before: Index,
     /// Of the projects with errors. A later run may add them, but no HCL may refer to them.
     pub(super) failed: Index,
-    /// The private networks and the proxy of the output folder.
-    pub(super) networks: std::cell::OnceCell<super::network::Existing>,
+    pub(super) grouping: Grouping,
+    /// The stacks, the private networks and the proxy of the output folder.
+    pub(super) existing: super::network::Existing,
 }
 
 /// What one project gives to the others.
 #[derive(Debug, Default)]
-pub(super) struct Shared {
+pub(super) struct Exports {
     pub(super) facts: BTreeSet<Fact>,
     pub(super) files: BTreeMap<String, Vec<Block>>,
+    /// The absolute paths in `facts` that the Compose file has as relative ones.
+    pub(super) relative_places: BTreeSet<String>,
+    pub(super) needs: Needs,
+    /// Its part of a new stack of several projects.
+    pub(super) stack: Option<Stack>,
 }
 
-impl Shared {
+impl Exports {
     pub(super) fn publish(&mut self, kind: &str, key: &str, value: &str) {
         self.facts.insert(Fact {
             kind: kind.to_owned(),

@@ -10,8 +10,8 @@ mod sidecar;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(super) use existing::{Existing, Proxy};
-pub(super) use names::avoid_taken;
+pub(super) use existing::{Existing, ExistingStack, Proxy};
+pub(super) use names::{avoid_taken, names_on};
 pub(super) use private::{PROXY, PrivateNetworks};
 
 use super::Result;
@@ -38,6 +38,7 @@ pub(super) fn convert(
     declared: Option<&Node>,
     context: &mut Context<'_>,
 ) -> Topology {
+    context.exports.needs.apps = apps.iter().map(|app| app.name.clone()).collect();
     let networks = declaration::read(declared, context);
     let memberships = Vec::from_iter(apps.iter_mut().map(|app| Membership::read(app, context)));
     lan::convert(apps, &memberships, &networks, stack.is_some(), context);

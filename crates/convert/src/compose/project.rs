@@ -2,12 +2,13 @@
 
 use super::app::{App, host_label};
 use super::context::Context;
+use super::stack::{self, Stack};
 use super::variables::VariableKind;
 use super::{
     Layout, Result, dependencies, devices, health, isolation, jobs, limits, network, ports,
     privileges, process, protection, routes, select, settings, storage,
 };
-use crate::hcl::{Block, Expr, Names, Object, identifier};
+use crate::hcl::{Block, Expr, Names, identifier};
 use crate::report::Location;
 use crate::yaml::{Fields, Node};
 
@@ -39,14 +40,7 @@ pub(super) fn convert(document: &Node, context: &mut Context<'_>) -> Result<Vec<
     // The secrets come first, so that all later steps know which variables are secret.
     let shares = storage::Shares::read(document.get("volumes"), context);
     let known_secrets = process::convert(&mut apps, context);
-    let volumes = storage::convert(
-        &mut apps,
-        &name,
-        &mut fields,
-        &shares,
-        &known_secrets,
-        context,
-    );
+    let volumes = storage::convert(&mut apps, &mut fields, &shares, &known_secrets, context);
     let mut routes = routes::Routes::default();
     for app in &mut apps {
         settings::convert(app, context);
@@ -60,7 +54,7 @@ pub(super) fn convert(document: &Node, context: &mut Context<'_>) -> Result<Vec<
         || !volumes.is_empty()
         || !routes.is_empty()
         || apps.iter().any(isolation::is_internal);
-    let stack = has_stack.then(|| format!("homelab_stack.{}", identifier(&name)));
+    let stack = has_stack.then(|| stack::address(context));
     let mut topology = network::convert(
         &mut apps,
         stack.as_deref(),
@@ -69,37 +63,45 @@ pub(super) fn convert(document: &Node, context: &mut Context<'_>) -> Result<Vec<
     );
     ports::convert(&mut apps, context);
     routes.connect(&mut apps, &mut topology, context);
+    if context.options.layout == Layout::Shared {
+        isolation::offer_addresses(&mut apps, context);
+    }
     dependencies::convert(&mut apps, &topology.owners, &selection.absent, context);
     health::add_defaults(&mut apps, context);
     fields.finish(&mut context.report);
 
     let mut blocks = Vec::new();
-    let member = member(&apps, context);
-    let wants_snapshots = protection::wants_snapshots(&apps, context);
+    storage::report_first_start(&apps, context);
+    let mut protection = protection::attributes(&apps, context);
+    // A restricted route leads to the workload's address on the bridge.
+    context.exports.needs.prevents_isolation =
+        routes.has_restricted() || apps.iter().any(isolation::has_own_card);
     if has_stack {
-        // A restricted route leads to the workload's address on the bridge.
-        let isolated = (!routes.has_restricted()).then(|| isolation::convert(&mut apps, context));
-        blocks.push(stack_block(
-            &name,
-            member.clone(),
+        blocks.extend(convert_stack(
+            &mut apps,
             volumes,
-            isolated.flatten(),
+            std::mem::take(&mut protection),
+            context,
         ));
     }
     for (position, mut app) in apps.into_iter().enumerate() {
-        let needs_placement = app.member_setting.is_some() && app.body.get("stack").is_none();
-        if let Some(member) = member.clone().filter(|_| needs_placement) {
-            app.body.child("placement").set("member", member);
+        if let Some(location) = app
+            .member_setting
+            .as_ref()
+            .filter(|_| app.body.get("stack").is_none())
+        {
+            app.body
+                .child("placement")
+                .set("member", member(location, context));
         }
         let has_clients = topology.owners.values().any(|owner| *owner == position);
         let hint = stateless_hint(&app).filter(|_| !has_clients);
         let mut block = app.finish(context);
         block.comments.extend(hint.map(str::to_owned));
+        for (key, value) in &protection {
+            block.body.set(key, value.clone());
+        }
         blocks.push(block);
-    }
-    // The first block is the stack, or else the only app.
-    if let Some(owner) = blocks.first_mut().filter(|_| wants_snapshots) {
-        owner.body.set("snapshot_before_upgrade", true);
     }
     blocks.extend(
         stack
@@ -139,40 +141,44 @@ fn name_apps<'a>(
     services.iter().filter_map(app).collect()
 }
 
-/// Returns a variable for the member, if an app uses a folder, a device or an address of the Docker host.
-fn member(apps: &[App<'_>], context: &mut Context<'_>) -> Option<Expr> {
-    let location = apps.iter().find_map(|app| app.member_setting.as_ref())?;
-    let description = "In a cluster, it must name the member that has the folders, devices and addresses that the apps use.";
-    Some(context.variables.ask(
-        "member",
-        VariableKind::Optional(description.to_owned(), Expr::code("null")),
-        location,
-    ))
+/// Returns a variable for the member, for an app that uses a folder, a device or an address of the Docker host.
+fn member(location: &Location, context: &mut Context<'_>) -> Expr {
+    let kind = VariableKind::Optional(stack::MEMBER.to_owned(), Expr::code("null"));
+    context.variables.ask("member", kind, location)
 }
 
-fn stack_block(name: &str, member: Option<Expr>, volumes: Object, isolated: Option<Expr>) -> Block {
-    let mut body = Object::default().with("name", name);
-    if let Some(member) = member {
-        body.set("member", member);
-    }
-    let others = match &isolated {
-        Some(Expr::Bool(_)) => "Other apps need a private network for that.",
-        Some(_) => {
-            "Until you set the variables that `isolated` names, other instances and the LAN can reach them too."
-        }
-        None => "Unlike in Compose, other instances on that member can reach them too.",
+/// Returns the stack's resource, unless other projects share it.
+fn convert_stack(
+    apps: &mut [App<'_>],
+    volumes: Vec<String>,
+    protection: Vec<(&'static str, Expr)>,
+    context: &mut Context<'_>,
+) -> Option<Block> {
+    let joint = context.joint_stack();
+    let member_setting = apps.iter().find_map(|app| app.member_setting.clone());
+    let member = member_setting
+        .as_ref()
+        .filter(|_| joint.is_none())
+        .map(|location| member(location, context));
+    let is_open = context.exports.needs.prevents_isolation
+        || joint.is_some_and(|joint| joint.opened_by.is_some());
+    let stack = Stack {
+        name: context.stack_name().to_owned(),
+        projects: vec![context.project.clone()],
+        member_setting,
+        addresses: if is_open {
+            None
+        } else {
+            isolation::convert(apps, context)
+        },
+        volumes,
+        protection,
     };
-    if let Some(isolated) = isolated {
-        body.set("isolated", isolated);
-    }
-    if !volumes.is_empty() {
-        body.set("volumes", volumes);
-    }
-    let mut block = Block::new("resource", &["homelab_stack", &identifier(name)], body);
-    block.comments.push(format!(
-        "The apps run on one member and reach each other by name. {others}"
-    ));
-    block
+    let Some(joint) = joint else {
+        return Some(stack.into_block(member));
+    };
+    stack.join(joint, context);
+    None
 }
 
 fn stateless_hint(app: &App<'_>) -> Option<&'static str> {

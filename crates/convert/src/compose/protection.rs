@@ -7,6 +7,7 @@ use domain_spec::image::ImageConfig;
 
 use super::app::{App, host_label};
 use super::context::Context;
+use super::network::Existing;
 use crate::hcl::{Expr, Object};
 use crate::report::Location;
 
@@ -56,11 +57,20 @@ pub(super) fn add_image_volumes(app: &mut App<'_>, context: &mut Context<'_>) {
     }
 }
 
-/// Whether the app, or the stack of these apps, takes a snapshot before each upgrade.
-pub(super) fn wants_snapshots(apps: &[App<'_>], context: &mut Context<'_>) -> bool {
+/// Returns the attributes for snapshots and backups of the app, or of the stack of these apps.
+pub(super) fn attributes(apps: &[App<'_>], context: &mut Context<'_>) -> Vec<(&'static str, Expr)> {
     if apps.iter().all(|app| app.body.get("volumes").is_none()) {
-        return false;
+        return Vec::new();
     }
+    let snapshots =
+        wants_snapshots(context).then_some(("snapshot_before_upgrade", Expr::Bool(true)));
+    let backup = Existing::of(context)
+        .has_backup_local
+        .then(|| ("backup", Expr::code("local.backup")));
+    snapshots.into_iter().chain(backup).collect()
+}
+
+fn wants_snapshots(context: &mut Context<'_>) -> bool {
     let advice = match context.options.destination.has_cheap_snapshots {
         Some(true) => return true,
         Some(false) => {

@@ -5,14 +5,16 @@ use std::fs;
 use std::path::Path;
 
 use super::context::Context;
-use super::earlier::{self, Earlier};
+use super::grouping::{Grouping, Project};
 use super::load::{self, Cache};
-use super::neighbours::{Index, Neighbours, Shared};
-use super::{Layout, Options, project};
+use super::neighbours::{Exports, Index, Neighbours};
+use super::output_folder::{self, OutputFolder};
+use super::stack::Stack;
+use super::{Layout, Options, project, storage};
 use crate::report::{Diagnostic, Location, Report};
 use crate::{Conversion, FileCopy, TfFile, hcl};
 
-/// Two or three passes are usual.
+/// Two to four passes are usual.
 const MAX_PASSES: usize = 10;
 
 /// From this pass on, a project that fails stays out. Otherwise two projects could push each other out in turns.
@@ -24,28 +26,29 @@ struct Attempt {
     name: String,
     /// Its report may have errors.
     conversion: Conversion,
-    shared: Shared,
+    exports: Exports,
 }
 
 /// Returns the files of all projects without errors, and the report of each project.
 pub(super) fn convert(
     projects: &[Options],
-    earlier: &Earlier,
+    output: &OutputFolder,
     cache: &mut Cache,
 ) -> Result<(Conversion, Vec<Report>), Report> {
     let mut neighbours = Neighbours {
-        all: earlier.facts.clone(),
+        all: output.facts.clone(),
+        existing: output.existing.clone(),
         ..Neighbours::default()
     };
     let mut attempts = Vec::from_iter(projects.iter().map(|_| Attempt::default()));
     for pass in 1..=MAX_PASSES {
-        neighbours.before = earlier.facts.clone();
-        let (mut failed, mut declarations) = (Index::default(), earlier.declarations.clone());
+        neighbours.before = output.facts.clone();
+        let (mut failed, mut declarations) = (Index::default(), output.declarations.clone());
         for (options, attempt) in projects.iter().zip(&mut attempts) {
             if pass <= FINAL_ERRORS || !attempt.conversion.report.has_errors() {
                 *attempt = convert_project(options, &neighbours, cache);
                 if options.layout == Layout::Shared {
-                    claim_names(&mut attempt.conversion, options, earlier, &mut declarations);
+                    claim_names(&mut attempt.conversion, options, output, &mut declarations);
                 }
             }
             let index = if attempt.conversion.report.has_errors() {
@@ -53,20 +56,47 @@ pub(super) fn convert(
             } else {
                 &mut neighbours.before
             };
-            for fact in &attempt.shared.facts {
+            for fact in &attempt.exports.facts {
                 index.add(&attempt.name, fact, false);
             }
         }
-        if neighbours.all == neighbours.before && neighbours.failed == failed {
-            return Ok(collect(attempts, earlier));
+        let grouping = group(&attempts, output, &neighbours);
+        if neighbours.all == neighbours.before
+            && neighbours.failed == failed
+            && neighbours.grouping == grouping
+        {
+            // A project with errors may not have got as far as its mounts.
+            if let Some(options) = projects.first()
+                && attempts
+                    .iter()
+                    .any(|one| !one.conversion.report.has_errors())
+            {
+                storage::check_flags(options, &neighbours)?;
+            }
+            return Ok(collect(attempts, output));
         }
         neighbours.all = std::mem::take(&mut neighbours.before);
         neighbours.failed = failed;
+        neighbours.grouping = grouping;
     }
     let first = projects.first().map_or(Path::new("."), |first| &first.file);
     let message =
         "The converter can't settle what the projects share. Convert fewer of them at once.";
     Err(Diagnostic::error(&Location::of_file(first), message).into())
+}
+
+fn group(attempts: &[Attempt], output: &OutputFolder, neighbours: &Neighbours) -> Grouping {
+    let projects = Vec::from_iter(attempts.iter().map(|attempt| Project {
+        name: &attempt.name,
+        needs: &attempt.exports.needs,
+        has_errors: attempt.conversion.report.has_errors(),
+    }));
+    Grouping::new(
+        &projects,
+        &output.facts,
+        &neighbours.before,
+        &neighbours.existing,
+    )
 }
 
 fn convert_project(options: &Options, neighbours: &Neighbours, cache: &mut Cache) -> Attempt {
@@ -92,7 +122,7 @@ fn convert_project(options: &Options, neighbours: &Neighbours, cache: &mut Cache
             let blocks = Vec::from_iter(variables.into_iter().chain(blocks));
             let mut file = hcl::file(&format!("{name}.tf"), &blocks);
             let out = options.out.as_deref().unwrap_or(Path::new("."));
-            file.text += &earlier::comments(name, &options.file, out, &context.shared.facts);
+            file.text += &output_folder::comments(name, &options.file, out, &context.exports);
             vec![file]
         }
         None => {
@@ -117,7 +147,7 @@ fn convert_project(options: &Options, neighbours: &Neighbours, cache: &mut Cache
             images: context.images,
             report,
         },
-        shared: context.shared,
+        exports: context.exports,
     }
 }
 
@@ -125,7 +155,7 @@ fn convert_project(options: &Options, neighbours: &Neighbours, cache: &mut Cache
 fn claim_names(
     conversion: &mut Conversion,
     options: &Options,
-    earlier: &Earlier,
+    output: &OutputFolder,
     taken: &mut HashMap<String, String>,
 ) {
     const RENAME: &str = "convert it alone with `--name NAME`";
@@ -133,7 +163,7 @@ fn claim_names(
         return;
     };
     let (location, report) = (Location::of_file(&options.file), &mut conversion.report);
-    if earlier.files.contains(name) {
+    if output.existing.has_file(name) {
         return report.error(&location, format!(
             "The output folder has {name} already, and the converter changes no file. If this is another project, {RENAME}."
         ));
@@ -145,7 +175,7 @@ fn claim_names(
             format!("The name {name} is reserved. To rename the project, {RENAME}."),
         );
     }
-    let mut declared = earlier::declarations(text);
+    let mut declared = output_folder::declarations(text);
     declared.extend(
         conversion
             .secrets
@@ -179,11 +209,14 @@ fn claim_names(
     }
 }
 
-fn collect(attempts: Vec<Attempt>, earlier: &Earlier) -> (Conversion, Vec<Report>) {
+fn collect(attempts: Vec<Attempt>, output: &OutputFolder) -> (Conversion, Vec<Report>) {
     let (mut all, mut reports, mut shared_files) =
         (Conversion::default(), Vec::new(), BTreeMap::new());
+    let mut stacks = BTreeMap::<String, Vec<Stack>>::new();
     for Attempt {
-        conversion, shared, ..
+        conversion,
+        exports,
+        ..
     } in attempts
     {
         if !conversion.report.has_errors() {
@@ -191,24 +224,31 @@ fn collect(attempts: Vec<Attempt>, earlier: &Earlier) -> (Conversion, Vec<Report
             all.secrets.extend(conversion.secrets);
             all.images.extend(conversion.images);
             all.copies.extend(conversion.copies);
-            for (name, blocks) in shared.files {
+            if let Some(part) = exports.stack {
+                stacks.entry(part.name.clone()).or_default().push(part);
+            }
+            for (name, blocks) in exports.files {
                 shared_files.entry(name).or_insert(blocks);
             }
         }
         reports.push(conversion.report);
     }
+    let stacks = stacks
+        .into_values()
+        .filter_map(|parts| parts.into_iter().reduce(Stack::merge));
+    all.files.extend(stacks.map(Stack::into_file));
     // The user may have moved the blocks of a shared file into another one.
     let is_new = |file: &TfFile| {
-        let is_declared = |what: &String| earlier.declarations.contains_key(what);
-        let declared = earlier::declarations(&file.text);
-        !earlier.files.contains(&file.name)
+        let is_declared = |what: &String| output.declarations.contains_key(what);
+        let declared = output_folder::declarations(&file.text);
+        !output.existing.has_file(&file.name)
             && (declared.is_empty() || !declared.iter().all(is_declared))
     };
     for (name, blocks) in shared_files {
         let file = hcl::file(&name, &blocks);
         if is_new(&file) {
             all.files.push(file);
-        } else if earlier
+        } else if output
             .generated
             .get(&name)
             .is_some_and(|old| *old != file.text)

@@ -1,61 +1,48 @@
 //! Converts `volumes`, `secrets` and `configs` to volumes, mounts and files.
 
+mod claims;
 mod classify;
 mod content;
+mod flags;
 mod folders;
 mod losses;
 mod member;
+mod old_data;
 mod parse;
 mod places;
 mod projects;
 mod shares;
 mod sharing;
+mod volumes;
 
-use std::collections::HashMap;
-
-use domain_spec::app::volume_name;
-use domain_spec::stack;
-
-use super::app::{App, host_label};
+use super::app::App;
 use super::context::{Context, last_wins};
 use super::files::{self, Declarations};
 use super::secrets::KnownSecrets;
 use super::variables::VariableKind;
 use super::{Result, devices};
-use crate::hcl::{Expr, Names, Object};
-use crate::report::Location;
+use crate::hcl::Expr;
 use crate::yaml::Fields;
+pub(super) use classify::FOLDER;
 use classify::{Purpose, classify};
 use content::Content;
+pub(super) use flags::check_flags;
+pub(super) use old_data::report_first_start;
 use parse::Mount;
+pub(super) use places::{normalize, parents};
+pub(super) use projects::is_kept_on_member;
 pub(super) use shares::Shares;
-
-/// The volumes of a project.
-#[derive(Default)]
-struct Volumes<'a> {
-    project: &'a str,
-    /// How many mounts each source has.
-    users: HashMap<String, usize>,
-    /// The attribute `volumes` of the stack, and the name that each source has there.
-    shared: Object,
-    shared_names: HashMap<String, String>,
-    names: Names,
-}
+use volumes::Volumes;
 
 /// Returns the volumes of the stack. `top` has the top-level keys.
 pub(super) fn convert(
     apps: &mut [App<'_>],
-    project: &str,
     top: &mut Fields<'_>,
     shares: &Shares,
     known: &KnownSecrets,
     context: &mut Context<'_>,
-) -> Object {
+) -> Vec<String> {
     let declared = parse::declarations(top.take("volumes"), shares, context);
-    let mut volumes = Volumes {
-        project,
-        ..Volumes::default()
-    };
     let mut all = Vec::new();
     for app in apps.iter_mut() {
         let mut mounts = Vec::new();
@@ -72,6 +59,9 @@ pub(super) fn convert(
         );
         folders::trim(&mut mounts);
         folders::set_large_files_aside(&mut mounts, context);
+        for (purpose, mount) in &mut mounts {
+            claims::settle(app, purpose, mount, context);
+        }
         all.push(mounts);
     }
     let services = apps.iter().map(|app| app.service).zip(&mut all);
@@ -79,11 +69,7 @@ pub(super) fn convert(
         sharing::keep(&mut group, context);
         losses::of_folders(&group, context);
     }
-    for (purpose, _) in all.iter().flatten() {
-        if let Purpose::Volume { key, .. } = purpose {
-            *volumes.users.entry(key.clone()).or_default() += 1;
-        }
-    }
+    let mut volumes = Volumes::new(all.iter().flatten());
     let declarations = Declarations::read(top, context);
     for (app, mounts) in apps.iter_mut().zip(all) {
         for (purpose, mount) in mounts {
@@ -93,14 +79,14 @@ pub(super) fn convert(
         }
         declarations.convert(app, known, context);
     }
-    volumes.shared
+    volumes.of_stack
 }
 
 fn add(
     app: &mut App<'_>,
     purpose: Purpose,
     mount: &Mount,
-    volumes: &mut Volumes<'_>,
+    volumes: &mut Volumes,
     known: &KnownSecrets,
     context: &mut Context<'_>,
 ) -> Result<()> {
@@ -163,12 +149,7 @@ fn add(
                 context,
             );
         }
-        Purpose::ConfigFolder(found) => {
-            let guess = &format!(
-                "{target} seems to hold config files. If the app writes to it, use a volume instead."
-            );
-            folders::add(app, &found, guess, mount, known, context)?;
-        }
+        Purpose::ConfigFolder(found) => folders::add(app, &found, None, mount, known, context)?,
         Purpose::HostFile(source) => member::system_file(app, &source, mount, context)?,
         Purpose::LargeFile(source) => {
             let why = "doesn't fit into the 1 MiB of an app's `files`. On IncusOS, put it into a volume with `homelabctl cp` instead";
@@ -180,79 +161,12 @@ fn add(
         Purpose::Volume { key, name, content } => {
             let volume = volumes.add(app, &key, &name, &content, mount, context);
             if let Content::Config(found) = &content {
-                let guess = &format!(
-                    "{target} seems to hold config files. A volume keeps what the app adds to them."
-                );
-                folders::add(app, found, guess, mount, known, context)?;
+                folders::add(app, found, Some(&volume), mount, known, context)?;
             }
-            report_content(&content, &volume, mount, context);
+            old_data::report(app, &content, &volume, mount, context);
         }
     }
     Ok(())
-}
-
-impl Volumes<'_> {
-    /// Adds a volume of the app. It belongs to the stack if it has several mounts, a read-only one, or one of a job.
-    /// Returns its name in Incus.
-    fn add(
-        &mut self,
-        app: &mut App<'_>,
-        key: &str,
-        wanted: &str,
-        content: &Content,
-        mount: &Mount,
-        context: &mut Context<'_>,
-    ) -> String {
-        let wanted = host_label(wanted, "data");
-        let name = app.device_names.claim(&wanted, '-');
-        let mut volume = Object::default().with("path", mount.target.as_str());
-        let mut in_incus = volume_name(&app.name, None, &name);
-        let is_shared = mount.is_read_only || self.users.get(key) > Some(&1);
-        if is_shared || app.is_job() {
-            let shared = self
-                .shared_names
-                .entry(key.to_owned())
-                .or_insert_with(|| self.names.claim(&wanted, '-'));
-            self.shared.set(shared, Object::default());
-            in_incus = stack::volume_name(self.project, shared);
-            volume.set("from_stack", shared.as_str());
-        }
-        if is_shared {
-            context.report.todo(&mount.location, "If apps with different users write to this shared volume, set its `owner` and `mode` in the stack.");
-        }
-        if mount.is_read_only {
-            volume.set("read_only", true);
-        }
-        let attribute = app
-            .body
-            .child("volumes")
-            .set(&name, volume)
-            .origin(&mount.location);
-        if key.starts_with(classify::FOLDER)
-            && matches!(content, Content::Unknown | Content::LeftBehind)
-        {
-            let guess = format!(
-                "{} seems to hold the app's own data, so it becomes a volume. If people or other programs fill it, use `mounts`.",
-                mount.target
-            );
-            attribute.comment(&guess);
-            context.report.guess(&mount.location, guess);
-        }
-        in_incus
-    }
-}
-
-/// Says what a new volume lacks.
-fn report_content(content: &Content, volume: &str, mount: &Mount, context: &mut Context<'_>) {
-    let (report, location, target) = (&mut context.report, &mount.location, &mount.target);
-    match content {
-        Content::OfOtherMount => return,
-        Content::Unknown => report.todo(location, format!("Copy the existing data into the volume {volume}.")),
-        Content::Config(_) => report.warn(location, format!("Each upgrade resets your config files in {target}, and the app can't rename them. If the app edits them, remove them from `files` and copy them into the volume {volume}.")),
-        Content::LeftBehind => report.warn(location, format!("The app starts without your files in {target}, so it may run with its default settings and without a login. Copy them into the volume {volume} before you open its ports.")),
-    }
-    let guide = "The guide \"Convert Compose files\" has the commands that copy existing data.";
-    report.todo(&Location::of_file(&context.options.file), guide);
 }
 
 /// The provider can't mount the member's time zone into each image, and most programs read `TZ`.

@@ -8,6 +8,7 @@ mod health;
 mod input;
 mod isolation;
 mod jobs;
+mod joint_stacks;
 mod network_modes;
 mod networks;
 mod parts;

@@ -78,7 +78,7 @@ fn read_one(key: &str, node: &Node, context: &mut Context<'_>) -> Result<Network
                 context.report.warn(&node.location, "Unlike with ipvlan, each app has a MAC address of its own and is on the segment of its member. That needs a wired connection.");
             }
             let segment = Segment::read(node, context)?;
-            context.shared.publish(LAN, &name, &segment.encode());
+            context.exports.publish(LAN, &name, &segment.encode());
             Kind::Lan(segment.into())
         }
         _ if external.is_some() => of_others(&name, &node.location, context),
@@ -106,16 +106,20 @@ fn given_name(key: &str, node: &Node, context: &mut Context<'_>) -> Result<Strin
     Ok(name.unwrap_or(key).to_owned())
 }
 
-/// Another project can use a network without a `name` as `PROJECT_KEY`.
+/// Another project can use a network without a `name` as `PROJECT_KEY`. It also keeps the names that a joint stack can't have.
 fn unnamed(name: &str, context: &mut Context<'_>) -> Kind {
     let indexes = [&context.neighbours.all, &context.neighbours.failed];
-    if indexes
-        .iter()
-        .any(|one| !one.users(EXTERNAL, name).is_empty())
+    let has_contested = context
+        .joint_stack()
+        .is_some_and(|joint| !joint.contested.is_empty());
+    if has_contested && context.exports.needs.apps.len() > 1
+        || indexes
+            .iter()
+            .any(|one| !one.users(EXTERNAL, name).is_empty())
     {
         return Kind::Shared;
     }
-    context.shared.publish(UNSHARED, name, "");
+    context.exports.publish(UNSHARED, name, "");
     Kind::Local
 }
 
@@ -142,7 +146,7 @@ fn of_others(name: &str, location: &Location, context: &mut Context<'_>) -> Kind
         );
         return Kind::Lan(Box::default());
     }
-    context.shared.publish(EXTERNAL, name, "");
+    context.exports.publish(EXTERNAL, name, "");
     if let Some(creator) = all
         .users(UNSHARED, name)
         .first()

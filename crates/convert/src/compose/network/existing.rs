@@ -1,13 +1,9 @@
-//! Reads the private networks, their names and the proxy that the output folder has already, also those that the user wrote.
-
-mod outline;
+//! Reads the stacks, the private networks, their names and the proxy that the output folder has already, also those that the user wrote.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::fs;
-use std::path::Path;
 
 use crate::compose::context::Context;
-use crate::compose::earlier;
+use crate::outline::{self, Block};
 
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::compose) enum Proxy {
@@ -19,8 +15,21 @@ pub(in crate::compose) enum Proxy {
     Connected,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug, Clone)]
+pub(in crate::compose) struct ExistingStack {
+    pub(in crate::compose) label: String,
+    pub(in crate::compose) volumes: BTreeSet<String>,
+    pub(in crate::compose) may_be_isolated: bool,
+}
+
+#[derive(Debug, Default, Clone)]
 pub(in crate::compose) struct Existing {
+    /// The stacks by their name.
+    pub(in crate::compose) stacks: HashMap<String, ExistingStack>,
+    /// A word in the `stack` of some apps → their names and aliases.
+    stack_names: HashMap<String, Vec<String>>,
+    /// Whether `local.backup` is a whole value for the attribute `backup`.
+    pub(in crate::compose) has_backup_local: bool,
     pub(in crate::compose) proxy: Proxy,
     /// Whether a conversion outside a project of `init` has left sites. Such a conversion records no facts.
     pub(in crate::compose) has_plain_routes: bool,
@@ -39,15 +48,19 @@ pub(in crate::compose) struct Existing {
 
 impl Existing {
     pub(in crate::compose) fn of<'a>(context: &Context<'a>) -> &'a Self {
-        let read = || {
-            context
-                .options
-                .out
-                .as_deref()
-                .map(Self::read)
-                .unwrap_or_default()
-        };
-        context.neighbours.networks.get_or_init(read)
+        &context.neighbours.existing
+    }
+
+    /// Returns the names and the aliases of the apps in a stack.
+    pub(in crate::compose) fn host_names(
+        &self,
+        name: &str,
+        stack: &ExistingStack,
+    ) -> BTreeSet<&str> {
+        let lists = [name, &stack.label]
+            .into_iter()
+            .filter_map(|word| self.stack_names.get(word));
+        lists.flatten().map(String::as_str).collect()
     }
 
     pub(in crate::compose) fn has_file(&self, name: &str) -> bool {
@@ -80,27 +93,11 @@ impl Existing {
         }
     }
 
-    fn read(folder: &Path) -> Self {
-        let entries = fs::read_dir(folder).into_iter().flatten().flatten();
-        let files =
-            BTreeSet::from_iter(entries.filter_map(|one| one.file_name().into_string().ok()));
-        let mut all = Self::default();
-        for name in &files {
-            let (stem, path) = (name.trim_end_matches(".json"), folder.join(name));
-            if (stem.ends_with(".tf") || stem.ends_with(".tofu"))
-                && !name.starts_with('.')
-                && path.is_file()
-            {
-                all.add_file(&earlier::read_text(&path).unwrap_or_default());
-            }
-        }
-        Self { files, ..all }
-    }
-
-    fn add_file(&mut self, text: &str) {
+    pub(in crate::compose) fn add_file(&mut self, name: &str, text: &str) {
+        self.files.insert(name.to_owned());
         let is_json = text.trim_start().starts_with('{');
         if !is_json {
-            outline::items(text)
+            outline::blocks(text)
                 .iter()
                 .for_each(|block| self.add_block(block));
         } else if text.contains("\"module\"") && text.contains("proxy\"") {
@@ -108,12 +105,10 @@ impl Existing {
         }
     }
 
-    fn add_block(&mut self, block: &str) {
-        let header = Vec::from_iter(outline::words(block.split('{').next().unwrap_or_default()));
-        let attributes = BTreeMap::from_iter(outline::attributes(block));
-        let code = |key| attributes.get(key).map_or("", String::as_str);
+    fn add_block(&mut self, block: &Block) {
+        let code = |key| block.code(key);
         let name = outline::strings(code("name")).next();
-        match (&header[..], name) {
+        match (&block.header()[..], name) {
             (["module", label], _)
                 if *label == "proxy" || code("source").contains("modules/proxy") =>
             {
@@ -129,10 +124,28 @@ impl Existing {
                 self.networks
                     .extend(name.map(|name| (name.to_owned(), (*label).to_owned())));
             }
+            (["resource", "homelab_stack", label], Some(name)) => {
+                let volumes = outline::attributes(code("volumes"));
+                let stack = ExistingStack {
+                    label: (*label).to_owned(),
+                    volumes: volumes.into_iter().map(|(name, _)| name).collect(),
+                    may_be_isolated: !matches!(code("isolated"), "" | "false" | "null"),
+                };
+                self.stacks.insert(name.to_owned(), stack);
+            }
             (["resource", "homelab_app", _], Some(app)) => {
+                for word in outline::words(code("stack")).take(2) {
+                    let names = outline::strings(code("aliases")).chain([app]);
+                    self.stack_names
+                        .entry(word.to_owned())
+                        .or_default()
+                        .extend(names.map(str::to_owned));
+                }
                 self.add_app(app, code("private_networks"), code("private_aliases"))
             }
             (["locals"], _) => {
+                self.has_backup_local |=
+                    code("backup") == "null" || code("backup").contains("secrets_wo");
                 self.has_plain_routes |= code("routes").contains("homelab_private_network.")
             }
             (["variable", "proxy_address"], _) => self.has_proxy_variable = true,

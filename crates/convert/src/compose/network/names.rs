@@ -8,7 +8,8 @@ use super::membership::Membership;
 use super::{Existing, PROXY};
 use crate::compose::app::App;
 use crate::compose::context::Context;
-use crate::hcl::Expr;
+use crate::compose::neighbours::Index;
+use crate::hcl::{Expr, Object};
 use crate::report::Location;
 use crate::yaml::Node;
 
@@ -39,6 +40,8 @@ impl Name {
 }
 
 impl Rank {
+    const ALL: [Self; 4] = [Self::App, Self::Container, Self::Alias, Self::Service];
+
     /// The kind of the fact that an app wants a name. The key is `NETWORK/NAME`, and the value the app.
     pub(super) fn fact(self) -> &'static str {
         match self {
@@ -48,6 +51,22 @@ impl Rank {
             Self::Service => "service-name",
         }
     }
+}
+
+/// Returns each name that a project wants on a private network, and that project.
+pub(in crate::compose) fn names_on<'i>(network: &str, index: &'i Index) -> Vec<(&'i str, &'i str)> {
+    let (prefix, mut names) = (format!("{network}/"), Vec::new());
+    for (key, users) in Rank::ALL
+        .into_iter()
+        .flat_map(|rank| index.with_prefix(rank.fact(), &prefix))
+    {
+        names.extend(
+            users
+                .iter()
+                .map(|user| (&key[prefix.len()..], user.project.as_str())),
+        );
+    }
+    names
 }
 
 /// Renames the apps whose name is in use in the output folder: as an alias on a private network, or by the proxy.
@@ -99,7 +118,7 @@ pub(super) fn write_private_aliases<'n>(
             continue;
         }
         context
-            .shared
+            .exports
             .publish(rank.fact(), &format!("{network}/{text}"), &app.name);
         match holder(network, text, context).filter(|holder| *holder != app.name) {
             Some(holder) => context.report.warn(location, format!("Both {holder} and {0} claim the name {text} on the network {network}, and {holder} gets it. Other projects must call this app {0}.", app.name)),
@@ -122,9 +141,7 @@ fn holder<'a>(network: &str, name: &str, context: &Context<'a>) -> Option<&'a st
         let users = all.users(rank.fact(), &key);
         users.get(users.partition_point(|one| one.is_earlier))
     };
-    let new = [Rank::App, Rank::Container, Rank::Alias, Rank::Service]
-        .into_iter()
-        .find_map(first_new);
+    let new = Rank::ALL.into_iter().find_map(first_new);
     let proxy = (network == PROXY && name == PROXY).then_some("the module `proxy`");
     Existing::of(context)
         .holder(network, name)
@@ -148,9 +165,10 @@ pub(super) fn write_aliases(
         owners.entry(name).or_insert(service);
     }
     for (app, membership) in apps.iter_mut().zip(memberships) {
-        if app.body.get("stack").is_none() || app.is_job() {
+        if app.is_job() {
             continue;
         }
+        let is_in_stack = app.body.get("stack").is_some();
         let of_cards = membership.cards.iter().flat_map(|card| &card.aliases);
         let of_links = links.get(app.service).into_iter().flatten();
         let mut aliases = BTreeSet::new();
@@ -158,14 +176,44 @@ pub(super) fn write_aliases(
             if !is_host_name(text)
                 || *owners.entry(text.clone()).or_insert(app.service) != app.service
             {
-                context.report.warn(location, unreachable(app, text));
+                if is_in_stack {
+                    context.report.warn(location, unreachable(app, text));
+                }
             } else if *text != app.name {
-                aliases.insert(text.as_str());
+                context.exports.needs.aliases.insert(text.clone());
+                if context
+                    .joint_stack()
+                    .is_some_and(|joint| joint.contested.contains(text))
+                {
+                    report_contested(app, text, location, context);
+                } else {
+                    aliases.insert(text.as_str());
+                }
             }
         }
-        if !aliases.is_empty() {
+        if is_in_stack && !aliases.is_empty() {
             app.body.set("aliases", Expr::list(aliases));
         }
+    }
+}
+
+/// Says what becomes of an alias that an app can't have in a stack of several projects.
+fn report_contested(app: &App<'_>, name: &str, location: &Location, context: &mut Context<'_>) {
+    let mut lists = app
+        .body
+        .get_object("private_aliases")
+        .into_iter()
+        .flat_map(Object::iter);
+    let is_kept = lists.any(|list| matches!(&list.value, Expr::List(names) if names.iter().any(|one| one.is_same(&name.into()))));
+    if is_kept {
+        context.report.ignore(location, format!("Other projects share the stack, so the app has the name {name} only on its private networks."));
+    } else if context.exports.needs.apps.len() == 1 {
+        context.report.ignore(
+            location,
+            format!("Other projects share the stack, so the app doesn't get the alias {name}."),
+        );
+    } else {
+        context.report.warn(location, unreachable(app, name));
     }
 }
 

@@ -25,6 +25,7 @@ pub(super) fn is_connected(context: &Context<'_>) -> bool {
                 .as_ref()
                 .is_some_and(|out| out.join("modules/proxy").is_dir());
             context.options.layout == Layout::Shared
+                && context.options.writes_proxy
                 && has_source
                 && !existing.has_file(MODULE_FILE)
         }
@@ -39,7 +40,7 @@ pub(in crate::compose) fn has_proxy(context: &Context<'_>) -> bool {
 
 /// Hands the sites in the local of this name to the proxy.
 pub(super) fn serve(local: &str, location: &Location, context: &mut Context<'_>) {
-    context.shared.publish(ROUTES.0, ROUTES.1, local);
+    context.exports.publish(ROUTES.0, ROUTES.1, local);
     let neighbours = context.neighbours;
     if neighbours
         .before
@@ -57,7 +58,7 @@ pub(super) fn serve(local: &str, location: &Location, context: &mut Context<'_>)
     let existing = Existing::of(context);
     let locals = locals.chain(existing.has_plain_routes.then_some("routes"));
     context
-        .shared
+        .exports
         .file("converted_sites.tf", vec![inputs(locals)]);
     context.report.todo(location, format!("Point the host names to the proxy. Each site is open only to the LAN, until you change its `access`, as in `local.{local}`. The converter doesn't see a login in the config files of the old proxy."));
     if !is_connected(context) {
@@ -68,7 +69,7 @@ pub(super) fn serve(local: &str, location: &Location, context: &mut Context<'_>)
             Some(app) => format!("Set the variable `proxy_address` to a free IPv4 address of your LAN, because {app} has port 80 or 443 of the member."),
             None => format!("Check the variable `proxy_address`. {ADDRESS}"),
         });
-        context.shared.file(MODULE_FILE, module(existing));
+        context.exports.file(MODULE_FILE, module(existing));
     }
 }
 
@@ -105,12 +106,19 @@ fn module(existing: &Existing) -> Vec<Block> {
         .with("type", Expr::code("string"))
         .with("description", ADDRESS)
         .with("default", Expr::code("null"));
-    let inputs = Object::default()
+    let mut inputs = Object::default()
         .with("source", "./modules/proxy")
         .with("address", Expr::code("var.proxy_address"))
         .with("private_networks", Expr::code("local.converted_networks"))
         .with("sites", Expr::code("local.converted_sites"))
         .with("access", Expr::code("local.converted_access"));
+    if existing.has_backup_local {
+        inputs.set("backup", Expr::code("ephemeralasnull(local.backup)"));
+        inputs.set(
+            "backup_secrets",
+            Expr::code("try(local.backup.secrets_wo, null)"),
+        );
+    }
     let mut module = Block::new("module", &["proxy"], inputs);
     module
         .comments

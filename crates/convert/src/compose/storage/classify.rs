@@ -3,17 +3,19 @@
 use std::path::Path;
 
 use super::content::{ConfigFile, Content, has_word, is_data_file, looks_like_file};
-use super::last_name;
 use super::parse::{Mount, Source};
 use super::places::place;
 use super::shares::Share;
+use super::{flags, last_name};
 use crate::compose::context::Context;
 use crate::compose::files::local_path;
 use crate::compose::settings::clean_path;
 use crate::compose::text::Text;
 
 /// The prefix of the key of a volume that replaces a folder.
-pub(super) const FOLDER: &str = "folder ";
+pub(in crate::compose) const FOLDER: &str = "folder ";
+/// The prefix of the key of a named volume.
+pub(super) const NAMED: &str = "named ";
 
 /// The folders below `/etc` in which well-known images keep their data.
 const DATA_IN_ETC: [&str; 5] = [
@@ -131,7 +133,7 @@ pub(super) fn classify(mount: &Mount, context: &Context<'_>) -> Purpose {
         },
         Source::Named(name) => Purpose::Volume {
             key: format!(
-                "named {}",
+                "{NAMED}{}",
                 mount.volume.as_ref().map_or(name, |volume| &volume.name)
             ),
             name: name.clone(),
@@ -192,7 +194,9 @@ fn of_user(source: &Text, mount: &Mount, context: &Context<'_>) -> Purpose {
         }
         content => content,
     };
-    if is_absolute(source) && (is_media(source, mount, context) || mount.is_read_only) {
+    let stays = flags::stays_on_member(source, context)
+        .unwrap_or_else(|| is_media(source, mount, context) || mount.is_read_only);
+    if is_absolute(source) && stays {
         return Purpose::HostFolder {
             source: path,
             is_system: false,

@@ -81,17 +81,25 @@ pub(super) fn set_large_files_aside(mounts: &mut [(Purpose, Mount)], context: &C
     }
 }
 
-/// Adds the files of one folder. `guess` becomes the comment of the first.
+/// Adds the files of one folder. In a `volume` they are written once, so that the app can edit them.
 pub(super) fn add(
     app: &mut App<'_>,
     found: &[ConfigFile],
-    guess: &str,
+    volume: Option<&str>,
     mount: &Mount,
     known: &KnownSecrets,
     context: &mut Context<'_>,
 ) -> Result<()> {
-    let (mut guess, location) = (Some(guess), &mount.location);
+    let (target, location) = (&mount.target, &mount.location);
+    let advice = match volume {
+        Some(_) => "They are written into its volume once, so the app can edit them.",
+        None => "If the app writes to it, use a volume instead.",
+    };
+    let guess = format!("{target} seems to hold config files. {advice}");
+    let mut guess = Some(guess.as_str());
     context.report.warn(location, format!("Your files don't replace the folder {}. The image's own files there stay visible. Add an empty entry to `files` for one that gets in the way, such as default.conf of nginx.", mount.target));
+    // Unlike the folders of these files, those of a file with `write_once` get its owner.
+    let mut mounted = Vec::new();
     for one in found {
         let mut file = files::from_path(
             app,
@@ -108,11 +116,22 @@ pub(super) fn add(
         if let Some(mode) = one.private_mode().filter(|_| !mount.is_read_only) {
             file.set("mode", mode);
         }
+        match volume {
+            Some(volume) if file.get("secret").is_some() => context.report.warn(location, format!("Each upgrade resets {}, because it has a secret. If the app edits or shares it, remove it from `files` and copy it into the volume {volume}.", one.target)),
+            Some(_) => {
+                file.set("write_once", true);
+                context.report.warn(location, format!("Your later edits of the files for {target} don't reach the app. Remove `write_once` from each file that only you edit."));
+            }
+            None => {}
+        }
+        mounted.extend(
+            file.get("write_once")
+                .is_none()
+                .then_some(Path::new(&one.target)),
+        );
         files::add(app, &one.target, file, guess.take(), location, context);
     }
-    let mut folders = found
-        .iter()
-        .filter_map(|one| Path::new(&one.target).parent());
+    let mut folders = mounted.into_iter().filter_map(Path::parent);
     if !mount.is_read_only
         && let Some(folder) = folders.find(|folder| *folder != Path::new(&mount.target))
     {

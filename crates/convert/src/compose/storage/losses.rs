@@ -2,12 +2,14 @@
 
 use std::collections::HashMap;
 
-use super::classify::Purpose;
-use super::content::Content;
+use domain_spec::app::mount::is_within;
+
+use super::classify::{FOLDER, NAMED, Purpose};
 use super::parse::{Mount, Source};
 use super::places::{Group, Use, parents};
-use super::projects::{self, KEPT, REPLACED, VOLUME, overlapping};
+use super::projects::{self, KEPT, Other, REPLACED, UNSET, VOLUME, overlapping};
 use crate::compose::context::Context;
+use crate::compose::grouping::STACK_VOLUME;
 
 const CURE: &str =
     "To share them, give both apps one folder of the member or one share in `mounts`.";
@@ -31,19 +33,19 @@ pub(super) fn of_folders(group: &Group<'_>, context: &mut Context<'_>) {
     let mut foreign = HashMap::new();
     for one in &group.uses {
         projects::publish(one, context);
-        of_config_files(one, &samples[one.place.as_str()], context);
+        of_unset_variable(one, context);
         let own = parents(&one.place)
             .chain([one.place.as_str()])
             .filter_map(|place| samples.get(place))
             .flatten()
             .find(|other| are_split(one, other))
-            .map(|other| describe(other, context));
+            .map(|other| describe(other, context) + ".");
         let foreign = foreign
             .entry((&one.place, sort(one)))
             .or_insert_with(|| in_other_project(one, context));
         for other in own.iter().chain(&*foreign) {
             let message = format!(
-                "The service {} no longer shares files with {other}. {CURE}",
+                "The service {} no longer shares files with {other} {CURE}",
                 describe(one, context)
             );
             context.report.warn(&one.mount.location, message);
@@ -51,19 +53,49 @@ pub(super) fn of_folders(group: &Group<'_>, context: &mut Context<'_>) {
     }
 }
 
-/// Warns that the config files on top of a shared volume belong to one app. `equals` have the same place.
-fn of_config_files(one: &Use<'_>, equals: &[&Use<'_>], context: &mut Context<'_>) {
-    let has_volume = |other: &&&Use<'_>| {
-        other.service != one.service && matches!(other.purpose, Purpose::Volume { .. })
-    };
-    if let Purpose::Volume {
-        content: Content::Config(_),
-        ..
-    } = one.purpose
-        && let Some(other) = equals.iter().find(has_volume)
-    {
-        let [own, other] = [one, other].map(|side| describe(side, context));
-        context.report.warn(&one.mount.location, format!("The service {own} shares only new files with {other}. To share your files too, remove them from `files` and copy them into the volume."));
+/// Warns of a volume whose path another project writes with the same unset variable. Their values may be equal.
+fn of_unset_variable(one: &Use<'_>, context: &mut Context<'_>) {
+    if one.source.known().is_some() {
+        return;
+    }
+    let place = one
+        .place
+        .replace(&format!("${{{}", context.qualify("")), "${");
+    context.exports.publish(UNSET, &place, one.service);
+    let other = overlapping(&context.neighbours.all, UNSET, &place, &context.project).next();
+    if let (Some(other), Purpose::Volume { .. }) = (other, &*one.purpose) {
+        let message = format!(
+            "The service {} no longer shares files with {other}, if the variable has the same value there. To keep them shared, set it and convert again.",
+            describe(one, context)
+        );
+        context.report.warn(&one.mount.location, message);
+    }
+}
+
+/// Whether a mount of another project is in the volume of `mount`. `prefix` makes a key of its place.
+fn has_same_volume(mount: &Mount, prefix: &str, other: &Other<'_>, context: &Context<'_>) -> bool {
+    mount.shared.as_ref().is_some_and(|own| {
+        let (key, project) = (format!("{prefix}{}", other.place), &other.user.project);
+        if !other.user.is_earlier {
+            return context.neighbours.grouping.volume(project, &key) == Some(own);
+        }
+        let users = context.neighbours.all.users(
+            STACK_VOLUME,
+            &format!("{}/{}", context.stack_name(), own.name),
+        );
+        own.exists
+            && is_within(&key, &own.root)
+            && users.iter().any(|user| user.project == *project)
+    })
+}
+
+/// Names a mount of another project, and says why it has other storage than the source with this key.
+fn explain(other: &Other<'_>, key: &str, context: &Context<'_>) -> String {
+    match context.neighbours.grouping.obstacle(&context.project, key) {
+        obstacle if obstacle.is_empty() && other.user.is_earlier => format!(
+            "{other}. An earlier run has converted that project. Convert both in one run if you have not applied it yet."
+        ),
+        obstacle => format!("{other}.{obstacle}"),
     }
 }
 
@@ -73,7 +105,7 @@ fn are_split(one: &Use<'_>, other: &Use<'_>) -> bool {
         return false;
     }
     match (&*one.purpose, &*other.purpose) {
-        (Purpose::Volume { .. }, Purpose::Volume { .. }) => one.place != other.place,
+        (Purpose::Volume { key, .. }, Purpose::Volume { key: second, .. }) => key != second,
         (first, second) if first.is_copy() || second.is_copy() => one.service != other.service,
         (first, second) => !first.is_on_member() || !second.is_on_member(),
     }
@@ -94,8 +126,9 @@ fn in_other_project(one: &Use<'_>, context: &Context<'_>) -> Option<String> {
     apart
         .iter()
         .flat_map(|(index, kind)| overlapping(index, kind, &one.place, &context.project))
+        .filter(|other| !has_same_volume(one.mount, FOLDER, other, context))
         .find(|other| !(one.purpose.is_copy() && one.mount.is_read_only && other.is_read_only()))
-        .map(|other| other.to_string())
+        .map(|other| explain(&other, &format!("{FOLDER}{}", one.place), context))
 }
 
 fn describe(one: &Use<'_>, context: &Context<'_>) -> String {
@@ -112,20 +145,24 @@ pub(super) fn of_volume(service: &str, mount: &Mount, context: &mut Context<'_>)
         return;
     };
     let name = &volume.name;
-    context.shared.publish(VOLUME, name, service);
+    context.exports.publish(VOLUME, name, service);
     if !matches!(mount.source, Source::Named(_)) {
         return;
     }
     let other = [&context.neighbours.all, &context.neighbours.failed]
         .into_iter()
-        .find_map(|index| overlapping(index, VOLUME, name, &context.project).next());
+        .flat_map(|index| overlapping(index, VOLUME, name, &context.project))
+        .find(|other| !has_same_volume(mount, NAMED, other, context))
+        .map(|other| explain(&other, &format!("{NAMED}{name}"), context));
     let message = match other {
-        Some(other) => format!(
-            "The service {service} ({name}) no longer shares files with {other}, because a volume belongs to one stack. {CURE}"
-        ),
-        None if volume.is_external => format!(
-            "The external volume {name} becomes a new, empty volume that no other project sees. If it is on a NAS, or other programs use it, replace it with an entry of `mounts`."
-        ),
+        Some(other) => {
+            format!("The service {service} ({name}) no longer shares files with {other} {CURE}")
+        }
+        None if volume.is_external && mount.shared.as_ref().is_none_or(|shared| !shared.exists) => {
+            format!(
+                "The external volume {name} becomes a new, empty volume. If it is on a NAS, or other programs use it, replace it with an entry of `mounts`."
+            )
+        }
         None => return,
     };
     context.report.warn(&mount.location, message);

@@ -2,10 +2,12 @@
 
 use std::collections::HashMap;
 
+use super::content::looks_like_file;
 use super::shares::{Share, Shares};
 use crate::compose::Result;
 use crate::compose::app::App;
 use crate::compose::context::Context;
+use crate::compose::grouping::SharedVolume;
 use crate::compose::limits;
 use crate::compose::settings::clean_path;
 use crate::compose::text::{HIDDEN, Text};
@@ -19,6 +21,10 @@ pub(super) struct Mount {
     pub(super) location: Location,
     /// The entry of the top-level `volumes` that the mount names.
     pub(super) volume: Option<DockerVolume>,
+    /// The folder in the volume that the app sees.
+    pub(super) subpath: Option<String>,
+    /// The volume that the run has chosen for this mount and those that overlap with it.
+    pub(super) shared: Option<SharedVolume>,
 }
 
 /// A named volume, as the other projects on the Docker host see it.
@@ -26,6 +32,8 @@ pub(super) struct Mount {
 pub(super) struct DockerVolume {
     pub(super) name: String,
     pub(super) is_external: bool,
+    /// Whether the name begins with that of the project.
+    pub(super) has_default_name: bool,
 }
 
 #[derive(Clone)]
@@ -73,12 +81,17 @@ fn docker_volume(key: &str, volume: &Node, context: &mut Context<'_>) -> Result<
     // Old files have `external: { name: … }`.
     let name = name.or_else(|| external?.get("name"));
     let is_external = external.is_some_and(|node| context.flag(node).unwrap_or(true));
+    let has_default_name = name.is_none() && !is_external;
     let name = match name.map(|node| context.text(node)).transpose()? {
         Some(name) => context.variables.describe_unknown(&name),
         None if is_external => key.to_owned(),
         None => format!("{}_{key}", context.compose_name),
     };
-    Ok(DockerVolume { name, is_external })
+    Ok(DockerVolume {
+        name,
+        is_external,
+        has_default_name,
+    })
 }
 
 fn declaration(
@@ -159,16 +172,9 @@ pub(super) fn mount(
             None => Source::Named(name.as_str().to_owned()),
         },
     };
-    let source = match (source, subpath) {
-        (source, None) => source,
-        (Source::Share(share), Some(part)) => Source::Share(share.below(&context.text(&part)?)),
-        (_, Some(part)) => {
-            return Err(app.refuse(
-                &part.location,
-                "mounts a part of a volume",
-                "Give that part a volume of its own",
-            ));
-        }
+    let (source, subpath) = match subpath {
+        Some(node) => below(source, &node, context)?,
+        None => (source, None),
     };
     let target = context
         .known(&clean_path(&target), &node.location)?
@@ -179,7 +185,35 @@ pub(super) fn mount(
         is_read_only,
         location: node.location.clone(),
         volume: named.map(|(_, volume)| volume.clone()),
+        subpath,
+        shared: None,
     }))
+}
+
+/// Applies `volume.subpath`. Only a volume keeps it apart from its source.
+fn below(
+    source: Source,
+    node: &Node,
+    context: &mut Context<'_>,
+) -> Result<(Source, Option<String>)> {
+    let subpath = context.text(node)?;
+    if let Source::Share(share) = source {
+        return Ok((Source::Share(share.below(&subpath)), None));
+    }
+    if subpath.as_str().starts_with('/') || subpath.as_str().split('/').any(|name| name == "..") {
+        return Err(
+            node.error("The `subpath` must be a folder inside the volume, such as `media/films`.")
+        );
+    }
+    if let Source::Path(path) = source {
+        return Ok((Source::Path(Text::join([&path, &subpath], "/")), None));
+    }
+    let names = context.known(&subpath, &node.location)?.split('/');
+    let subpath = Vec::from_iter(names.filter(|name| !matches!(*name, "" | "."))).join("/");
+    if looks_like_file(&subpath) {
+        context.report.warn(&node.location, "The `subpath` seems to name a file, but an app can mount only a folder of a volume. Mount the folder of that file instead.");
+    }
+    Ok((source, Some(subpath).filter(|path| !path.is_empty())))
 }
 
 /// Begins each relative path with a dot, which the long form doesn't require.

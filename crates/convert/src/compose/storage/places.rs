@@ -1,7 +1,7 @@
 //! Finds the mounts that show the same files under Docker, because their sources are equal or nested.
 
 use std::collections::{BTreeMap, HashSet};
-use std::path::{Component, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
 use super::classify::Purpose;
 use super::parse::{Mount, Source};
@@ -76,8 +76,13 @@ pub(super) fn place(source: &Text, context: &Context<'_>) -> String {
         _ => None,
     };
     let path = local.and_then(|path| std::path::absolute(path).ok());
+    normalize(&path.unwrap_or_else(|| written.into()))
+}
+
+/// Resolves `..` without reading links, as Compose does.
+pub(in crate::compose) fn normalize(path: &Path) -> String {
     let mut place = PathBuf::new();
-    for name in path.unwrap_or_else(|| written.into()).components() {
+    for name in path.components() {
         if name == Component::ParentDir {
             place.pop();
         } else {
@@ -90,7 +95,7 @@ pub(super) fn place(source: &Text, context: &Context<'_>) -> String {
 }
 
 /// Returns the folders that contain `place`, from the outermost on.
-pub(super) fn parents(place: &str) -> impl Iterator<Item = &str> {
+pub(in crate::compose) fn parents(place: &str) -> impl Iterator<Item = &str> {
     let ends = place.match_indices('/').take(MAX_DEPTH);
     ends.map(|(end, _)| &place[..end])
 }

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use super::classify::FOLDER;
 use super::places::{Use, parents};
 use crate::compose::context::Context;
 use crate::compose::neighbours::{Index, User};
@@ -10,6 +11,8 @@ use crate::compose::neighbours::{Index, User};
 pub(super) const KEPT: &str = "folder";
 /// The kind for a path that a volume or `files` replaces.
 pub(super) const REPLACED: &str = "replaced";
+/// The kind for a path with an unset variable, whose name lacks the prefix of the project here.
+pub(super) const UNSET: &str = "unset-path";
 /// The kind for a volume, by its name in Docker.
 pub(super) const VOLUME: &str = "volume";
 
@@ -41,6 +44,9 @@ pub(super) fn publish(one: &Use<'_>, context: &mut Context<'_>) {
     if one.purpose.is_copy() && one.source.as_str().starts_with("./") {
         return;
     }
+    if one.source.as_str().starts_with('.') {
+        context.exports.relative_places.insert(one.place.clone());
+    }
     let kind = if one.purpose.is_on_member() {
         KEPT
     } else {
@@ -52,7 +58,7 @@ pub(super) fn publish(one: &Use<'_>, context: &mut Context<'_>) {
         ""
     };
     context
-        .shared
+        .exports
         .publish(kind, &one.place, &format!("{}{mode}", one.service));
 }
 
@@ -69,4 +75,10 @@ pub(super) fn overlapping<'i>(
         .chain(parents(place).map(at))
         .flat_map(|(place, users)| users.iter().map(move |user| Other { place, user }))
         .filter(move |other| other.user.project != project)
+}
+
+/// Whether a project mounts files from the member that the source with this key has too.
+pub(in crate::compose) fn is_kept_on_member(key: &str, index: &Index) -> bool {
+    key.strip_prefix(FOLDER)
+        .is_some_and(|place| overlapping(index, KEPT, place, "").next().is_some())
 }

@@ -1,16 +1,14 @@
-//! Gives the mounts of a group the same kind of storage, so that they keep sharing their files.
-//!
-//! A volume belongs to one stack, and an app mounts all of it. So nested folders, and those of several projects, can
-//! only be shared as folders of the member.
+//! Leaves overlapping folders on the member if no volume of a stack replaces them, so that they keep sharing their files.
 
 use std::collections::HashMap;
 
-use super::classify::{Purpose, is_absolute, is_media};
+use super::classify::{FOLDER, Purpose, is_absolute, is_media};
 use super::content::Content;
 use super::places::{Group, Use};
 use super::projects::{KEPT, REPLACED, overlapping};
 use crate::compose::context::Context;
 use crate::compose::settings::clean_path;
+use crate::report::Severity;
 
 pub(super) fn keep(group: &mut Group<'_>, context: &mut Context<'_>) {
     let reason = with_other_project(group, context).or_else(|| within_project(group, context));
@@ -55,6 +53,7 @@ fn within_project(group: &Group<'_>, context: &Context<'_>) -> Option<String> {
 /// Leaves a relative path alone, because only the user knows where that folder is on the member.
 fn keep_on_member(one: &mut Use<'_>, reason: &str, context: &mut Context<'_>) {
     if one.purpose.is_folder()
+        && one.mount.shared.is_none()
         && is_absolute(one.source)
         && !context.variables.has_secret(one.source)
     {
@@ -62,8 +61,18 @@ fn keep_on_member(one: &mut Use<'_>, reason: &str, context: &mut Context<'_>) {
             source: clean_path(one.source),
             is_system: false,
         };
-        let guess = format!("{reason} Snapshots and backups leave out a folder of the member.");
-        context.report.guess(&one.mount.location, guess);
+        let obstacle = context
+            .neighbours
+            .grouping
+            .obstacle(&context.project, &format!("{FOLDER}{}", one.place));
+        let severity = if obstacle.is_empty() {
+            Severity::Guess
+        } else {
+            Severity::Warning
+        };
+        let message =
+            format!("{reason} Snapshots and backups leave out a folder of the member.{obstacle}");
+        context.report.add(severity, &one.mount.location, message);
     }
 }
 
@@ -71,12 +80,13 @@ fn keep_on_member(one: &mut Use<'_>, reason: &str, context: &mut Context<'_>) {
 fn join_volumes(group: &mut Group<'_>, needs_member: bool) {
     let mut volumes = HashMap::new();
     for one in &group.uses {
-        // Config files are mounted on top of a volume, so another app would find them empty.
+        // A reader keeps its copy of config files, because it may start before the app that writes them into the volume.
         if let Purpose::Volume {
             key,
             name,
             content: Content::Unknown | Content::LeftBehind,
         } = &*one.purpose
+            && one.mount.subpath.is_none()
         {
             volumes.insert(one.place.clone(), (key.clone(), name.clone()));
         }

@@ -171,7 +171,7 @@ fn a_second_file_overrides_the_first_unless_it_is_a_project() {
         ("b.yaml", WEB, false),
         ("b.yaml", "name: b\nservices: {web: {user: a}}", false),
         ("override.yaml", &named, false),
-        ("b.yaml", &named, true),
+        ("b.yaml", &named, false),
         ("b/compose.yaml", WEB, true),
     ] {
         let root = tempfile::tempdir().expect("a folder");
@@ -211,4 +211,16 @@ fn a_project_that_an_earlier_release_has_named_docker_gets_no_second_copy() {
     ])
     .has(r#""shop-web""#)
     .lacks("wiki-web");
+}
+
+#[test]
+fn an_override_that_looks_like_another_project_gets_a_warning() {
+    let [a, b] = ["a", "b"].map(|name| format!("name: {name}\n{WEB}"));
+    project(&[("compose.yaml", &a), ("b.yaml", &b)], |options| {
+        options
+            .overrides
+            .push(options.file.with_file_name("b.yaml"))
+    })
+    .has("b-web")
+    .says("b.yaml", "overrides the first file");
 }

@@ -27,8 +27,19 @@ fn a_writable_config_folder_keeps_its_files_and_what_the_app_adds() {
         ))
         .reports(Severity::Guess, 4, target)
         .lacks("own data")
-        .reports(Severity::Warning, 4, "Each upgrade resets");
+        .has("write_once = true")
+        .reports(Severity::Warning, 4, "later edits");
     }
+}
+
+#[test]
+fn a_secret_or_a_read_only_file_is_never_written_into_a_volume() {
+    mounted("./config:/config", &["config/passwd"])
+        .lacks("write_once")
+        .reports(Severity::Warning, 4, "Each upgrade resets /config/passwd");
+    mounted("./config:/config:ro", &["config/a.conf"])
+        .has("/config/a.conf")
+        .lacks("write_once");
 }
 
 #[test]
@@ -77,8 +88,13 @@ fn files_of_the_image_that_stay_visible_get_a_warning() {
 #[test]
 fn a_writable_subfolder_gets_a_warning() {
     let files = ["config/a.conf", "config/sub/b.conf"];
-    mounted("./config:/config", &files).reports(Severity::Warning, 4, "/config/sub belong to root");
-    mounted("./config:/config", &files[..1]).lacks("belong to root");
+    mounted("./config:/etc/app", &files).reports(
+        Severity::Warning,
+        4,
+        "/etc/app/sub belong to root",
+    );
+    mounted("./config:/config", &files).lacks("belong to root");
+    mounted("./config:/etc/app", &files[..1]).lacks("belong to root");
     mounted("./config:/config:ro", &files).lacks("belong to root");
 }
 

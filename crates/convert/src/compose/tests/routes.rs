@@ -122,3 +122,15 @@ fn an_app_with_the_name_or_the_port_of_the_proxy_is_reported() {
     .has(r#"name = "proxy-2""#)
     .reports(Severity::Todo, 6, "proxy-2 has port 80");
 }
+
+#[test]
+fn a_single_project_leaves_the_module_to_the_user_unless_asked() {
+    let text = routed("a.example.org", "");
+    let with = |writes_proxy| {
+        project(&[INIT, ("compose.yaml", &text)], |options| {
+            (options.layout, options.writes_proxy) = (Layout::Shared, writes_proxy);
+        })
+    };
+    with(false).has("demo_proxy_sites =").lacks(MODULE);
+    with(true).has(MODULE).lacks("proxy_sites");
+}

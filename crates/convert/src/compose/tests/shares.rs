@@ -176,7 +176,6 @@ fn the_report_names_the_options_that_it_leaves_out() {
 fn a_subpath_becomes_a_part_of_the_export() {
     let mount = "volumes: [{type: volume, source: nas, target: /tv, volume: {subpath: tv}}]";
     file(&compose(mount, "nfs", "", "nas:/media")).has(r#"export = "/media/tv""#);
-    service(mount).reports(Severity::Error, 4, "a part of a volume");
 }
 
 #[test]

@@ -1,0 +1,117 @@
+//! Tells the run what an app mounts, and puts each mount into the shared volume that the run has chosen for it.
+
+use super::classify::{FOLDER, Purpose, is_media};
+use super::content::{Content, has_word};
+use super::parse::{Mount, Source};
+use super::places::place;
+use super::{flags, last_name};
+use crate::compose::app::App;
+use crate::compose::context::Context;
+use crate::compose::grouping::{Access, Claim};
+use crate::compose::text::Text;
+
+/// The words in the names and the images of services that back up other services.
+const BACKUP_TOOLS: [&str; 11] = [
+    "autorestic",
+    "backrest",
+    "backup",
+    "backups",
+    "borg",
+    "borgmatic",
+    "duplicacy",
+    "duplicati",
+    "duplicity",
+    "kopia",
+    "restic",
+];
+
+/// Where Linux and NAS systems mount further disks. A whole disk, or media on one, are rarely meant to move into the storage pool.
+const DISKS: [&str; 6] = [
+    "/mnt/",
+    "/media/",
+    "/share/",
+    "/srv/dev-disk",
+    "/tank/",
+    "/volume",
+];
+
+pub(super) fn settle(
+    app: &App<'_>,
+    purpose: &mut Purpose,
+    mount: &mut Mount,
+    context: &mut Context<'_>,
+) {
+    let (key, mut access) = match (&mount.source, &*purpose) {
+        (Source::Named(_), Purpose::Volume { key, name, .. }) if mount.volume.is_some() => {
+            (key.clone(), Access::Data(name.clone()))
+        }
+        (Source::Path(source), _) if purpose.is_of_user() && !purpose.is_copy() => (
+            format!("{FOLDER}{}", place(source, context)),
+            access(source, purpose, mount, context),
+        ),
+        _ => return,
+    };
+    // Such an app joins no stack.
+    if !app.is_job()
+        && app
+            .node
+            .get("network_mode")
+            .is_some_and(|node| context.value(node).is_ok_and(|mode| mode == "none"))
+    {
+        access = Access::Fixed;
+    }
+    if let Some(volume) = context
+        .neighbours
+        .grouping
+        .volume(&context.project, &key)
+        .filter(|_| access != Access::Fixed)
+    {
+        if let Some(subpath) = key[volume.root.len()..].strip_prefix('/') {
+            mount.subpath = Some(subpath.to_owned());
+        }
+        if let Purpose::Volume { key, .. } = purpose {
+            key.clone_from(&volume.root);
+        } else {
+            *purpose = Purpose::Volume {
+                key: volume.root.clone(),
+                name: last_name(&key).to_owned(),
+                content: Content::OfOtherMount,
+            };
+        }
+        if access == Access::Media {
+            let [folder, root] = [&key, &volume.root].map(|key| key.trim_start_matches(FOLDER));
+            context.report.warn(&mount.location, format!("{folder} seems to hold media, but it is a part of {root}, which a volume replaces. The app sees no files there until you copy them. To leave them on the member, convert with `--mount '{root}'`."));
+        }
+        mount.shared = Some(volume.clone());
+    }
+    context.exports.needs.claims.push(Claim {
+        key,
+        service: app.service.to_owned(),
+        access,
+        is_backup_tool: [app.service, app.raw_image()]
+            .iter()
+            .any(|text| has_word(text, &BACKUP_TOOLS)),
+    });
+}
+
+fn access(source: &Text, purpose: &Purpose, mount: &Mount, context: &Context<'_>) -> Access {
+    let place = place(source, context);
+    let flag = flags::stays_on_member(source, context);
+    // The converter must know a subpath.
+    if place
+        .split_once('/')
+        .is_some_and(|(_, rest)| rest.contains("${"))
+        || flag == Some(true)
+    {
+        return Access::Fixed;
+    }
+    let on_disk = DISKS.iter().find_map(|disk| place.strip_prefix(disk));
+    let is_whole_disk = on_disk.is_some_and(|rest| !rest.contains('/'));
+    match purpose {
+        Purpose::Volume { .. } if is_whole_disk && flag.is_none() => Access::Fixed,
+        Purpose::Volume { name, .. } => Access::Data(name.clone()),
+        Purpose::HostFolder { .. } if !is_media(source, mount, context) => Access::Reader,
+        Purpose::HostFolder { .. } if on_disk.is_none() => Access::Media,
+        _ => Access::Fixed,
+    }
+}

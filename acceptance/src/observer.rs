@@ -16,6 +16,8 @@ use crate::process;
 /// The read timeout. It is long, because a dead member slows down some responses.
 const READ_TIMEOUT: Duration = Duration::from_secs(120);
 
+const FROZEN: [&str; 2] = ["Freezing", "Frozen"];
+
 /// How long the agent may keep a workload frozen for a snapshot.
 const THAW_TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -232,6 +234,16 @@ impl Observer {
         self.list(&format!("/1.0/instances?recursion=1&project={project}"))
     }
 
+    /// Like [`Self::instance`], but waits while a copy or a backup has frozen the instance.
+    pub fn thawed_instance(&self, name: &str) -> Result<Value> {
+        let mut instance = Value::Null;
+        process::wait_until(&format!("{name} is not frozen"), THAW_TIMEOUT, || {
+            instance = self.instance(name)?;
+            Ok(FROZEN.iter().all(|status| instance["status"] != *status))
+        })?;
+        Ok(instance)
+    }
+
     /// Like [`Self::workloads_now`], but waits while a copy or a backup has frozen one of the workloads.
     pub fn workloads(&self, app: &str) -> Result<Vec<Workload>> {
         let mut workloads = Vec::new();
@@ -351,7 +363,7 @@ impl Workload {
     }
 
     fn is_frozen(&self) -> bool {
-        ["Freezing", "Frozen"].contains(&self.status.as_str())
+        FROZEN.contains(&self.status.as_str())
     }
 }
 

@@ -314,7 +314,7 @@ impl InstanceSnapshot {
 }
 
 fn read_instance(observer: &Observer, name: &str) -> Result<Value> {
-    let mut instance = observer.instance(name)?;
+    let mut instance = observer.thawed_instance(name)?;
     for keys in ["config", "expanded_config"] {
         if let Some(keys) = instance[keys].as_object_mut() {
             keys.retain(|key, _| !key.starts_with("user.homelab-ops."));

@@ -146,10 +146,9 @@ locals {
   public_by_default = [for host, allow in local.default_allow : host if contains(allow, "everyone") && !contains(local.hosts_with_allow, host)]
 }
 
-# A warning fails `tofu test`. So a configuration that has only inputs of release 0.3 gets none.
 check "public_sites" {
   assert {
-    condition = length(local.public_by_default) == 0 || var.private_networks == null && length(var.trusted_proxies) == 0
+    condition = length(local.public_by_default) == 0
     error_message = join("\n", concat(
       ["These sites are open to the internet, because they have no `allow`. Add it in `access`, with \"lan\" or \"everyone\":", ""],
       # A sensitive `access` would hide the message, which has only host names.

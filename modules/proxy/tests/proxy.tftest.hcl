@@ -32,8 +32,6 @@ run "a_site_that_is_public_only_by_default_gets_a_warning" {
   variables {
     sites  = { "a.example.org" = [], "b.example.org" = [], "c.home.arpa" = [] }
     access = { "b.example.org" = { allow = ["lan"] } }
-
-    private_networks = ["web"]
   }
 
   assert {
@@ -122,6 +120,8 @@ run "a_site_of_the_dns_challenge_is_private_and_its_stack_has_the_standby" {
     condition     = homelab_stack.this[0].standby.every == "5m" && homelab_app.this.standby == null
     error_message = "The stack doesn't have the standby."
   }
+
+  expect_failures = [check.public_sites]
 }
 
 run "a_domain_without_its_wildcard" {
@@ -479,4 +479,6 @@ run "the_plan_shows_who_may_open_each_site_and_no_hash" {
     condition     = issensitive(local.caddyfile) && !issensitive(terraform_data.sites.input["b.example.org"])
     error_message = "The plan shows the hash, or hides the site."
   }
+
+  expect_failures = [check.public_sites]
 }

@@ -297,9 +297,6 @@ resource "terraform_data" "unknown" {{}}
 
 module "proxy" {{
   source = "./modules/proxy"
-
-  trusted_proxies = ["lan"]
-
   sites  = {{ "a.home.arpa" = {endpoints}, "b.example.org" = ["b:80"] }}
   access = {{
     "a.home.arpa" = {{

@@ -21,11 +21,13 @@ const SORTER: &str = r#"stack    = homelab_stack.media.name
   }
   volumes = {
     config = { path = "/etc/caddy" }
+    pages  = { path = "/usr/share/caddy" }
     all    = { from_stack = "data", path = "/all" }
     inbox  = { from_stack = "data", subpath = "inbox", path = "/in" }
   }
   files = {
     "/etc/caddy/it's $HOME/app.conf" = { content = "first\n", owner = "1000:100", mode = "0640", write_once = true }
+    "/usr/share/caddy/index.html"    = { content = "mine\n", write_once = true }
     "/in/link/note"                  = { content = "note\n", write_once = true }
   }
   depends_on = [homelab_app.player]"#;
@@ -53,7 +55,8 @@ pub(super) fn run(context: &Context) -> Result<()> {
         "1000:100:755 1000:100:755 1000:100:640",
     )?;
     expect("sorter", "cat /all/inbox/link/note", "note")?;
-    // The volume still gets the image's files.
+    // A volume still gets the image's files, except for the declared ones.
+    expect("sorter", "cat /usr/share/caddy/index.html", "mine")?;
     exec("sorter", "test -s /etc/caddy/Caddyfile")?;
 
     exec(

@@ -123,3 +123,8 @@ pub(crate) fn check_size(bytes: usize) -> Option<Issue> {
 pub fn bound_path(index: usize) -> String {
     format!("{BOUND_FILES}/{index}")
 }
+
+/// Returns where the image's version of the file with this index is stored, if the file has `write_once`.
+pub fn original_path(index: usize) -> String {
+    format!("{BOUND_FILES}/{index}.image")
+}

@@ -1,5 +1,5 @@
-# Copies the container's file $from to its path $to, if that is missing or empty. New folders belong to $owner.
-# A mounted file of an earlier generation leaves an empty file behind.
+# Copies the container's file $from to its path $to, unless the app has its own. New folders belong to $owner.
+# An empty file doesn't count, because a mounted file leaves one behind. Nor does the image's, of which $original is a copy.
 #
 # The hook still sees the member's files, so it follows no symbolic link. It leaves a path with a link to the app.
 set -ef;
@@ -18,8 +18,12 @@ for name in ${folders#/}; do
     [ "$PWD" = "$next" ];
 done;
 file=./${to##*/};
-if [ -L "$file" ] || [ -d "$file" ] || [ -s "$file" ]; then exit 0; fi;
-if [ -e "$file" ] && [ ! -s "$root$from" ]; then exit 0; fi;
+if [ -L "$file" ] || [ -d "$file" ]; then exit 0; fi;
+if [ -s "$file" ]; then
+    [ -f "$root$original" ] && [ ! -L "$root$original" ] && [ "$(cksum <"$file")" = "$(cksum <"$root$original")" ] || exit 0;
+elif [ -e "$file" ] && [ ! -s "$root$from" ]; then
+    exit 0;
+fi;
 # The rename keeps a power cut from leaving half a file.
 new=.homelab-$LXC_NAME;
 rm -f "$new";

@@ -9,7 +9,7 @@ use core::fmt;
 use std::collections::BTreeSet;
 
 use domain_spec::app::device::disk_path;
-use domain_spec::app::file::bound_path;
+use domain_spec::app::file::{bound_path, original_path};
 use domain_spec::app::mount::is_within;
 use domain_spec::app::secret::SecretMap;
 use domain_spec::app::{AppSpec, Owner, reload};
@@ -101,7 +101,7 @@ pub(super) fn declared(
         }
         if file.write_once {
             stored = bound_path(index);
-            rendered.append_raw_lxc(target, &copy_once(&stored, path, file.owner).to_string());
+            rendered.append_raw_lxc(target, &copy_once(index, path, file.owner).to_string());
         }
         // A declared file replaces a file that the app type has rendered at the same path.
         rendered.files.0.retain(|other| other.path != stored);
@@ -114,10 +114,11 @@ pub(super) fn declared(
     }
 }
 
-fn copy_once(from: &str, to: &str, owner: Owner) -> Hook {
+fn copy_once(index: usize, to: &str, owner: Owner) -> Hook {
     let (uid, gid) = owner.ids();
     Hook::new(Event::Mount)
-        .set("from", from)
+        .set("from", &bound_path(index))
+        .set("original", &original_path(index))
         .set("to", to)
         .set("owner", &format!("{uid}:{gid}"))
         .run(Script::WRITE_ONCE)

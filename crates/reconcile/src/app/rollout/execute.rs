@@ -246,6 +246,7 @@ pub(crate) async fn provision(
     files: &Files,
 ) -> Result<(), Error> {
     files::write(fence, name, files).await?;
+    Box::pin(files::keep_originals(fence, name, spec)).await?;
     Box::pin(container::prepare(fence, spec, &render.target, name)).await
 }
 

@@ -1,14 +1,17 @@
 //! Writes the files of a workload into its root disk before it starts.
 
 use bytes::Bytes;
-use domain_spec::app::Owner;
+use domain_spec::app::file::{MAX_FILE_BYTES, original_path};
+use domain_spec::app::{AppSpec, Owner};
 use domain_workloads::render::Files;
 use incus::file::{self, Content, File};
+use incus::instance;
 
 use crate::context::fence::Fence;
 use crate::error::Error;
 
 const FOLDER_MODE: u32 = 0o755;
+const ORIGINAL_MODE: u32 = 0o600;
 
 /// Writes all files, and creates their missing parent folders.
 pub(crate) async fn write(fence: &Fence<'_>, name: &str, files: &Files) -> Result<(), Error> {
@@ -26,6 +29,44 @@ pub(crate) async fn write(fence: &Fence<'_>, name: &str, files: &Files) -> Resul
         }
         let content = Content::Regular(Bytes::copy_from_slice(&one.content));
         put(fence, name, &one.path, content, one.owner, one.mode).await?;
+    }
+    Ok(())
+}
+
+/// Keeps the image's version of each file with `write_once`. A new volume gets that version, and the hook must not take
+/// it for the app's own.
+pub(super) async fn keep_originals(
+    fence: &Fence<'_>,
+    name: &str,
+    spec: &AppSpec,
+) -> Result<(), Error> {
+    let (client, project) = (&fence.cluster().client, &fence.cluster().project);
+    let files = spec.files.iter().enumerate();
+    for (index, (path, _)) in files.filter(|(_, (_, file))| file.write_once) {
+        let request = file::get(project, name, path).with_size_limit(MAX_FILE_BYTES);
+        let content = match client.send(request).await {
+            Err(error) if error.is_not_found() => continue,
+            answer => answer?.content,
+        };
+        // If another process has started the workload, the path has led into the volume.
+        if client.send(instance::get(project, name)).await?.status != "Stopped" {
+            break;
+        }
+        match content {
+            Content::Regular(_) => {
+                put(
+                    fence,
+                    name,
+                    &original_path(index),
+                    content,
+                    Owner::ROOT,
+                    ORIGINAL_MODE,
+                )
+                .await?
+            }
+            Content::Link(_) => fence.send(file::delete(project, name, path)).await?,
+            Content::Folder(_) => {}
+        }
     }
     Ok(())
 }

@@ -20,7 +20,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: GROUP,
         needs: &[Need::Images],
         seconds: 45,
-        tier: Tier::Scenarios,
+        tier: Tier::Test,
         run: one_server::run,
     },
     Scenario {

@@ -70,9 +70,9 @@ fn all_problems_of_a_share_are_reported_at_once() {
         "smb.server",
         "smb.share",
         "smb.version",
-        "owner",
         "smb.username",
         "smb.domain",
+        "owner",
         "smb.password_secret",
     ];
     assert_eq!(

@@ -43,7 +43,7 @@ pub(super) fn run(context: &Context) -> Result<()> {
     };
     let stack = stack(
         "media",
-        "member = \"m2\"\n  allow_stop = true\n  volumes = { data = {} }",
+        "member = \"m2\"\n  allow_stop = true\n  snapshot_before_upgrade = true\n  volumes = { data = {} }",
     );
     site.workspace.deploy(
         &(stack + &app("player", "exclusive", PLAYER) + &app("sorter", "exclusive", SORTER)),
@@ -67,7 +67,8 @@ pub(super) fn run(context: &Context) -> Result<()> {
     site.workspace
         .apply()?
         .succeeded()?
-        .says("App sorter keeps its own version")?;
+        .says("App sorter keeps its own version")?
+        .says_not("Only the volumes of app")?;
     expect("sorter", &format!("cat {CONFIG}"), "first start start")?;
     expect("sorter", "ls -A /in/other", "")?;
 

@@ -130,7 +130,15 @@ pub fn uncovered(spec: &AppSpec, protection: &Protection) -> Option<Issue> {
         "Snapshots, copies and backups cover only `volumes`. They leave out {}.",
         places.join(", ")
     );
-    if let Some(tie) = ties(spec).first().filter(|_| protection.standby.is_some()) {
+    let tie = ties(spec)
+        .into_iter()
+        .next()
+        .filter(|_| protection.standby.is_some());
+    // The root disk of an OCI container holds no data, so that alone needs no warning.
+    if spec.image.is_oci() && places.len() == 1 && tie.is_none() {
+        return None;
+    }
+    if let Some(tie) = tie {
         detail += &format!(
             " The app can't fail over while it uses {tie}. Set `same_everywhere = true` on a folder that all members share."
         );

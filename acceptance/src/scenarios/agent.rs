@@ -31,7 +31,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "agent",
         needs: &[],
         seconds: 50,
-        tier: Tier::Test,
+        tier: Tier::Scenarios,
         run: records::damaged,
     },
     Scenario {

@@ -73,7 +73,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "containers",
         needs: &[Need::Registry],
         seconds: 35,
-        tier: Tier::Test,
+        tier: Tier::Scenarios,
         run: failed_start::run,
     },
     Scenario {

@@ -45,7 +45,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "convert",
         needs: &[],
         seconds: 4,
-        tier: Tier::Scenarios,
+        tier: Tier::Test,
         run: folder::run,
     },
     Scenario {
@@ -66,7 +66,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "convert",
         needs: &[Need::Images],
         seconds: 60,
-        tier: Tier::Test,
+        tier: Tier::Scenarios,
         run: programs::prometheus,
     },
     Scenario {

@@ -110,7 +110,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "moves",
         needs: &[Need::Incus7],
         seconds: 30,
-        tier: Tier::Test,
+        tier: Tier::Scenarios,
         run: aborts::live_member,
     },
     Scenario {

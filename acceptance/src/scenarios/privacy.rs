@@ -64,7 +64,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "privacy",
         needs: &[Need::Images],
         seconds: 40,
-        tier: Tier::Test,
+        tier: Tier::Scenarios,
         run: visitors::run,
     },
     Scenario {

@@ -25,7 +25,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "images",
         needs: OCI,
         seconds: 20,
-        tier: Tier::Test,
+        tier: Tier::Scenarios,
         run: registry::pinned,
     },
     Scenario {
@@ -150,7 +150,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "images",
         needs: OCI,
         seconds: 35,
-        tier: Tier::Scenarios,
+        tier: Tier::Test,
         run: watched::first_apply,
     },
 ];

@@ -45,7 +45,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "refusals",
         needs: &[],
         seconds: 60,
-        tier: Tier::Scenarios,
+        tier: Tier::Test,
         run: strict::data,
     },
     Scenario {

@@ -51,7 +51,7 @@ pub(super) const SCENARIOS: &[Scenario] = &[
         group: "secrets",
         needs: &[],
         seconds: 40,
-        tier: Tier::Scenarios,
+        tier: Tier::Test,
         run: file::restarts_its_apps,
     },
     Scenario {

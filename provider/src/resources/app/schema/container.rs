@@ -68,7 +68,7 @@ pub(super) fn files() -> Attribute {
         Attribute::string("owner").optional().describe("The numeric user and group, such as `472:473`. The default is `0:0`."),
         Attribute::bool("write_once").optional().describe(
             "Set `true` for a file that the program edits. The path must be inside a writable volume. A start writes the \
-             file only if it is missing or empty there, so a later change of the content doesn't reach it.",
+             file only if it is missing, empty or the image's own, so a later change doesn't reach it.",
         ),
         reload(),
     ])

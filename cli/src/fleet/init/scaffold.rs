@@ -23,9 +23,15 @@ pub(super) struct Scaffold {
 impl Scaffold {
     pub(super) fn add_project(&mut self, target: &Target) -> io::Result<()> {
         let blocks = existing_blocks()?;
-        let has = |header: &[&str]| blocks.iter().any(|block| block.header().starts_with(header));
+        let has = |header: &[&str]| {
+            blocks
+                .iter()
+                .any(|block| block.header().starts_with(header))
+        };
         let declared = |is_declared: bool| is_declared.then_some("your .tf files have that part");
-        let has_backup = blocks.iter().any(|block| block.header() == ["locals"] && !block.code("backup").is_empty());
+        let has_backup = blocks
+            .iter()
+            .any(|block| block.header() == ["locals"] && !block.code("backup").is_empty());
         // OpenTofu would refuse the plain state.
         let has_state = ["terraform.tfstate", "terraform.tfstate.d"]
             .iter()
@@ -36,7 +42,9 @@ impl Scaffold {
         );
         let no_agent = match target.agent {
             Agent::Impossible(reason) => Some(reason),
-            Agent::Needed | Agent::AfterCluster => declared(blocks.iter().any(|block| block.code("type") == "\"agent\"")),
+            Agent::Needed | Agent::AfterCluster => {
+                declared(blocks.iter().any(|block| block.code("type") == "\"agent\""))
+            }
         };
         let config = serde_json::to_string_pretty(&target.config)? + "\n";
         for (name, purpose, text, obstacle) in [
@@ -89,7 +97,13 @@ fn exists(path: &str) -> bool {
 fn existing_blocks() -> io::Result<Vec<Block>> {
     let files = outline::read_folder(Path::new("."))?;
     let blocks = files.values().flat_map(|text| outline::blocks(text));
-    let open = |block: Block| if block.header() == ["terraform"] { block.blocks() } else { vec![block] };
+    let open = |block: Block| {
+        if block.header() == ["terraform"] {
+            block.blocks()
+        } else {
+            vec![block]
+        }
+    };
     Ok(blocks.flat_map(open).collect())
 }
 

@@ -107,8 +107,9 @@ pub(crate) fn list(list: &Value) -> Vec<Given<String>> {
     list.as_list().into_iter().flatten().map(text).collect()
 }
 
-/// Returns the named attributes as JSON, exactly as the user wrote them, for storing in the fleet project.
-pub(crate) fn attributes_json(object: &Value, names: &[&str]) -> Json {
+/// Returns the named attributes as JSON, for the fleet project or a plan. Write-only values become null.
+pub(crate) fn attributes_json(schema: &tfplugin::Schema, object: &Value, names: &[&str]) -> Json {
+    let object = schema.without_write_only(object);
     let attribute = |name: &&str| Some(((*name).to_owned(), object.attr(name).to_json()?));
     Json::Object(names.iter().filter_map(attribute).collect())
 }

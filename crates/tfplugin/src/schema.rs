@@ -30,6 +30,13 @@ impl Schema {
         }
     }
 
+    /// Returns `object` with null for each write-only attribute, at any depth.
+    pub fn without_write_only(&self, object: &Value) -> Value {
+        let mut object = object.clone();
+        crate::plan_rules::null_write_only(&self.attributes, &mut object);
+        object
+    }
+
     /// Marks the whole type as deprecated. The message should name the replacement.
     pub fn deprecated(mut self, instead: impl Into<String>) -> Schema {
         self.deprecation = Some(instead.into());

@@ -19,6 +19,7 @@ fn project(context: &Context, name: &str) -> Result<Workspace> {
 }
 
 pub(super) fn restarts_its_apps(context: &Context) -> Result<()> {
+    expect_no_backup_secret_in_plan(context)?;
     let lab = context.single()?;
     let observer = lab.observer();
     let mut workspace = project(context, "secrets-file")?;
@@ -68,6 +69,39 @@ pub(super) fn restarts_its_apps(context: &Context) -> Result<()> {
     workspace.set("TF_VAR_old_state_key", KEY);
     workspace.shell("$CTL secret rekey")?.succeeded()?;
     workspace.destroy_after_empty_plan()
+}
+
+/// In strict mode, the plan of a new app carries its declaration to the apply.
+fn expect_no_backup_secret_in_plan(context: &Context) -> Result<()> {
+    let workspace = project(context, "secrets-backup")?;
+    let socket = workspace.folder().join("missing");
+    let provider = format!(
+        "provider \"homelab\" {{\n  endpoints = [\"unix://{}\"]\n  strict = true\n}}\n",
+        socket.display()
+    );
+    let app = r#"resource "homelab_app" "db" {
+  name     = "db"
+  replicas = 1
+  image    = { alias = "db" }
+  volumes  = { data = { path = "/data" } }
+  backup = {
+    repository         = "rest:http://127.0.0.1/db"
+    every              = "1d"
+    secrets_wo         = { RESTIC_PASSWORD = local.secrets.backup }
+    secrets_wo_version = local.secret_versions.backup
+  }
+}
+"#;
+    workspace.main(&(provider + app))?;
+    workspace
+        .shell(&format!("echo {FIRST} | $CTL secret set backup"))?
+        .succeeded()?;
+    workspace.expect_changes()?;
+    ensure!(
+        !workspace.plan_file()?.contains(FIRST),
+        "the saved plan has the password of the backup"
+    );
+    Ok(())
 }
 
 pub(super) fn survives_mistakes(context: &Context) -> Result<()> {

@@ -119,7 +119,7 @@ pub(super) fn note_successor(session: &Session, plan: &mut Plan<'_>) {
         let schema = schema::schema();
         let names = super::state::declared(&schema).map(|one| one.name.as_str());
         let known = names.filter(|name| plan.config.attr(name).is_wholly_known());
-        attributes_json(plan.config, &Vec::from_iter(known))
+        attributes_json(&schema, plan.config, &Vec::from_iter(known))
     });
     plan.private = private.write();
 }

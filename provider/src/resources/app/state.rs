@@ -30,7 +30,7 @@ pub(super) fn declaration(object: &Value) -> Json {
         .map(|attribute| attribute.name.as_str())
         .filter(|name| !object.attr(name).is_null() && *name != crate::strict::consent::ATTRIBUTE)
         .collect();
-    attributes_json(object, &names)
+    attributes_json(&schema, object, &names)
 }
 
 /// Returns the attributes that a user can set, except the write-only ones.

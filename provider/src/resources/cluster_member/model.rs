@@ -30,7 +30,7 @@ const DECLARED: [&str; 14] = [
 
 /// Returns the configured attributes as JSON, exactly as the user wrote them.
 pub(super) fn declaration(object: &Value) -> Json {
-    attributes_json(object, &DECLARED)
+    attributes_json(&super::schema::schema(), object, &DECLARED)
 }
 
 pub(super) fn declared(object: &Value) -> Declared {

@@ -143,8 +143,10 @@ fn admit<D: Declaration>(
     prior: Option<&Prior>,
     planned: &Value,
 ) -> Result<Record<D::Settings>, Diagnostics> {
-    // The planned state lacks the write-only values.
-    let (name, declaration) = (name_of(config), attributes_json(planned, D::STORED));
+    let (name, declaration) = (
+        name_of(config),
+        attributes_json(&D::schema(), planned, D::STORED),
+    );
     let subject = D::subject(name);
     let owner = fleet
         .admit(subject, prior, &declaration)

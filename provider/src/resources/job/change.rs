@@ -132,7 +132,11 @@ fn wanted(config: &Value, owner: String, is_new: bool) -> Result<ApplyRequest, D
         secrets: app::model::secrets(config),
         owner,
         is_new,
-        declaration: attributes_json(config, &[&STORED[..], &["timeouts"]].concat()),
+        declaration: attributes_json(
+            &super::schema::schema(),
+            config,
+            &[&STORED[..], &["timeouts"]].concat(),
+        ),
     })
 }
 

@@ -56,14 +56,11 @@ pub(super) fn declaration(config: &Value) -> Json {
         "on_destroy",
         "timeouts",
     ];
-    let mut declaration = attributes_json(
+    attributes_json(
+        &schema(),
         config,
         &[&own[..], &crate::resources::protection::STORED].concat(),
-    );
-    if let Some(secrets) = declaration.pointer_mut("/backup/secrets_wo") {
-        *secrets = Json::Null;
-    }
-    declaration
+    )
 }
 
 /// Builds the state of an imported stack, before its first refresh.

@@ -88,12 +88,5 @@ fn source(mount: &Mount, context: &Context<'_>) -> Option<String> {
 }
 
 fn shell_word(text: &str) -> String {
-    if text
-        .chars()
-        .all(|letter| letter.is_ascii_alphanumeric() || "/:._-".contains(letter))
-    {
-        text.to_owned()
-    } else {
-        format!("'{}'", text.replace('\'', r"'\''"))
-    }
+    shlex::try_quote(text).unwrap_or_default().into_owned()
 }

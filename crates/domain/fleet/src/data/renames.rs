@@ -21,13 +21,18 @@ pub struct Layout {
 }
 
 impl Layout {
+    /// Returns the name in Incus of an entry of `volumes`.
+    fn name_of(&self, key: &str) -> String {
+        match self.stack.as_ref().zip(self.volumes[key].1.as_ref()) {
+            Some((stack, shared)) => stack::volume_name(stack, shared),
+            None => volume_name(&self.app, None, key),
+        }
+    }
+
     fn sources(&self) -> Vec<Source> {
-        let source = |(volume, (path, shared)): (&String, &(String, Option<String>))| Source {
+        let source = |(volume, (path, _)): (&String, &(String, Option<String>))| Source {
             pool: String::new(),
-            name: match self.stack.as_ref().zip(shared.as_ref()) {
-                Some((stack, shared)) => stack::volume_name(stack, shared),
-                None => volume_name(&self.app, None, volume),
-            },
+            name: self.name_of(volume),
             keys: [(key::VOLUME, volume), (MOUNT_PATH, path)]
                 .map(|(key, value)| (key.to_owned(), value.clone()))
                 .into(),
@@ -51,11 +56,7 @@ impl Layout {
 
     /// Returns the names of the volumes that the app gives up while it gets others. A mere removal is no exchange.
     pub fn exchanged(&self, before: &Self) -> Vec<String> {
-        let name = |of: &Self, key: &str| match of.stack.as_ref().zip(of.volumes[key].1.as_ref()) {
-            Some((stack, shared)) => stack::volume_name(stack, shared),
-            None => volume_name(&of.app, None, key),
-        };
-        let names = |of: &Self| BTreeSet::from_iter(of.volumes.keys().map(|key| name(of, key)));
+        let names = |of: &Self| BTreeSet::from_iter(of.volumes.keys().map(|key| of.name_of(key)));
         let kept = names(self);
         if kept.is_subset(&names(before)) {
             return Vec::new();
@@ -67,7 +68,7 @@ impl Layout {
                 || self.volumes.values().any(|(other, _)| other == path)
         });
         counted
-            .map(|(key, _)| name(before, key))
+            .map(|(key, _)| before.name_of(key))
             .filter(|name| !kept.contains(name))
             .collect()
     }

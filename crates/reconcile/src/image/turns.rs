@@ -2,7 +2,7 @@
 //!
 //! Different images download side by side. Apps with the same image take turns, so only the first one downloads it.
 //! An exclusive turn runs alone. It may delete an image, because no other pull has one that is still unmarked or
-//! unlocked. A task that waits for an exclusive turn holds up nobody.
+//! unlocked. A task that waits for an exclusive turn delays no other pull.
 
 use std::collections::BTreeMap;
 

@@ -81,7 +81,7 @@ fn of_container(attribute: Attribute) -> Option<Attribute> {
         "secrets_wo" => return Some(attribute),
         "secrets_wo_version" => (
             &[],
-            "Set a higher number whenever you change `secrets_wo`. That runs a job without a schedule again. If unset, it keeps its \
+            "Change this number whenever you change `secrets_wo`. That runs a job without a schedule again. If unset, it keeps its \
              value, which begins at 0.",
         ),
         _ => return None,

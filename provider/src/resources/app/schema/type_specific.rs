@@ -55,7 +55,7 @@ pub(super) fn secrets() -> [Attribute; 4] {
              them.",
         ),
         Attribute::number("secrets_wo_version").optional_computed().validate(validate_whole).describe(
-            "Set a higher number whenever you change `secrets_wo`. That starts a rollout. Until then the workloads keep the \
+            "Change this number whenever you change `secrets_wo`. That starts a rollout. Until then the workloads keep the \
              old secrets, and the plan names those that differ. If unset, it keeps its value, which begins at 0.",
         ),
         Attribute::map("node_secrets_wo", Type::map(Type::String)).optional().write_only().validate(validate_no_nulls).describe(

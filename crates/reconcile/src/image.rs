@@ -7,10 +7,10 @@ mod keep;
 mod locks;
 mod login;
 mod mark;
+mod permits;
 mod preload;
 mod shipped;
 mod sweep;
-mod turns;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -13,7 +13,7 @@ use incus::image::{self, Remote};
 
 use super::locks::InUse;
 use super::mark::{self, Mark};
-use super::turns::{Access, Turn};
+use super::permits::{LockMode, PullPermit};
 use super::{all, check_oci, exact_name, login, no_image, shipped};
 use crate::cluster::Cluster;
 use crate::context::deadline::Deadline;
@@ -94,24 +94,24 @@ pub(crate) async fn ensure(
         });
     };
     let digest = image.digest.as_deref().unwrap_or_default();
-    let mut access = Access::Shared;
+    let mut mode = LockMode::Shared;
     loop {
         if let Some(image) = lock_existing(cluster, image).await? {
             return Ok(image);
         }
-        let turn = pull_context
-            .until_deadline(cluster.pulls.turns.begin(digest, access))
+        let permit = pull_context
+            .until_deadline(cluster.pulls.permits.acquire(digest, mode))
             .await?;
-        match find_or_pull(cluster, image, server, pull_context, &turn).await {
+        match find_or_pull(cluster, image, server, pull_context, &permit).await {
             Ok(Some(image)) => return Ok(image),
             Ok(None) => {}
             // The other downloads may be the cause, for example by filling the disk with their temporary files.
             Err(Error::Image(ImageError::Pull { cause, .. }))
-                if turn.has_overlapped() && !cause.is_rate_limit() => {}
+                if permit.has_overlapped() && !cause.is_rate_limit() => {}
             Err(error) => return Err(error),
         }
-        drop(turn);
-        access = Access::Exclusive;
+        drop(permit);
+        mode = LockMode::Exclusive;
         pull_context
             .until_deadline(tokio::time::sleep(PAUSE))
             .await?;
@@ -143,7 +143,7 @@ async fn find_or_pull(
     image: &Image,
     server: &ImageServer,
     pull_context: &PullContext<'_>,
-    turn: &Turn<'_>,
+    permit: &PullPermit<'_>,
 ) -> Result<Option<InUse>, Error> {
     let digest = image.digest.as_deref().unwrap_or_default();
     let mut failed = None;
@@ -155,7 +155,7 @@ async fn find_or_pull(
         if attempt == ATTEMPTS {
             break;
         }
-        let existing = match pull(cluster, image, server, pull_context, turn).await {
+        let existing = match pull(cluster, image, server, pull_context, permit).await {
             Ok(existing) => existing,
             Err(Error::Image(ImageError::Pull { cause, .. })) if cause.is_conflict() => {
                 let existing = find_conflicting(cluster, &cause).await?;
@@ -165,7 +165,7 @@ async fn find_or_pull(
             Err(error) => return Err(error),
         };
         let Some(existing) = existing else { continue };
-        if !turn.try_make_exclusive() {
+        if !permit.try_make_exclusive() {
             return Ok(None);
         }
         let Some(deletion) = cluster.pulls.lock_for_deletion(&existing.fingerprint) else {
@@ -194,7 +194,7 @@ async fn pull(
     image: &Image,
     server: &ImageServer,
     pull_context: &PullContext<'_>,
-    turn: &Turn<'_>,
+    permit: &PullPermit<'_>,
 ) -> Result<Option<image::Image>, Error> {
     if cluster.pulls.is_limited(&server.url) {
         return Err(Error::Image(ImageError::RateLimit {
@@ -229,7 +229,7 @@ async fn pull(
     let download = async {
         let doing = request.doing().to_owned();
         let operation = cluster.client.send(request).await?;
-        turn.set_operation(&operation.id);
+        permit.set_operation(&operation.id);
         // The pull continues after Ctrl-C or a timeout, and the next apply finds its result.
         match pull_context
             .until_deadline(cluster.client.follow(&doing, &operation))

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use incus::image::{Image, kernel_name};
 use tokio::time::{Duration, Instant};
 
-use super::turns::Turns;
+use super::permits::PullPermits;
 
 /// How long pulls from a server are suspended after it reported a rate limit.
 const RATE_LIMIT_PAUSE: Duration = Duration::from_secs(60);
@@ -15,7 +15,7 @@ const RATE_LIMIT_PAUSE: Duration = Duration::from_secs(60);
 /// The running pulls and the image usage of this process for one cluster.
 #[derive(Default)]
 pub(crate) struct Pulls {
-    pub(crate) turns: Turns,
+    pub(crate) permits: PullPermits,
     state: Mutex<State>,
 }
 

@@ -49,7 +49,7 @@ pub(crate) async fn discard(
 
 async fn run(cluster: &Cluster) -> Result<(), Error> {
     // If another app is pulling, skip the sweep. That app sweeps when its rollout ends.
-    let Some(_turn) = cluster.pulls.turns.try_block() else {
+    let Some(_permit) = cluster.pulls.permits.try_block() else {
         return Ok(());
     };
     // List images before apps. An apply publishes its app before it pulls the image, so an image that was just pulled

@@ -47,7 +47,7 @@ impl Rollout<'_> {
 
     fn current_pull(&self) -> Option<PullRecord> {
         let digest = self.spec.image.digest.clone()?;
-        let operation = self.cluster().pulls.turns.operation(&digest)?;
+        let operation = self.cluster().pulls.permits.operation(&digest)?;
         Some(PullRecord { digest, operation })
     }
 

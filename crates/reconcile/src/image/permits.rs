@@ -1,41 +1,41 @@
 //! Decides which pulls of this process run at the same time.
 //!
 //! Different images download side by side. Apps with the same image take turns, so only the first one downloads it.
-//! An exclusive turn runs alone. It may delete an image, because no other pull has one that is still unmarked or
-//! unlocked. A task that waits for an exclusive turn delays no other pull.
+//! A pull with an exclusive permit runs alone. It may delete an image, because no other pull has one that is still unmarked or
+//! unlocked. A task that waits for an exclusive permit delays no other pull.
 
 use std::collections::BTreeMap;
 
 use tokio::sync::watch;
 
-/// The turns that have begun, by the digest of their image.
+/// The permits that are held, by the digest of their image.
 #[derive(Default)]
-pub(crate) struct Turns(watch::Sender<BTreeMap<String, Running>>);
+pub(crate) struct PullPermits(watch::Sender<BTreeMap<String, Running>>);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Access {
+pub(super) enum LockMode {
     Shared,
     Exclusive,
 }
 
 struct Running {
-    access: Access,
+    mode: LockMode,
     has_overlapped: bool,
     operation: Option<String>,
 }
 
 /// The right to pull one image. It ends when it is dropped.
-pub(super) struct Turn<'a> {
-    turns: &'a Turns,
+pub(super) struct PullPermit<'a> {
+    permits: &'a PullPermits,
     digest: &'a str,
 }
 
-impl Turns {
-    pub(super) async fn begin<'a>(&'a self, digest: &'a str, access: Access) -> Turn<'a> {
+impl PullPermits {
+    pub(super) async fn acquire<'a>(&'a self, digest: &'a str, mode: LockMode) -> PullPermit<'a> {
         let mut changes = self.0.subscribe();
         loop {
-            if let Some(turn) = self.try_begin(digest, access) {
-                return turn;
+            if let Some(permit) = self.try_acquire(digest, mode) {
+                return permit;
             }
             // This can't fail, because `self` has the sender.
             let _ = changes.changed().await;
@@ -43,14 +43,14 @@ impl Turns {
     }
 
     /// Keeps all pulls from beginning. `None` if one is running.
-    pub(super) fn try_block(&self) -> Option<Turn<'_>> {
-        self.try_begin("", Access::Exclusive)
+    pub(super) fn try_block(&self) -> Option<PullPermit<'_>> {
+        self.try_acquire("", LockMode::Exclusive)
     }
 
-    fn try_begin<'a>(&'a self, digest: &'a str, access: Access) -> Option<Turn<'a>> {
+    fn try_acquire<'a>(&'a self, digest: &'a str, mode: LockMode) -> Option<PullPermit<'a>> {
         let has_begun = self.0.send_if_modified(|all| {
             let is_in_the_way = |(other, running): (&String, &Running)| {
-                other == digest || [access, running.access].contains(&Access::Exclusive)
+                other == digest || [mode, running.mode].contains(&LockMode::Exclusive)
             };
             if all.iter().any(is_in_the_way) {
                 return false;
@@ -59,15 +59,15 @@ impl Turns {
                 other.has_overlapped = true;
             }
             let running = Running {
-                access,
+                mode,
                 has_overlapped: !all.is_empty(),
                 operation: None,
             };
             all.insert(digest.to_owned(), running);
             true
         });
-        has_begun.then(|| Turn {
-            turns: self,
+        has_begun.then(|| PullPermit {
+            permits: self,
             digest,
         })
     }
@@ -78,23 +78,23 @@ impl Turns {
     }
 }
 
-impl Turn<'_> {
-    /// Whether another turn has run at any time during this one.
+impl PullPermit<'_> {
+    /// Whether another pull has run at any time during this one.
     pub(super) fn has_overlapped(&self) -> bool {
-        self.turns
+        self.permits
             .0
             .borrow()
             .get(self.digest)
             .is_some_and(|own| own.has_overlapped)
     }
 
-    /// Fails if another turn has overlapped, because that may have changed the images that this one has read.
+    /// Fails if another pull has overlapped, because that may have changed the images that this one has read.
     pub(super) fn try_make_exclusive(&self) -> bool {
-        self.turns
+        self.permits
             .0
             .send_if_modified(|all| match all.get_mut(self.digest) {
                 Some(own) if !own.has_overlapped => {
-                    own.access = Access::Exclusive;
+                    own.mode = LockMode::Exclusive;
                     true
                 }
                 _ => false,
@@ -102,7 +102,7 @@ impl Turn<'_> {
     }
 
     pub(super) fn set_operation(&self, id: &str) {
-        self.turns.0.send_modify(|all| {
+        self.permits.0.send_modify(|all| {
             if let Some(own) = all.get_mut(self.digest) {
                 own.operation = Some(id.to_owned());
             }
@@ -110,9 +110,9 @@ impl Turn<'_> {
     }
 }
 
-impl Drop for Turn<'_> {
+impl Drop for PullPermit<'_> {
     fn drop(&mut self) {
-        self.turns
+        self.permits
             .0
             .send_modify(|all| drop(all.remove(self.digest)));
     }
@@ -126,36 +126,36 @@ mod tests {
 
     #[test]
     fn only_a_pull_of_the_same_image_waits() {
-        let turns = Turns::default();
-        let large = turns.try_begin("large", Access::Shared);
-        let mut same = Box::pin(turns.begin("large", Access::Shared));
+        let permits = PullPermits::default();
+        let large = permits.try_acquire("large", LockMode::Shared);
+        let mut same = Box::pin(permits.acquire("large", LockMode::Shared));
         assert!((&mut same).now_or_never().is_none());
-        assert!(turns.try_begin("small", Access::Shared).is_some());
+        assert!(permits.try_acquire("small", LockMode::Shared).is_some());
         drop(large);
         assert!(same.now_or_never().is_some());
     }
 
     #[test]
-    fn an_exclusive_turn_holds_up_others_only_once_it_has_begun() {
-        let turns = Turns::default();
-        let large = turns.try_begin("large", Access::Shared);
-        let mut retry = Box::pin(turns.begin("retry", Access::Exclusive));
-        assert!((&mut retry).now_or_never().is_none() && turns.try_block().is_none());
-        assert!(turns.try_begin("small", Access::Shared).is_some());
+    fn an_exclusive_permit_holds_up_others_only_once_it_is_held() {
+        let permits = PullPermits::default();
+        let large = permits.try_acquire("large", LockMode::Shared);
+        let mut retry = Box::pin(permits.acquire("retry", LockMode::Exclusive));
+        assert!((&mut retry).now_or_never().is_none() && permits.try_block().is_none());
+        assert!(permits.try_acquire("small", LockMode::Shared).is_some());
         drop(large);
-        let _retry = retry.now_or_never().expect("no other turn runs");
-        assert!(turns.try_begin("small", Access::Shared).is_none());
+        let _retry = retry.now_or_never().expect("no other pull runs");
+        assert!(permits.try_acquire("small", LockMode::Shared).is_none());
     }
 
     #[test]
-    fn a_turn_becomes_exclusive_only_if_it_has_always_been_alone() {
-        let turns = Turns::default();
-        let begin = |digest| turns.try_begin(digest, Access::Shared);
-        let red = begin("red").expect("a turn");
-        assert!(!begin("blue").expect("a turn").try_make_exclusive());
+    fn a_permit_becomes_exclusive_only_if_it_has_always_been_alone() {
+        let permits = PullPermits::default();
+        let acquire = |digest| permits.try_acquire(digest, LockMode::Shared);
+        let red = acquire("red").expect("a permit");
+        assert!(!acquire("blue").expect("a permit").try_make_exclusive());
         assert!(red.has_overlapped() && !red.try_make_exclusive());
         drop(red);
-        let again = begin("red").expect("a turn");
-        assert!(again.try_make_exclusive() && begin("blue").is_none());
+        let again = acquire("red").expect("a permit");
+        assert!(again.try_make_exclusive() && acquire("blue").is_none());
     }
 }

@@ -123,7 +123,7 @@ fn ranked(reports: &[&Report], severity: Severity) -> Vec<String> {
     }
     let mut kinds = Vec::from_iter(kinds.into_values());
     kinds.sort_by_key(|(projects, entries)| {
-        (!is_urgent(entries[0]), Reverse(projects.len()), entries[0])
+        (!entries[0].is_urgent, Reverse(projects.len()), entries[0])
     });
     let rest: usize = kinds
         .iter()
@@ -137,19 +137,6 @@ fn ranked(reports: &[&Report], severity: Severity) -> Vec<String> {
     lines
         .chain((rest > 0).then(|| format!("The full report has {rest} more.")))
         .collect()
-}
-
-/// Whether the entry blocks the plan, or says that an app won't see its media or the files of another app.
-fn is_urgent(entry: &Diagnostic) -> bool {
-    let starts = ["Export TF_VAR_", "Set the variable "];
-    let parts = [
-        "to `volumes` of the stack",
-        "seems to hold media",
-        "becomes a new, empty volume",
-        "no longer shares files",
-    ];
-    starts.iter().any(|start| entry.message.starts_with(start))
-        || parts.iter().any(|part| entry.message.contains(part))
 }
 
 /// Returns the last plain words of a message outside of code. Messages begin with names, and end with the same advice.

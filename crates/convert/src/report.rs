@@ -74,14 +74,21 @@ pub struct Diagnostic {
     pub location: Location,
     /// Whole sentences, without secrets. It may have control characters from the input.
     pub message: String,
+    /// Whether the entry blocks the plan, or says that an app won't see its files. A short report shows it first.
+    pub is_urgent: bool,
 }
 
 impl Diagnostic {
     pub(crate) fn error(location: &Location, message: impl Into<String>) -> Self {
+        Self::new(Severity::Error, location, message)
+    }
+
+    fn new(severity: Severity, location: &Location, message: impl Into<String>) -> Self {
         Self {
-            severity: Severity::Error,
+            severity,
             location: location.with_scope(0),
             message: message.into(),
+            is_urgent: false,
         }
     }
 }
@@ -108,10 +115,18 @@ impl Report {
         location: &Location,
         message: impl Into<String>,
     ) {
+        self.0.insert(Diagnostic::new(severity, location, message));
+    }
+
+    pub(crate) fn add_urgent(
+        &mut self,
+        severity: Severity,
+        location: &Location,
+        message: impl Into<String>,
+    ) {
         self.0.insert(Diagnostic {
-            severity,
-            location: location.with_scope(0),
-            message: message.into(),
+            is_urgent: true,
+            ..Diagnostic::new(severity, location, message)
         });
     }
 

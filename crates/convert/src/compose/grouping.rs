@@ -1,6 +1,6 @@
 //! Decides which mounts share a volume, and which projects therefore share a stack.
 //!
-//! Each pass of a run collects the [`Needs`] of all projects. The next pass follows the [`Grouping`] that they give.
+//! Each pass of a run collects the [`StackRequirements`] of all projects. The next pass follows the [`Grouping`] that they give.
 
 mod names;
 mod volumes;
@@ -12,12 +12,12 @@ use super::neighbours::Index;
 use super::network::Existing;
 use crate::hcl::Names;
 use volumes::Overlap;
-pub(super) use volumes::{Access, Claim, STACK_VOLUME};
+pub(super) use volumes::{MountKind, STACK_VOLUME, VolumeClaim};
 
 /// What a project asks of a stack. It must not depend on the grouping, or the passes would never settle.
 #[derive(Debug, Default)]
-pub(super) struct Needs {
-    pub(super) claims: Vec<Claim>,
+pub(super) struct StackRequirements {
+    pub(super) claims: Vec<VolumeClaim>,
     /// The names of its apps and jobs.
     pub(super) apps: BTreeSet<String>,
     /// The other host names of its apps.
@@ -28,7 +28,7 @@ pub(super) struct Needs {
 
 pub(super) struct Project<'a> {
     pub(super) name: &'a str,
-    pub(super) needs: &'a Needs,
+    pub(super) needs: &'a StackRequirements,
     pub(super) has_errors: bool,
 }
 
@@ -40,6 +40,8 @@ pub(super) struct SharedVolume {
     pub(super) name: String,
     /// Whether an earlier run has declared the volume.
     pub(super) exists: bool,
+    /// The first project through which the user can copy the old data.
+    pub(super) filled_by: Option<String>,
 }
 
 /// A project's place in a stack of several projects.

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use super::grouping::{Grouping, Needs};
+use super::grouping::{Grouping, StackRequirements};
 use super::stack::Stack;
 use crate::hcl::Block;
 
@@ -82,7 +82,7 @@ pub(super) struct Exports {
     pub(super) files: BTreeMap<String, Vec<Block>>,
     /// The absolute paths in `facts` that the Compose file has as relative ones.
     pub(super) relative_places: BTreeSet<String>,
-    pub(super) needs: Needs,
+    pub(super) needs: StackRequirements,
     /// Its part of a new stack of several projects.
     pub(super) stack: Option<Stack>,
 }

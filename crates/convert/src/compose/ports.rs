@@ -25,7 +25,7 @@ pub(super) struct Mapping {
     /// `None` stands for a random port.
     published: Option<Text>,
     pub(super) target: Text,
-    is_udp: bool,
+    pub(super) is_udp: bool,
     location: Location,
 }
 

@@ -5,7 +5,7 @@ use super::grouping::JointStack;
 use super::network::{Existing, ExistingStack};
 use crate::TfFile;
 use crate::hcl::{self, Block, Expr, Object, identifier};
-use crate::report::Location;
+use crate::report::{Location, Severity};
 
 pub(super) const MEMBER: &str = "In a cluster, it must name the member that has the folders, devices and addresses that the apps use.";
 
@@ -107,7 +107,7 @@ impl Stack {
             .iter()
             .filter(|one| !existing.volumes.contains(*one))
         {
-            report.warn(file, format!("Add `\"{volume}\" = {{}}` to `volumes` of the stack {name}. The project needs that volume too."));
+            report.add_urgent(Severity::Warning, file, format!("Add `\"{volume}\" = {{}}` to `volumes` of the stack {name}. The project needs that volume too."));
         }
         if let Some(location) = &self.member_setting {
             report.todo(
@@ -118,7 +118,7 @@ impl Stack {
         match &self.addresses {
             Some(addresses) if existing.may_be_isolated => {
                 for address in addresses {
-                    report.todo(file, format!("Set the variable `{}` to a free IPv4 address of your LAN, if the stack {name} is isolated.", address.trim_start_matches("var.")));
+                    report.add_urgent(Severity::Todo, file, format!("Set the variable `{}` to a free IPv4 address of your LAN, if the stack {name} is isolated.", address.trim_start_matches("var.")));
                 }
             }
             Some(_) => report.warn(file, format!("The stack {name} isn't isolated. So other instances on its member reach the unpublished ports of this project.")),

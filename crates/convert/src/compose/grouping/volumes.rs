@@ -15,21 +15,27 @@ const MAX_PROJECTS_INSIDE: usize = 2;
 
 /// A mount of a folder or of a named volume.
 #[derive(Debug)]
-pub(in crate::compose) struct Claim {
+pub(in crate::compose) struct VolumeClaim {
     /// Identifies the source in all projects.
     pub(in crate::compose) key: String,
     pub(in crate::compose) service: String,
-    pub(in crate::compose) access: Access,
+    pub(in crate::compose) kind: MountKind,
+    /// Whether the app's `files` go into the volume.
+    pub(in crate::compose) has_config: bool,
+    /// Whether `homelabctl cp` can write through this mount.
+    pub(in crate::compose) can_fill: bool,
     pub(in crate::compose) is_backup_tool: bool,
 }
 
 /// What a mount would be if nothing else had its files.
 #[derive(Debug, PartialEq, Eq)]
-pub(in crate::compose) enum Access {
+pub(in crate::compose) enum MountKind {
     /// A volume of this name.
     Data(String),
     /// A read-only folder of the member.
     Reader,
+    /// A copy in `files`, because the folder is small and read-only.
+    Copy,
     /// A folder of the member that people or other programs fill.
     Media,
     /// It can't be a part of a stack's volume.
@@ -39,7 +45,7 @@ pub(in crate::compose) enum Access {
 /// The mounts of one source and of all that is inside it.
 pub(super) struct Overlap<'a> {
     /// Each has the position of its project.
-    pub(super) claims: Vec<(usize, &'a Claim)>,
+    pub(super) claims: Vec<(usize, &'a VolumeClaim)>,
     /// The positions of the projects without errors.
     pub(super) projects: BTreeSet<usize>,
     pub(super) volume: SharedVolume,
@@ -58,7 +64,8 @@ pub(super) fn overlaps<'a>(
     let claims = projects
         .iter()
         .filter(|one| !one.has_errors)
-        .flat_map(|one| &one.needs.claims);
+        .flat_map(|one| &one.needs.claims)
+        .filter(|claim| claim.kind != MountKind::Copy);
     let keys: HashSet<&str> = claims.map(|claim| claim.key.as_str()).collect();
     let mut by_root = BTreeMap::<&str, Vec<_>>::new();
     for (position, project) in projects.iter().enumerate() {
@@ -70,8 +77,12 @@ pub(super) fn overlaps<'a>(
             }
         }
     }
-    let overlap = |(root, mut claims): (&str, Vec<(usize, &'a Claim)>)| {
+    let overlap = |(root, mut claims): (&str, Vec<(usize, &'a VolumeClaim)>)| {
         let old = declared.get(root).copied();
+        // A reader keeps its copy of config files, because it may start before the app that writes them into the volume.
+        if claims.iter().any(|(_, claim)| claim.has_config) {
+            claims.retain(|(_, claim)| claim.kind != MountKind::Copy);
+        }
         // Where the files can't stay on the member, the other projects share them without the backup tool.
         if old.is_some() || !root.starts_with(FOLDER) {
             let users: HashSet<_> = claims
@@ -93,7 +104,7 @@ pub(super) fn overlaps<'a>(
             || old.is_none() && claims.len() == 1
             || converted
                 .iter()
-                .any(|(_, claim)| claim.access == Access::Fixed)
+                .any(|(_, claim)| claim.kind == MountKind::Fixed)
         {
             return None;
         }
@@ -112,6 +123,10 @@ pub(super) fn overlaps<'a>(
                 root: root.to_owned(),
                 name: name.to_owned(),
                 exists: old.is_some(),
+                filled_by: converted
+                    .iter()
+                    .find(|(_, claim)| claim.key == root && claim.can_fill)
+                    .map(|(position, _)| projects[*position].name.to_owned()),
             },
             stack: old.map(|(stack, _)| stack),
             obstacle,
@@ -133,26 +148,26 @@ fn declared<'a>(earlier: &'a Index, existing: &Existing) -> HashMap<&'a str, (&'
 }
 
 /// Returns the name of the volume, if the outermost source holds an app's data.
-fn new_name<'a>(root: &str, claims: &[(usize, &'a Claim)]) -> Option<&'a str> {
+fn new_name<'a>(root: &str, claims: &[(usize, &'a VolumeClaim)]) -> Option<&'a str> {
     let mut outermost = claims
         .iter()
         .filter(|(_, claim)| claim.key == root)
-        .map(|(_, claim)| &claim.access);
-    if outermost.clone().any(|access| *access == Access::Media) {
+        .map(|(_, claim)| &claim.kind);
+    if outermost.clone().any(|kind| *kind == MountKind::Media) {
         return None;
     }
-    outermost.find_map(|access| match access {
-        Access::Data(name) => Some(name.as_str()),
+    outermost.find_map(|kind| match kind {
+        MountKind::Data(name) => Some(name.as_str()),
         _ => None,
     })
 }
 
 /// Says which service would pull unrelated projects into one stack.
-fn tool(root: &str, claims: &[(usize, &Claim)], projects: &[Project<'_>]) -> Option<String> {
+fn tool(root: &str, claims: &[(usize, &VolumeClaim)], projects: &[Project<'_>]) -> Option<String> {
     let data = || {
         claims
             .iter()
-            .filter(|(_, claim)| matches!(claim.access, Access::Data(_)))
+            .filter(|(_, claim)| matches!(claim.kind, MountKind::Data(_)))
     };
     let backup = claims.iter().find(|(position, claim)| {
         claim.is_backup_tool
@@ -166,7 +181,7 @@ fn tool(root: &str, claims: &[(usize, &Claim)], projects: &[Project<'_>]) -> Opt
         .map(|(position, claim)| (&claim.key, position))
         .collect();
     let has_many = HashSet::<_>::from_iter(inside.into_values()).len() > MAX_PROJECTS_INSIDE;
-    let (position, Claim { service, .. }) = backup.or_else(|| {
+    let (position, VolumeClaim { service, .. }) = backup.or_else(|| {
         claims
             .iter()
             .find(|(_, claim)| has_many && claim.key == root)

@@ -40,7 +40,11 @@ pub(in crate::compose) fn add_defaults(apps: &mut [App<'_>], context: &mut Conte
                 .origin(location);
             context.report.guess(location, "The service has no `healthcheck`, so the app gets a check of its image's usual port.");
         } else if app.body.get("service").is_some() {
-            context.report.todo(location, "The app counts as healthy while its program runs. Once it is set up, give it a `health.check`, such as `{ tcp = { port = 80 } }`.");
+            let check = match published_tcp_ports(app, context).first() {
+                Some(port) => format!("tcp = {{ port = {port} }}"),
+                None => "exec = { command = [...] }".to_owned(),
+            };
+            context.report.todo(location, format!("The app counts as healthy while its program runs. Once it is set up, give it a `health.check`, such as `{{ {check} }}`."));
         }
     }
 }
@@ -146,16 +150,26 @@ fn has_usual_network(app: &App<'_>) -> bool {
 
 /// Whether the file publishes the port or routes to it. Otherwise the app's own settings may have another one.
 fn is_in_use(app: &App<'_>, port: u16, context: &mut Context<'_>) -> bool {
-    let port = port.to_string();
-    let published = app.node.get("ports").and_then(|list| list.items().ok());
-    let is_published = published.into_iter().flatten().any(|node| {
-        ports::parse(node, context).is_ok_and(|mapping| mapping.target.as_str() == port)
-    });
-    is_published
+    published_tcp_ports(app, context).contains(&port)
         || app.node.get("labels").is_some_and(|labels| {
             context.pairs(labels).into_iter().any(|label| {
                 label.key.ends_with(".loadbalancer.server.port")
-                    && label.value.is_some_and(|value| value.as_str() == port)
+                    && label
+                        .value
+                        .is_some_and(|value| value.as_str() == port.to_string())
             })
         })
+}
+
+/// Returns the ports inside the container.
+fn published_tcp_ports(app: &App<'_>, context: &mut Context<'_>) -> Vec<u16> {
+    let nodes = app.node.get("ports").and_then(|list| list.items().ok());
+    let mappings = nodes
+        .into_iter()
+        .flatten()
+        .filter_map(|node| ports::parse(node, context).ok());
+    mappings
+        .filter(|one| !one.is_udp)
+        .filter_map(|one| one.target.as_str().parse().ok())
+        .collect()
 }

@@ -5,7 +5,7 @@ use crate::compose::context::Context;
 use crate::compose::network::{Existing, Proxy};
 use crate::compose::ports;
 use crate::hcl::{Block, Expr, Object, identifier};
-use crate::report::Location;
+use crate::report::{Location, Severity};
 
 /// The fact that a project has sites. The value is the name of its local.
 const ROUTES: (&str, &str) = ("proxy", "routes");
@@ -64,11 +64,10 @@ pub(super) fn serve(local: &str, location: &Location, context: &mut Context<'_>)
     if !is_connected(context) {
         context.report.todo(location, "Give the module `proxy` the inputs `sites = local.converted_sites`, `access = local.converted_access` and `private_networks = local.converted_networks`. Use `merge` and `concat` to keep your own.");
     } else if existing.proxy == Proxy::Missing {
-        let rival = ports::web_server(context);
-        context.report.todo(location, match rival {
-            Some(app) => format!("Set the variable `proxy_address` to a free IPv4 address of your LAN, because {app} has port 80 or 443 of the member."),
-            None => format!("Check the variable `proxy_address`. {ADDRESS}"),
-        });
+        match ports::web_server(context) {
+            Some(app) => context.report.add_urgent(Severity::Todo, location, format!("Set the variable `proxy_address` to a free IPv4 address of your LAN, because {app} has port 80 or 443 of the member.")),
+            None => context.report.todo(location, format!("Check the variable `proxy_address`. {ADDRESS}")),
+        }
         context.exports.file(MODULE_FILE, module(existing));
     }
 }

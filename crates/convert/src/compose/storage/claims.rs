@@ -1,14 +1,15 @@
 //! Tells the run what an app mounts, and puts each mount into the shared volume that the run has chosen for it.
 
 use super::classify::{FOLDER, Purpose, is_media};
-use super::content::{Content, has_word};
+use super::content::{Content, has_word, is_named_config};
 use super::parse::{Mount, Source};
 use super::places::place;
 use super::{flags, last_name};
 use crate::compose::app::App;
 use crate::compose::context::Context;
-use crate::compose::grouping::{Access, Claim};
+use crate::compose::grouping::{MountKind, VolumeClaim};
 use crate::compose::text::Text;
+use crate::report::Severity;
 
 /// The words in the names and the images of services that back up other services.
 const BACKUP_TOOLS: [&str; 11] = [
@@ -41,16 +42,31 @@ pub(super) fn settle(
     mount: &mut Mount,
     context: &mut Context<'_>,
 ) {
-    let (key, mut access) = match (&mount.source, &*purpose) {
+    let (key, mut kind) = match (&mount.source, &*purpose) {
         (Source::Named(_), Purpose::Volume { key, name, .. }) if mount.volume.is_some() => {
-            (key.clone(), Access::Data(name.clone()))
+            (key.clone(), MountKind::Data(name.clone()))
         }
         (Source::Path(source), _) if purpose.is_of_user() && !purpose.is_copy() => (
             format!("{FOLDER}{}", place(source, context)),
-            access(source, purpose, mount, context),
+            kind(source, purpose, mount, context),
         ),
+        (Source::Path(source), Purpose::ConfigFolder(_))
+            if mount.is_read_only && !is_named_config(source, mount) =>
+        {
+            (
+                format!("{FOLDER}{}", place(source, context)),
+                MountKind::Copy,
+            )
+        }
         _ => return,
     };
+    let has_config = matches!(
+        purpose,
+        Purpose::Volume {
+            content: Content::Config(_),
+            ..
+        }
+    );
     // Such an app joins no stack.
     if !app.is_job()
         && app
@@ -58,13 +74,16 @@ pub(super) fn settle(
             .get("network_mode")
             .is_some_and(|node| context.value(node).is_ok_and(|mode| mode == "none"))
     {
-        access = Access::Fixed;
+        if kind == MountKind::Copy {
+            return;
+        }
+        kind = MountKind::Fixed;
     }
     if let Some(volume) = context
         .neighbours
         .grouping
         .volume(&context.project, &key)
-        .filter(|_| access != Access::Fixed)
+        .filter(|_| kind != MountKind::Fixed)
     {
         if let Some(subpath) = key[volume.root.len()..].strip_prefix('/') {
             mount.subpath = Some(subpath.to_owned());
@@ -78,23 +97,25 @@ pub(super) fn settle(
                 content: Content::OfOtherMount,
             };
         }
-        if access == Access::Media {
+        if kind == MountKind::Media {
             let [folder, root] = [&key, &volume.root].map(|key| key.trim_start_matches(FOLDER));
-            context.report.warn(&mount.location, format!("{folder} seems to hold media, but it is a part of {root}, which a volume replaces. The app sees no files there until you copy them. To leave them on the member, convert with `--mount '{root}'`."));
+            context.report.add_urgent(Severity::Warning, &mount.location, format!("{folder} seems to hold media, but it is a part of {root}, which a volume replaces. The app sees no files there until you copy them. To leave them on the member, convert with `--mount '{root}'`."));
         }
         mount.shared = Some(volume.clone());
     }
-    context.exports.needs.claims.push(Claim {
+    context.exports.needs.claims.push(VolumeClaim {
         key,
         service: app.service.to_owned(),
-        access,
+        kind,
+        has_config,
+        can_fill: !mount.is_read_only && !app.is_job(),
         is_backup_tool: [app.service, app.raw_image()]
             .iter()
             .any(|text| has_word(text, &BACKUP_TOOLS)),
     });
 }
 
-fn access(source: &Text, purpose: &Purpose, mount: &Mount, context: &Context<'_>) -> Access {
+fn kind(source: &Text, purpose: &Purpose, mount: &Mount, context: &Context<'_>) -> MountKind {
     let place = place(source, context);
     let flag = flags::stays_on_member(source, context);
     // The converter must know a subpath.
@@ -103,15 +124,15 @@ fn access(source: &Text, purpose: &Purpose, mount: &Mount, context: &Context<'_>
         .is_some_and(|(_, rest)| rest.contains("${"))
         || flag == Some(true)
     {
-        return Access::Fixed;
+        return MountKind::Fixed;
     }
     let on_disk = DISKS.iter().find_map(|disk| place.strip_prefix(disk));
     let is_whole_disk = on_disk.is_some_and(|rest| !rest.contains('/'));
     match purpose {
-        Purpose::Volume { .. } if is_whole_disk && flag.is_none() => Access::Fixed,
-        Purpose::Volume { name, .. } => Access::Data(name.clone()),
-        Purpose::HostFolder { .. } if !is_media(source, mount, context) => Access::Reader,
-        Purpose::HostFolder { .. } if on_disk.is_none() => Access::Media,
-        _ => Access::Fixed,
+        Purpose::Volume { .. } if is_whole_disk && flag.is_none() => MountKind::Fixed,
+        Purpose::Volume { name, .. } => MountKind::Data(name.clone()),
+        Purpose::HostFolder { .. } if !is_media(source, mount, context) => MountKind::Reader,
+        Purpose::HostFolder { .. } if on_disk.is_none() => MountKind::Media,
+        _ => MountKind::Fixed,
     }
 }

@@ -143,6 +143,15 @@ impl ConfigFile {
     }
 }
 
+/// Whether the paths alone say that a folder has config files.
+pub(super) fn is_named_config(source: &Text, mount: &Mount) -> bool {
+    has_word(
+        last_name(source.as_str().trim_end_matches('/')),
+        &CONFIG_WORDS,
+    ) || has_word(&mount.target, &CONFIG_WORDS)
+        || mount.target.starts_with("/docker-entrypoint")
+}
+
 pub(super) fn has_word(text: &str, words: &[&str]) -> bool {
     text.to_lowercase()
         .split(|letter: char| !letter.is_alphanumeric())

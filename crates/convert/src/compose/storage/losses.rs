@@ -10,6 +10,7 @@ use super::places::{Group, Use, parents};
 use super::projects::{self, KEPT, Other, REPLACED, UNSET, VOLUME, overlapping};
 use crate::compose::context::Context;
 use crate::compose::grouping::STACK_VOLUME;
+use crate::report::Severity;
 
 const CURE: &str =
     "To share them, give both apps one folder of the member or one share in `mounts`.";
@@ -48,7 +49,9 @@ pub(super) fn of_folders(group: &Group<'_>, context: &mut Context<'_>) {
                 "The service {} no longer shares files with {other} {CURE}",
                 describe(one, context)
             );
-            context.report.warn(&one.mount.location, message);
+            context
+                .report
+                .add_urgent(Severity::Warning, &one.mount.location, message);
         }
     }
 }
@@ -68,7 +71,9 @@ fn of_unset_variable(one: &Use<'_>, context: &mut Context<'_>) {
             "The service {} no longer shares files with {other}, if the variable has the same value there. To keep them shared, set it and convert again.",
             describe(one, context)
         );
-        context.report.warn(&one.mount.location, message);
+        context
+            .report
+            .add_urgent(Severity::Warning, &one.mount.location, message);
     }
 }
 
@@ -165,5 +170,7 @@ pub(super) fn of_volume(service: &str, mount: &Mount, context: &mut Context<'_>)
         }
         None => return,
     };
-    context.report.warn(&mount.location, message);
+    context
+        .report
+        .add_urgent(Severity::Warning, &mount.location, message);
 }

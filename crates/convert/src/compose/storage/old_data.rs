@@ -16,9 +16,14 @@ pub(super) fn report(
     mount: &Mount,
     context: &mut Context<'_>,
 ) {
-    // An earlier run has reported the volume, or the mount of the outer folder does.
+    // An earlier run has reported the volume, or another project does, or the mount of the outer folder.
     let is_reported = mount.shared.as_ref().is_some_and(|shared| {
-        shared.exists || mount.subpath.is_some() && matches!(mount.source, Source::Path(_))
+        shared.exists
+            || shared
+                .filled_by
+                .as_ref()
+                .is_some_and(|project| *project != context.project)
+            || mount.subpath.is_some() && matches!(mount.source, Source::Path(_))
     });
     let (location, target) = (&mount.location, &mount.target);
     match content {

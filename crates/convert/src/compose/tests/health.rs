@@ -53,3 +53,14 @@ fn a_disabled_check_stays_disabled() {
         .has("running = {}")
         .lacks("exec");
 }
+
+#[test]
+fn the_suggested_check_has_a_tcp_port_of_the_service() {
+    let with = |ports| {
+        file(&format!(
+            "services: {{app: {{image: own, ports: [{ports}]}}}}"
+        ))
+    };
+    with("'53:53/udp', '81:8096'").reports(Severity::Todo, 1, "{ tcp = { port = 8096 } }");
+    with("'53:53/udp'").reports(Severity::Todo, 1, "{ exec = ");
+}

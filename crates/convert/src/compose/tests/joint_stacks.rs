@@ -204,3 +204,33 @@ fn an_unset_variable_or_a_whole_disk_joins_no_projects() {
 fn a_service_can_get_an_address_without_an_isolated_stack() {
     projects(&[web("ports: ['81:80']")]).has("address = var.a_web_address");
 }
+
+#[test]
+fn a_small_read_only_folder_inside_shared_data_stays_shared() {
+    let convert = |mount: &str| {
+        runs(&[&[
+            ("a/compose.yaml", &mounting("../pool:/data")),
+            ("b/compose.yaml", &mounting(mount)),
+            ("pool/films/one.mkv", "film"),
+            ("pool/nginx/site.conf", "server {}"),
+        ]])
+    };
+    convert("../pool/films:/films:ro")
+        .has(r#"subpath = "films""#)
+        .lacks("one.mkv")
+        .lacks(LOSS);
+    convert("../pool/nginx:/etc/nginx:ro")
+        .has("site.conf")
+        .says("b/compose.yaml", LOSS);
+}
+
+#[test]
+fn only_one_project_is_told_to_fill_a_shared_volume() {
+    let outcome = projects(&[web(DATA), web(DATA), mounting("/srv/data:/data:ro")]);
+    let tasks = outcome
+        .report
+        .iter()
+        .filter(|one| one.message.contains("Copy the existing data"));
+    assert_eq!(tasks.count(), 1);
+    outcome.says("a/compose.yaml", "homelabctl cp --replace");
+}

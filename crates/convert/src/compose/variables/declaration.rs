@@ -2,7 +2,7 @@
 
 use super::{Variable, VariableKind, Variables};
 use crate::hcl::{Block, Expr, Object};
-use crate::report::Report;
+use crate::report::{Report, Severity};
 
 impl Variables {
     /// Declares the variables that the result uses, and reports those that the user must set.
@@ -72,19 +72,21 @@ impl Variable {
             (VariableKind::Input(_), Some(value)) if !is_secret || value.is_empty() => {
                 body = body.with("default", value)
             }
-            (VariableKind::Input(input), Some(_)) => report.todo(
+            (VariableKind::Input(input), Some(_)) => report.add_urgent(
+                Severity::Todo,
                 &origin,
                 format!("{set} with the secret {input}. The converter doesn't copy it."),
             ),
-            (VariableKind::Part, _) => report.todo(
+            (VariableKind::Part, _) => report.add_urgent(
+                Severity::Todo,
                 &origin,
                 format!("{set} with only the secret part of this value. The HCL has the rest, around `var.{name}`."),
             ),
             (VariableKind::Input(input), None) => {
-                report.todo(&origin, format!("{set}. {input} has no value here."))
+                report.add_urgent(Severity::Todo, &origin, format!("{set}. {input} has no value here."))
             }
             (VariableKind::Required(description) | VariableKind::SecretMap(description), _) => {
-                report.todo(&origin, format!("{set}. {description}"));
+                report.add_urgent(Severity::Todo, &origin, format!("{set}. {description}"));
                 body.set("description", description);
             }
             (VariableKind::Optional(description, default), _) => {

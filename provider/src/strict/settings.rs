@@ -64,6 +64,8 @@ impl Resource for Guarded {
         let refusals = self.refusals(plan.config);
         if plan.is_update() && !refusals.is_empty() {
             plan.set_unknown(self.marker);
+            // A replacement would delete the resource before its create is refused.
+            plan.requires_replace.clear();
         }
         // OpenTofu would hide these behind the warnings of `validate`, which have the same summaries.
         let renamed = refusals.into_iter().map(|one| Diagnostic {

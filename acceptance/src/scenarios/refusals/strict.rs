@@ -149,6 +149,10 @@ pub(super) fn lockout(context: &Context) -> Result<()> {
     workspace.deploy(&member(&format!(
         "{consent}\non_destroy = {{ force = true }}"
     )))?;
+    let typo = member(&format!("{consent}\non_destroy = {{ forse = true }}"));
+    workspace.main(&typo.replace("name = \"m2\"", "name = \"m9\""))?;
+    workspace.apply_fails_with("Error: Unknown setting")?;
+    ensure!(is_member()?, "a refused replacement has removed the member");
     workspace.destroy()?.succeeded()?;
     ensure!(!is_member()?, "the member has stayed");
     Ok(())

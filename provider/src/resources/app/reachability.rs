@@ -76,11 +76,11 @@ impl Reachability {
         let Some(cause) = self.no_netfilter.get_or_init(read).await else {
             return Diagnostics::new();
         };
-        if let Some(neighbour) = &other
+        if let Some(neighbour) = other.take()
             && let Ok(Ok(snapshot)) = timeout(READ_TIMEOUT, Box::pin(session.look(&cluster))).await
-            && has_hairpin(&cluster, &snapshot, [name, neighbour]).await
+            && lacks_hairpin(&cluster, &snapshot, [name, &neighbour]).await
         {
-            other = None;
+            other = Some(neighbour);
         }
         let other = other.filter(|_| session.first_time("br_netfilter"));
         let blocked = other.map(|other| diagnose::no_netfilter(cause, [name, &other]));
@@ -158,10 +158,11 @@ fn neighbours(snapshot: &Snapshot) -> Vec<Neighbour> {
     specs.map(Neighbour::from).collect()
 }
 
-async fn has_hairpin(cluster: &Cluster, snapshot: &Snapshot, apps: [&str; 2]) -> bool {
+/// Returns false if Incus doesn't answer, because nearly all apps have the rule.
+async fn lacks_hairpin(cluster: &Cluster, snapshot: &Snapshot, apps: [&str; 2]) -> bool {
     let facts = Box::pin(preflight::known_facts(cluster)).await;
     facts.is_ok_and(|facts| {
-        hairpin::covers(&apps.map(|app| snapshot.app(app)), &snapshot.fleet, &facts)
+        !hairpin::covers(&apps.map(|app| snapshot.app(app)), &snapshot.fleet, &facts)
     })
 }
 
@@ -177,7 +178,7 @@ async fn blocked_neighbour(
         .iter()
         .find(|one| one.name == app)?
         .first_blocked(&all)?;
-    if has_hairpin(cluster, snapshot, [app, &other.name]).await {
+    if !lacks_hairpin(cluster, snapshot, [app, &other.name]).await {
         return None;
     }
     let cause = timeout(READ_TIMEOUT, without_netfilter(cluster))

@@ -14,7 +14,9 @@ use secrets::Secrets;
 use configuration::Configuration;
 pub(crate) use import::Import;
 pub(crate) use input::{MIN_PASSPHRASE_BYTES, PASSPHRASE_VARIABLE};
-use store::{FILE, Store};
+use store::Store;
+
+const FILE: &str = "secrets.json";
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 

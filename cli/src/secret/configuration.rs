@@ -5,8 +5,7 @@ use std::path::{Path, PathBuf};
 
 use convert::outline;
 
-use super::Result;
-use super::store::FILE;
+use super::{FILE, Result};
 use crate::output::plain;
 
 /// The names for the HCL that reads the secrets file. Many projects have a `secrets.tf` with their variables.

@@ -5,8 +5,8 @@ use std::io::{self, IsTerminal as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::store::{self, FILE, Store};
-use super::{Result, input};
+use super::store::{self, Store};
+use super::{FILE, Result, input};
 
 pub(crate) struct Import {
     folder: PathBuf,

@@ -7,8 +7,7 @@ use std::path::Path;
 use console::Term;
 use secrets::{MAX_VALUE_BYTES, Passphrase};
 
-use super::Result;
-use super::store::FILE;
+use super::{FILE, Result};
 
 pub(crate) const PASSPHRASE_VARIABLE: &str = "TF_VAR_state_key";
 pub(super) const OLD_PASSPHRASE_VARIABLE: &str = "TF_VAR_old_state_key";

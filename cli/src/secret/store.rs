@@ -8,10 +8,8 @@ use std::path::{Path, PathBuf};
 use secrets::{MAX_FILE_BYTES, Passphrase, SealedFile, Secrets};
 
 use super::configuration::Configuration;
-use super::{Result, input};
+use super::{FILE, Result, input};
 use crate::new_files;
-
-pub(super) const FILE: &str = "secrets.json";
 
 /// The decrypted file. Other commands wait while it exists, so that none loses the change of another.
 pub(super) struct Store {

@@ -59,10 +59,18 @@ pub(super) async fn run(args: Power, action: Action) -> Result<String> {
     {
         return Ok(format!("The {unit} will start when an apply creates it."));
     }
-    let (context, mut apps) = (
-        interruptible(&cluster, TIMEOUT),
-        args.apps.resolve(&cluster, &look.fleet)?,
-    );
+    let mut apps = args
+        .apps
+        .resolve(&cluster, &look.fleet)
+        .map_err(|error| match action {
+            Action::Stop => format!(
+                "{error}\nTo make an apply create it stopped, run `homelabctl stop --new {}`.",
+                unit.argument()
+            )
+            .into(),
+            Action::Start | Action::Restart => error,
+        })?;
+    let context = interruptible(&cluster, TIMEOUT);
     let runs = |app: &String| !look.fleet.app(app).must_stay_off();
     match action {
         // An app may need those that were created before it.

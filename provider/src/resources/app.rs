@@ -6,6 +6,7 @@ mod agent;
 mod change;
 mod data_checks;
 pub(super) mod defaults;
+mod first_stop;
 mod import;
 pub(super) mod model;
 mod peers;
@@ -109,7 +110,12 @@ impl Resource for App {
         let spec = model::declared(config).spec().ok();
         let of_new_app = async {
             if prior.is_null() {
-                first_plan::check(&self.session, spec.as_ref()).await
+                let (mut found, missed) = tokio::join!(
+                    first_plan::check(&self.session, spec.as_ref()),
+                    first_stop::check(&self.session, config)
+                );
+                found.extend(missed);
+                found
             } else {
                 Diagnostics::new()
             }

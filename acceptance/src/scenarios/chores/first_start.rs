@@ -71,6 +71,12 @@ pub(super) fn run(context: &Context) -> Result<()> {
         .context("the guide has other commands")?;
     shell.run(OLD_DATA)?;
     shell
+        .run("! homelabctl stop --stack media")?
+        .says("stop --new --stack media")?;
+    shell
+        .run("homelabctl stop --new media; tofu plan; homelabctl start media")?
+        .says("App player starts at once")?;
+    shell
         .run(&format!(
             "grep -q strict main.tf\n{before}player:/etc/prometheus"
         ))?

@@ -178,8 +178,10 @@ pub fn next_backup(view: &FleetView<'_>, unit: &Unit) -> Option<Moment> {
 /// Like [`next_backup`], whatever else is running.
 pub(crate) fn backup_time(view: &FleetView<'_>, unit: &Unit) -> Option<Moment> {
     let backup = view.fleet.backup(unit)?;
+    // A backup of empty volumes would be the newest one, and count for a whole interval.
+    let has_data = !view.fleet.awaits_data(unit);
     let Some(record) = view.fleet.data_of(unit) else {
-        return Some(view.now);
+        return has_data.then_some(view.now);
     };
     let state = record.backup_in(&backup.repository);
     if state.is_some_and(|state| state.request != state.answered) {
@@ -193,15 +195,17 @@ pub(crate) fn backup_time(view: &FleetView<'_>, unit: &Unit) -> Option<Moment> {
     let last = state
         .and_then(|state| state.last.as_ref())
         .filter(|point| point.images.keys().eq(view.fleet.images_of(unit).keys()));
-    Some(next(
-        view,
-        unit,
-        record,
-        Activity::Backup,
-        last,
-        backup.every(),
-        backup.at.as_ref(),
-    ))
+    has_data.then(|| {
+        next(
+            view,
+            unit,
+            record,
+            Activity::Backup,
+            last,
+            backup.every(),
+            backup.at.as_ref(),
+        )
+    })
 }
 
 fn next(

@@ -223,7 +223,8 @@ pub fn overdue_since(
         .or_else(switched_at)
         .or_else(|| view.fleet.creation_times(unit).max())?
         .plus(every);
-    (view.now.since(due) > every.min(MAX_DELAY) + GRACE).then_some(due)
+    (view.now.since(due) > every.min(MAX_DELAY) + GRACE && !view.fleet.awaits_data(unit))
+        .then_some(due)
 }
 
 fn notes(unit: &Unit, record: &DataRecord) -> Vec<Finding> {

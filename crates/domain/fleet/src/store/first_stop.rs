@@ -57,6 +57,18 @@ impl Fleet {
         })
     }
 
+    /// Whether all apps of `unit` were created stopped, and still wait for their data.
+    pub fn awaits_data(&self, unit: &Unit) -> bool {
+        let waits = |app: &String| {
+            let record = &self.apps[app];
+            record.stopped().is_some()
+                && record
+                    .spec()
+                    .is_some_and(|spec| self.first_stop(spec).is_some())
+        };
+        !self.first_stops.is_empty() && unit.apps(self).iter().all(waits)
+    }
+
     /// Whether the app or the stack of a job still waits for its data.
     pub fn awaits_first_start(&self, job: &JobSpec) -> bool {
         let app = match &job.action {

@@ -7,6 +7,8 @@ use domain_protection::moves::RestoreOptions;
 use domain_spec::app::AppSpec;
 use domain_spec::image::{Image, ImageReference};
 use domain_spec::protection::Backup;
+use domain_workloads::power::Action;
+use reconcile::app::power::{self, first_stop};
 use reconcile::error::Error;
 use reconcile::protection::{backup, catalog, files, restore_test};
 use simulator::server::Driver;
@@ -34,11 +36,16 @@ pub(super) fn declare(test_every_seconds: Option<u64>) -> AppSpec {
     spec
 }
 
-pub(super) async fn up(spec: &AppSpec) -> Site {
+async fn with_restic() -> Site {
     let site = Site::on_driver(3, Driver::Zfs).await;
     site.control.allow_restic();
     ensure_images(&site.cluster.client, &["restic"]).await;
     site.deploy("agent", "v1").await;
+    site
+}
+
+pub(super) async fn up(spec: &AppSpec) -> Site {
+    let site = with_restic().await;
     site.apply(spec).await.expect("an app");
     site.write(1);
     site
@@ -244,4 +251,26 @@ async fn a_restore_test_says_that_the_backup_has_no_file() {
         }
         site.write(2);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_first_backup_waits_for_the_first_start() {
+    let site = with_restic().await;
+    first_stop::set(&site.cluster, &db()).await.expect("a stop");
+    let mut spec = declare(None);
+    spec.protection
+        .backup
+        .as_mut()
+        .expect("a backup")
+        .every_seconds = 600;
+    site.apply(&spec).await.expect("an app");
+    sleep(seconds(1800)).await;
+    assert_eq!(site.control.backups(), []);
+    assert_eq!(site.full_report().await.problems, []);
+
+    Box::pin(power::run(&site.person(), "db", Action::Start))
+        .await
+        .expect("a start");
+    sleep(seconds(120)).await;
+    assert_eq!(site.control.backups().len(), 1);
 }

@@ -63,8 +63,11 @@ pub(crate) fn warnings(found: &[Issue]) -> Diagnostics {
 }
 
 /// Returns a warning for each workload that was killed because it didn't stop in time.
-pub(crate) fn kills<'a>(kills: impl IntoIterator<Item = &'a Kill>) -> Diagnostics {
-    let warning = |kill: &Kill| Diagnostic::warning(kill.summary()).detail(Kill::ADVICE);
+pub(crate) fn kills<'a>(
+    kills: impl IntoIterator<Item = &'a Kill>,
+    spec: Option<&AppSpec>,
+) -> Diagnostics {
+    let warning = |kill: &Kill| Diagnostic::warning(kill.summary()).detail(Kill::advice(spec));
     kills.into_iter().map(warning).collect()
 }
 

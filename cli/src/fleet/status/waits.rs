@@ -1,7 +1,10 @@
 //! Adds to the status what each rollout waits for.
 
+use std::collections::HashSet;
 use std::time::Duration;
 
+use domain_fleet::report::Finding;
+use domain_fleet::report::object::Object;
 use domain_fleet::view::FleetView;
 use reconcile::cluster::Cluster;
 use reconcile::observe::waits;
@@ -39,4 +42,54 @@ pub(super) fn lines(status: &FleetStatus) -> impl Iterator<Item = String> {
             None => format!("App {app} waits for {what}."),
         }))
     })
+}
+
+/// Returns the apps that [`lines`] names.
+pub(super) fn apps(status: &FleetStatus) -> HashSet<&str> {
+    let waiting = status.changes.iter().filter(|one| one.waits_for.is_some());
+    waiting
+        .filter_map(|one| one.object.strip_prefix("app "))
+        .collect()
+}
+
+/// Replaces the changes of the `waiting` apps with one finding for each advice, so that a large apply fits on a screen.
+pub(super) fn merge_changes(problems: &mut Vec<Finding>, waiting: &HashSet<&str>) {
+    let mut changes = Vec::from_iter(problems.extract_if(.., |one| {
+        one.is_change && matches!(&one.object, Object::App(app) if waiting.contains(app.as_str()))
+    }));
+    changes.sort_by(|one, other| one.help.cmp(&other.help));
+    for group in changes.chunk_by(|one, other| one.help == other.help) {
+        problems.push(match group {
+            [only] => only.clone(),
+            _ => Finding {
+                is_change: true,
+                ..Finding::new(format!("{} apps are changing", group.len()), &group[0].help)
+            },
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_watch_merges_running_rollouts_and_keeps_failures() {
+        let finding = |(app, is_change): (&str, bool)| Finding {
+            is_change,
+            ..Finding::new(app, "Wait.").about(Object::App(app.to_owned()))
+        };
+        let mut problems = Vec::from(
+            [
+                ("a", true),
+                ("failed", false),
+                ("b", true),
+                ("moving", true),
+            ]
+            .map(finding),
+        );
+        merge_changes(&mut problems, &["a", "b", "failed"].into());
+        let summaries = Vec::from_iter(problems.iter().map(|one| &one.summary));
+        assert_eq!(summaries, ["failed", "moving", "2 apps are changing"]);
+    }
 }

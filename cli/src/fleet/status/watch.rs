@@ -62,7 +62,7 @@ async fn repeat(cluster: &Cluster, scope: &Scope, is_json: bool, interval: Durat
         },
     );
     loop {
-        let outcome = match timeout(READ_TIMEOUT, snapshot::read_for_status(cluster)).await {
+        let mut outcome = match timeout(READ_TIMEOUT, snapshot::read_for_status(cluster)).await {
             Ok(Ok(look)) => scope
                 .select(cluster, &look)
                 .await
@@ -73,6 +73,9 @@ async fn repeat(cluster: &Cluster, scope: &Scope, is_json: bool, interval: Durat
                 READ_TIMEOUT.as_secs()
             ))),
         };
+        if let Ok(reading) = &mut outcome {
+            waits::merge_changes(&mut reading.report.problems, &waits::apps(&reading.status));
+        }
         if redraws {
             screen.draw(outcome)?;
         } else {

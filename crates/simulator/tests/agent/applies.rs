@@ -38,7 +38,7 @@ async fn pause(
     }
 }
 
-async fn pause_after_create(site: &Site, process: Process) -> Process {
+pub(crate) async fn pause_after_create(site: &Site, process: Process) -> Process {
     pause(site, process, 1, |line| {
         line.starts_with("POST /1.0/instances")
     })

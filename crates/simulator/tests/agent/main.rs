@@ -11,6 +11,7 @@ mod site;
 
 mod applies;
 mod autostart;
+mod first_apply;
 mod hardware;
 mod health;
 mod images;

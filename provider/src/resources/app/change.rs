@@ -154,7 +154,8 @@ pub(super) async fn delete(
     };
     let diagnostics = match destroyed {
         Ok(Destroyed::Gone(removed)) => {
-            let mut warnings = diagnose::kills(&removed.kills);
+            let spec = super::model::declared(&request.prior).spec().ok();
+            let mut warnings = diagnose::kills(&removed.kills, spec.as_ref());
             if !removed.left.is_empty() {
                 warnings.push(diagnose::volumes_left(&name, &removed.left));
             } else if !kept.is_empty() {

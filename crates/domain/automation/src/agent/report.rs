@@ -9,6 +9,7 @@ mod state;
 use domain_fleet::observation::{MemberStatus, Status, Workload};
 use domain_fleet::report::object::Object;
 use domain_fleet::report::{Finding, Report, in_seconds};
+use domain_fleet::store::Progress;
 use domain_fleet::store::run::HEARTBEAT_TIMEOUT;
 use domain_fleet::store::unreadable::Blocked;
 use domain_fleet::view::agents::Agents;
@@ -131,6 +132,13 @@ pub fn acting<'a>(agents: &Agents<'a>, now: Moment) -> Result<&'a Workload, Box<
         ),
     };
     finding.since = agents.lead.map(|lead| lead.at);
+    if agents.record.last_good().is_none()
+        && matches!(agents.record.progress(), Progress::WithApply(_))
+    {
+        finding.is_change = true;
+        "An apply is creating the agents. Run `tofu apply` again if it has ended."
+            .clone_into(&mut finding.help);
+    }
     Err(Box::new(finding))
 }
 

@@ -188,7 +188,8 @@ fn for_slot(inputs: &Inputs<'_>, place: &Place, slot: &Slot<'_>) -> Option<Wait>
 
 fn for_trial(inputs: &Inputs<'_>, candidate: &Workload) -> Wait {
     let (health, name) = (&inputs.spec.health, &candidate.name);
-    let (goal, end) = match candidate.healthy_since.filter(|_| !candidate.restarted) {
+    let healthy_since = candidate.healthy_since.filter(|_| !candidate.restarted);
+    let (goal, end) = match healthy_since {
         Some(since) => (
             format!(
                 "stay healthy for {}",
@@ -208,8 +209,13 @@ fn for_trial(inputs: &Inputs<'_>, candidate: &Workload) -> Wait {
             inputs.trial_start(candidate).plus(health.healthy_deadline),
         ),
     };
+    let lease = if inputs.spec.networking.uses_dhcp() && healthy_since.is_none() {
+        "have an address from the LAN's DHCP server and "
+    } else {
+        ""
+    };
     Wait {
-        what: format!("{name} to {goal}"),
+        what: format!("{name} to {lease}{goal}"),
         detail: (end > inputs.now).then(|| format!("{} left", in_seconds(end, inputs.now))),
     }
 }

@@ -31,6 +31,7 @@ pub(super) fn succeeded(cluster: &Cluster, planned: Value, app: &App) -> Applied
     let kills = app.record.work.kills.iter();
     applied.diagnostics.extend(diagnose::kills(
         kills.filter(|kill| kill.revision == app.record.revision()),
+        app.record.spec(),
     ));
     applied
 }

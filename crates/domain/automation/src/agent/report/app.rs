@@ -108,9 +108,9 @@ pub(super) fn report(
         report.notes.push(Finding::new(what, help));
     }
     let kills = record.work.kills.iter();
-    report
-        .notes
-        .extend(kills.map(|kill| Finding::new(kill.summary(), Kill::ADVICE).since(kill.at)));
+    report.notes.extend(
+        kills.map(|kill| Finding::new(kill.summary(), Kill::advice(Some(spec))).since(kill.at)),
+    );
     report
         .notes
         .extend(crate::update::report::note(view, spec, record));
@@ -382,6 +382,13 @@ impl App<'_> {
             Some(StopCause::Rollout) => return None,
             Some(StopCause::Person(person)) => format!("Workload {name} was stopped by {person}"),
             _ if let Some(waiting) = self.share_problem(workload) => return Some(waiting),
+            // Incus notes a start before it lists the instance as running. The report has the unfinished rollout.
+            None if has_missed_autostart
+                && self.view.fleet.is_changing(self.name)
+                && !work.serves(workload) =>
+            {
+                return None;
+            }
             _ if has_missed_autostart => {
                 format!("Workload {name} has not started again since its member went down")
             }

@@ -83,3 +83,14 @@ fn a_rollout_shows_only_the_operations_on_its_own_instances() {
         assert_eq!(what.as_deref(), expected);
     }
 }
+
+#[test]
+fn a_trial_on_the_lan_names_the_dhcp_server() {
+    let (mut there, mut spec) = (fixture("0 g0 v1 running, trial 0 g0 1m"), spec("v1 x1"));
+    spec.networking.lan = Some(Default::default());
+    there.observation.workloads[0].spec = spec.hash();
+    assert_eq!(
+        for_workloads(&there.inputs(&spec)).what,
+        "web-0-g0 to have an address from the LAN's DHCP server and become healthy"
+    );
+}

@@ -73,9 +73,11 @@ pub(super) fn run(context: &Context) -> Result<()> {
     shell
         .run("! homelabctl stop --stack media")?
         .says("stop --new --stack media")?;
-    shell
-        .run("homelabctl stop --new media; tofu plan; homelabctl start media")?
+    shell.run("homelabctl stop --new media")?;
+    site.workspace
+        .expect_changes()?
         .says("App player starts at once")?;
+    shell.run("homelabctl start media")?;
     shell
         .run(&format!(
             "grep -q strict main.tf\n{before}player:/etc/prometheus"

@@ -108,11 +108,14 @@ impl User {
         );
         let options = RestoreOptions::default();
         let (site, plan) = Box::pin(restore::plan(&self.context, &unit, point, &options)).await?;
-        if plan
-            .describe_restore(&site)
-            .concat()
-            .contains("returns to the current data")
-        {
+        let printed = plan.describe_restore(&site).concat();
+        // After this warning, the user checks the files, and takes a backup if they are damaged.
+        if printed.contains("may be inconsistent") && self.is_torn(app, point) {
+            let points = self.points(app, true).await?;
+            let backup = points.iter().rfind(|one| one.kind == PointKind::Backup);
+            return Box::pin(self.restore(app, backup)).await;
+        }
+        if printed.contains("returns to the current data") {
             let mut checks = self.world.checks.borrow_mut();
             for volume in self.world.setup.volumes(app) {
                 let current = checks.judge.held_at(&volume, self.world.began.elapsed());
@@ -125,6 +128,16 @@ impl User {
             Box::pin(restore::run(&self.context, &unit, point, &options, &|_| {})),
         )
         .await
+    }
+
+    fn is_torn(&self, app: App, point: &Point) -> bool {
+        let (names, volumes) = (
+            self.world.setup.volumes(app),
+            self.world.control.stored_volumes(),
+        );
+        names
+            .iter()
+            .any(|name| self.world.content(point, name, &volumes).is_none())
     }
 
     /// A test announces no loss, so the judge accepts none.

@@ -1,11 +1,12 @@
 //! Tells the user what a planned restore does.
 
 use super::Restore;
+use crate::data::point::Point;
 use crate::moves::MoveRecord;
 use crate::observation::Workload;
 use crate::report::in_seconds;
 use crate::site::Site;
-use crate::volume_copy::{Source, StoredVolume};
+use crate::volume_copy::{Source, StoredVolume, is_copy_on_write, is_own_snapshot};
 use crate::{interruption, root_disk};
 
 impl MoveRecord {
@@ -31,6 +32,7 @@ impl MoveRecord {
                 in_seconds(self.since, point.at)
             )
         }];
+        lines.extend(inconsistency_warning(point, site));
         lines.extend(site.fleet.stopped_notice(unit));
         lines.extend(interruption::of_stop(&site.fleet, &unit.apps(&site.fleet)));
         for (app, seen) in &site.apps {
@@ -66,6 +68,20 @@ impl MoveRecord {
         }
         lines
     }
+}
+
+/// A move freezes no app for its rounds. So a round shows one moment only if it is a single, atomic snapshot.
+fn inconsistency_warning(point: &Point, site: &Site) -> Option<String> {
+    let is_atomic = |source: &Source| {
+        let pool = site.facts.pools.get(&source.pool);
+        pool.is_some_and(|pool| is_copy_on_write(&pool.driver))
+    };
+    let is_consistent = matches!(&point.volumes[..], [only] if is_atomic(only));
+    (is_own_snapshot(point.snapshot.as_ref()?) && !is_consistent).then(|| {
+        "This data may be inconsistent, because a move copies files while the apps still write them. \
+         For a database, prefer a backup or a standby's copy."
+            .to_owned()
+    })
 }
 
 impl Restore {

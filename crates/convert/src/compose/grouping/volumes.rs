@@ -22,7 +22,7 @@ pub(in crate::compose) struct VolumeClaim {
     pub(in crate::compose) kind: MountKind,
     /// Whether the app's `files` go into the volume.
     pub(in crate::compose) has_config: bool,
-    /// Whether `homelabctl cp` can write through this mount.
+    /// Whether `homelabctl cp` can write the whole source through this mount.
     pub(in crate::compose) can_fill: bool,
     pub(in crate::compose) is_backup_tool: bool,
 }

@@ -67,6 +67,7 @@ pub(super) fn settle(
             ..
         }
     );
+    let can_fill = !mount.is_read_only && !app.is_job() && mount.subpath.is_none();
     // Such an app joins no stack.
     if !app.is_job()
         && app
@@ -108,7 +109,7 @@ pub(super) fn settle(
         service: app.service.to_owned(),
         kind,
         has_config,
-        can_fill: !mount.is_read_only && !app.is_job(),
+        can_fill,
         is_backup_tool: [app.service, app.raw_image()]
             .iter()
             .any(|text| has_word(text, &BACKUP_TOOLS)),

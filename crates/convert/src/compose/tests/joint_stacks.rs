@@ -234,3 +234,15 @@ fn only_one_project_is_told_to_fill_a_shared_volume() {
     assert_eq!(tasks.count(), 1);
     outcome.says("a/compose.yaml", "homelabctl cp --replace");
 }
+
+#[test]
+fn each_project_is_told_to_fill_its_own_subpath_of_a_named_volume() {
+    let with = |folder| {
+        let mount =
+            format!("{{type: volume, source: data, target: /d, volume: {{subpath: {folder}}}}}");
+        mounting(&mount) + "volumes: {data: {external: true}}"
+    };
+    projects(&["x", "y"].map(with))
+        .says("a/compose.yaml", "_data/x a-web:/d")
+        .says("b/compose.yaml", "_data/y b-web:/d");
+}

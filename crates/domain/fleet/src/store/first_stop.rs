@@ -61,10 +61,11 @@ impl Fleet {
     pub fn awaits_data(&self, unit: &Unit) -> bool {
         let waits = |app: &String| {
             let record = &self.apps[app];
-            record.stopped().is_some()
-                && record
-                    .spec()
-                    .is_some_and(|spec| self.first_stop(spec).is_some())
+            let first = record.spec().and_then(|spec| self.first_stop(spec));
+            // An app that has run has a stop of its own, with another time.
+            first
+                .zip(record.stopped())
+                .is_some_and(|(first, own)| first.since == own.since)
         };
         !self.first_stops.is_empty() && unit.apps(self).iter().all(waits)
     }

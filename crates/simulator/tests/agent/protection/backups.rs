@@ -274,3 +274,22 @@ async fn the_first_backup_waits_for_the_first_start() {
     sleep(seconds(120)).await;
     assert_eq!(site.control.backups().len(), 1);
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_app_that_has_run_is_still_backed_up_after_stop_new() {
+    let mut spec = declare(None);
+    spec.protection
+        .backup
+        .as_mut()
+        .expect("a backup")
+        .every_seconds = 600;
+    let site = up(&spec).await;
+    Box::pin(power::run(&site.person(), "db", Action::Stop))
+        .await
+        .expect("a stop");
+    sleep(seconds(120)).await;
+    first_stop::set(&site.cluster, &db()).await.expect("a stop");
+    let before = site.control.backups();
+    sleep(seconds(900)).await;
+    assert_ne!(site.control.backups(), before);
+}

@@ -1,5 +1,7 @@
 //! Converts `environment` and `env_file` to `workload.environment` and `secrets_wo`.
 
+mod json;
+
 use super::Result;
 use super::app::App;
 use super::context::{Context, entries, last_wins};
@@ -168,6 +170,13 @@ pub(super) fn write(
         }
         let mut value = known.conceal(&value, &location, &mut context.variables);
         network::warn_of_docker_dns(value.as_str(), &location, context);
+        if let Some(line) = json::on_one_line(&value) {
+            value = line;
+            context.report.guess(
+                &location,
+                format!("{key} seems to be JSON. It gets one line, because Incus allows no line break in a variable."),
+            );
+        }
         let length = value.as_str().trim_end_matches('\n').len();
         if length < value.as_str().len() {
             value = value.slice(0..length);

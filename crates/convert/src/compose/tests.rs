@@ -3,6 +3,7 @@
 mod batch;
 mod command;
 mod devices;
+mod environment;
 mod folders;
 mod health;
 mod input;

@@ -134,6 +134,11 @@ impl CommandLine {
             return Ok(None);
         }
         if !shell::move_script_secrets(&mut self.words, app, context) {
+            if self.entrypoint.is_none()
+                && let Some(program) = implied_program(&self.words, app.raw_image())
+            {
+                self.words.insert(0, program.into());
+            }
             let prefix = match self.entrypoint {
                 Some(_) => "exec",
                 // The image's ENTRYPOINT gets `sh` now. Those of the official images switch the user only for their own program.
@@ -157,6 +162,20 @@ impl CommandLine {
         context.report.guess(&self.location, comment);
         Ok(Some(comment))
     }
+}
+
+/// Returns the program that the image's ENTRYPOINT puts before a command that begins with an option.
+fn implied_program(words: &[Text], image: &str) -> Option<&'static str> {
+    let repository = image.split([':', '@']).next()?;
+    let program = match repository
+        .trim_start_matches("docker.io/")
+        .trim_start_matches("library/")
+    {
+        "redis" => "redis-server",
+        "valkey/valkey" => "valkey-server",
+        _ => return None,
+    };
+    words.first()?.as_str().starts_with('-').then_some(program)
 }
 
 /// Whether a command begins with a program, and not with an argument for the image's ENTRYPOINT.

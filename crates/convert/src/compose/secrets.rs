@@ -66,7 +66,12 @@ pub(super) fn is_secret(name: &str, value: &str) -> bool {
         || value.starts_with('/') && [".pem", ".key"].iter().any(|end| value.ends_with(end));
     // Some apps get their own address as `WEBHOOK_URL`.
     let is_own_address = name.eq_ignore_ascii_case("WEBHOOK_URL") && urls::is_only_a_host(value);
-    is_secret_name(name) && !is_switch && !is_path && !is_own_address
+    is_secret_name(name) && !is_switch && !is_path && !is_own_address && !is_log_mode(name, value)
+}
+
+/// Whether a setting says what a log does with a header, as Traefik's `accesslog.fields.headers.names.Authorization`.
+fn is_log_mode(name: &str, value: &str) -> bool {
+    matches!(value, "keep" | "drop" | "redact") && name.to_ascii_lowercase().contains("headers")
 }
 
 /// Whether a variable is a secret, or has one inside, as a URL with a login does.
